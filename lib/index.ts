@@ -1,11 +1,15 @@
 /** `import { createNode } from 'halod'`: a node inside your own server. */
+
+export { EXPLAINED_ERRORS as ERRORS } from './base/error-meanings.js';
+export { type ErrorBody, type ErrorCode, HalodError } from './base/errors.js';
 export type { AllOptions as NodeOptions, GivenOptions } from './config/options.js';
 export { OptionError } from './config/options.js';
 export type { SourceBatch, SourceEntry, SourceOptions } from './config/source.js';
-export type { RevocationResult } from './core/access/spread.js';
-export type { ClusterInfo, DrainProgress, NodeInfo, NodeState } from './core/api.js';
-export type { Core as NodeCore } from './core/node.js';
-export type { Snapshot } from './core/presence/types.js';
+export type { RevocationResult } from './core/clients/access/spread.js';
+export type { ClusterInfo, NodeInfo } from './core/cluster/cluster-info.js';
+export type { Core as NodeCore } from './core/core.js';
+export type { Snapshot } from './core/features/presence/types.js';
+export type { DrainProgress, NodeState } from './core/host/ports.js';
 export type { AppPatternSubscription } from './node/app/pattern-subscription.js';
 export type { AppPublishOptions } from './node/app/publish.js';
 export type { AppSubscription, AppSubscriptionEvents } from './node/app/subscription.js';
@@ -25,11 +29,8 @@ export type {
 } from './node/embedding.js';
 export type { CloseOptions, NodeEvents } from './node/events.js';
 export type { Node } from './node/node.js';
-export type { GapReason, PublishedResult, WireMessage } from './wire/client.js';
-export type { Consumer } from './wire/consumer.js';
-export { EXPLAINED_ERRORS as ERRORS } from './wire/error-meanings.js';
-export { type ErrorBody, type ErrorCode, HalodError } from './wire/errors.js';
-export type { ConsumeOptions, GroupChannels, GroupGap } from './wire/groups.js';
+export type { Consumer } from './reader/consumer.js';
+export type { ConsumeOptions, GroupChannels, GroupGap } from './wire/client/groups.js';
 export type {
   ChannelInfo,
   ChannelList,
@@ -38,7 +39,8 @@ export type {
   UserInfo,
   UserList,
   UserListOptions,
-} from './wire/inspection.js';
+} from './wire/client/inspection.js';
+export type { GapReason, PublishedResult, WireMessage } from './wire/messages.js';
 export type {
   ChannelPattern,
   History,

@@ -77,9 +77,9 @@ export async function writeConsole(out: string): Promise<void> {
 /** Tables of numbers, and their modules. A minifier keeps the whole of such a table, and a look-up wherever it is used. */
 const TABLES = {
   CLIENT_LIMITS: 'client/core/limits.js',
-  CLOSE: 'wire/errors.js',
-  PUBLIC_LIMITS: 'wire/public-limits.js',
-  TIMEOUTS: 'wire/timeouts.js',
+  CLOSE: 'base/errors.js',
+  PUBLIC_LIMITS: 'base/public-limits.js',
+  TIMEOUTS: 'base/timeouts.js',
 };
 const LOOK_UP = new RegExp(`\\b(${Object.keys(TABLES).join('|')})\\.(\\w+)`, 'g');
 /** Words that the client only compares with each other, and that neither applications nor nodes see. */
@@ -88,7 +88,7 @@ const STATE = new RegExp(`'(${STATES.join('|')})'`, 'g');
 /** The bundle begins with these. gzip only looks back 32 kB, so keeping the core's modules together at the end saves 0.1 kB. */
 const FIRST_MODULES = [
   'socket',
-  '../wire/position',
+  '../wire/position/position',
   'options',
   'transports/transport-selector',
   'core/saved-message',

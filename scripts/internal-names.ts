@@ -8,7 +8,7 @@ import { join } from 'node:path';
 
 /** What applications or nodes see is declared in these files. No word of their code is shortened. */
 const BORDERS = [
-  ...['client', 'errors', 'message-kind', 'queries'].map((name) => `lib/wire/${name}.ts`),
+  ...['wire/messages', 'base/errors', 'wire/message-kind', 'wire/queries'].map((name) => `lib/${name}.ts`),
   'lib/client/options.ts',
 ];
 /** Applications call the members of these classes. */
@@ -30,7 +30,7 @@ const MEMBER = /(?<=^ {2}(?:(?:abstract|async|get|override|protected|readonly) )
 
 export function internalNames(): RegExp {
   const reserved = new Set([...matches([...BORDERS, ...PLATFORM], /\w+/g), ...matches(PUBLIC_CLASSES, MEMBER)]);
-  const members = matches([...filesIn('lib/client'), 'lib/wire/backlog.ts'], MEMBER);
+  const members = matches([...filesIn('lib/client'), 'lib/reader/backlog.ts'], MEMBER);
   const names = members.filter((name) => /[A-Z]/.test(name) && !reserved.has(name));
   return new RegExp(`^(?:${[...names, ...ALSO_INTERNAL.split(/\s+/)].join('|')})$`);
 }
@@ -51,7 +51,7 @@ const LETTERS = [...'etirhonadlucfpgmvybwkxqjzMSTAEOICNPRLDBUFWHKVGJYZQX$_'];
  */
 export function shortNames(): Record<string, string> {
   const internal = internalNames();
-  const files = [...filesIn('lib/client'), 'lib/wire/backlog.ts'].sort();
+  const files = [...filesIn('lib/client'), 'lib/reader/backlog.ts'].sort();
   const places = new Map<string, unknown[]>();
   for (const file of files) {
     const place = FAMILIES.find((family) => family.test(file)) ?? file;

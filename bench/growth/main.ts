@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { startProcess } from '../../lib/cli/processes.js';
+import { startProcess } from '../../lib/cli/start/processes.js';
 import { benchmark, originOf, run, wholeNumber } from '../harness/command.js';
 import { type Figure, figureTable, missedGoals } from '../harness/figures.js';
 import { Progress } from '../harness/progress.js';

@@ -2,7 +2,7 @@
 import { AckPolicy, jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
 import { publisher } from '../../lib/client/index.js';
-import type { GroupInfo } from '../../lib/wire/groups.js';
+import type { GroupInfo } from '../../lib/wire/client/groups.js';
 import { STREAM } from '../peers/wires/jetstream.js';
 import type { Endpoint } from '../peers/wires/wire.js';
 import { exposeToParent } from './remote.js';

@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type RunningProcess, startProcess } from '../../lib/cli/processes.js';
+import { type RunningProcess, startProcess } from '../../lib/cli/start/processes.js';
 import { descendants } from './proc.js';
 
 /** Below the range that the kernel uses for outgoing connections, so that it does not take our ports. */

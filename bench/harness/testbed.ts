@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { killChildren, type RunningProcess } from '../../lib/cli/processes.js';
+import { killChildren, type RunningProcess } from '../../lib/cli/start/processes.js';
 import type { ComparedSystem, StartedCluster } from '../peers/system.js';
 import type { ChannelKind } from '../peers/wires/wire.js';
 import { type Faults, missingOf } from './checker.js';

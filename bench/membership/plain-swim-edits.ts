@@ -24,5 +24,5 @@ const EDITS: readonly (readonly [string, string, string])[] = [
 ];
 
 export const PLAIN_SWIM_EDITS = EDITS.map(
-  ([file, find, replace]): Edit => ({ file: `core/membership/${file}`, find, replace }),
+  ([file, find, replace]): Edit => ({ file: `core/cluster/membership/${file}`, find, replace }),
 );

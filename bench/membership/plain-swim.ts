@@ -1,5 +1,5 @@
 /** Plain SWIM, for comparison: a copy of halod's membership from which edits remove all extensions. */
-import { type MembershipTiming, TIMINGS } from '../../lib/core/membership/options.js';
+import { type MembershipTiming, TIMINGS } from '../../lib/core/cluster/membership/options.js';
 import { withEdit } from '../../test/sim/edited.js';
 import type { SimCluster } from '../../test/sim/membership/cluster.js';
 import { PLAIN_SWIM_EDITS } from './plain-swim-edits.js';

@@ -1,5 +1,5 @@
 /** Node.js processes that only pass messages on, over the same sockets as halod: the least that its design can cost in Node. */
-import type { RunningProcess } from '../../lib/cli/processes.js';
+import type { RunningProcess } from '../../lib/cli/start/processes.js';
 import { freePort, startServer } from '../harness/servers.js';
 import { rawWs } from './raw-ws.js';
 import { type ComparedSystem, pauseForLinks, type StartedCluster, scriptCommand } from './system.js';

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { RunningProcess } from '../../lib/cli/processes.js';
+import type { RunningProcess } from '../../lib/cli/start/processes.js';
 import { outputOf } from '../harness/machine.js';
 import { freePort, startServer } from '../harness/servers.js';
 import type { WireName } from './wires/registry.js';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { chownSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { RunningProcess } from '../../lib/cli/processes.js';
+import type { RunningProcess } from '../../lib/cli/start/processes.js';
 import { freePort, killTree, removeDirectory, startServer, temporaryDirectory } from '../harness/servers.js';
 
 const INSTALLED = fileURLToPath(new URL('../../../bench/sources/node_modules/', import.meta.url));

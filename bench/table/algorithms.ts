@@ -4,9 +4,9 @@
  * seeds, which make the hashes independent of each other.
  */
 
-import { LayoutCache } from '../../lib/core/table/layout.js';
-import { buildTable } from '../../lib/core/table/table.js';
-import type { TableMember } from '../../lib/core/table/types.js';
+import { LayoutCache } from '../../lib/core/cluster/table/layout.js';
+import { buildTable } from '../../lib/core/cluster/table/table.js';
+import type { TableMember } from '../../lib/core/cluster/table/types.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { hash32, mix32 } from '../../lib/wire/slot.js';
 import type { SeededRandom } from '../../test/sim/world-random.js';

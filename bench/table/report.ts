@@ -82,7 +82,7 @@ export function tableReport(results: TableResults, files: ResultFiles): Report {
   const page = `# The slot table, measured
 
 ${results.origin}.
-Times are CPU time; everything else is exact and repeatable, drawn from fixed seeds. \`test/table\` proves what always
+Times are CPU time; everything else is exact and repeatable, drawn from fixed seeds. \`test/core/cluster/table\` proves what always
 holds: the loads of equal nodes differ by one slot at most, a crash moves only the slots of the dead node, each to its first copy,
 and its return restores the table.
 

@@ -2,9 +2,9 @@
  * Measures the time to compute a table: without a cache, and after a join, a leave, a crash and the return of the crashed node.
  * This is the CPU time of all threads of the process, garbage collector included. Other work on the machine hardly affects it.
  */
-import { LayoutCache } from '../../lib/core/table/layout.js';
-import { buildTable } from '../../lib/core/table/table.js';
-import type { TableMember } from '../../lib/core/table/types.js';
+import { LayoutCache } from '../../lib/core/cluster/table/layout.js';
+import { buildTable } from '../../lib/core/cluster/table/table.js';
+import type { TableMember } from '../../lib/core/cluster/table/types.js';
 import { SeededRandom } from '../../test/sim/world-random.js';
 import { percentile } from '../harness/stats.js';
 import { drawNode, drawNodes, memberOf } from './algorithms.js';

@@ -1,5 +1,5 @@
 /** The clients of a run: readers of rooms over every transport, publishers of every kind, users with channels of their own. */
-import type { ClusterInfo } from '../../lib/core/api.js';
+import type { ClusterInfo } from '../../lib/core/cluster/cluster-info.js';
 import { createToken } from '../../lib/index.js';
 import { slotOf } from '../../lib/wire/slot.js';
 import type { SeededRandom } from '../../test/sim/world-random.js';

@@ -1,8 +1,9 @@
 /** A simulated cluster in which each node has the same users and load, and which counts what the nodes send each other. */
-import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
-import { REPORT_INTERVAL_MS } from '../../lib/core/peer-network.js';
-import { ALL_GRANTS } from '../../lib/core/session/grants.js';
-import type { AppendResult } from '../../lib/core/types.js';
+
+import { REPORT_INTERVAL_MS } from '../../lib/core/cluster/peer-network.js';
+import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
+import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
+import type { AppendResult } from '../../lib/wire/entry/entry.js';
 import { LAN } from '../../test/sim/network-options.js';
 import { World } from '../../test/sim/world.js';
 import { SeededRandom } from '../../test/sim/world-random.js';

@@ -1,6 +1,6 @@
 /** `npm run bench:traffic`: counts the frames, bytes and function calls of simulated nodes for a message, at several sizes. */
 import { Command } from 'commander';
-import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
+import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
 import { oneOrMore, run, wholeNumber } from '../harness/command.js';
 import { type Entrance, LoadedCluster, type TrafficLoad } from './cluster.js';
 import { shareLayouts } from './shared-layouts.js';

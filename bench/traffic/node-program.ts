@@ -2,11 +2,12 @@
  * The real node core as a simulated program that works in turns of a fixed length. A turn handles what has arrived before it began,
  * and sends one frame to each peer at its end. The simulator's other programs end a turn after each input, so they never batch.
  */
-import type { NodePorts } from '../../lib/core/api.js';
-import type { ChannelsOptions } from '../../lib/core/channel/options.js';
-import { TIMINGS } from '../../lib/core/membership/options.js';
-import type { DialFailure } from '../../lib/core/membership/types.js';
-import { Core } from '../../lib/core/node.js';
+
+import { TIMINGS } from '../../lib/core/cluster/membership/options.js';
+import type { DialFailure } from '../../lib/core/cluster/membership/types.js';
+import { Core } from '../../lib/core/core.js';
+import type { NodePorts } from '../../lib/core/host/ports.js';
+import type { ChannelsOptions } from '../../lib/core/log/options.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import {
   fakeSignature,

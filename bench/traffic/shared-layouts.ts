@@ -1,5 +1,5 @@
 /** All nodes compute the same tables, which takes a hundred simulated nodes a minute of CPU time unless they share the work. */
-import { type Layout, LayoutCache } from '../../lib/core/table/layout.js';
+import { type Layout, LayoutCache } from '../../lib/core/cluster/table/layout.js';
 
 /** Computes each layout once from now on. Tables stay the same but are ready sooner, so earlier runs shift the counts slightly. */
 export function shareLayouts(): void {

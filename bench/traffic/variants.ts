@@ -1,5 +1,5 @@
 /** Other ways to place and send copies (docs/design/table.md#copysets), and what they do to failures and joins. Owners stay as they are. */
-import { buildTable, type Table } from '../../lib/core/table/table.js';
+import { buildTable, type Table } from '../../lib/core/cluster/table/table.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { idOfNumber } from '../../test/sim/membership/member-program.js';
 

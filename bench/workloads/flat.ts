@@ -3,7 +3,7 @@
  * The app publishes at every node, at the owner of each channel as `publisher()` does, and then at one node only.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ChannelLocation } from '../../lib/core/api.js';
+import type { ChannelLocation } from '../../lib/core/cluster/cluster-info.js';
 import type { Figures, Testbed } from '../harness/testbed.js';
 import { floodUntilWarm } from './unicast.js';
 import type { Workload } from './workload.js';

@@ -1,7 +1,7 @@
 /** The nodes of the demo: real processes on this machine, started, drained and killed by the user or according to the load. */
 import { CommandError } from '../../lib/cli/failure.js';
-import { killAll, type NodeProcess, nodeCommand, startNodeProcess } from '../../lib/cli/processes.js';
 import type { ScaledNodes } from '../../lib/cli/scaler.js';
+import { killAll, type NodeProcess, nodeCommand, startNodeProcess } from '../../lib/cli/start/processes.js';
 import { colourIndex } from './page/palette.js';
 import type { NodeStatus, PulseNode } from './page/pulse.js';
 

@@ -1,8 +1,8 @@
 /** Checks names, texts and durations on the command line, before anything is sent. */
 
+import { HalodError } from '../base/errors.js';
 import { DAY } from '../config/kinds.js';
 import { readValue } from '../config/values.js';
-import { HalodError } from '../wire/errors.js';
 import { checkChannel, checkId, checkUser } from '../wire/names.js';
 import { UsageError } from './failure.js';
 

@@ -2,7 +2,7 @@
  * Errors of commands, and their exit codes. An error is printed as one line with its code on stderr, or with --json as one JSON
  * object on stdout. If DEBUG is set, unexpected errors also show their stack trace.
  */
-import { HalodError } from '../wire/errors.js';
+import { HalodError } from '../base/errors.js';
 
 export const EXIT = { done: 0, failed: 1, usage: 2 } as const;
 

@@ -1,5 +1,5 @@
 /** `halod groups`: the groups of workers, and how far behind each is. */
-import type { GroupInfo } from '../wire/groups.js';
+import type { GroupInfo } from '../wire/client/groups.js';
 import { escaped, formatCount, formatTable, printJson, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
 

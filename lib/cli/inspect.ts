@@ -1,5 +1,6 @@
 /** `halod channels`, `halod users` and `halod why`: what goes on inside the whole cluster. */
-import type { WireMessage } from '../wire/client.js';
+
+import { formatAge, formatSize } from '../base/units.js';
 import {
   CHANNEL_SORTS,
   type ChannelInfo,
@@ -10,8 +11,8 @@ import {
   type UserIncident,
   type UserInfo,
   type UserList,
-} from '../wire/inspection.js';
-import { formatAge, formatSize } from '../wire/units.js';
+} from '../wire/client/inspection.js';
+import type { WireMessage } from '../wire/messages.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
 import { exactJson, parseWithLongNumbers } from './long-numbers.js';

@@ -1,6 +1,7 @@
 /** `halod key`: derives a limited key from the API key, without asking a node. */
+
+import { HalodError } from '../base/errors.js';
 import { claimOf, deriveKey } from '../node/auth/limited-key.js';
-import { HalodError } from '../wire/errors.js';
 import { UsageError } from './failure.js';
 import { printJson, printLine } from './output.js';
 

@@ -1,5 +1,5 @@
 /** `halod locate`: shows which nodes own a channel and hold its copies, from the table of the node that is asked. */
-import type { ChannelLocation } from '../core/api.js';
+import type { ChannelLocation } from '../core/cluster/cluster-info.js';
 import { checkArgument } from './arguments.js';
 import { colour, escaped, printJson, printLine } from './output.js';
 import { type CommonOptions, call, pathOf } from './request.js';

@@ -5,14 +5,14 @@
  */
 import { createRequire } from 'node:module';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
+import { LIMITS } from '../base/limits.js';
+import { suggestion } from '../base/nearest.js';
 import type { OptionSpec } from '../config/kinds.js';
 import { OPTION_GROUPS } from '../config/options.js';
 import { formatBytes, formatDuration } from '../config/values.js';
-import { LIMITS } from '../wire/limits.js';
-import { suggestion } from '../wire/nearest.js';
 import { EXIT, UsageError } from './failure.js';
-import { holdHangups } from './hangup.js';
 import { escapedLines, printJson, reportFailure } from './output.js';
+import { holdHangups } from './start/hangup.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
 
@@ -85,7 +85,7 @@ SIGHUP reads secrets and certificates again, from their files and the config fil
   .action(async (options: Record<string, unknown>, command: Command) => {
     // an unknown command arrives as an argument of this default command, which takes none
     if (command.args.length > 0) throw unknownCommand(command.args[0]!);
-    const { runStart } = await import('./start.js');
+    const { runStart } = await import('./start/start.js');
     process.exitCode = await runStart(givenFlags(command), options['config'] as string | undefined);
   });
 
@@ -106,7 +106,7 @@ program
   .option('--json', 'print one JSON object per line')
   .addHelpText('after', '\nCtrl-C stops all of them. Set other options of halod start in the environment.')
   .hook('preAction', holdHangups)
-  .action(lazy('runCluster', () => import('./cluster.js')));
+  .action(lazy('runCluster', () => import('./start/cluster.js')));
 
 withCommonOptions(program.command('publish'))
   .description('publish one message to a channel and wait until it is stored')
@@ -199,7 +199,7 @@ withCommonOptions(program.command('backup'))
   .description('write the history and the revocations of all nodes to a file; fails if anything may be missing')
   .argument('<FILE>', 'the file; - is standard output')
   .option('--partial', 'save what the nodes that answer have, even if messages may be missing')
-  .action(lazy('runBackup', () => import('./backup.js')));
+  .action(lazy('runBackup', () => import('./backup/backup.js')));
 
 program
   .command('restore')
@@ -207,7 +207,7 @@ program
   .argument('<FILE>', 'a file written by halod backup')
   .requiredOption('--data <DIR>', 'the --data of the node')
   .option('--json', 'print one JSON object')
-  .action(lazy('runRestore', () => import('./restore.js')));
+  .action(lazy('runRestore', () => import('./backup/restore.js')));
 
 withCommonOptions(program.command('disconnect'))
   .description('end all connections of a user, on all nodes; the user may connect again')

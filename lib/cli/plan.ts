@@ -3,11 +3,11 @@
  * asks a node for the members and computes the new table itself.
  */
 
+import { LIMITS } from '../base/limits.js';
 import { DEFAULTS } from '../config/options.js';
-import { isLive } from '../core/membership/types.js';
-import { type ChangePlan, type PlannedChange, planChange } from '../core/table/plan.js';
-import type { TableMember } from '../core/table/types.js';
-import { LIMITS } from '../wire/limits.js';
+import { isLive } from '../core/cluster/membership/types.js';
+import { type ChangePlan, type PlannedChange, planChange } from '../core/cluster/table/plan.js';
+import type { TableMember } from '../core/cluster/table/types.js';
 import { UsageError } from './failure.js';
 import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster, nodeUrl } from './request.js';

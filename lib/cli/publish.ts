@@ -2,12 +2,12 @@
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
+import { HalodError } from '../base/errors.js';
+import { LIMITS } from '../base/limits.js';
+import { ceilingMs } from '../base/retry.js';
 import { LineDecoder } from '../config/text.js';
-import type { PublishedResult } from '../wire/client.js';
-import { HalodError } from '../wire/errors.js';
-import { LIMITS } from '../wire/limits.js';
+import type { PublishedResult } from '../wire/messages.js';
 import { checkSize } from '../wire/payload.js';
-import { ceilingMs } from '../wire/retry.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, type Failure, UsageError } from './failure.js';
 import { colour, countOf, escaped, formatCount, note, printJson, printLine } from './output.js';

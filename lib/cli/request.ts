@@ -1,7 +1,7 @@
 /** Calls to a node's HTTP interface. Each failed call throws a CommandError. */
 
 import { nodeUrlOf } from '../config/node-url.js';
-import type { ClusterInfo, NodeInfo } from '../core/api.js';
+import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
 import { targetOf } from '../wire/queries.js';
 import { CommandError, UsageError } from './failure.js';
 

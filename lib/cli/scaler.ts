@@ -3,7 +3,7 @@
  * Missing nodes are started together, which moves fewer clients than starting them one by one. Superfluous nodes leave one
  * at a time.
  */
-import type { WantedNodes } from '../core/scaling/cluster-load.js';
+import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
 import { CommandError } from './failure.js';
 import { getCluster } from './request.js';
 

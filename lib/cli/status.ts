@@ -1,7 +1,7 @@
 /** `halod status`: shows the nodes, sources and groups of a cluster, as one node sees them. */
 
-import { isLive } from '../core/membership/types.js';
-import type { WantedNodes } from '../core/scaling/cluster-load.js';
+import { isLive } from '../core/cluster/membership/types.js';
+import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { formatGroups, getGroups } from './groups.js';
 import { colour, countOf, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';

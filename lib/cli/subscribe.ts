@@ -1,14 +1,14 @@
 /** `halod subscribe`: prints messages as they arrive, across reconnects to any node, until Ctrl-C or --count. */
 
+import { HalodError } from '../base/errors.js';
 import { Client } from '../client/client.js';
 import { NODE } from '../client/node-platform.js';
-import { isStartWord } from '../wire/after.js';
-import type { MissedMessages } from '../wire/backlog.js';
+import type { MissedMessages } from '../reader/backlog.js';
 import { encodeBase64 } from '../wire/base64.js';
-import type { WireMessage } from '../wire/client.js';
-import { HalodError } from '../wire/errors.js';
-import { parsePlace } from '../wire/pattern-position.js';
-import { parsePosition } from '../wire/position.js';
+import type { WireMessage } from '../wire/messages.js';
+import { isStartWord } from '../wire/position/after.js';
+import { parsePlace } from '../wire/position/pattern-position.js';
+import { parsePosition } from '../wire/position/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
 import { exactJson, exactText, parseWithLongNumbers } from './long-numbers.js';

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { stripVTControlCharacters as plain } from 'node:util';
-import { isLive } from '../core/membership/types.js';
+import { isLive } from '../core/cluster/membership/types.js';
 import { readDurationMs } from './arguments.js';
 import { CommandError } from './failure.js';
 import { colour, printJson } from './output.js';

@@ -6,9 +6,9 @@
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Client, connect } from '../client/index.js';
-import type { ChannelLocation } from '../core/api.js';
-import { isLive } from '../core/membership/types.js';
-import type { PublishedResult } from '../wire/client.js';
+import type { ChannelLocation } from '../core/cluster/cluster-info.js';
+import { isLive } from '../core/cluster/membership/types.js';
+import type { PublishedResult } from '../wire/messages.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError } from './failure.js';
 import { colour, countOf, escaped, formatTable, note, printJson, printLine } from './output.js';

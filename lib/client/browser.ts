@@ -17,9 +17,9 @@ export function publisher(urls: string | readonly string[], options?: PublisherO
   return new Publisher(WEB, urls, options);
 }
 
-export type { PresentMember, PublishedResult, PublishOutcome, WireMessage as Message } from '../wire/client.js';
-export { EXPLAINED_ERRORS as ERRORS } from '../wire/error-meanings.js';
-export { type ErrorBody, type ErrorCode, HalodError } from '../wire/errors.js';
+export { EXPLAINED_ERRORS as ERRORS } from '../base/error-meanings.js';
+export { type ErrorBody, type ErrorCode, HalodError } from '../base/errors.js';
+export type { PresentMember, PublishedResult, PublishOutcome, WireMessage as Message } from '../wire/messages.js';
 export type {
   ChannelPattern,
   History,

@@ -3,10 +3,11 @@
  * iterator was too slow. It first gets the missing messages from the history, and then those that arrived meanwhile.
  * Its own `ChannelReader` drops the messages that it already has, or that lie before its start.
  */
-import { isStartWord } from '../wire/after.js';
-import type { After, ListedDeletion, WireMessage } from '../wire/client.js';
-import { HalodError } from '../wire/errors.js';
-import { PUBLIC_LIMITS } from '../wire/public-limits.js';
+
+import { HalodError } from '../base/errors.js';
+import { PUBLIC_LIMITS } from '../base/public-limits.js';
+import type { After, ListedDeletion, WireMessage } from '../wire/messages.js';
+import { isStartWord } from '../wire/position/after.js';
 import type { History } from '../wire/queries.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientGap } from './core/ports.js';

@@ -2,9 +2,10 @@
  * The value of each key of a channel, for the subscriptions with the option `state`. It is read from the history in pages, and
  * then follows the channel's messages.
  */
-import type { WireMessage } from '../wire/client.js';
-import type { HalodError } from '../wire/errors.js';
-import { isLostName, parsePosition } from '../wire/position.js';
+
+import type { HalodError } from '../base/errors.js';
+import type { WireMessage } from '../wire/messages.js';
+import { isLostName, parsePosition } from '../wire/position/position.js';
 import type { History } from '../wire/queries.js';
 import { KeyValues } from './core/key-values.js';
 import { CLIENT_LIMITS } from './core/limits.js';

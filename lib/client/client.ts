@@ -1,13 +1,14 @@
 /** The client for applications: promises, events and iterators on top of the core. */
 /// <reference lib="esnext.disposable" preserve="true" />
-import { startWithLast } from '../wire/after.js';
-import { gapError, warnUnheard } from '../wire/backlog.js';
-import type { After, PublishedResult, WireMessage } from '../wire/client.js';
-import { withEdit } from '../wire/edits.js';
-import { type ErrorBody, HalodError } from '../wire/errors.js';
+
+import { type ErrorBody, HalodError } from '../base/errors.js';
+import { PUBLIC_LIMITS } from '../base/public-limits.js';
+import { gapError, warnUnheard } from '../reader/backlog.js';
+import { withEdit } from '../reader/edits.js';
+import type { After, PublishedResult, WireMessage } from '../wire/messages.js';
 import { checkChannel, checkUser } from '../wire/names.js';
 import { checkState } from '../wire/payload.js';
-import { PUBLIC_LIMITS } from '../wire/public-limits.js';
+import { startWithLast } from '../wire/position/after.js';
 import type { ChannelPattern, ForPattern, History, HistoryOptions, PatternOptions, Presence } from '../wire/queries.js';
 import { ChannelMembers } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';

@@ -1,2 +1,2 @@
 /** For the React hooks, which may import only from the client. */
-export { withEdit } from '../wire/edits.js';
+export { withEdit } from '../reader/edits.js';

@@ -17,7 +17,7 @@ export function publisher(urls: string | readonly string[], options?: PublisherO
   return new ServerPublisher(urls, options);
 }
 
-export type { Consumer } from '../wire/consumer.js';
-export type { ConsumeOptions, GroupChannels, GroupGap } from '../wire/groups.js';
+export type { Consumer } from '../reader/consumer.js';
+export type { ConsumeOptions, GroupChannels, GroupGap } from '../wire/client/groups.js';
 export * from './browser.js';
 export type { ServerPublisher as Publisher };

@@ -1,5 +1,5 @@
 /** Stands in for a `CatchUp`, whose code is loaded on demand. Calls are queued until it has loaded. */
-import type { After } from '../wire/client.js';
+import type { After } from '../wire/messages.js';
 import type { CatchUp } from './catch-up.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { ExportedChannel } from './core/ports.js';

@@ -1,5 +1,5 @@
 /** Loads the parts of the client that few pages need. In a browser that is a download, which may fail. */
-import { ceilingMs } from '../wire/retry.js';
+import { ceilingMs } from '../base/retry.js';
 
 const RETRY_BASE_MS = 200;
 const RETRY_CAP_MS = 5_000;

@@ -1,7 +1,8 @@
 /** The options of `connect` and `publisher`. */
-import type { PublishItem } from '../wire/client.js';
-import { type ErrorBody, HalodError } from '../wire/errors.js';
+
+import { type ErrorBody, HalodError } from '../base/errors.js';
 import { kindOf } from '../wire/message-kind.js';
+import type { PublishItem } from '../wire/messages.js';
 import { checkChannel, checkId, checkKey } from '../wire/names.js';
 import { encodeData } from '../wire/payload.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
@@ -151,7 +152,7 @@ export function checkOptions(options: object, known: readonly string[]): void {
     if (known.includes(name) || unknownOptions.has(name + known)) continue;
     remember(unknownOptions, name + known, true, CLIENT_LIMITS.deferredMax);
     load(
-      () => import('../wire/misspelling.js'),
+      () => import('../base/misspelling.js'),
       (failures) => failures < LOAD_FAILURES_MAX,
     ).then(
       ({ warnOfMisspellings }) => warnOfMisspellings([name], known),

@@ -1,6 +1,7 @@
 /** Runs the `Outbox` of a client, and turns what it reports into the client's events. Loaded only with the option `outbox`. */
-import { warnUnheard } from '../wire/backlog.js';
-import { HalodError } from '../wire/errors.js';
+
+import { HalodError } from '../base/errors.js';
+import { warnUnheard } from '../reader/backlog.js';
 import type { ClientCore } from './core/core.js';
 import { dataOf, Outbox, userOf } from './core/outbox.js';
 import type { PublishDone } from './core/ports.js';

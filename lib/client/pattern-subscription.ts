@@ -1,5 +1,5 @@
 /** A subscription to all channels that match a pattern. The code that runs it is loaded on demand. */
-import type { WireMessage } from '../wire/client.js';
+import type { WireMessage } from '../wire/messages.js';
 import type { PatternEvents, PatternState } from '../wire/queries.js';
 import { Emitter } from './emitter.js';
 

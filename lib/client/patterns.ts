@@ -1,21 +1,22 @@
 /** Connects a subscription to a pattern with its client. Only pages that read a pattern load this code. */
-import type { WireMessage } from '../wire/client.js';
-import { HalodError } from '../wire/errors.js';
+
+import { HalodError } from '../base/errors.js';
+import { type PatternHost, PatternReader, pause } from '../reader/pattern-reader.js';
 import {
   checkPattern,
   PATTERN_PACE_MS,
   type PageAnswer,
   type PageQuestion,
   warnOfIgnoredOptions,
-} from '../wire/pattern-pages.js';
-import { type PatternHost, PatternReader, pause } from '../wire/pattern-reader.js';
+} from '../wire/client/pattern-pages.js';
+import type { WireMessage } from '../wire/messages.js';
 import type { PatternOptions } from '../wire/queries.js';
 import type { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientState } from './core/ports.js';
 import type { PatternSubscription } from './pattern-subscription.js';
 
-export { hintAtPatterns } from '../wire/pattern-pages.js';
+export { hintAtPatterns } from '../wire/client/pattern-pages.js';
 
 /** With many patterns a client asks for at most 100 pages a second, a tenth of a user's default `--user-message-rate`. */
 const PACE_MS = 10;

@@ -1,5 +1,5 @@
 /** What differs between the platforms that the client runs on. The entry of the package chooses one. */
-import { HalodError } from '../wire/errors.js';
+import { HalodError } from '../base/errors.js';
 import type { TransportName } from './transports/transport.js';
 
 /** The part of a WebSocket that the client uses. */

@@ -3,10 +3,11 @@
  * answer for each. For speed, `send` takes one object and one callback. Only `publish` and `publishMany` create promises.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
-import { warnUnheard } from '../wire/backlog.js';
-import type { PublishedResult, PublishOutcome } from '../wire/client.js';
-import { HalodError } from '../wire/errors.js';
-import { checkKeyOptions } from '../wire/key-fields.js';
+
+import { HalodError } from '../base/errors.js';
+import { warnUnheard } from '../reader/backlog.js';
+import { checkKeyOptions } from '../wire/client/key-fields.js';
+import type { PublishedResult, PublishOutcome } from '../wire/messages.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
 import {
   checkOptions,

@@ -1,16 +1,16 @@
 /** The publisher in Node, Bun and Deno, which can also work for a group. Pages do not load this. */
 import type { RequestOptions } from 'node:http';
-import type { WireMessage } from '../wire/client.js';
-import { Consumer, type GroupLink } from '../wire/consumer.js';
-import { type ErrorBody, HalodError } from '../wire/errors.js';
+import { type ErrorBody, HalodError } from '../base/errors.js';
+import { TIMEOUTS } from '../base/timeouts.js';
+import { Consumer, type GroupLink } from '../reader/consumer.js';
 import {
   type ConsumeOptions,
   GROUP_PREFIX,
   type GroupBatch,
   type GroupChannels,
   type WorkHandler,
-} from '../wire/groups.js';
-import { TIMEOUTS } from '../wire/timeouts.js';
+} from '../wire/client/groups.js';
+import type { WireMessage } from '../wire/messages.js';
 import { NODE } from './node-platform.js';
 import { checkUrls, type PublisherOptions } from './options.js';
 import { Publisher } from './publisher.js';

@@ -1,5 +1,5 @@
 /** The subscriptions of the application to one channel, which the client reads only once for all of them. */
-import type { After, WireMessage } from '../wire/client.js';
+import type { After, WireMessage } from '../wire/messages.js';
 import type { Presence } from '../wire/queries.js';
 import type { CatchUp } from './catch-up.js';
 import type { ChannelState } from './channel-state.js';

@@ -1,5 +1,5 @@
 /** The connections that carry the packets of a socket to a node: a WebSocket, or requests over HTTP. */
-import { type PacketHead, POLL_WAIT_MS, SOCKET_SUBPROTOCOL } from '../wire/socket-stream.js';
+import { type PacketHead, POLL_WAIT_MS, SOCKET_SUBPROTOCOL } from '../wire/client/socket-stream.js';
 import type { Platform, PlatformSocket } from './platform.js';
 
 export interface LinkPorts {

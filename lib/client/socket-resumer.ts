@@ -8,7 +8,7 @@ import {
   type SocketPacket,
   StreamEnd,
   WINDOW_BYTES,
-} from '../wire/socket-stream.js';
+} from '../wire/client/socket-stream.js';
 import type { ClientOptions } from './options.js';
 import type { Platform } from './platform.js';
 import { type Link, type LinkPorts, overHttp, overWebSocket } from './socket-links.js';

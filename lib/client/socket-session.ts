@@ -1,5 +1,5 @@
 /** The code behind a socket of `client.openSocket`: its methods, events and streams. */
-import { WINDOW_BYTES } from '../wire/socket-stream.js';
+import { WINDOW_BYTES } from '../wire/client/socket-stream.js';
 import type { ClientState } from './core/ports.js';
 import { type ResumerHost, SocketResumer } from './socket-resumer.js';
 

@@ -2,8 +2,8 @@
  * A subscription of the application to one channel, with events, async iterators, or both. Messages that arrive while
  * there is neither a listener nor an iterator are kept for the first one.
  */
-import { Backlog, gapError, type Unread, warnUnheard } from '../wire/backlog.js';
-import type { After, PresentMember, PublishedResult, WireMessage } from '../wire/client.js';
+import { Backlog, gapError, type Unread, warnUnheard } from '../reader/backlog.js';
+import type { After, PresentMember, PublishedResult, WireMessage } from '../wire/messages.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientCore } from './core/core.js';

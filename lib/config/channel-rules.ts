@@ -1,6 +1,6 @@
 /** The option `channels`: other history limits, or no presence, for channels whose names match a pattern. */
-import { LIMITS } from '../wire/limits.js';
-import { suggestion } from '../wire/nearest.js';
+import { LIMITS } from '../base/limits.js';
+import { suggestion } from '../base/nearest.js';
 import { duration, flag, integer, KiB, MiB, type OptionKind, SECOND, YEAR } from './kinds.js';
 import { type ChannelPatterns, OptionError, type StandardSchema } from './options.js';
 import { readValue } from './values.js';

@@ -2,8 +2,8 @@
  * Checks the given options and fills in the defaults, both for `createNode` and for the command line, whose texts are
  * converted before. Sizes are in bytes and times in milliseconds.
  */
-import { LIMITS } from '../wire/limits.js';
-import { suggestion } from '../wire/nearest.js';
+import { LIMITS } from '../base/limits.js';
+import { suggestion } from '../base/nearest.js';
 import { readChannelPatterns } from './channel-rules.js';
 import type { OptionSpec } from './kinds.js';
 import { Networks } from './networks.js';

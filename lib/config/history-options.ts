@@ -1,5 +1,5 @@
 /** Options for how much history is kept, and where. */
-import { LIMITS } from '../wire/limits.js';
+import { LIMITS } from '../base/limits.js';
 import { duration, integer, KiB, MiB, option, SECOND, text, YEAR } from './kinds.js';
 
 export const HISTORY_OPTIONS = [

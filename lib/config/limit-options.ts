@@ -1,5 +1,5 @@
 /** Limits on how fast a node accepts clients, and on what a single user, a single IP address or all slow clients may use. */
-import { LIMITS } from '../wire/limits.js';
+import { LIMITS } from '../base/limits.js';
 import { integer, MiB, option } from './kinds.js';
 
 export const LIMIT_OPTIONS = [

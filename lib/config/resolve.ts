@@ -3,8 +3,8 @@
  * file, and the file over the default. An unknown name is an error that suggests the nearest one.
  */
 
-import { LIMITS } from '../wire/limits.js';
-import { suggestion } from '../wire/nearest.js';
+import { LIMITS } from '../base/limits.js';
+import { suggestion } from '../base/nearest.js';
 import { completeOptions } from './complete.js';
 import type { OptionSpec } from './kinds.js';
 import { environmentName, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';

@@ -1,5 +1,5 @@
 /** Checks the option `sources`. */
-import { suggestion } from '../wire/nearest.js';
+import { suggestion } from '../base/nearest.js';
 import { OptionError } from './options.js';
 import type { SourceOptions } from './source.js';
 import { parseSourceUrl } from './source-url.js';

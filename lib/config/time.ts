@@ -1,5 +1,5 @@
 /** Reads a point in time. Only forms that mean the same in every country and time zone are accepted. */
-import { HalodError } from '../wire/errors.js';
+import { HalodError } from '../base/errors.js';
 import { YEAR } from './kinds.js';
 
 /** Smaller numbers are more likely a date such as 20261225, or a duration, than a time before September 2001. */

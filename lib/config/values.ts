@@ -2,7 +2,7 @@
  * Reads the values of options from text (flags, environment), JSON or `createNode`. An invalid value is an error that says
  * what is valid; nothing is guessed.
  */
-import { LIMITS } from '../wire/limits.js';
+import { LIMITS } from '../base/limits.js';
 import type { OptionKind, OptionSpec } from './kinds.js';
 import { OptionError } from './options.js';
 

@@ -1,7 +1,8 @@
 /** The list of channels, and the view of one. */
-import type { WireMessage } from '../wire/client.js';
-import type { ChannelInfo, ChannelList } from '../wire/inspection.js';
-import { formatAge, formatSize } from '../wire/units.js';
+
+import { formatAge, formatSize } from '../base/units.js';
+import type { ChannelInfo, ChannelList } from '../wire/client/inspection.js';
+import type { WireMessage } from '../wire/messages.js';
 import { apiKey, call, get, withQuery } from './api.js';
 import { countOf } from './cluster.js';
 import { byId, type Content, element, formatClock, formatNumber, jsonElement, link, show, table } from './text.js';

@@ -1,7 +1,7 @@
 /** The charts of the last five minutes, with the joins, drains and failures of nodes marked on them. */
 import uPlot from 'uplot';
-import type { TrendMark, TrendSample, Trends } from '../wire/inspection.js';
-import { formatSize } from '../wire/units.js';
+import { formatSize } from '../base/units.js';
+import type { TrendMark, TrendSample, Trends } from '../wire/client/inspection.js';
 import { byId, element, formatClock, formatNumber, show } from './text.js';
 
 const SHOWN_MS = 300_000;

@@ -1,5 +1,5 @@
 /** What the parts of the console share. */
-import type { NodeInfo } from '../core/api.js';
+import type { NodeInfo } from '../core/cluster/cluster-info.js';
 
 export function isLive({ state }: NodeInfo): boolean {
   return ['alive', 'suspect', 'draining', 'joining'].includes(state);

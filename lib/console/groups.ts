@@ -1,5 +1,5 @@
 /** The list of the groups of workers. */
-import type { GroupInfo } from '../wire/groups.js';
+import type { GroupInfo } from '../wire/client/groups.js';
 import { get } from './api.js';
 import { element, formatNumber, link, show, table } from './text.js';
 import { addressOf, channelLink, joined, type OpenView } from './view.js';

@@ -1,5 +1,5 @@
 /** Says whether a cluster is healthy and, if not, what its operator should do. */
-import type { ClusterInfo } from '../core/api.js';
+import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { countOf, isLive } from './cluster.js';
 

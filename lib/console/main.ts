@@ -1,5 +1,5 @@
 /** The web console of a node: chooses the view by the address, and refreshes it and the cluster's health. It only uses public calls. */
-import type { ClusterInfo } from '../core/api.js';
+import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { apiKey, get, RefusedCall, setApiKey } from './api.js';
 import { openChannel, openChannels } from './channels.js';

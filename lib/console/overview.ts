@@ -1,6 +1,6 @@
 /** The first view, with the charts, the nodes and the latest problems of users; and the view of the sources. */
-import type { ClusterInfo, NodeInfo } from '../core/api.js';
-import type { Trends, UserList } from '../wire/inspection.js';
+import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
+import type { Trends, UserList } from '../wire/client/inspection.js';
 import { get } from './api.js';
 import { openCharts, samplesWantedAfter } from './charts.js';
 import { countOf, isLive } from './cluster.js';

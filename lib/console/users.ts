@@ -1,7 +1,8 @@
 /** The list of users, and the view of one. */
-import type { RevocationResult } from '../core/access/spread.js';
-import type { Explanation, UserInfo, UserList } from '../wire/inspection.js';
-import { formatAge, formatSize } from '../wire/units.js';
+
+import { formatAge, formatSize } from '../base/units.js';
+import type { RevocationResult } from '../core/clients/access/spread.js';
+import type { Explanation, UserInfo, UserList } from '../wire/client/inspection.js';
 import { call, get } from './api.js';
 import { countOf } from './cluster.js';
 import { element, formatNumber, show, table } from './text.js';

@@ -1,8 +1,9 @@
 /** What the views of the console share. Each has a `<template>` of its name, and an address such as `#/channel?name=room:1`. */
-import type { ClusterInfo } from '../core/api.js';
+
+import { formatAge } from '../base/units.js';
+import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import type { SourceStatus } from '../node/sources/status.js';
-import type { ClusterWide, UserIncident } from '../wire/inspection.js';
-import { formatAge } from '../wire/units.js';
+import type { ClusterWide, UserIncident } from '../wire/client/inspection.js';
 import { withQuery } from './api.js';
 import { byId, type Content, element, link, show, table } from './text.js';
 

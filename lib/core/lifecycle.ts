@@ -3,15 +3,15 @@
  * copies of its slots and its clients have moved. The node announces each step itself, with a signed record.
  */
 
-import { TIMEOUTS } from '../wire/timeouts.js';
-import type { DrainProgress, NodeState } from './api.js';
-import type { ClusterParts } from './cluster-parts.js';
-import type { Handover, Unconfirmed } from './handover.js';
-import { expectsNoOthers, leavingMembers, type SavedMembership } from './membership/memory.js';
-import { isLive, type Member } from './membership/types.js';
-import type { ChannelPresence } from './presence/presence.js';
-import type { SessionMoves } from './session/session-moves.js';
-import type { Sessions } from './session/sessions.js';
+import { TIMEOUTS } from '../base/timeouts.js';
+import type { SessionMoves } from './clients/session/session-moves.js';
+import type { Sessions } from './clients/session/sessions.js';
+import { expectsNoOthers, leavingMembers, type SavedMembership } from './cluster/membership/memory.js';
+import { isLive, type Member } from './cluster/membership/types.js';
+import type { ClusterParts } from './delivery/parts.js';
+import type { ChannelPresence } from './features/presence/presence.js';
+import type { DrainProgress, NodeState } from './host/ports.js';
+import type { Handover, Unconfirmed } from './log/replication/handover.js';
 
 export const LIFECYCLE_TIMES = {
   /** A joiner that has not copied everything, and has made no progress for this long, joins anyway and gets the rest later. */

@@ -1,12 +1,12 @@
 /** Passes each message from a peer to the part of this node that handles it. */
 import type { NodeId } from '../wire/ids.js';
-import { decodeMembership } from '../wire/membership.js';
-import { decodePattern, PATTERNS_FROM } from '../wire/patterns.js';
-import { decodePresence, PRESENCE_FROM } from '../wire/presence.js';
-import { decodeReplication, REPLICATION_FROM, type ReplicationMessage } from '../wire/replication.js';
-import { decodeRevocations, REVOCATIONS_FROM } from '../wire/revocations.js';
-import { decodeRouting, type EncodedMessage, ROUTING_FROM, type RoutingMessage } from '../wire/routing.js';
-import { decodeSurvey, SURVEYS_FROM } from '../wire/surveys.js';
+import { decodeMembership } from '../wire/peer/membership.js';
+import { decodePattern, PATTERNS_FROM } from '../wire/peer/patterns.js';
+import { decodePresence, PRESENCE_FROM } from '../wire/peer/presence.js';
+import { decodeReplication, REPLICATION_FROM, type ReplicationMessage } from '../wire/peer/replication.js';
+import { decodeRevocations, REVOCATIONS_FROM } from '../wire/peer/revocations.js';
+import { decodeRouting, type EncodedMessage, ROUTING_FROM, type RoutingMessage } from '../wire/peer/routing.js';
+import { decodeSurvey, SURVEYS_FROM } from '../wire/peer/surveys.js';
 import type { Parts } from './parts.js';
 
 export class PeerInbox {

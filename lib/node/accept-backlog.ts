@@ -1,7 +1,7 @@
 /** Empties the backlog of a port, in which the system keeps the connections that the process has not accepted yet. */
 import type { Server } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { LIMITS } from '../wire/limits.js';
+import { LIMITS } from '../base/limits.js';
 
 /** Node accepts one connection in each turn, so this resolves after a turn without one, or after as many as the backlog holds. */
 export async function acceptBacklog(server: Server): Promise<void> {

@@ -4,9 +4,10 @@
  * and closes the connection with the error that `handleError` returns. The node only stops if it breaks an invariant of its
  * own state, or if it cannot write history, and no input may be able to break an invariant.
  */
-import { InvariantBroken, JournalError } from '../core/errors.js';
-import { plainError } from '../wire/error-meanings.js';
-import { HalodError } from '../wire/errors.js';
+
+import { plainError } from '../base/error-meanings.js';
+import { HalodError } from '../base/errors.js';
+import { InvariantBroken, JournalError } from '../core/runtime/errors.js';
 import type { Log } from './log.js';
 import type { Stats } from './stats.js';
 

@@ -1,8 +1,8 @@
 /** Tells operators what clients and apps ask for in vain. Anyone can cause these warnings, so their number is limited. */
-import type { HalodError } from '../wire/errors.js';
-import { meantName } from '../wire/misspelling.js';
-import { COMMON_NAMES, checkForTypos } from '../wire/nearest.js';
-import { starHint } from '../wire/pattern-pages.js';
+import type { HalodError } from '../base/errors.js';
+import { meantName } from '../base/misspelling.js';
+import { COMMON_NAMES, checkForTypos } from '../base/nearest.js';
+import { starHint } from '../wire/client/pattern-pages.js';
 import type { Stats } from './stats.js';
 
 const REFUSALS_MAX = 20;

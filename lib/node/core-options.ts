@@ -1,15 +1,16 @@
 /** Derives the options of the core and of the links from those of the node. */
+
+import { LIMITS } from '../base/limits.js';
 import { readChannelPatterns } from '../config/channel-rules.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import type { NodeOptions } from '../config/options.js';
-import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../core/channel/options.js';
-import { type MembershipOptions, TIMINGS } from '../core/membership/options.js';
-import type { CoreOptions } from '../core/parts.js';
-import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../core/scaling/options.js';
-import { SOURCE_PREFIX } from '../core/session/grants.js';
-import { TABLE_VERSION } from '../core/table/table.js';
-import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../wire/handshake.js';
-import { LIMITS } from '../wire/limits.js';
+import { type MembershipOptions, TIMINGS } from '../core/cluster/membership/options.js';
+import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../core/cluster/scaling/options.js';
+import { TABLE_VERSION } from '../core/cluster/table/table.js';
+import { SOURCE_PREFIX } from '../core/delivery/grants.js';
+import type { CoreOptions } from '../core/host/options.js';
+import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../core/log/options.js';
+import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../wire/peer/handshake.js';
 import type { Identity } from './identity.js';
 import { connectionLimits, descriptorLimit } from './limits/descriptors.js';
 import type { LocalNode } from './links/handshake.js';

@@ -1,13 +1,14 @@
 /** Queries history, state and presence from the core, for HTTP handlers and for the app in whose process the node runs. */
 import { setImmediate } from 'node:timers/promises';
-import type { HistoryResult, ResultCallback } from '../core/api.js';
-import type { PresenceResult } from '../core/presence/types.js';
-import type { SurveyResult } from '../core/surveys.js';
-import type { After } from '../wire/client.js';
-import { type Entry, shownFieldsOf } from '../wire/entry.js';
-import { HalodError } from '../wire/errors.js';
+import { HalodError } from '../base/errors.js';
+import type { SurveyResult } from '../core/clients/surveys.js';
+import type { HistoryResult } from '../core/delivery/history/history-answer.js';
+import type { PresenceResult } from '../core/features/presence/types.js';
+import type { ResultCallback } from '../core/runtime/result.js';
+import { type Entry, shownFieldsOf } from '../wire/entry/entry.js';
+import type { After } from '../wire/messages.js';
+import type { Question } from '../wire/peer/surveys.js';
 import type { Presence } from '../wire/queries.js';
-import type { Question } from '../wire/surveys.js';
 import { areInDebt, type Quota } from './limits/quota.js';
 import type { NodeContext } from './node-context.js';
 

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { completeOptions, usesTokens } from '../config/complete.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
 import { readEnvironment } from '../config/resolve.js';
-import { Core } from '../core/node.js';
+import { Core } from '../core/core.js';
 import { coreOptions } from './core-options.js';
 import {
   type AppServer,

@@ -3,9 +3,9 @@
  * reach the other servers. A client that has reached this server under its own address does, so it is given their URLs.
  */
 import type { IncomingMessage } from 'node:http';
+import { LIMITS } from '../base/limits.js';
 import { isLoopback } from '../config/complete.js';
-import type { DirectUrlOf } from '../core/session/types.js';
-import { LIMITS } from '../wire/limits.js';
+import type { DirectUrlOf } from '../core/clients/session/types.js';
 
 const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip'];
 

@@ -2,11 +2,11 @@
 import cluster from 'node:cluster';
 import type { Server as HttpServer, IncomingMessage } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
+import { HalodError } from '../base/errors.js';
 import { isLoopback } from '../config/complete.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import { type NodeOptions, OptionError } from '../config/options.js';
-import type { Action } from '../core/session/types.js';
-import { HalodError } from '../wire/errors.js';
+import type { Action } from '../core/delivery/grants.js';
 
 export type AppServer = HttpServer | HttpsServer;
 

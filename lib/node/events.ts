@@ -1,8 +1,9 @@
 /** The events of a running node. */
 import type { EventEmitter } from 'node:events';
-import type { DrainProgress, NodeInfo, NodeState } from '../core/api.js';
-import type { ChannelEvent, MemberEvent, PresenceEvent, Snapshot, UserEvent } from '../core/presence/types.js';
-import type { WireMessage } from '../wire/client.js';
+import type { NodeInfo } from '../core/cluster/cluster-info.js';
+import type { ChannelEvent, MemberEvent, PresenceEvent, Snapshot, UserEvent } from '../core/features/presence/types.js';
+import type { DrainProgress, NodeState } from '../core/host/ports.js';
+import type { WireMessage } from '../wire/messages.js';
 
 export interface NodeEvents {
   state: [NodeState];

@@ -1,7 +1,7 @@
 /** Finds the rules of the option `channels` that never apply, because an earlier pattern matches all of their channels. */
 import { readChannelPatterns } from '../config/channel-rules.js';
 import type { ChannelPatterns } from '../config/options.js';
-import { matches } from '../core/pattern.js';
+import { matches } from '../wire/wildcards.js';
 
 /** A warning for each. */
 export function hiddenRules(patterns: ChannelPatterns): string[] {

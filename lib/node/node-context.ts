@@ -1,11 +1,11 @@
 /** The objects that the parts of a running node share. */
 
 import type { NodeOptions } from '../config/options.js';
-import type { Core } from '../core/node.js';
-import type { Random } from '../core/random.js';
-import type { Entry } from '../wire/entry.js';
-import type { AppGate } from './auth/app-gate.js';
+import type { Core } from '../core/core.js';
+import type { Random } from '../core/runtime/random.js';
+import type { Entry } from '../wire/entry/entry.js';
 import type { Authenticator } from './auth/authenticator.js';
+import type { AppGate } from './auth/authorizer.js';
 import type { Origins } from './auth/origin.js';
 import type { PublishChecks } from './auth/publish-checks.js';
 import type { PublishHook } from './auth/publish-hook.js';
@@ -13,7 +13,7 @@ import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
 import type { ClientMistakes } from './client-mistakes.js';
 import type { DirectUrls } from './direct-urls.js';
-import type { GroupDesk } from './groups/group-desk.js';
+import type { GroupDesk } from './groups/group-service.js';
 import type { Trend } from './inspection/trend.js';
 import type { UserLog } from './inspection/user-log.js';
 import type { Quotas } from './limits/quotas.js';

@@ -5,13 +5,13 @@
  */
 
 import type { Duplex } from 'node:stream';
+import { TIMEOUTS } from '../base/timeouts.js';
 import type { NodeOptions, SecretOption } from '../config/options.js';
-import type { NodePorts, NodeState } from '../core/api.js';
-import type { Restored } from '../core/channel/ports.js';
-import { describeEvent } from '../core/events.js';
-import type { Core } from '../core/node.js';
+import { describeEvent } from '../core/cluster/events.js';
+import type { Core } from '../core/core.js';
+import type { NodePorts, NodeState } from '../core/host/ports.js';
+import type { Restored } from '../core/log/ports.js';
 import type { Generation, NodeId } from '../wire/ids.js';
-import { TIMEOUTS } from '../wire/timeouts.js';
 import { AppCalls } from './app/calls.js';
 import { Unreached } from './app/unreached.js';
 import { Webhooks } from './app/webhooks.js';

@@ -1,6 +1,6 @@
 /** Random numbers from node:crypto. They are fetched in blocks, so that a call takes tens of nanoseconds, not a microsecond. */
 import { randomFillSync } from 'node:crypto';
-import type { Random } from '../core/random.js';
+import type { Random } from '../core/runtime/random.js';
 
 const BLOCK_BYTES = 4_096;
 

@@ -3,8 +3,8 @@
  * loop that requested it. It also detects that the process was suspended or blocked for long.
  */
 
-import type { Slices, Work } from '../core/slices.js';
-import { TIMEOUTS } from '../wire/timeouts.js';
+import { TIMEOUTS } from '../base/timeouts.js';
+import type { Slices, Work } from '../core/runtime/slices.js';
 
 const STALL_CHECK_INTERVAL_MS = 1_000;
 

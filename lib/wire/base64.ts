@@ -1,5 +1,5 @@
 /** Base64 for bytes in JSON. Runs in browsers, which have no Buffer. */
-import { HalodError } from './errors.js';
+import { HalodError } from '../base/errors.js';
 
 export function encodeBase64(bytes: Uint8Array): string {
   let text = '';

@@ -2,7 +2,7 @@
  * Writer and reader for the binary formats between nodes. Numbers are unsigned LEB128. A text is its length in bytes × 2
  * (+ 1 if it is not ASCII), then its bytes. The reader checks everything.
  */
-import { MalformedFrame } from './errors.js';
+import { MalformedFrame } from '../base/errors.js';
 import type { LogId } from './ids.js';
 
 /** Undocumented methods behind Buffer.toString: a third faster on short texts, and in Node since 2010. */

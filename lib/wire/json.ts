@@ -4,9 +4,10 @@
  * JSON would break every reader of its channel, and very deep nesting would break encoders. Scanning takes linear time and does
  * not recurse.
  */
+
+import { HalodError } from '../base/errors.js';
+import { LIMITS } from '../base/limits.js';
 import type { BufferWithSlices } from './bytes.js';
-import { HalodError } from './errors.js';
-import { LIMITS } from './limits.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
 

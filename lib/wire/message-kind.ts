@@ -4,7 +4,7 @@
  * what remains of a deleted one, so that its publisher's numbers have no hole. In JSON, a kind is written as one of the
  * `KindFields`.
  */
-import { HalodError } from './errors.js';
+import { HalodError } from '../base/errors.js';
 
 /** Nodes send a kind as its index in this list, counted from 1, so only append to the list. */
 export const MESSAGE_KINDS = ['ephemeral', 'end', 'failure', 'deletion', 'erased'] as const;

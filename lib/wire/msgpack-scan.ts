@@ -2,8 +2,8 @@
  * Scans MessagePack before it is decoded. It refuses everything that could make the decoder allocate or recurse without limit:
  * deep nesting, too many elements, lengths past the end, bytes after it, and extension types (msgpackr compiles code for some).
  */
-import { HalodError } from './errors.js';
-import { LIMITS } from './limits.js';
+import { HalodError } from '../base/errors.js';
+import { LIMITS } from '../base/limits.js';
 
 /** The number of values still to come at each open level; level 0 is the frame. Scans are synchronous, so they can share it. */
 const remaining = new Uint32Array(LIMITS.msgpackDepthMax + 1);

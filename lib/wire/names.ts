@@ -3,8 +3,8 @@
  * well-formed Unicode, because UTF-8 cannot encode a lone surrogate, so other nodes would get a different name. Names
  * are never trimmed or normalized.
  */
-import { type ErrorCode, HalodError } from './errors.js';
-import { PUBLIC_LIMITS } from './public-limits.js';
+import { type ErrorCode, HalodError } from '../base/errors.js';
+import { PUBLIC_LIMITS } from '../base/public-limits.js';
 
 /** The random name under which a publisher numbers its messages. It is written into JSON without escaping. */
 export const PUBLISHER_NAME = /^[A-Za-z0-9_-]{8,32}$/;

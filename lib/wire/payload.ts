@@ -2,10 +2,11 @@
  * What data may be: bytes, or one JSON value of limited size and depth. Data is checked before its message gets a sequence
  * number, so that an invalid message uses up no number.
  */
-import type { Data } from './client.js';
-import { HalodError } from './errors.js';
+
+import { HalodError } from '../base/errors.js';
+import { PUBLIC_LIMITS } from '../base/public-limits.js';
+import type { Data } from './messages.js';
 import { isLongerThan } from './names.js';
-import { PUBLIC_LIMITS } from './public-limits.js';
 
 /** Built-in types whose content JSON.stringify drops or garbles. Their names also work for values of another realm. */
 const NOT_JSON =

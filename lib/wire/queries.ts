@@ -1,5 +1,5 @@
 /** Apps' queries about a channel, and their answers. They are the same for the client and for an embedded node. */
-import type { After, ListedDeletion, PatternGap, PresentMember, WireMessage } from './client.js';
+import type { After, ListedDeletion, PatternGap, PresentMember, WireMessage } from './messages.js';
 
 /** Where a subscription begins. */
 export interface StartOptions {

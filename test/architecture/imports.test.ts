@@ -6,28 +6,34 @@ import { ROOT, sourcesBelow } from './sources.js';
 
 /** What each part of lib may import, besides itself. A part that is not named here may import nothing. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
-  wire: [],
-  config: ['wire'],
-  core: ['wire'],
-  client: ['wire'],
+  base: [],
+  wire: ['base'],
+  reader: ['base', 'wire'],
+  config: ['base', 'wire'],
+  core: ['base', 'wire'],
+  client: ['base', 'wire', 'reader'],
   react: ['client'],
-  node: ['wire', 'core', 'config'],
-  index: ['wire', 'core', 'config', 'node'],
+  connectors: ['base', 'wire', 'config', 'node'],
+  node: ['base', 'wire', 'reader', 'core', 'config', 'connectors'],
+  index: ['base', 'wire', 'reader', 'core', 'config', 'node'],
   // If an adapter needs something that the public API lacks, add it to that API.
   adapters: ['index'],
-  // The console imports only types, except from wire. Its page loads the client's code from the node.
-  console: ['client', 'core', 'wire', 'node'],
-  cli: ['wire', 'config', 'client', 'core', 'index', 'node'],
+  // The console imports only types, except from base and wire. Its page loads the client's code from the node.
+  console: ['base', 'client', 'core', 'wire', 'node'],
+  cli: ['base', 'wire', 'reader', 'config', 'client', 'core', 'index', 'node'],
 };
+
+/** The folders of lib/core, from the bottom. Each may import those before it, and the files beside them connect them all. */
+const CORE_LAYERS = ['runtime', 'cluster', 'log', 'host', 'delivery', 'features', 'clients'];
 
 /** Packages that only the named parts may use: they are slow to load, or have no place in a browser or in the core. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   ws: ['node', 'client'],
   '@libp2p/crypto': ['node'],
   'protons-runtime': ['node'],
-  pg: ['node'],
-  redis: ['node'],
-  '@platformatic/kafka': ['node'],
+  pg: ['connectors'],
+  redis: ['connectors'],
+  '@platformatic/kafka': ['connectors'],
   jose: ['node', 'cli'],
   'prom-client': ['node'],
   commander: ['cli'],
@@ -62,7 +68,7 @@ async function importsOf(file: string): Promise<Import[]> {
 
 const pathOf = ({ file, target }: Import): string => join(dirname(file), target).replace(/\.js$/, '.ts');
 
-/** `core` for lib/core/node.ts, and `index` for lib/index.ts. */
+/** `core` for lib/core/core.ts, and `index` for lib/index.ts. */
 const partOf = (file: string): string => /^lib\/(?:([^/]+)\/|(index)\.ts$)/.exec(file)?.slice(1).find(Boolean) ?? '';
 
 test('parts of lib import only the parts allowed to them', async (t) => {
@@ -79,14 +85,28 @@ test('parts of lib import only the parts allowed to them', async (t) => {
   t.deepEqual(wrong, []);
 });
 
-test('parts of lib import only the packages allowed to them, and core and wire import no modules of Node.js', async (t) => {
+test('a layer of the core imports no layer above it', async (t) => {
+  const levelOf = (file: string): number => {
+    const layer = /^lib\/core\/([^/]+)\//.exec(file)?.[1];
+    return layer === undefined ? CORE_LAYERS.length : CORE_LAYERS.indexOf(layer);
+  };
+  const wrong: string[] = [];
+  for (const file of await sourcesBelow('lib/core')) {
+    if (levelOf(file) < 0) wrong.push(`${file} is not in a layer`);
+    for (const path of (await importsOf(file)).filter(({ target }) => target.startsWith('.')).map(pathOf))
+      if (partOf(path) === 'core' && levelOf(path) > levelOf(file)) wrong.push(`${file} imports ${path}`);
+  }
+  t.deepEqual(wrong, []);
+});
+
+test('parts of lib import only the packages allowed to them, and those that run anywhere import no modules of Node.js', async (t) => {
   const wrong: string[] = [];
   for (const file of await sourcesBelow('lib')) {
     const part = partOf(file);
     for (const { target } of await importsOf(file)) {
       if (target.startsWith('.')) continue;
       if (target.startsWith('node:')) {
-        if (part === 'core' || part === 'wire') wrong.push(`${file} imports ${target}`);
+        if (['base', 'wire', 'reader', 'core'].includes(part)) wrong.push(`${file} imports ${target}`);
         continue;
       }
       const name = /^(?:@[^/]+\/)?[^/]+/.exec(target)![0];

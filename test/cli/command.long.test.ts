@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { REQUEST_TIMEOUT_MS } from '../../lib/cli/request.js';
 import { createNode } from '../../lib/index.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { run, start } from './running.js';
 
 const COMMANDS = [

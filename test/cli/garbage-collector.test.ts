@@ -6,7 +6,7 @@ import test from 'ava';
 const PROGRAM = `
   import { setImmediate } from 'node:timers/promises';
   import { getHeapSpaceStatistics } from 'node:v8';
-  import { tuneGarbageCollector } from '${new URL('../../lib/cli/garbage-collector.js', import.meta.url)}';
+  import { tuneGarbageCollector } from '${new URL('../../lib/cli/start/garbage-collector.js', import.meta.url)}';
   tuneGarbageCollector();
   const kept = [];
   const sizes = [];
@@ -28,7 +28,7 @@ test('the young generation stays at 8 MiB even when many objects survive', async
 const STEADY_LOAD = `
   import { constants, PerformanceObserver } from 'node:perf_hooks';
   import { setImmediate } from 'node:timers/promises';
-  import { tuneGarbageCollector } from '${new URL('../../lib/cli/garbage-collector.js', import.meta.url)}';
+  import { tuneGarbageCollector } from '${new URL('../../lib/cli/start/garbage-collector.js', import.meta.url)}';
   tuneGarbageCollector();
   const kept = [];
   async function work(turns, keptInEach) {

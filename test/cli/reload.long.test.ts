@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
-import { MAIN } from '../../lib/cli/processes.js';
+import { MAIN } from '../../lib/cli/start/processes.js';
 import { createToken } from '../../lib/node/auth/create-token.js';
 import { deriveKey } from '../../lib/node/auth/limited-key.js';
 import { call, startNode } from '../node/running.js';

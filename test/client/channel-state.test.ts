@@ -1,11 +1,11 @@
 /** How pages of the state and live messages are merged, with a scripted history. */
 import test from 'ava';
 import fc from 'fast-check';
+import { HalodError } from '../../lib/base/errors.js';
 import { ChannelReader } from '../../lib/client/core/reader.js';
 import { SharedChannel } from '../../lib/client/shared-channel.js';
 import type { ClientCalls } from '../../lib/client/subscription.js';
-import type { WireMessage } from '../../lib/wire/client.js';
-import { HalodError } from '../../lib/wire/errors.js';
+import type { WireMessage } from '../../lib/wire/messages.js';
 import type { History, HistoryOptions } from '../../lib/wire/queries.js';
 import { until } from './cluster.js';
 import { L1, L2, message, ScriptedClient } from './script.js';

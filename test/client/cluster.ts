@@ -1,7 +1,7 @@
 /** Real nodes in the test's process, for tests of the client. They listen on free loopback ports. */
 
 import { createNode, type GivenOptions, type Node } from '../../lib/index.js';
-import { BACKLOG_BYTES_MAX } from '../../lib/wire/backlog.js';
+import { BACKLOG_BYTES_MAX } from '../../lib/reader/backlog.js';
 
 export class ClientTestCluster {
   readonly nodes: Node[] = [];

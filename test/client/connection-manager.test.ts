@@ -1,9 +1,9 @@
 /** How a client connects, follows redirects, backs off, and moves to another node. */
 
 import test from 'ava';
+import { CLOSE, CLOSED_ABNORMALLY } from '../../lib/base/errors.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
-import { CLOSE, CLOSED_ABNORMALLY } from '../../lib/wire/errors.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { L1, message, ScriptedClient } from './script.js';
 
 const FALLBACKS = ['http://b', 'http://c'];

@@ -7,8 +7,8 @@ import { ROOT } from '../architecture/sources.js';
 import { launch } from '../console/chromium.js';
 import { testsThatNeed } from '../needs.js';
 import { startNode, until } from '../node/running.js';
+import { startEcho } from '../node/sockets/services.js';
 import { CHROMIUM } from '../programs.js';
-import { startEcho } from '../sockets/services.js';
 
 const testInPage = testsThatNeed(CHROMIUM, "install Debian's chromium");
 

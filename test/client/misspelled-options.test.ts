@@ -1,8 +1,8 @@
 /** A misspelled option gets one warning that names the right one, and the call goes on without it. */
 import test from 'ava';
+import { meantName } from '../../lib/base/misspelling.js';
 import { connect, publisher } from '../../lib/client/index.js';
 import { createToken } from '../../lib/index.js';
-import { meantName } from '../../lib/wire/misspelling.js';
 import { startNode, until } from '../node/running.js';
 
 test('each call warns once of each misspelling, and not of names that are far from all options', async (t) => {

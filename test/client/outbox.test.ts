@@ -1,9 +1,9 @@
 /** The outbox under virtual time. Each `Tab` is a page; a reload is a new one with the same storage. */
 import test from 'ava';
+import { type ErrorCode, HalodError } from '../../lib/base/errors.js';
 import { dataOf, Outbox } from '../../lib/client/core/outbox.js';
 import { type OutboxOptions, saveMessage } from '../../lib/client/core/saved-message.js';
-import type { PublishOutcome } from '../../lib/wire/client.js';
-import { type ErrorCode, HalodError } from '../../lib/wire/errors.js';
+import type { PublishOutcome } from '../../lib/wire/messages.js';
 import { MemoryStorage } from '../sim/model/memory-storage.js';
 import { ScriptedClient } from './script.js';
 

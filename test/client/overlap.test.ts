@@ -1,7 +1,7 @@
 /** A client that moves to another node reads over two connections, but the application gets each message once and in order. */
 import test from 'ava';
 import fc from 'fast-check';
-import type { ServerMessage } from '../../lib/wire/client.js';
+import type { ServerMessage } from '../../lib/wire/messages.js';
 import { message, ScriptedClient } from './script.js';
 
 /** The message `id`, stored as entry number `index` of `log`. */

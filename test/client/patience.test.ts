@@ -2,6 +2,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
+import { CLOSE } from '../../lib/base/errors.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { Client } from '../../lib/client/client.js';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { connect } from '../../lib/client/index.js';
@@ -10,8 +12,6 @@ import { TokenSource } from '../../lib/client/token-source.js';
 import type { OpenTransport, TransportContext, TransportEvents } from '../../lib/client/transports/transport.js';
 import { TransportSelector } from '../../lib/client/transports/transport-selector.js';
 import { createNode } from '../../lib/index.js';
-import { CLOSE } from '../../lib/wire/errors.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { until } from './cluster.js';
 import { L1, message, ScriptedClient } from './script.js';
 

@@ -1,11 +1,11 @@
 /** A publish ends as stored, refused or unknown. A publisher's sequence number never refers to two messages. */
 
 import test from 'ava';
-import type { ClientMessageOf, PublishItem, PublishOutcome } from '../../lib/wire/client.js';
-import { plainError } from '../../lib/wire/error-meanings.js';
-import type { ErrorCode } from '../../lib/wire/errors.js';
-import { LIMITS } from '../../lib/wire/limits.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
+import { plainError } from '../../lib/base/error-meanings.js';
+import type { ErrorCode } from '../../lib/base/errors.js';
+import { LIMITS } from '../../lib/base/limits.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
+import type { ClientMessageOf, PublishItem, PublishOutcome } from '../../lib/wire/messages.js';
 import { ScriptedClient, type ScriptedConnection } from './script.js';
 
 type Frame = ClientMessageOf<'publish'>;

@@ -3,13 +3,13 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
+import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../lib/base/errors.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { type ClusterTable, PublisherCore, type PublisherPorts } from '../../lib/client/core/publisher-core.js';
 import { publisher } from '../../lib/client/index.js';
-import type { ClientMessage, ClientMessageOf, PublishOutcome } from '../../lib/wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../lib/wire/errors.js';
+import type { ClientMessage, ClientMessageOf, PublishOutcome } from '../../lib/wire/messages.js';
 import { slotOf } from '../../lib/wire/slot.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { seededRandom } from './script.js';
 
 type Frame = ClientMessageOf<'publish'>;

@@ -1,5 +1,7 @@
 /** A client core driven by a script: virtual time, a fake network, and a record of all output. */
 
+import { CLOSED_ABNORMALLY, type ErrorBody } from '../../lib/base/errors.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import type { MembersChange } from '../../lib/client/core/channel-members.js';
 import { ClientCore } from '../../lib/client/core/core.js';
 import type {
@@ -18,10 +20,8 @@ import type {
   ServerMessage,
   ServerMessageOf,
   WireMessage,
-} from '../../lib/wire/client.js';
-import { CLOSED_ABNORMALLY, type ErrorBody } from '../../lib/wire/errors.js';
+} from '../../lib/wire/messages.js';
 import type { TaggedFields } from '../../lib/wire/tagged-fields.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 
 /** Random numbers that are the same for the same seed (Mulberry32). */
 export function seededRandom(seed: number): ClientRandom {
@@ -225,7 +225,7 @@ export class ScriptedClient implements ClientPorts {
   }
 }
 
-/** A message as a node sends it. `vector` is its position without the prefix `1~`, see `wire/position.ts`. */
+/** A message as a node sends it. `vector` is its position without the prefix `1~`, see `wire/position/position.ts`. */
 export function message(
   channel: string,
   id: string,

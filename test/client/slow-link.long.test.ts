@@ -4,8 +4,8 @@ import { type AddressInfo, connect as connectTcp, createServer, type Socket } fr
 import { pipeline } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { connect } from '../../lib/client/index.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { startNode } from '../node/running.js';
 
 const DATA = 'x'.repeat(60_000);

@@ -4,14 +4,14 @@ import type { AddressInfo } from 'node:net';
 import test from 'ava';
 import fc from 'fast-check';
 import { WebSocketServer } from 'ws';
+import { CLOSE } from '../../lib/base/errors.js';
 import { NODE } from '../../lib/client/node-platform.js';
 import { decodeAllData, decodeFrame, encodeItems, encodeMessage } from '../../lib/client/transports/json.js';
 import { SseParser } from '../../lib/client/transports/sse-events.js';
 import type { TransportConnection } from '../../lib/client/transports/transport.js';
 import { loadWebSocket } from '../../lib/client/transports/websocket.js';
-import type { ClientMessage } from '../../lib/wire/client.js';
-import { readJsonFrame } from '../../lib/wire/codec-client.js';
-import { CLOSE } from '../../lib/wire/errors.js';
+import { readJsonFrame } from '../../lib/wire/client/codec-json.js';
+import type { ClientMessage } from '../../lib/wire/messages.js';
 import { encodeData } from '../../lib/wire/payload.js';
 
 test('a stream of server-sent events is parsed correctly, wherever its bytes are split', (t) => {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as currentLibrary from '../../lib/client/index.js';
 import type * as currentEntry from '../../lib/index.js';
-import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../../lib/wire/handshake.js';
+import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../../lib/wire/peer/handshake.js';
 import { call, post, startNode, until } from '../node/running.js';
 import { testWithHistory } from './history.js';
 import { buildRelease, RELEASES, type Release } from './releases.js';

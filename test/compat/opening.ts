@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { decodeSavedMembership } from '../../lib/core/membership/memory.js';
+import { decodeSavedMembership } from '../../lib/core/cluster/membership/memory.js';
 import type { Node } from '../../lib/node/node.js';
 import { hasEndMark } from '../../lib/node/store/backup-file.js';
 import { journalFilesIn } from '../../lib/node/store/directory.js';

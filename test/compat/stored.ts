@@ -12,7 +12,7 @@ import type { ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { readEnvironment } from '../../lib/config/resolve.js';
-import { Core } from '../../lib/core/node.js';
+import { Core } from '../../lib/core/core.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
 import { ROOT } from '../architecture/sources.js';

@@ -2,7 +2,7 @@
 
 import test from 'ava';
 import { healthOf } from '../../lib/console/health.js';
-import type { ClusterInfo, NodeInfo } from '../../lib/core/api.js';
+import type { ClusterInfo, NodeInfo } from '../../lib/core/cluster/cluster-info.js';
 
 /** Each node is alive and owns 100 of the slots, unless its entry says otherwise. */
 function clusterOf(given: readonly Partial<NodeInfo>[], slots: number, needed = 1): ClusterInfo {

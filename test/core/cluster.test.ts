@@ -1,12 +1,13 @@
 /** Whole node cores together, also while nodes join, leave and die. Clients also read their own channel, `@<user>`. */
 import test from 'ava';
-import type { HistoryResult, ResultCallback } from '../../lib/core/api.js';
-import { JournalError } from '../../lib/core/errors.js';
-import { CLOSE } from '../../lib/wire/errors.js';
-import { LIMITS } from '../../lib/wire/limits.js';
-import { decodeFrame } from '../../lib/wire/peer-frame.js';
-import { formatPosition } from '../../lib/wire/position.js';
-import { decodeRouting, ROUTING_FROM } from '../../lib/wire/routing.js';
+import { CLOSE } from '../../lib/base/errors.js';
+import { LIMITS } from '../../lib/base/limits.js';
+import type { HistoryResult } from '../../lib/core/delivery/history/history-answer.js';
+import { JournalError } from '../../lib/core/runtime/errors.js';
+import type { ResultCallback } from '../../lib/core/runtime/result.js';
+import { decodeFrame } from '../../lib/wire/peer/peer-frame.js';
+import { decodeRouting, ROUTING_FROM } from '../../lib/wire/peer/routing.js';
+import { formatPosition } from '../../lib/wire/position/position.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
 test('three nodes agree on one table and each owns a third of the slots', (t) => {

@@ -3,19 +3,20 @@
  * the real codec, and random numbers come from a seed. For fault injection, use the simulator in test/sim.
  */
 
-import type { DrainProgress, NodePorts, NodeState, OpenSocket } from '../../lib/core/api.js';
-import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../lib/core/channel/options.js';
-import type { JournalDamage } from '../../lib/core/channel/ports.js';
-import { TIMINGS } from '../../lib/core/membership/options.js';
-import { Core } from '../../lib/core/node.js';
-import type { ScalingOptions } from '../../lib/core/scaling/options.js';
-import { ALL_GRANTS } from '../../lib/core/session/grants.js';
-import type { Session } from '../../lib/core/session/session.js';
-import type { Grants, SessionSink } from '../../lib/core/session/types.js';
-import type { AppendResult, Entry } from '../../lib/core/types.js';
-import type { ServerMessage } from '../../lib/wire/client.js';
-import { type NewMessage, positionAfter } from '../../lib/wire/entry.js';
+import type { Session } from '../../lib/core/clients/session/session.js';
+import type { SessionSink } from '../../lib/core/clients/session/types.js';
+import { TIMINGS } from '../../lib/core/cluster/membership/options.js';
+import type { ScalingOptions } from '../../lib/core/cluster/scaling/options.js';
+import { Core } from '../../lib/core/core.js';
+import type { Grants } from '../../lib/core/delivery/grants.js';
+import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
+import type { DrainProgress, NodePorts, NodeState, OpenSocket } from '../../lib/core/host/ports.js';
+import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../lib/core/log/options.js';
+import type { JournalDamage } from '../../lib/core/log/ports.js';
+import type { AppendResult, Entry } from '../../lib/wire/entry/entry.js';
+import { type NewMessage, positionAfter } from '../../lib/wire/entry/entry.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
+import type { ServerMessage } from '../../lib/wire/messages.js';
 import {
   fakeSignature,
   idOfKey,

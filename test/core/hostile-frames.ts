@@ -3,16 +3,16 @@
  * then changed at random and sent to the other nodes.
  */
 
-import type { Core } from '../../lib/core/node.js';
-import { ALL_GRANTS } from '../../lib/core/session/grants.js';
+import type { Core } from '../../lib/core/core.js';
+import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import type { NodeId } from '../../lib/wire/ids.js';
-import { encodeMembership } from '../../lib/wire/membership.js';
-import { decodeFrame } from '../../lib/wire/peer-frame.js';
-import { encodePresence } from '../../lib/wire/presence.js';
-import { encodeReplication } from '../../lib/wire/replication.js';
-import { encodeRevocations } from '../../lib/wire/revocations.js';
-import { encodeRouting } from '../../lib/wire/routing.js';
-import { encodeSurvey } from '../../lib/wire/surveys.js';
+import { encodeMembership } from '../../lib/wire/peer/membership.js';
+import { decodeFrame } from '../../lib/wire/peer/peer-frame.js';
+import { encodePresence } from '../../lib/wire/peer/presence.js';
+import { encodeReplication } from '../../lib/wire/peer/replication.js';
+import { encodeRevocations } from '../../lib/wire/peer/revocations.js';
+import { encodeRouting } from '../../lib/wire/peer/routing.js';
+import { encodeSurvey } from '../../lib/wire/peer/surveys.js';
 import { SeededRandom } from '../sim/world-random.js';
 import { TestCluster, type TestNode } from './cluster.js';
 import { frameOf, mutateFrame } from './mutations.js';

@@ -1,12 +1,12 @@
 import test from 'ava';
-import { Copies } from '../../lib/core/channel/copies.js';
-import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
-import { ChannelStore } from '../../lib/core/channel/store.js';
-import { Handover } from '../../lib/core/handover.js';
-import { Slices } from '../../lib/core/slices.js';
-import { buildTable } from '../../lib/core/table/table.js';
-import { WIRE_VERSIONS } from '../../lib/wire/handshake.js';
+import { buildTable } from '../../lib/core/cluster/table/table.js';
+import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
+import { Copies } from '../../lib/core/log/replication/copies.js';
+import { Handover } from '../../lib/core/log/replication/handover.js';
+import { ChannelStore } from '../../lib/core/log/storage/store.js';
+import { Slices } from '../../lib/core/runtime/slices.js';
 import type { NodeId } from '../../lib/wire/ids.js';
+import { WIRE_VERSIONS } from '../../lib/wire/peer/handshake.js';
 
 const ALL_WELL = { isRefusing: () => false, isSuspected: () => false };
 

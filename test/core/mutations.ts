@@ -1,6 +1,6 @@
 /** Changes frames between nodes at random, as a faulty or malicious member might. */
 import { Packr } from 'msgpackr';
-import { decodeFrame } from '../../lib/wire/peer-frame.js';
+import { decodeFrame } from '../../lib/wire/peer/peer-frame.js';
 import type { SeededRandom } from '../sim/world-random.js';
 
 const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });

@@ -1,10 +1,10 @@
 /** A join or a leave with the default number of slots: no step of it takes long, and publishes hardly wait. */
 import test from 'ava';
-import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
-import { Placement } from '../../lib/core/placement.js';
-import { Slices } from '../../lib/core/slices.js';
-import { decodeFrame } from '../../lib/wire/peer-frame.js';
-import { decodeReplication, encodeReplication } from '../../lib/wire/replication.js';
+import { Placement } from '../../lib/core/cluster/placement.js';
+import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
+import { Slices } from '../../lib/core/runtime/slices.js';
+import { decodeFrame } from '../../lib/wire/peer/peer-frame.js';
+import { decodeReplication, encodeReplication } from '../../lib/wire/peer/replication.js';
 import { TestCluster } from './cluster.js';
 
 const SLOTS = 16_384;

@@ -1,15 +1,15 @@
 /** The worst that a malicious member can do. It knows the cluster secret, and can send anything. */
 import test from 'ava';
-import { signedBytes } from '../../lib/core/membership/record.js';
-import { newEntry } from '../../lib/wire/entry-bytes.js';
-import { LIMITS } from '../../lib/wire/limits.js';
-import { encodeMembership, type MemberRecord } from '../../lib/wire/membership.js';
-import { encodeFrame } from '../../lib/wire/peer-frame.js';
-import { encodeReplication } from '../../lib/wire/replication.js';
-import { type EncodedMessage, encodeRouting } from '../../lib/wire/routing.js';
+import { LIMITS } from '../../lib/base/limits.js';
+import { signedBytes } from '../../lib/core/cluster/membership/record.js';
+import { newEntry } from '../../lib/wire/entry/entry-bytes.js';
+import { encodeMembership, type MemberRecord } from '../../lib/wire/peer/membership.js';
+import { encodeFrame } from '../../lib/wire/peer/peer-frame.js';
+import { encodeReplication } from '../../lib/wire/peer/replication.js';
+import { type EncodedMessage, encodeRouting } from '../../lib/wire/peer/routing.js';
 import { Inspection } from '../sim/delivery/inspection.js';
 import { fakeSignature, idOfNumber, keyOfNumber } from '../sim/membership/member-program.js';
-import { encodeForwards } from '../wire/forwards-of.js';
+import { encodeForwards } from '../wire/peer/forwards-of.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
 /** Sends a message from the rogue to every other live node. */

@@ -1,8 +1,8 @@
 /** What two sides of a split have stored, deleted and cleared fits together when they meet again. */
 import test from 'ava';
-import type { ChannelsOptions } from '../../lib/core/channel/options.js';
+import type { ChannelsOptions } from '../../lib/core/log/options.js';
 import type { TestNode } from './cluster.js';
-import { codeOf, KeyedCluster } from './keyed-cluster.js';
+import { codeOf, KeyedCluster } from './log/keyed-cluster.js';
 
 const DELETION = { kind: 'deletion' } as const;
 const keeping = (messages: number) => ({ history: { messages, bytes: 5_000, ageMs: 3_600_000 } });

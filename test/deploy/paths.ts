@@ -1,13 +1,13 @@
 /** The paths of a node, from its code. A new route or door counts as one for clients until it is listed here as private. */
 import { readdir, readFile } from 'node:fs/promises';
 import { CALLS, type CallSpec } from '../../lib/node/http/calls.js';
-import { PEER_PATH } from '../../lib/wire/handshake.js';
+import { PEER_PATH } from '../../lib/wire/peer/handshake.js';
 
 /** Besides the calls for operators, these stay private: they give away the addresses of nodes, or all history. */
 const PRIVATE = /^\/(?:v1\/(?:backup|cluster|locate|openapi\.json|sources)|readyz)\b/;
 
 async function pathsOfDoors(): Promise<string[]> {
-  const folder = new URL('../../lib/node/doors/', import.meta.url);
+  const folder = new URL('../../lib/node/protocols/', import.meta.url);
   const files = (await readdir(folder, { recursive: true })).filter((name) => name.endsWith('.js'));
   const modules: Record<string, { path: string }>[] = await Promise.all(
     files.map((name) => import(new URL(name, folder).href)),

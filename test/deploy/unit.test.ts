@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import test from 'ava';
-import { nodeCommand, startNodeProcess } from '../../lib/cli/processes.js';
+import { nodeCommand, startNodeProcess } from '../../lib/cli/start/processes.js';
 import { call } from '../node/running.js';
 
 const unit = (await readFile('examples/deploy/halod.service', 'utf8')).replaceAll('\\\n', ' ').replace(/^#.*/gm, '');

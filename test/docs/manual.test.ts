@@ -5,7 +5,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import test from 'ava';
 import { OPTION_GROUPS } from '../../lib/config/options.js';
-import { TIMINGS } from '../../lib/core/membership/options.js';
+import { TIMINGS } from '../../lib/core/cluster/membership/options.js';
 import { createNode } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
 import { readPages } from './pages.js';

@@ -3,14 +3,14 @@
  * Where a table has a column that the code does not know, that column is written in the page and kept.
  */
 
+import { ERROR_MEANINGS } from '../../lib/base/error-meanings.js';
+import { CLOSE, ERRORS, type ErrorCode } from '../../lib/base/errors.js';
+import { LIMITS } from '../../lib/base/limits.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import type { OptionSpec } from '../../lib/config/kinds.js';
 import { OPTION_GROUPS } from '../../lib/config/options.js';
 import { formatBytes, formatDuration } from '../../lib/config/values.js';
 import { createNode } from '../../lib/index.js';
-import { ERROR_MEANINGS } from '../../lib/wire/error-meanings.js';
-import { CLOSE, ERRORS, type ErrorCode } from '../../lib/wire/errors.js';
-import { LIMITS } from '../../lib/wire/limits.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 
 type Row = readonly string[];
 /** Gets the rows that the page has now and the word after the table's name, and returns the rows that it should have. */

@@ -1,6 +1,6 @@
 /** `consume` in the Python client. */
 import { testWithPython } from '../needs.js';
-import { startWithGap } from '../node/group-with-gap.js';
+import { startWithGap } from '../node/groups/group-with-gap.js';
 import { call, startCluster, until } from '../node/running.js';
 import { python } from './python.js';
 

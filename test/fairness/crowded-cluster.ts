@@ -1,9 +1,8 @@
 /** A cluster with little memory, under virtual time. */
-import type { ChannelsOptions } from '../../lib/core/channel/options.js';
-import type { AppendResult } from '../../lib/core/types.js';
-import type { NewMessage } from '../../lib/wire/entry.js';
+import type { ChannelsOptions } from '../../lib/core/log/options.js';
+import type { AppendResult, NewMessage } from '../../lib/wire/entry/entry.js';
 import type { TestNode } from '../core/cluster.js';
-import { PatternCluster } from '../patterns/cluster.js';
+import { PatternCluster } from '../core/features/patterns/cluster.js';
 import { times } from './row.js';
 
 export const MEMORY = 1_000_000;

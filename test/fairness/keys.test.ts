@@ -1,7 +1,7 @@
 /** What users can still do with keys, and that nothing stays charged to them. shared-stores.long.test.ts has who is refused. */
 import test from 'ava';
 import fc from 'fast-check';
-import { codeOf } from '../core/keyed-cluster.js';
+import { codeOf } from '../core/log/keyed-cluster.js';
 import { CrowdedCluster, MEMORY } from './crowded-cluster.js';
 
 const LONG = 'x'.repeat(10_000);

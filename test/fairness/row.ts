@@ -1,6 +1,6 @@
 /** One row of the table in shared-stores.long.test.ts. */
 import type { ExecutionContext } from 'ava';
-import { LIMITS } from '../../lib/wire/limits.js';
+import { LIMITS } from '../../lib/base/limits.js';
 
 /** Whether each of the three was served, or has kept what it had, after `eve` has tried to take the whole store. */
 export interface Served {

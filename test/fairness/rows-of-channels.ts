@@ -1,7 +1,7 @@
 /** The stores that hold channels and their keys. */
-import type { ChannelsOptions } from '../../lib/core/channel/options.js';
-import { KnownIds } from '../../lib/core/memory/known-ids.js';
-import { ANONYMOUS } from '../../lib/wire/entry.js';
+import type { ChannelsOptions } from '../../lib/core/log/options.js';
+import { KnownIds } from '../../lib/core/runtime/memory/known-ids.js';
+import { ANONYMOUS } from '../../lib/wire/entry/entry.js';
 import { CrowdedCluster, MEMORY, type MessageFields } from './crowded-cluster.js';
 import { lowered, type Served, type StoreRow, servedBy, times } from './row.js';
 

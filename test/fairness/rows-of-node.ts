@@ -5,14 +5,14 @@ import { mock } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
-import { ALL_GRANTS } from '../../lib/core/session/grants.js';
+import { LIMITS } from '../../lib/base/limits.js';
+import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import { Webhooks } from '../../lib/node/app/webhooks.js';
 import { AuthService } from '../../lib/node/auth/auth-service.js';
 import { PublishHook } from '../../lib/node/auth/publish-hook.js';
 import { UserLog } from '../../lib/node/inspection/user-log.js';
 import { Stats } from '../../lib/node/stats.js';
 import { ClientBacklogs } from '../../lib/node/transports/backlog.js';
-import { LIMITS } from '../../lib/wire/limits.js';
 import { call, post, startNode, TestSocket, until } from '../node/running.js';
 import { lowered, type StoreRow, servedBy, servedLaterBy, times } from './row.js';
 

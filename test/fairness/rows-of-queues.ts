@@ -1,10 +1,11 @@
 /** The queues and lists of the core in which requests and readers wait. */
-import { LostLogs } from '../../lib/core/history/lost-logs.js';
-import { ENDED_READERS_MAX, EndedReaders } from '../../lib/core/presence/ended-readers.js';
+
+import { LIMITS } from '../../lib/base/limits.js';
+import { LostLogs } from '../../lib/core/delivery/history/lost-logs.js';
+import { ENDED_READERS_MAX, EndedReaders } from '../../lib/core/features/presence/ended-readers.js';
 import type { LogId } from '../../lib/wire/ids.js';
-import { LIMITS } from '../../lib/wire/limits.js';
 import type { TestNode } from '../core/cluster.js';
-import { matching } from '../patterns/cluster.js';
+import { matching } from '../core/features/patterns/cluster.js';
 import { CrowdedCluster, type MessageFields } from './crowded-cluster.js';
 import { lowered, type Served, type StoreRow, servedBy, times } from './row.js';
 

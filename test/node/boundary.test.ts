@@ -1,15 +1,15 @@
 /** Plants an unexpected error behind each entry point of the core. It may only affect the connection that caused it. */
 import { connect } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
+import { CLOSE } from '../../lib/base/errors.js';
 import { completeOptions } from '../../lib/config/complete.js';
-import type { HistoryResult } from '../../lib/core/api.js';
-import { InvariantBroken } from '../../lib/core/errors.js';
-import { Core } from '../../lib/core/node.js';
-import type { Session } from '../../lib/core/session/session.js';
-import type { SessionRequest, SessionSink } from '../../lib/core/session/types.js';
+import type { Session } from '../../lib/core/clients/session/session.js';
+import type { SessionRequest, SessionSink } from '../../lib/core/clients/session/types.js';
+import { Core } from '../../lib/core/core.js';
+import type { HistoryResult } from '../../lib/core/delivery/history/history-answer.js';
+import { InvariantBroken } from '../../lib/core/runtime/errors.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
-import { CLOSE } from '../../lib/wire/errors.js';
 import { frameOf } from '../core/mutations.js';
 import { call, startCluster, TestSocket, TestStream, until, within } from './running.js';
 

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
-import { decodeSavedMembership } from '../../lib/core/membership/memory.js';
+import { CLOSE } from '../../lib/base/errors.js';
+import { decodeSavedMembership } from '../../lib/core/cluster/membership/memory.js';
 import type { Node } from '../../lib/node/node.js';
-import { CLOSE } from '../../lib/wire/errors.js';
 import { call, post, startCluster, startNode, TestSocket, TestStream, until } from './running.js';
 import { startWithoutWaiting } from './starting.js';
 

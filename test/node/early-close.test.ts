@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
 import { completeOptions } from '../../lib/config/complete.js';
-import { Core } from '../../lib/core/node.js';
+import { Core } from '../../lib/core/core.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
 import { startNode, within } from './running.js';

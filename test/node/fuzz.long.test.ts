@@ -2,7 +2,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
-import { readServerMsgpack } from '../wire/client-msgpack.js';
+import { readServerMsgpack } from '../wire/client/client-msgpack.js';
 import { call, post, startNode, TestSocket, until } from './running.js';
 
 const packr = new Packr({ useRecords: false });

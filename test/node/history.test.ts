@@ -3,17 +3,17 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { LIMITS } from '../../lib/base/limits.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import { type NodeOptions, OptionError } from '../../lib/config/options.js';
-import type { NodePorts } from '../../lib/core/api.js';
-import type { JournalPort, Restored } from '../../lib/core/channel/ports.js';
-import { Core } from '../../lib/core/node.js';
-import type { CoreOptions } from '../../lib/core/parts.js';
-import type { AppendRequest } from '../../lib/core/types.js';
+import { Core } from '../../lib/core/core.js';
+import type { CoreOptions } from '../../lib/core/host/options.js';
+import type { NodePorts } from '../../lib/core/host/ports.js';
+import type { AppendRequest } from '../../lib/core/log/append.js';
+import type { JournalPort, Restored } from '../../lib/core/log/ports.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
 import { HistoryError } from '../../lib/node/store/journal-files.js';
-import { LIMITS } from '../../lib/wire/limits.js';
 import { call, post, TestSocket, until, within } from './running.js';
 
 async function makeDirectory(t: ExecutionContext): Promise<string> {

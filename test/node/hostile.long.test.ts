@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
+import { CLOSE } from '../../lib/base/errors.js';
 import type { Node } from '../../lib/node/node.js';
-import { CLOSE } from '../../lib/wire/errors.js';
 import { call, startNode, TestSocket, until, within } from './running.js';
 
 const SECURED = {

@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
 import type { Node } from '../../lib/node/node.js';
-import type { Explanation } from '../../lib/wire/inspection.js';
+import type { Explanation } from '../../lib/wire/client/inspection.js';
 import { call, startCluster, startNode, TestSocket, TestStream, until } from './running.js';
 
 const SECRET = 'a secret of more than thirty-two bytes';

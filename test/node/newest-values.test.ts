@@ -1,7 +1,7 @@
 /** What a slow reader gets of messages with a key and `keep: false`. */
 import test from 'ava';
 import type { Node } from '../../lib/node/node.js';
-import type { WireMessage } from '../../lib/wire/client.js';
+import type { WireMessage } from '../../lib/wire/messages.js';
 import { call, startNode, TestSocket, TestStream, until } from './running.js';
 
 const COUNT = 900;

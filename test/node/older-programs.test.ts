@@ -4,8 +4,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
 import { SignJWT } from 'jose';
 import { ERRORS as CLIENT_ERRORS } from '../../lib/client/index.js';
-import { Revocations } from '../../lib/core/access/revocations.js';
-import { ALL_GRANTS } from '../../lib/core/session/grants.js';
+import { Revocations } from '../../lib/core/clients/access/revocations.js';
+import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import { createNode, createToken, ERRORS, type NodeOptions } from '../../lib/index.js';
 import { call, post, startNode, TestSocket } from './running.js';
 

@@ -1,10 +1,10 @@
 /** What a refusal by `onPublish` means for a client's other messages, and for retries. The nodes have no API key. */
 import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import type { HalodError } from '../../lib/base/errors.js';
 import { connect } from '../../lib/client/index.js';
 import type { CreateNodeOptions } from '../../lib/node/create-node.js';
 import type { Node } from '../../lib/node/node.js';
-import type { HalodError } from '../../lib/wire/errors.js';
 import { post, startCluster, startNode } from './running.js';
 
 const start = (t: ExecutionContext, options: CreateNodeOptions) => startNode(t, options);

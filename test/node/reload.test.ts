@@ -11,7 +11,7 @@ import test, { type ExecutionContext } from 'ava';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
-import { Core } from '../../lib/core/node.js';
+import { Core } from '../../lib/core/core.js';
 import { createToken } from '../../lib/node/auth/create-token.js';
 import { deriveKey } from '../../lib/node/auth/limited-key.js';
 import { coreOptions } from '../../lib/node/core-options.js';

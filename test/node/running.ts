@@ -4,7 +4,7 @@ import { type RawData, WebSocket } from 'ws';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { createNode } from '../../lib/node/create-node.js';
 import type { Node } from '../../lib/node/node.js';
-import type { ServerMessage } from '../../lib/wire/client.js';
+import type { ServerMessage } from '../../lib/wire/messages.js';
 
 /** Maximum wait for something that should happen immediately. It is long, because many tests run at the same time. */
 const TIMEOUT_MS = 20_000;

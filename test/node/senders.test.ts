@@ -1,10 +1,10 @@
 /** The sender of a message, which the node sets, over every transport. */
 import test from 'ava';
 import { SignJWT } from 'jose';
+import { LIMITS } from '../../lib/base/limits.js';
 import { connect, type Message } from '../../lib/client/index.js';
 import type { TransportName } from '../../lib/client/transports/transport.js';
-import { LIMITS } from '../../lib/wire/limits.js';
-import { readServerMsgpack } from '../wire/client-msgpack.js';
+import { readServerMsgpack } from '../wire/client/client-msgpack.js';
 import { call, post, startNode, TestSocket, TestStream, until, within } from './running.js';
 
 const SECRET = 'a secret of more than thirty-two bytes';

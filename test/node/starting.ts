@@ -2,7 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
-import { Core } from '../../lib/core/node.js';
+import { Core } from '../../lib/core/core.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
 

@@ -1,14 +1,14 @@
 /** Small parts of a node: pings, the expiry of tokens, random numbers, log and scheduler. */
 
 import test from 'ava';
-import { ALL_GRANTS } from '../../lib/core/session/grants.js';
-import { Slices } from '../../lib/core/slices.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
+import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
+import { Slices } from '../../lib/core/runtime/slices.js';
 import { createLog, escapeControls } from '../../lib/node/log.js';
 import { CryptoRandom } from '../../lib/node/random.js';
 import { Scheduler } from '../../lib/node/scheduler.js';
 import { Pinger } from '../../lib/node/transports/pinger.js';
 import { TokenExpiry } from '../../lib/node/transports/token-expiry.js';
-import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 
 const TICKS_PER_ROUND = TIMEOUTS.clientPingMs / 1_000;
 

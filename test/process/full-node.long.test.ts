@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { WebSocket } from 'ws';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { TortureNode } from '../../bench/torture/harness/node-process.js';
-import type { ClusterInfo } from '../../lib/core/api.js';
+import type { ClusterInfo } from '../../lib/core/cluster/cluster-info.js';
 import { connectionLimits } from '../../lib/node/limits/descriptors.js';
 import { PATIENCE_MS } from './started.js';
 

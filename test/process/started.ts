@@ -3,7 +3,7 @@ import type { ExecutionContext } from 'ava';
 import { TortureCluster, viewOf } from '../../bench/torture/harness/cluster.js';
 import { LoopbackNetwork } from '../../bench/torture/harness/network.js';
 import { TortureTestbed, type TortureTestbedSettings } from '../../bench/torture/harness/testbed.js';
-import type { MemberState } from '../../lib/core/membership/types.js';
+import type { MemberState } from '../../lib/core/cluster/membership/types.js';
 
 /** The deadline for each step of a test, far longer than any step takes. */
 export const PATIENCE_MS = 30_000;

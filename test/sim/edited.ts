@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 export interface Edit {
-  /** A module of lib, without extension: `core/node`. */
+  /** A module of lib, without extension: `core/core`. */
   readonly file: string;
   /** Must occur exactly once in the compiled module. White space, and a comma before a closing bracket, do not count. */
   readonly find: string;
@@ -18,13 +18,13 @@ export interface Edit {
 }
 
 /** The folders that the simulator needs. */
-const FOLDERS = ['lib/wire', 'lib/core', 'lib/client', 'test/sim'];
+const FOLDERS = ['lib/base', 'lib/wire', 'lib/reader', 'lib/core', 'lib/client', 'test/sim'];
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
 const NODE_MODULES = fileURLToPath(new URL('../../../node_modules', import.meta.url));
 
 /**
  * Copies the product and the simulator, makes the edits, and calls `use` with the copy's version of `module`, a path such as
- * `lib/core/node`. That imports only from the copy, so a mutant never mixes with the original product.
+ * `lib/core/core`. That imports only from the copy, so a mutant never mixes with the original product.
  */
 export async function withEdit<M, T>(edits: Edit | readonly Edit[], module: string, use: (module: M) => T): Promise<T> {
   const folder = await mkdtemp(join(tmpdir(), 'halod-edited-'));

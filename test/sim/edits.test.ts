@@ -24,7 +24,7 @@ test('the edits for small steps fit the product', (t) => t.notThrowsAsync(edited
 test('the edits for plain SWIM fit the product', (t) => t.notThrowsAsync(editedModules(PLAIN_SWIM_EDITS)));
 
 test('an edit fits however its lines are broken', async (t) => {
-  const file = 'wire/retry';
+  const file = 'base/retry';
   const edited = async (find: string) =>
     (await editedModules({ file, find, replace: 'ceilingMs(changed)' })).get(file)!;
   const expected = await edited('ceilingMs(baseMs, capMs, tries)');

@@ -1,7 +1,7 @@
 /** A journal whose files are lists in memory. They outlive it, like a disk outlives a process. */
-import { currentRecords, type JournalFileKind, obsoleteFiles } from '../../lib/core/channel/journal-layout.js';
-import type { JournalPort } from '../../lib/core/channel/ports.js';
-import { JournalError } from '../../lib/core/errors.js';
+import { currentRecords, type JournalFileKind, obsoleteFiles } from '../../lib/core/log/journal/journal-layout.js';
+import type { JournalPort } from '../../lib/core/log/ports.js';
+import { JournalError } from '../../lib/core/runtime/errors.js';
 
 export type MemoryFile = JournalFileKind & { readonly number: number; bytes: number; readonly records: Uint8Array[] };
 

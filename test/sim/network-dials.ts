@@ -3,7 +3,7 @@
  * or the network is cut. If two processes dial each other, only one link stays.
  */
 
-import type { DialFailure } from '../../lib/core/membership/types.js';
+import type { DialFailure } from '../../lib/core/cluster/membership/types.js';
 import type { SharedNetwork, Wires } from './network-wires.js';
 import { type Host, type ProcessLinks, type SimDial, SimLink, type SimProcess } from './world-hosts.js';
 

@@ -33,7 +33,7 @@ export const LAN: NetworkOptions = {
   lossMode: 'drop',
   sizeOf: () => 0,
   typeOf: () => 'message',
-  // The hello and the introduction of one side, see lib/wire/handshake.ts.
+  // The hello and the introduction of one side, see lib/wire/peer/handshake.ts.
   handshakeBytes: 350,
 };
 

@@ -1,6 +1,7 @@
 /** The options for the number of nodes with which tests and simulations run a core. */
-import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
-import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../../lib/core/scaling/options.js';
+
+import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../../lib/core/cluster/scaling/options.js';
+import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
 
 export const SCALING_DEFAULTS: ScalingOptions = {
   ...SCALING_TIMES.lan,

@@ -1,6 +1,6 @@
 /** What a world consists of: hosts, the processes on them, their programs, and the links between them. */
-import type { DialFailure } from '../../lib/core/membership/types.js';
-import type { Random } from '../../lib/core/random.js';
+import type { DialFailure } from '../../lib/core/cluster/membership/types.js';
+import type { Random } from '../../lib/core/runtime/random.js';
 
 /**
  * Why a link is down. `closed`: it broke, or the peer's process has ended. `refused`: it could not be opened. `timeout`: the peer

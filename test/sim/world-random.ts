@@ -2,7 +2,7 @@
  * Random numbers from a seed (sfc32, with four words of state). Each part of a simulated world has its own stream of them. So if
  * one part draws an extra number, the others still get the same ones.
  */
-import type { Random } from '../../lib/core/random.js';
+import type { Random } from '../../lib/core/runtime/random.js';
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 

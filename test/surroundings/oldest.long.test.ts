@@ -88,7 +88,7 @@ testWithOldest('the tests of how sources connect and read pass with the lowest v
     'Redis chooses',
   ];
   const matches = titles.flatMap((title) => ['--match', `*${title}*`]);
-  const stdout = await runWithOldest(t, ['dist/test/sources/{postgres,redis}.long.test.js', ...matches]);
+  const stdout = await runWithOldest(t, ['dist/test/connectors/{postgres,redis}.long.test.js', ...matches]);
   for (const title of titles) t.regex(stdout, new RegExp(`^ok .*${title}`, 'm'));
 });
 

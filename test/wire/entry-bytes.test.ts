@@ -1,8 +1,8 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { bytesOf, NO_PLACE, newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
-import { lengthAt } from '../../lib/wire/entry-head.js';
-import { EntryReader, readAgain, readDelivered, readForwarded } from '../../lib/wire/entry-reader.js';
+import { bytesOf, NO_PLACE, newEntry, placeEntry, roomFor } from '../../lib/wire/entry/entry-bytes.js';
+import { lengthAt } from '../../lib/wire/entry/entry-head.js';
+import { EntryReader, readAgain, readDelivered, readForwarded } from '../../lib/wire/entry/entry-reader.js';
 import type { LogId } from '../../lib/wire/ids.js';
 import { TAGGED_FIELDS } from '../../lib/wire/tagged-fields.js';
 

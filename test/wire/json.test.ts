@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
+import { LIMITS } from '../../lib/base/limits.js';
 import { isData, parseCommands, parseJson, parseMessages, TOO_DEEP } from '../../lib/wire/json.js';
-import { LIMITS } from '../../lib/wire/limits.js';
 
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
 

@@ -3,12 +3,12 @@ import test from 'ava';
 import fc from 'fast-check';
 import { Unpackr } from 'msgpackr';
 import { frameFromV1, frameToV1 } from '../../lib/node/links/legacy-v1.js';
-import { newEntry } from '../../lib/wire/entry-bytes.js';
-import { readForwarded } from '../../lib/wire/entry-reader.js';
+import { newEntry } from '../../lib/wire/entry/entry-bytes.js';
+import { readForwarded } from '../../lib/wire/entry/entry-reader.js';
 import type { NodeId } from '../../lib/wire/ids.js';
-import { decodeFrame, encodeFrame } from '../../lib/wire/peer-frame.js';
-import { decodeRouting, type EncodedMessage } from '../../lib/wire/routing.js';
-import { decodeForwards, encodeForwards } from './forwards-of.js';
+import { decodeFrame, encodeFrame } from '../../lib/wire/peer/peer-frame.js';
+import { decodeRouting, type EncodedMessage } from '../../lib/wire/peer/routing.js';
+import { decodeForwards, encodeForwards } from './peer/forwards-of.js';
 
 const unpackr = new Unpackr({ useRecords: false });
 const unpack = (hex: string): EncodedMessage => unpackr.unpack(Buffer.from(hex, 'hex'));

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import test from 'ava';
-import { HalodError } from '../../lib/wire/errors.js';
+import { HalodError } from '../../lib/base/errors.js';
+import { PUBLIC_LIMITS } from '../../lib/base/public-limits.js';
 import type { LogId } from '../../lib/wire/ids.js';
-import { isNewerLog, newLogName } from '../../lib/wire/log-name.js';
-import { parsePlace } from '../../lib/wire/pattern-position.js';
+import { isNewerLog, newLogName } from '../../lib/wire/position/log-name.js';
+import { parsePlace } from '../../lib/wire/position/pattern-position.js';
 import {
   coversPosition,
   EMPTY_POSITION,
@@ -15,9 +16,12 @@ import {
   parsePosition,
   readUpTo,
   shortened,
-} from '../../lib/wire/position.js';
-import { PUBLIC_LIMITS } from '../../lib/wire/public-limits.js';
-import { formatStreamPosition, formatStreamVectors, parseStreamPosition } from '../../lib/wire/stream-position.js';
+} from '../../lib/wire/position/position.js';
+import {
+  formatStreamPosition,
+  formatStreamVectors,
+  parseStreamPosition,
+} from '../../lib/wire/position/stream-position.js';
 
 const A = 'AAAAAAAA' as LogId;
 const B = 'b_-45678' as LogId;

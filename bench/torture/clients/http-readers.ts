@@ -1,5 +1,5 @@
 /** Readers over plain HTTP without the client library: long-poll, server-sent events as EventSource reads them, JSON lines. */
-import type { GapReason, WireMessage } from '../../../lib/wire/client.js';
+import type { GapReason, WireMessage } from '../../../lib/wire/messages.js';
 import type { Addresses } from './addresses.js';
 import type { ReaderRecorder } from './log.js';
 

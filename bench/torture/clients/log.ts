@@ -1,6 +1,6 @@
 /** Records the events of one reader, and remembers which messages it got, so that the run can wait for the missing ones. */
 
-import type { GapReason } from '../../../lib/wire/client.js';
+import type { GapReason } from '../../../lib/wire/messages.js';
 import { entryOf, hashOf } from '../../../test/sim/checkers/history.js';
 import type { HistoryFile } from '../harness/recorder.js';
 import { NOT_RECOVERED, type ReaderPlan } from './plan.js';

@@ -1,5 +1,5 @@
 /** What the clients of a process do: which channels they read, over which transport, and what they publish. */
-import type { GapReason } from '../../../lib/wire/client.js';
+import type { GapReason } from '../../../lib/wire/messages.js';
 
 /** Those that begin with `library` use the client library, and `centrifugo` that of Centrifugo. The others speak the protocol themselves. */
 export const TRANSPORTS = [

@@ -4,7 +4,7 @@
  */
 import { Packr } from 'msgpackr';
 import { WebSocket } from 'ws';
-import type { ClientMessage, ServerMessage } from '../../../lib/wire/client.js';
+import type { ClientMessage, ServerMessage } from '../../../lib/wire/messages.js';
 import type { Addresses } from './addresses.js';
 import type { ReaderRecorder } from './log.js';
 

@@ -1,7 +1,7 @@
 /** Starts, restarts and drains the nodes of a run, and asks their HTTP API whether they agree on the table. */
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClusterInfo } from '../../../lib/core/api.js';
+import type { ClusterInfo } from '../../../lib/core/cluster/cluster-info.js';
 import { removeDirectory, temporaryDirectory } from '../../harness/servers.js';
 import type { Place, TortureNetwork } from './network.js';
 import { type NodeSettings, TortureNode } from './node-process.js';

@@ -1,4 +1,6 @@
 /** The calls of the model's users (test/sim/model) to real nodes: with halod's client over every transport, and with plain HTTP. */
+
+import type { ErrorBody } from '../../../lib/base/errors.js';
 import {
   type Client,
   connect,
@@ -7,7 +9,6 @@ import {
   type OutboxStorage,
   type Subscription,
 } from '../../../lib/client/index.js';
-import type { ErrorBody } from '../../../lib/wire/errors.js';
 import {
   type ClientDoor,
   type Door,

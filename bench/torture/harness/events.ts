@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { Webhook } from 'standardwebhooks';
 import { connect } from '../../../lib/client/index.js';
-import type { PresenceEvent, Snapshot } from '../../../lib/core/presence/types.js';
+import type { PresenceEvent, Snapshot } from '../../../lib/core/features/presence/types.js';
 import { OnlinePicture } from '../../../test/sim/presence/online-picture.js';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { ReaderPlan } from '../clients/plan.js';

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as immediate, setTimeout as pause } from 'node:timers/promises';
-import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';
 import { slotOf } from '../../../lib/wire/slot.js';
 import { Callers } from '../../../test/sim/model/callers.js';
 import {

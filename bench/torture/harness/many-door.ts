@@ -1,6 +1,6 @@
 /** The calls of the model's pattern readers and workers (test/sim/model/many-readers.ts) to a real node, with plain HTTP. */
-import type { GroupBatch } from '../../../lib/wire/groups.js';
-import { itemsOf, type PageAnswer } from '../../../lib/wire/pattern-pages.js';
+import type { GroupBatch } from '../../../lib/wire/client/groups.js';
+import { itemsOf, type PageAnswer } from '../../../lib/wire/client/pattern-pages.js';
 import { eventsOf, LEASE_MS, type ManyDoor, type SeenItem, WAIT_MS } from '../../../test/sim/model/many-readers.js';
 
 const REQUEST_TIMEOUT_MS = 10_000;

@@ -1,6 +1,6 @@
 /** One node of a run: a process of the normal `halod start`, at its place in the run's network. */
 import { join } from 'node:path';
-import { type Exit, type NodeProcess, nodeCommand, startNodeProcess } from '../../../lib/cli/processes.js';
+import { type Exit, type NodeProcess, nodeCommand, startNodeProcess } from '../../../lib/cli/start/processes.js';
 import { serverEnvironment } from '../../harness/servers.js';
 import type { Place } from './network.js';
 

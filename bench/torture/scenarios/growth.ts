@@ -3,7 +3,7 @@
  * they notice.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClusterInfo } from '../../../lib/core/api.js';
+import type { ClusterInfo } from '../../../lib/core/cluster/cluster-info.js';
 import type { Figure } from '../../harness/figures.js';
 import { monotonicMs } from '../harness/recorder.js';
 import { RecordedEvents, timeFigures, usersByNode } from '../recorded-events.js';

@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { WebSocket } from 'ws';
-import { startProcess } from '../../../lib/cli/processes.js';
+import { startProcess } from '../../../lib/cli/start/processes.js';
 import { createToken } from '../../../lib/index.js';
 import type { Figure } from '../../harness/figures.js';
 import { until } from '../harness/cluster.js';

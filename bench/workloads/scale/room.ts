@@ -1,5 +1,5 @@
 /** One channel with many readers. They run in several processes, because each may only open so many files. */
-import type { ClusterInfo } from '../../../lib/core/api.js';
+import type { ClusterInfo } from '../../../lib/core/cluster/cluster-info.js';
 import type { Figure } from '../../harness/figures.js';
 import type { Remote } from '../../harness/remote.js';
 import { sum } from '../../harness/stats.js';

@@ -1,5 +1,5 @@
 /** How long to wait before the next attempt to connect, to get a token or to publish. */
-import { ceilingMs } from '../../wire/retry.js';
+import { ceilingMs } from '../../base/retry.js';
 import { CLIENT_LIMITS } from './limits.js';
 import type { ConnectionOptions } from './ports.js';
 

@@ -3,8 +3,8 @@
  * close connections that are silent, and publish. They differ in where they connect, and in which connection a publish uses.
  */
 
-import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';
+import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../base/errors.js';
+import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
 import { Connection, type ConnectionTarget, errorOfClose, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionOptions, ConnectionPorts } from './ports.js';

@@ -1,7 +1,7 @@
 /**
  * The members of one channel. The list outlives each connection, so that the application only gets real changes.
  */
-import type { PresenceRequest, PresentMember, ServerMessageOf } from '../../wire/client.js';
+import type { PresenceRequest, PresentMember, ServerMessageOf } from '../../wire/messages.js';
 import type { Presence } from '../../wire/queries.js';
 
 type MembersMessage = ServerMessageOf<'members' | 'members-changed'>;

@@ -2,10 +2,11 @@
  * The channels that this client reads. Subscribes to them on each connection from their current positions, unsubscribes, and
  * retries if a node refused a subscription temporarily.
  */
-import { isStartWord } from '../../wire/after.js';
-import type { After, ServerMessageOf, WireMessage } from '../../wire/client.js';
-import { type ErrorBody, HalodError } from '../../wire/errors.js';
-import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+
+import { type ErrorBody, HalodError } from '../../base/errors.js';
+import { PUBLIC_LIMITS } from '../../base/public-limits.js';
+import type { After, ServerMessageOf, WireMessage } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
 import type { BaseCore } from './base-core.js';
 import { ChannelMembers } from './channel-members.js';
 import type { Connection } from './connection.js';

@@ -3,9 +3,9 @@
  * before it closes the old one. There are at most two at a time: `main` and, during a move, `next`.
  */
 
-import type { ServerMessageOf } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../wire/errors.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { ServerMessageOf } from '../../wire/messages.js';
 import type { BaseCore } from './base-core.js';
 import { type Connection, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';

@@ -1,8 +1,8 @@
 /** One connection of a client or publisher: its phases, when to ping it, and how to react when it is closed. */
 
-import type { ClientMessage, ServerMessageOf } from '../../wire/client.js';
-import { CLOSE, ERRORS, type ErrorCode } from '../../wire/errors.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { CLOSE, ERRORS, type ErrorCode } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { ClientMessage, ServerMessageOf } from '../../wire/messages.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionPorts } from './ports.js';
 import type { ChannelReader } from './reader.js';

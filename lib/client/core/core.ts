@@ -2,8 +2,9 @@
  * The pure core of the client. Its inputs are events of connections, calls of the application, and the time; its outputs
  * are calls to ports. It guarantees that the application gets each message once and in the channel's order, or a gap.
  */
-import type { After, ServerMessage, ServerMessageOf } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';
+
+import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../base/errors.js';
+import type { After, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
 import { BaseCore } from './base-core.js';
 import type { ChannelMembers } from './channel-members.js';
 import { ChannelReaders } from './channel-readers.js';

@@ -1,6 +1,6 @@
 /** The value of each key of a channel. Of two messages with the same key the greater version wins, whichever arrives first. */
-import type { WireMessage } from '../../wire/client.js';
-import { entryOfPosition, type Position, parsePosition } from '../../wire/position.js';
+import type { WireMessage } from '../../wire/messages.js';
+import { entryOfPosition, type Position, parsePosition } from '../../wire/position/position.js';
 import { CLIENT_LIMITS, remember } from './limits.js';
 import { isRemoval } from './reader.js';
 

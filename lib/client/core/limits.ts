@@ -1,5 +1,5 @@
 /**
- * The limits of the client library, and its own timeouts (shared ones are in wire/timeouts.ts). docs/client-rules.md quotes them.
+ * The limits of the client library, and its own timeouts (shared ones are in base/timeouts.ts). docs/client-rules.md quotes them.
  */
 
 /** The time of an event that is not scheduled. */
@@ -89,4 +89,4 @@ export const CLIENT_LIMITS = {
   deferredMax: 1_024,
 } as const;
 
-export { remember } from '../../wire/remember.js';
+export { remember } from '../../base/remember.js';

@@ -2,7 +2,7 @@
  * Decides where a client connects next, and when: first to the nodes that its previous node recommended, then to the configured
  * addresses in turn.
  */
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import { backoffMs } from './backoff.js';
 import { CLIENT_LIMITS } from './limits.js';
 import type { ClientRandom, ConnectionOptions } from './ports.js';

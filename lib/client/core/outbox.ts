@@ -3,11 +3,12 @@
  * the nodes store its id once. It does not use `PublishSender`, which would retry under any login and after any pause, while
  * here the storage is read again before each attempt.
  */
+
+import { type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js';
+import { ceilingMs } from '../../base/retry.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import { decodeBase64 } from '../../wire/base64.js';
-import type { PublishOutcome, ServerMessage } from '../../wire/client.js';
-import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
-import { ceilingMs } from '../../wire/retry.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { PublishOutcome, ServerMessage } from '../../wire/messages.js';
 import type { Connection } from './connection.js';
 import type { ClientCore } from './core.js';
 import { CLIENT_LIMITS } from './limits.js';

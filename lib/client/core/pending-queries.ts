@@ -3,10 +3,10 @@
  * deadline.
  */
 
-import type { ClientMessageOf, ServerMessageOf } from '../../wire/client.js';
-import { type ErrorBody, HalodError } from '../../wire/errors.js';
+import { type ErrorBody, HalodError } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { ClientMessageOf, ServerMessageOf } from '../../wire/messages.js';
 import type { HistoryOptions } from '../../wire/queries.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionId, ConnectionPorts } from './ports.js';
 

@@ -2,8 +2,9 @@
  * The ports through which the client core calls its driver: `../runtime.ts`, or the simulator. The core calls them
  * synchronously. They must not call the core back before it has returned.
  */
-import type { After, ClientMessage, GapReason, PublishOutcome, WireMessage } from '../../wire/client.js';
-import type { ErrorBody } from '../../wire/errors.js';
+
+import type { ErrorBody } from '../../base/errors.js';
+import type { After, ClientMessage, GapReason, PublishOutcome, WireMessage } from '../../wire/messages.js';
 import type { MembersChange } from './channel-members.js';
 
 /** 1, 2, 3 … in the order in which connections are opened. */

@@ -2,9 +2,10 @@
  * A reader's current position: for each log, the number `s` of the highest entry that it has. Each message brings a position as
  * text, with its own entry first (`1~<log>.<s>…`). The rest rarely changes, so it is nearly always enough to parse that entry.
  */
+
+import { PUBLIC_LIMITS } from '../../base/public-limits.js';
 import type { LogId } from '../../wire/ids.js';
-import { formatPosition, isLostName, lostName, NEWEST_LOGS, parsePosition } from '../../wire/position.js';
-import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import { formatPosition, isLostName, lostName, NEWEST_LOGS, parsePosition } from '../../wire/position/position.js';
 
 /** A value of `#others` that occurs in no position, so the next position is parsed as a whole. */
 const NOT_PARSED = '?';

@@ -3,8 +3,9 @@
  * first ones, the window, may be in flight, and the rest is queued. Once sent, a number belongs to its message forever. Only a
  * message that no node can have stored gets a new number, in a new session.
  */
-import type { PublishItem, PublishOutcome } from '../../wire/client.js';
-import type { ErrorBody } from '../../wire/errors.js';
+
+import type { ErrorBody } from '../../base/errors.js';
+import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
 

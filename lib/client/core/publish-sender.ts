@@ -4,10 +4,10 @@
  * `unknown`.
  */
 
-import type { PublishItem, PublishOutcome } from '../../wire/client.js';
-import { type ErrorBody, HalodError } from '../../wire/errors.js';
-import { ceilingMs } from '../../wire/retry.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { type ErrorBody, HalodError } from '../../base/errors.js';
+import { ceilingMs } from '../../base/retry.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
 import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits, remember } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';

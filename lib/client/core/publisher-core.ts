@@ -2,8 +2,9 @@
  * The pure core of the app server's publisher. It fetches the table of slots, keeps a connection to each owner that it needs, and
  * sends every publish to the owner of its channel. If it cannot reach the owner, it uses any other node.
  */
-import type { ServerMessage } from '../../wire/client.js';
-import type { ErrorBody } from '../../wire/errors.js';
+
+import type { ErrorBody } from '../../base/errors.js';
+import type { ServerMessage } from '../../wire/messages.js';
 import { slotOf } from '../../wire/slot.js';
 import { backoffMs } from './backoff.js';
 import { BaseCore } from './base-core.js';

@@ -2,12 +2,13 @@
  * How far the client has read one channel. Decides for each message whether it is new, a duplicate, or comes too early: by the
  * sequence number if the publisher numbers its messages, otherwise by the position and the id.
  */
-import { isStartWord } from '../../wire/after.js';
-import type { After, GapReason, WireMessage } from '../../wire/client.js';
-import { identityOf } from '../../wire/identity.js';
+
+import { TIMEOUTS } from '../../base/timeouts.js';
+import { identityOf } from '../../wire/entry/identity.js';
 import { hasContent } from '../../wire/message-kind.js';
-import { entryOfPosition } from '../../wire/position.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { After, GapReason, WireMessage } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
+import { entryOfPosition } from '../../wire/position/position.js';
 import type { ChannelMembers } from './channel-members.js';
 import { CLIENT_LIMITS, NEVER, remember } from './limits.js';
 import type { ExportedChannel } from './ports.js';

@@ -3,7 +3,7 @@
  * releases must read what this one has saved.
  */
 import { encodeBase64 } from '../../wire/base64.js';
-import type { PublishItem, PublishOutcome } from '../../wire/client.js';
+import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
 import type { ClientCore } from './core.js';
 
 /** The part of `localStorage` that an outbox uses. All methods are synchronous, and may throw. */

@@ -1,5 +1,5 @@
 /** The token that connections send, and when to ask the application for a new one. */
-import { CLOSE } from '../../wire/errors.js';
+import { CLOSE } from '../../base/errors.js';
 import { backoffMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';

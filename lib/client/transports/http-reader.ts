@@ -3,12 +3,12 @@
  * After a change, a new request continues from the channels' positions, and the client's core drops what arrives twice.
  */
 
-import { isStartWord } from '../../wire/after.js';
-import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY } from '../../wire/errors.js';
-import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
-import { formatStreamPosition } from '../../wire/stream-position.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { CLOSE, CLOSED_ABNORMALLY } from '../../base/errors.js';
+import { PUBLIC_LIMITS } from '../../base/public-limits.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { After, PresenceRequest, ServerMessage } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
+import { formatStreamPosition } from '../../wire/position/stream-position.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, decodeFrame } from './json.js';
 import { messagesOf, type PollAnswer, positionAt } from './poll-answer.js';

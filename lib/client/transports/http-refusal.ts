@@ -1,5 +1,5 @@
 /** What an HTTP answer other than 200 means. Only a node's own answer can be final: a proxy's may change at any time. */
-import { CLOSE, CLOSED_ABNORMALLY, ERRORS, type ErrorBody, HalodError } from '../../wire/errors.js';
+import { CLOSE, CLOSED_ABNORMALLY, ERRORS, type ErrorBody, HalodError } from '../../base/errors.js';
 
 export interface HttpRefusal {
   readonly error: ErrorBody;

@@ -3,9 +3,9 @@
  * call of its own.
  */
 
-import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
-import { CLOSED_ABNORMALLY, HalodError } from '../../wire/errors.js';
-import { EMPTY_POSITION, formatPosition } from '../../wire/position.js';
+import { CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
+import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
+import { EMPTY_POSITION, formatPosition } from '../../wire/position/position.js';
 import { targetOf } from '../../wire/queries.js';
 import type { Platform } from '../platform.js';
 import { HttpReader, type ReaderHost, type UrlQuery } from './http-reader.js';

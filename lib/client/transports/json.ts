@@ -2,10 +2,11 @@
  * Encodes and decodes JSON frames for the client. Data to publish is already JSON text, which is inserted unchanged, or bytes,
  * which are sent as base64.
  */
+
+import { HalodError } from '../../base/errors.js';
 import { decodeBase64, encodeBase64 } from '../../wire/base64.js';
-import type { ClientMessage, PublishItem, ServerMessage, WireMessage } from '../../wire/client.js';
-import { HalodError } from '../../wire/errors.js';
 import { fieldsOfKind } from '../../wire/message-kind.js';
+import type { ClientMessage, PublishItem, ServerMessage, WireMessage } from '../../wire/messages.js';
 
 export function encodeMessage(message: ClientMessage): string {
   if (message.type !== 'publish') return JSON.stringify(message);

@@ -1,8 +1,9 @@
 /** Translates the answer of a long-poll into the messages that a WebSocket would have delivered. */
-import { isStartWord } from '../../wire/after.js';
-import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/client.js';
-import { EMPTY_POSITION, formatPosition, type Position, parsePosition } from '../../wire/position.js';
-import { parseStreamPosition } from '../../wire/stream-position.js';
+
+import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
+import { EMPTY_POSITION, formatPosition, type Position, parsePosition } from '../../wire/position/position.js';
+import { parseStreamPosition } from '../../wire/position/stream-position.js';
 
 export interface PollAnswer {
   readonly messages: readonly WireMessage[];

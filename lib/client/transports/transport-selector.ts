@@ -3,9 +3,9 @@
  * If one that has worked before in this client fails, the client keeps it and tries the next URL.
  */
 
-import type { ClientMessage } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../wire/errors.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { ClientMessage } from '../../wire/messages.js';
 import type { Platform } from '../platform.js';
 import type {
   LoadTransport,

@@ -3,7 +3,7 @@
  * HTTP it consists of many requests, but the client's core sees no difference.
  */
 
-import type { ClientMessage, ServerMessage } from '../../wire/client.js';
+import type { ClientMessage, ServerMessage } from '../../wire/messages.js';
 import type { ChannelReader } from '../core/reader.js';
 
 export type TransportName = 'websocket' | 'sse' | 'poll';

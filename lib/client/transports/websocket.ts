@@ -1,6 +1,7 @@
 /** The transport over WebSocket. All messages of one turn of the event loop share a frame. */
-import type { ClientMessage } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../wire/errors.js';
+
+import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
+import type { ClientMessage } from '../../wire/messages.js';
 import type { Platform, PlatformSocket } from '../platform.js';
 import { decodeAllData, decodeFrame, encodeMessage } from './json.js';
 import type { OpenTransport, TransportConnection, TransportEvents } from './transport.js';

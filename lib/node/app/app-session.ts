@@ -3,12 +3,12 @@
  * is calling this session, so they get the messages a moment later.
  */
 
-import { ALL_GRANTS } from '../../core/session/grants.js';
-import type { Session } from '../../core/session/session.js';
-import type { SessionSink } from '../../core/session/types.js';
-import type { After, ServerMessage } from '../../wire/client.js';
-import type { Entry } from '../../wire/entry.js';
-import { CLOSE, HalodError } from '../../wire/errors.js';
+import { CLOSE, HalodError } from '../../base/errors.js';
+import type { Session } from '../../core/clients/session/session.js';
+import type { SessionSink } from '../../core/clients/session/types.js';
+import { ALL_GRANTS } from '../../core/delivery/grants.js';
+import type { Entry } from '../../wire/entry/entry.js';
+import type { After, ServerMessage } from '../../wire/messages.js';
 import type { NodeContext } from '../node-context.js';
 
 export interface AppSessionPorts {

@@ -2,15 +2,15 @@
 
 import { EventEmitter } from 'node:events';
 import { WritableStream } from 'node:stream/web';
-import type { RevocationResult } from '../../core/access/spread.js';
-import { historyAnswer } from '../../core/history/history-answer.js';
-import type { Core } from '../../core/node.js';
-import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
-import type { PublishedResult, PublishOutcome, WireMessage } from '../../wire/client.js';
-import { checkMessageCount, wireMessageOf } from '../../wire/codec-client.js';
-import type { Consumer } from '../../wire/consumer.js';
-import { HalodError } from '../../wire/errors.js';
-import type { ConsumeOptions, GroupChannels, WorkHandler } from '../../wire/groups.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { warnOfMisspellings } from '../../base/misspelling.js';
+import type { RevocationResult } from '../../core/clients/access/spread.js';
+import type { Core } from '../../core/core.js';
+import { historyAnswer } from '../../core/delivery/history/history-answer.js';
+import type { Consumer } from '../../reader/consumer.js';
+import { checkMessageCount, wireMessageOf } from '../../wire/client/codec-json.js';
+import type { ConsumeOptions, GroupChannels, WorkHandler } from '../../wire/client/groups.js';
 import type {
   ChannelInfo,
   ChannelList,
@@ -19,12 +19,12 @@ import type {
   UserInfo,
   UserList,
   UserListOptions,
-} from '../../wire/inspection.js';
-import { LIMITS } from '../../wire/limits.js';
-import { warnOfMisspellings } from '../../wire/misspelling.js';
+} from '../../wire/client/inspection.js';
+import { checkPattern, hintAtPatterns, warnOfIgnoredOptions } from '../../wire/client/pattern-pages.js';
+import type { PublishedResult, PublishOutcome, WireMessage } from '../../wire/messages.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
-import { checkPattern, hintAtPatterns, warnOfIgnoredOptions } from '../../wire/pattern-pages.js';
-import { parsePlace } from '../../wire/pattern-position.js';
+import { historyPlace, parseAfter, startWithLast } from '../../wire/position/after.js';
+import { parsePlace } from '../../wire/position/pattern-position.js';
 import type {
   ChannelPattern,
   ForPattern,
@@ -37,7 +37,7 @@ import type {
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
-import { GroupDesk } from '../groups/group-desk.js';
+import { GroupDesk } from '../groups/group-service.js';
 import { Inspector } from '../inspection/inspector.js';
 import type { NodeContext } from '../node-context.js';
 import { AppPatternSubscription } from './pattern-subscription.js';

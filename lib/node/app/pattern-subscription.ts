@@ -1,11 +1,11 @@
 /** A subscription of the app in whose process the node runs to all channels that match a pattern. */
 import { EventEmitter } from 'node:events';
-import { historyAnswer } from '../../core/history/history-answer.js';
-import { APP_GRANTS } from '../../core/session/grants.js';
-import type { WireMessage } from '../../wire/client.js';
-import { wireMessageOf } from '../../wire/codec-client.js';
-import type { PageAnswer, PageQuestion } from '../../wire/pattern-pages.js';
-import { PatternReader } from '../../wire/pattern-reader.js';
+import { APP_GRANTS } from '../../core/delivery/grants.js';
+import { historyAnswer } from '../../core/delivery/history/history-answer.js';
+import { PatternReader } from '../../reader/pattern-reader.js';
+import { wireMessageOf } from '../../wire/client/codec-json.js';
+import type { PageAnswer, PageQuestion } from '../../wire/client/pattern-pages.js';
+import type { WireMessage } from '../../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
 import { readHistory } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';

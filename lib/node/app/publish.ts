@@ -2,18 +2,19 @@
 
 import type { Duplex } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AppendRequest, AppendResult } from '../../core/types.js';
-import type { PublishedResult } from '../../wire/client.js';
-import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import { warnOfMisspellings } from '../../base/misspelling.js';
+import { ceilingMs } from '../../base/retry.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { AppendRequest } from '../../core/log/append.js';
+import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/client/key-fields.js';
+import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
-import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/key-fields.js';
 import { kindOf } from '../../wire/message-kind.js';
-import { warnOfMisspellings } from '../../wire/misspelling.js';
+import type { PublishedResult } from '../../wire/messages.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
-import { ceilingMs } from '../../wire/retry.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodeContext } from '../node-context.js';
 
 export interface AppPublishOptions extends KeyFields {

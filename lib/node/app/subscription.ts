@@ -3,13 +3,13 @@
  * pauses. Later it resumes from the same position, so the channel's history is its buffer.
  */
 import { EventEmitter } from 'node:events';
-import { isStartWord } from '../../wire/after.js';
-import { Backlog, gapError, type MissedMessages, type Unread, warnUnheard } from '../../wire/backlog.js';
-import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/client.js';
-import { wireMessageOf } from '../../wire/codec-client.js';
-import { type Entry, positionAfter } from '../../wire/entry.js';
-import { HalodError } from '../../wire/errors.js';
+import { HalodError } from '../../base/errors.js';
+import { Backlog, gapError, type MissedMessages, type Unread, warnUnheard } from '../../reader/backlog.js';
+import { wireMessageOf } from '../../wire/client/codec-json.js';
+import { type Entry, positionAfter } from '../../wire/entry/entry.js';
 import { hasContent } from '../../wire/message-kind.js';
+import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
 import type { NodeContext } from '../node-context.js';
 import { AppSession } from './app-session.js';
 

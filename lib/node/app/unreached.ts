@@ -4,12 +4,12 @@
  * needless report.
  */
 
-import type { CommitWatcher } from '../../core/channel/ports.js';
-import { FairShares } from '../../core/memory/fair-shares.js';
-import type { WireMessage } from '../../wire/client.js';
-import { entryJson, wireMessageOf } from '../../wire/codec-client.js';
-import { type Entry, idToDelete } from '../../wire/entry.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { CommitWatcher } from '../../core/log/ports.js';
+import { FairShares } from '../../core/runtime/memory/fair-shares.js';
+import { entryJson, wireMessageOf } from '../../wire/client/codec-json.js';
+import { type Entry, idToDelete } from '../../wire/entry/entry.js';
+import type { WireMessage } from '../../wire/messages.js';
 import type { NodeContext } from '../node-context.js';
 import type { AppCalls } from './calls.js';
 

@@ -7,12 +7,12 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
-import { FairShares } from '../../core/memory/fair-shares.js';
-import type { Core } from '../../core/node.js';
-import type { EventQueue } from '../../core/presence/event-queue.js';
-import type { BatchOutcome, EventBatch } from '../../core/presence/types.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { Core } from '../../core/core.js';
+import type { EventQueue } from '../../core/features/presence/event-queue.js';
+import type { BatchOutcome, EventBatch } from '../../core/features/presence/types.js';
+import { FairShares } from '../../core/runtime/memory/fair-shares.js';
 import type { NodeEvents } from '../events.js';
 import type { NodeContext } from '../node-context.js';
 

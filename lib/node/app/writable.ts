@@ -4,8 +4,8 @@
  */
 
 import type { WritableStreamDefaultController } from 'node:stream/web';
-import { LIMITS } from '../../wire/limits.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { LIMITS } from '../../base/limits.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeContext } from '../node-context.js';
 import { type AppPublishOptions, type Draft, draftOf, publish } from './publish.js';
 

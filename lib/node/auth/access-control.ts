@@ -1,7 +1,7 @@
 /** Creates and connects all parts that decide who may do what on a node. */
 
 import type { NodeOptions } from '../../config/options.js';
-import type { Core } from '../../core/node.js';
+import type { Core } from '../../core/core.js';
 import { ClientMistakes } from '../client-mistakes.js';
 import type { Identity } from '../identity.js';
 import { UserLog } from '../inspection/user-log.js';
@@ -9,9 +9,9 @@ import { Quotas } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { Stats } from '../stats.js';
 import { TokenExpiry } from '../transports/token-expiry.js';
-import { type AppCallbacks, AppGate } from './app-gate.js';
 import { AuthService } from './auth-service.js';
 import { Authenticator } from './authenticator.js';
+import { type AppCallbacks, AppGate } from './authorizer.js';
 import { Origins } from './origin.js';
 import { PublishHook } from './publish-hook.js';
 import { Revoker, type RevokerPorts } from './revoker.js';

@@ -1,7 +1,7 @@
 /** Recognises the API keys of a node, and the limited keys that were derived from them. */
 import { timingSafeEqual } from 'node:crypto';
-import { APP_GRANTS } from '../../core/session/grants.js';
-import { remember } from '../../wire/remember.js';
+import { remember } from '../../base/remember.js';
+import { APP_GRANTS } from '../../core/delivery/grants.js';
 import { claimOf, rightsOf, signedKey } from './limited-key.js';
 import { idOfSecret, type Principal } from './tokens.js';
 

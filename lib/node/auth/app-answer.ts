@@ -2,8 +2,9 @@
  * Reads the body of an app's answer with a status of 2xx. Such a status alone is no consent, because it also comes with a notice of
  * PHP, with the login page of a proxy, or with half of the JSON.
  */
+
+import { meantName } from '../../base/misspelling.js';
 import type { Fields } from '../../wire/json.js';
-import { meantName } from '../../wire/misspelling.js';
 
 /** What frameworks and people write to say only "yes", such as `OK`. */
 const FEW_WORDS = /^[\p{L}\p{N} .,!]{0,40}$/u;

@@ -3,11 +3,11 @@
  * refresh. It does not remember refusals, because the user may become a member of the channel a moment later.
  */
 
-import type { Action, Decisions } from '../../core/session/types.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { remember } from '../../wire/remember.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { remember } from '../../base/remember.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { Action, Decisions } from '../../core/delivery/grants.js';
 import type { AskedPattern, Authorize, Who } from '../embedding.js';
 import { PatternDecisions } from './pattern-decisions.js';
 

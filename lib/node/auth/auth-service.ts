@@ -7,16 +7,16 @@
 
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { remember } from '../../base/remember.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
-import { QueueShares } from '../../core/memory/fair-shares.js';
-import { FairQueue } from '../../core/session/fair-queue.js';
-import { ANONYMOUS } from '../../wire/entry.js';
-import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
+import { FairQueue } from '../../core/clients/session/fair-queue.js';
+import { QueueShares } from '../../core/runtime/memory/fair-shares.js';
+import { ANONYMOUS } from '../../wire/entry/entry.js';
 import type { Fields } from '../../wire/json.js';
-import { LIMITS } from '../../wire/limits.js';
-import { remember } from '../../wire/remember.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { AppAction, AskedPattern, ClientIdentity, Embedding, Who } from '../embedding.js';
 import { ClientAddresses } from '../limits/client-address.js';
 import { readText } from '../read-text.js';

@@ -5,18 +5,18 @@
  */
 
 import type { IncomingMessage } from 'node:http';
+import { HalodError } from '../../base/errors.js';
 import { usesTokens } from '../../config/complete.js';
 import type { NodeOptions } from '../../config/options.js';
-import type { Permissions } from '../../core/access/permissions.js';
-import type { ClientAccess } from '../../core/access/revocations.js';
-import { ALL_GRANTS, APP_GRANTS } from '../../core/session/grants.js';
-import { HalodError } from '../../wire/errors.js';
+import type { Permissions } from '../../core/clients/access/permissions.js';
+import type { ClientAccess } from '../../core/clients/access/revocations.js';
+import { ALL_GRANTS, APP_GRANTS } from '../../core/delivery/grants.js';
 import { checkUser } from '../../wire/names.js';
 import type { UserLog } from '../inspection/user-log.js';
 import type { Stats } from '../stats.js';
 import type { TokenExpiry } from '../transports/token-expiry.js';
 import { ApiKeys } from './api-keys.js';
-import type { AppGate } from './app-gate.js';
+import type { AppGate } from './authorizer.js';
 import { type AllowedCallers, checkRights, lacksRight } from './callers.js';
 import { type Principal, type TokenOptions, Tokens } from './tokens.js';
 

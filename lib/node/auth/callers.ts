@@ -1,5 +1,5 @@
 /** The words in which routes say who may call them. */
-import { HalodError } from '../../wire/errors.js';
+import { HalodError } from '../../base/errors.js';
 import type { RightKind } from './limited-key.js';
 import type { Principal } from './tokens.js';
 

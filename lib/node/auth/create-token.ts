@@ -1,10 +1,10 @@
 /** Creates tokens for clients, signed with a secret that the nodes accept. */
 
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { warnOfMisspellings } from '../../base/misspelling.js';
 import { duration, SECOND, YEAR } from '../../config/kinds.js';
 import { readValue } from '../../config/values.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 

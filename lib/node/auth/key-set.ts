@@ -5,9 +5,9 @@
 import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { createLocalJWKSet, JSONWebKeySet, JWSHeaderParameters } from 'jose';
+import { HalodError } from '../../base/errors.js';
 import { OptionError } from '../../config/options.js';
 import { decodeText, parseJsonText } from '../../config/text.js';
-import { HalodError } from '../../wire/errors.js';
 import { readText } from '../read-text.js';
 
 export interface VerificationKey {

@@ -3,10 +3,10 @@
  * HMAC with the API key, so nodes store nothing, and a key with other rights cannot be made from a limited one.
  */
 import { createHmac } from 'node:crypto';
-import { checkGroupName } from '../../core/groups/names.js';
-import { isOfSource } from '../../core/session/grants.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { isOfSource } from '../../core/delivery/grants.js';
+import { checkGroupName } from '../../core/features/groups/names.js';
 import { checkChannel } from '../../wire/names.js';
 
 export type RightKind = 'metrics' | 'inspect' | 'publish' | 'read' | 'group';

@@ -8,13 +8,13 @@
 
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
 import { isLoopback, usesTokens } from '../../config/complete.js';
 import { nodeUrlOf } from '../../config/node-url.js';
 import type { NodeOptions } from '../../config/options.js';
-import type { Core } from '../../core/node.js';
-import { HalodError } from '../../wire/errors.js';
+import type { Core } from '../../core/core.js';
 import type { NodeId } from '../../wire/ids.js';
-import { LIMITS } from '../../wire/limits.js';
 import { credentialsFrom, readTarget } from '../http/request.js';
 import type { Stats } from '../stats.js';
 import type { Authenticator } from './authenticator.js';

@@ -2,7 +2,7 @@
  * What an app allows one client that reads patterns. An app that knows nothing of patterns takes `*` for a name, so after a plain
  * yes it is also asked about each channel that has something for the client.
  */
-import { remember } from '../../wire/remember.js';
+import { remember } from '../../base/remember.js';
 import type { AskedPattern } from '../embedding.js';
 
 /** A refusal is kept briefly, or each message of a busy channel would cause a question. */

@@ -3,17 +3,17 @@
  * answer before it would send the messages again. If it does send one again to this node, the hook is not asked twice.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { Permissions } from '../../core/access/permissions.js';
-import { publishForbidden } from '../../core/access/refusal-reason.js';
-import type { ClientAccess } from '../../core/access/revocations.js';
-import { FairShares } from '../../core/memory/fair-shares.js';
-import { accountOf, checkMayEnd, senderOf } from '../../core/session/grants.js';
-import type { PublishItem } from '../../wire/client.js';
-import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { Permissions } from '../../core/clients/access/permissions.js';
+import { publishForbidden } from '../../core/clients/access/refusal-reason.js';
+import type { ClientAccess } from '../../core/clients/access/revocations.js';
+import { accountOf, checkMayEnd, senderOf } from '../../core/delivery/grants.js';
+import { FairShares } from '../../core/runtime/memory/fair-shares.js';
+import type { PublishItem } from '../../wire/messages.js';
 import { checkChannel, checkId } from '../../wire/names.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
-import type { AppGate } from './app-gate.js';
+import type { AppGate } from './authorizer.js';
 import type { PublishHook } from './publish-hook.js';
 import type { Turns } from './turns.js';
 

@@ -1,18 +1,19 @@
 /** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
 
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions, StandardSchema } from '../../config/options.js';
-import { FairShares } from '../../core/memory/fair-shares.js';
-import { matches } from '../../core/pattern.js';
-import type { Grants } from '../../core/session/types.js';
-import type { AppendRequest, AppendResult } from '../../core/types.js';
+import type { Grants } from '../../core/delivery/grants.js';
+import type { AppendRequest } from '../../core/log/append.js';
+import { FairShares } from '../../core/runtime/memory/fair-shares.js';
 import { encodeBase64 } from '../../wire/base64.js';
-import type { Data, PublishItem } from '../../wire/client.js';
-import { ANONYMOUS, messageIdOf } from '../../wire/entry.js';
-import { HalodError } from '../../wire/errors.js';
+import type { AppendResult } from '../../wire/entry/entry.js';
+import { ANONYMOUS, messageIdOf } from '../../wire/entry/entry.js';
 import { type Fields, parseMessages, replaceTokens, TOO_DEEP, tooDeep } from '../../wire/json.js';
-import { LIMITS } from '../../wire/limits.js';
+import type { Data, PublishItem } from '../../wire/messages.js';
 import { checkSize, encodeData } from '../../wire/payload.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { matches } from '../../wire/wildcards.js';
 import type { OnPublish, Who } from '../embedding.js';
 import { readStart } from '../read-text.js';
 import { readAnswer } from './app-answer.js';

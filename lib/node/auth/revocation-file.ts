@@ -1,8 +1,8 @@
 /** Stores all revocations in the directory of `--data`, so that they survive a restart of the whole cluster. */
 import { join } from 'node:path';
+import { LIMITS } from '../../base/limits.js';
 import { OptionError } from '../../config/options.js';
-import { LIMITS } from '../../wire/limits.js';
-import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/revocations.js';
+import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/peer/revocations.js';
 import { readTextIfThere, syncToDisk, writeAtomically } from '../store/directory.js';
 
 const FILE_NAME = 'revocations.json';

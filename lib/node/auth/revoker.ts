@@ -3,16 +3,16 @@
  * before the caller gets an answer, and survives a restart of the whole cluster.
  */
 
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
 import { duration, YEAR } from '../../config/kinds.js';
 import { readTime } from '../../config/time.js';
 import { readValue } from '../../config/values.js';
-import type { RevocationRequest } from '../../core/access/revocations.js';
-import type { RevocationResult } from '../../core/access/spread.js';
-import type { Core } from '../../core/node.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
+import type { RevocationRequest } from '../../core/clients/access/revocations.js';
+import type { RevocationResult } from '../../core/clients/access/spread.js';
+import type { Core } from '../../core/core.js';
 import { checkChannel, checkName, checkUser } from '../../wire/names.js';
-import type { Revocation } from '../../wire/revocations.js';
+import type { Revocation } from '../../wire/peer/revocations.js';
 import { RevocationFile } from './revocation-file.js';
 
 export interface KickOptions {

@@ -5,15 +5,15 @@
 
 import { createHash, subtle } from 'node:crypto';
 import type { JWTPayload } from 'jose';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { meantName } from '../../base/misspelling.js';
+import { remember } from '../../base/remember.js';
 import { YEAR } from '../../config/kinds.js';
 import type { NodeOptions } from '../../config/options.js';
-import type { Grants } from '../../core/session/types.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { meantName } from '../../wire/misspelling.js';
+import type { Grants } from '../../core/delivery/grants.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
-import { remember } from '../../wire/remember.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
 import type { Rights } from './limited-key.js';
 

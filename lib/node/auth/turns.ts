@@ -1,5 +1,5 @@
 /** Paces the questions to the app about one connection or request: those about one channel in their order, others side by side. */
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
 
 export class Turns {
   /** The last task of each channel. */

@@ -4,10 +4,10 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { ByteWriter, bufferOver } from '../../wire/bytes.js';
-import { entryJson } from '../../wire/codec-client.js';
-import { ANONYMOUS } from '../../wire/entry.js';
-import type { EntryBytes } from '../../wire/entry-head.js';
-import { EntryReader } from '../../wire/entry-reader.js';
+import { entryJson } from '../../wire/client/codec-json.js';
+import { ANONYMOUS } from '../../wire/entry/entry.js';
+import type { EntryBytes } from '../../wire/entry/entry-head.js';
+import { EntryReader } from '../../wire/entry/entry-reader.js';
 
 const DIGITS = '0123456789abcdefghijklmnopqrstuvwxyz';
 /** Room for the names of the fields, for the numbers, and for the publisher a second time. */

@@ -1,10 +1,11 @@
 /** Checks what callers say about groups, and turns it into the terms of the core. All functions throw a HalodError. */
-import type { Acknowledgement, WorkBatch } from '../../core/groups/calls.js';
-import type { GroupSettings } from '../../core/groups/storage.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { checkNames } from '../../wire/nearest.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { checkNames } from '../../base/nearest.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { Acknowledgement, WorkBatch } from '../../core/features/groups/calls.js';
+import type { GroupSettings } from '../../core/features/groups/storage.js';
 
 const LEASE_S = { min: 1, max: 3_600 } as const;
 const USUAL_LIMIT = 100;

@@ -1,7 +1,7 @@
 /** The metrics of the groups that this node owns. Without such a group, nothing is asked. */
 import { Counter, Gauge, type Registry } from 'prom-client';
-import { waitAtMost } from '../../wire/consumer.js';
-import { GROUP_PREFIX, type GroupInfo } from '../../wire/groups.js';
+import { waitAtMost } from '../../reader/consumer.js';
+import { GROUP_PREFIX, type GroupInfo } from '../../wire/client/groups.js';
 import type { NodeContext } from '../node-context.js';
 
 /** The lag is counted by all nodes. While one is silent, a scrape gets the last figures, so that it does not time out. */

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { storageOptionsOf } from '../../config/storage-options.js';
-import { COPY_STEP_COST } from '../../core/channel/slot-copy.js';
-import { isLive } from '../../core/membership/types.js';
-import type { Core } from '../../core/node.js';
+import { isLive } from '../../core/cluster/membership/types.js';
+import type { Core } from '../../core/core.js';
+import { COPY_STEP_COST } from '../../core/log/replication/slot-copy.js';
 import type { NodeContext } from '../node-context.js';
 import { nextSlice } from '../scheduler.js';
 import { endMarkOf, type LackingNode, sourceHeaderOf } from '../store/backup-file.js';

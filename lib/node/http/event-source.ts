@@ -3,7 +3,7 @@
  * a status other than 200. So only a busy node redirects it, and a refusal that will pass reaches it as a stream that ends at once.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { HalodError } from '../../wire/errors.js';
+import type { HalodError } from '../../base/errors.js';
 import { sseBlock } from '../transports/frames.js';
 
 export const SSE_HEADERS = {

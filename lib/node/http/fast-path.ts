@@ -5,12 +5,12 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { type PublishCall, readPublishBody } from '../../wire/codec-client.js';
-import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import { type PublishCall, readPublishBody } from '../../wire/client/codec-json.js';
 import type { Access } from '../auth/authenticator.js';
-import { publishAs } from '../gate/requests.js';
 import type { NodeContext } from '../node-context.js';
+import { publishAs } from '../pipeline/requests.js';
 import { answerOf } from './publish.js';
 import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom, joined } from './request.js';
 import { destroy, endWithTimeout } from './respond.js';

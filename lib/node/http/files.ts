@@ -9,8 +9,8 @@ import { extname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
+import { HalodError } from '../../base/errors.js';
 import { OptionError } from '../../config/options.js';
-import { HalodError } from '../../wire/errors.js';
 import type { Target } from './request.js';
 
 interface StaticFile {
@@ -133,8 +133,9 @@ export class StaticFiles {
     if (this.#assets !== '') await addDirectory(files, this.#assets, '');
     await addClientScripts(files);
     if (this.#hasConsole) {
-      await addDirectory(files, compiledPath('client'), '/console/client');
-      await addDirectory(files, compiledPath('wire'), '/console/wire');
+      // the client's modules, and those that they import
+      for (const part of ['client', 'reader', 'wire', 'base'])
+        await addDirectory(files, compiledPath(part), `/console/${part}`);
     }
     return files;
   }

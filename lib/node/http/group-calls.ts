@@ -1,13 +1,13 @@
 /** Handles the calls below `/v1/groups`. */
 import type { ServerResponse } from 'node:http';
-import { maySubscribe } from '../../core/session/grants.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { maySubscribe } from '../../core/delivery/grants.js';
 import type { Access } from '../auth/authenticator.js';
 import { lacksRight } from '../auth/callers.js';
 import { batchJson } from '../groups/batch-json.js';
 import { settingsFrom } from '../groups/fields.js';
-import type { GroupDesk } from '../groups/group-desk.js';
+import type { GroupDesk } from '../groups/group-service.js';
 import { decoded, parseObject, readBody } from './request.js';
 
 /** `rest`: what follows `/v1/groups/`; null for the list. Returns the JSON of the answer. @throws HalodError */

@@ -3,8 +3,8 @@
  * proxy may pass on no other.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Core } from '../../core/node.js';
-import type { ServerMessage } from '../../wire/client.js';
+import type { Core } from '../../core/core.js';
+import type { ServerMessage } from '../../wire/messages.js';
 import { hash32 } from '../../wire/slot.js';
 import type { Access } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';

@@ -1,6 +1,6 @@
 /** Reads the requests for `/v1/channels`, `/v1/users`, `/v1/why` and `/v1/trends`. */
-import { HalodError } from '../../wire/errors.js';
-import type { ListOptions } from '../../wire/inspection.js';
+import { HalodError } from '../../base/errors.js';
+import type { ListOptions } from '../../wire/client/inspection.js';
 import { type Inspector, ROWS_MAX } from '../inspection/inspector.js';
 import { channelFrom, decoded, wholeNumber } from './request.js';
 

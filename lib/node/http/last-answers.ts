@@ -6,8 +6,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { plainError } from '../../wire/error-meanings.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { plainError } from '../../base/error-meanings.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { FastPath } from './fast-path.js';
 import { sendError } from './respond.js';
 

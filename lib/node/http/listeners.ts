@@ -79,7 +79,7 @@ export class Listeners {
       });
     }
     if (this.#options.centrifugo) {
-      const { CENTRIFUGO_DOOR } = await import('../doors/centrifugo/door.js');
+      const { CENTRIFUGO_DOOR } = await import('../protocols/centrifugo/protocol.js');
       for (const { endpoint } of this.#all) endpoint.open(CENTRIFUGO_DOOR);
     }
     await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#sockets);

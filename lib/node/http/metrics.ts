@@ -1,7 +1,7 @@
 /** `GET /metrics`: the node's metrics as Prometheus text. Those of Node.js are collected from the first request on. */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import type { ChannelStats } from '../../core/api.js';
-import { DISK_BUDGET_FACTOR } from '../../core/channel/compaction.js';
+import { DISK_BUDGET_FACTOR } from '../../core/log/journal/compaction.js';
+import type { ChannelStats } from '../../core/log/stats.js';
 import { addGroupMetrics, GROUP_METRICS } from '../groups/group-metrics.js';
 import type { NodeContext } from '../node-context.js';
 import type { SourceStatus } from '../sources/status.js';

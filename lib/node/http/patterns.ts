@@ -1,11 +1,12 @@
 /** `?match=` on the calls that read: a stream, a poll, a page of history, or the state. */
-import { rateError } from '../../core/session/request-costs.js';
+
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import { rateError } from '../../core/clients/session/request-costs.js';
 import { encodeBase64 } from '../../wire/base64.js';
-import { historyJson } from '../../wire/codec-client.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { historyJson } from '../../wire/client/codec-json.js';
+import { PATTERN_WAIT_S } from '../../wire/client/pattern-pages.js';
 import { CLOCK_SKEW_MS } from '../auth/tokens.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';

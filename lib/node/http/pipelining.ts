@@ -4,7 +4,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
 
 /** How long a refused connection stays open, so that its client does not immediately open the next one. */
 const REFUSED_CLOSE_DELAY_MS = 1_000;

@@ -3,13 +3,13 @@
  * failed. JSON data is passed on as the text that came in.
  */
 import type { ServerResponse } from 'node:http';
-import type { PublishOutcome } from '../../wire/client.js';
-import { readPublishBody } from '../../wire/codec-client.js';
-import { HalodError } from '../../wire/errors.js';
+import { HalodError } from '../../base/errors.js';
+import { readPublishBody } from '../../wire/client/codec-json.js';
+import type { PublishOutcome } from '../../wire/messages.js';
 import type { Access } from '../auth/authenticator.js';
-import { publishAs } from '../gate/requests.js';
 import type { Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
+import { publishAs } from '../pipeline/requests.js';
 import { announcedBytes } from './request.js';
 import { sendError, sendJson } from './respond.js';
 

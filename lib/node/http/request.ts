@@ -2,14 +2,14 @@
 
 import { isUtf8 } from 'node:buffer';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
 import { decodeWhole } from '../../config/text.js';
-import { rateError } from '../../core/session/request-costs.js';
-import { isStartWord, startWithLast } from '../../wire/after.js';
-import type { After } from '../../wire/client.js';
-import { HalodError } from '../../wire/errors.js';
+import { rateError } from '../../core/clients/session/request-costs.js';
 import { parseJson } from '../../wire/json.js';
-import { LIMITS } from '../../wire/limits.js';
+import type { After } from '../../wire/messages.js';
 import { checkChannel } from '../../wire/names.js';
+import { isStartWord, startWithLast } from '../../wire/position/after.js';
 import type { Credentials } from '../auth/authenticator.js';
 import type { Quota } from '../limits/quota.js';
 

@@ -1,7 +1,7 @@
 /** Sends answers over HTTP: JSON, errors, and the CORS headers for browsers. */
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { ERRORS, HalodError } from '../../wire/errors.js';
+import { ERRORS, HalodError } from '../../base/errors.js';
 import { refuseWithEvent } from './event-source.js';
 
 export function sendJson(response: ServerResponse, status: number, json: string | Uint8Array): void {

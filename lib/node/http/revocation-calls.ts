@@ -1,6 +1,7 @@
 /** Handles `POST /v1/disconnect`, `/v1/refresh`, `/v1/kick` and `/v1/revoke`. */
-import type { RevocationResult } from '../../core/access/spread.js';
-import { checkNames } from '../../wire/nearest.js';
+
+import { checkNames } from '../../base/nearest.js';
+import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { KickOptions, RevokeOptions, Revoker } from '../auth/revoker.js';
 import { parseObject } from './request.js';
 

@@ -2,12 +2,12 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { HalodError } from '../../wire/errors.js';
-import { PEER_PATH } from '../../wire/handshake.js';
-import { checkNames } from '../../wire/nearest.js';
+import { HalodError } from '../../base/errors.js';
+import { checkNames } from '../../base/nearest.js';
+import { PEER_PATH } from '../../wire/peer/handshake.js';
 import type { AllowedCallers } from '../auth/callers.js';
-import { admitRequest } from '../gate/requests.js';
 import type { NodeContext } from '../node-context.js';
+import { admitRequest } from '../pipeline/requests.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { PendingAnswers } from '../transports/backlog.js';
 import type { WebSocketDoor } from '../transports/websocket.js';

@@ -1,7 +1,7 @@
 /** A further port of a node, which the workers of `node:cluster` can share. */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
 
 interface PortUser {
   readonly state: string;

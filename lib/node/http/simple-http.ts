@@ -4,7 +4,7 @@
  */
 import { type IncomingHttpHeaders, IncomingMessage, STATUS_CODES } from 'node:http';
 import type { Socket } from 'node:net';
-import { HalodError } from '../../wire/errors.js';
+import { HalodError } from '../../base/errors.js';
 import { errorHeaders, errorJson, jsonHeaders } from './respond.js';
 
 /** Both limits are below those of the server. */

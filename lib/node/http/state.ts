@@ -1,10 +1,10 @@
 /** The answer to `GET /v1/state/{channel}`. JSON values are passed on as the text that is stored. */
 import { setImmediate } from 'node:timers/promises';
-import type { HistoryResult } from '../../core/api.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import type { HistoryResult } from '../../core/delivery/history/history-answer.js';
 import { encodeBase64 } from '../../wire/base64.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { formatPosition } from '../../wire/position.js';
+import { formatPosition } from '../../wire/position/position.js';
 
 /** The answer is written at once, which blocks the event loop for longer the larger it is. */
 const ANSWER_BYTES_MAX = 8 * LIMITS.historyAnswerBytes;

@@ -4,13 +4,13 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { StreamPositions } from '../../core/session/stream-positions.js';
-import { isStartWord } from '../../wire/after.js';
-import type { After, PresenceRequest } from '../../wire/client.js';
-import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
-import { readPresenceQuery } from '../../wire/presence-request.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import { StreamPositions } from '../../core/clients/session/stream-positions.js';
+import { readPresenceQuery } from '../../wire/client/presence-request.js';
+import type { After, PresenceRequest } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
 import type { Access } from '../auth/authenticator.js';
 import { ORIGIN_PROOF_PARAMETER } from '../auth/origin-proof.js';
 import { CLOCK_SKEW_MS } from '../auth/tokens.js';

@@ -1,9 +1,10 @@
 /** The body of a stream or poll that is requested with POST, because its channels and positions do not fit into a URL. */
-import { parseAfter } from '../../wire/after.js';
-import type { After, PresenceRequest } from '../../wire/client.js';
-import { HalodError } from '../../wire/errors.js';
+
+import { HalodError } from '../../base/errors.js';
+import { readPresenceRequest } from '../../wire/client/presence-request.js';
+import type { After, PresenceRequest } from '../../wire/messages.js';
 import { checkChannel } from '../../wire/names.js';
-import { readPresenceRequest } from '../../wire/presence-request.js';
+import { parseAfter } from '../../wire/position/after.js';
 import type { NodeContext } from '../node-context.js';
 import { parseObject } from './request.js';
 

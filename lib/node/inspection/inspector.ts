@@ -1,7 +1,8 @@
 /** Answers one question of an operator for the whole cluster: asks all nodes, and adds up what they say. */
-import type { SurveyReports } from '../../core/surveys.js';
-import { HalodError } from '../../wire/errors.js';
-import type { NodeId } from '../../wire/ids.js';
+
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import type { SurveyReports } from '../../core/clients/surveys.js';
 import {
   CHANNEL_SORTS,
   type ChannelInfo,
@@ -15,8 +16,8 @@ import {
   type UserInfo,
   type UserList,
   type UserListOptions,
-} from '../../wire/inspection.js';
-import { LIMITS } from '../../wire/limits.js';
+} from '../../wire/client/inspection.js';
+import type { NodeId } from '../../wire/ids.js';
 import { checkChannel, checkName } from '../../wire/names.js';
 import { query } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';

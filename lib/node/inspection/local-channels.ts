@@ -1,10 +1,11 @@
 /** What this node knows of channels. It counts its own readers of any channel, and all else only of those that it owns. */
-import type { Core } from '../../core/node.js';
-import { isOfSource } from '../../core/session/grants.js';
-import { SessionReader } from '../../core/session/session.js';
-import { COST } from '../../core/slices.js';
-import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
-import type { ChannelFigures, ChannelInfo } from '../../wire/inspection.js';
+
+import { SessionReader } from '../../core/clients/session/session.js';
+import type { Core } from '../../core/core.js';
+import { isOfSource } from '../../core/delivery/grants.js';
+import { COST } from '../../core/runtime/slices.js';
+import type { ChannelFigures, ChannelInfo } from '../../wire/client/inspection.js';
+import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
 import { Ranking, type RankQuestion, type Scan } from './ranking.js';
 
 export const READERS_NAMED_MAX = 100;

@@ -1,11 +1,11 @@
 /** What this node knows of users: their connections, and what has lately gone wrong for them. */
-import { whyRefused } from '../../core/access/refusal-reason.js';
-import type { Core } from '../../core/node.js';
-import { Selection } from '../../core/patterns/selection.js';
-import type { Session } from '../../core/session/session.js';
-import { COST } from '../../core/slices.js';
-import type { ConnectionInfo, UserFigures, UserIncident } from '../../wire/inspection.js';
-import { ClientConnection } from '../gate/connection.js';
+import { whyRefused } from '../../core/clients/access/refusal-reason.js';
+import type { Session } from '../../core/clients/session/session.js';
+import type { Core } from '../../core/core.js';
+import { Selection } from '../../core/features/patterns/selection.js';
+import { COST } from '../../core/runtime/slices.js';
+import type { ConnectionInfo, UserFigures, UserIncident } from '../../wire/client/inspection.js';
+import { ClientConnection } from '../pipeline/connection.js';
 import { Ranking, type RankQuestion, type Scan } from './ranking.js';
 import { isProblem, type LoggedEvent, type UserLog } from './user-log.js';
 

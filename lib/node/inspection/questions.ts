@@ -1,5 +1,5 @@
 /**
- * The questions that nodes ask each other for an operator (core/surveys.ts), and how a node answers them. Both are JSON, so a later
+ * The questions that nodes ask each other for an operator (core/clients/surveys.ts), and how a node answers them. Both are JSON, so a later
  * release may add questions and fields.
  */
 import type { NodeContext } from '../node-context.js';

@@ -1,7 +1,7 @@
 /** Keeps the first few of many names, without sorting them all. */
-import { matches } from '../../core/pattern.js';
+import { matches } from '../../wire/wildcards.js';
 
-/** A step of a scan. It yields what the step has cost (core/slices.ts). */
+/** A step of a scan. It yields what the step has cost (core/runtime/slices.ts). */
 export type Scan<Result> = Generator<number, Result>;
 
 export type Ranked = readonly [name: string, value: number];

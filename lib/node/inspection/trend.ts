@@ -1,8 +1,8 @@
 /** The figures of this node over the last minutes, and the changes of members that it saw, for the charts of the console. */
 
-import type { ClusterEvent } from '../../core/events.js';
-import type { Core } from '../../core/node.js';
-import type { TrendMark, TrendSample } from '../../wire/inspection.js';
+import type { ClusterEvent } from '../../core/cluster/events.js';
+import type { Core } from '../../core/core.js';
+import type { TrendMark, TrendSample } from '../../wire/client/inspection.js';
 import type { Stats } from '../stats.js';
 
 const SAMPLE_MS = 2_000;

@@ -1,9 +1,9 @@
 /** What a node remembers of its users for a while, in bounded memory, so that an operator can ask after they have gone. */
 
-import type { ServerMessage } from '../../wire/client.js';
-import { CLOSE, type ErrorBody } from '../../wire/errors.js';
-import type { UserIncident } from '../../wire/inspection.js';
-import { LIMITS } from '../../wire/limits.js';
+import { CLOSE, type ErrorBody } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import type { UserIncident } from '../../wire/client/inspection.js';
+import type { ServerMessage } from '../../wire/messages.js';
 import { checkUser } from '../../wire/names.js';
 
 export type LoggedEvent = Omit<UserIncident, 'node'>;

@@ -1,8 +1,9 @@
 /** Says in one sentence why a user does or does not get the messages of a channel. */
-import { KICKED } from '../../core/access/refusal-reason.js';
-import type { ChannelInfo, ClusterWide, Explanation, UserIncident } from '../../wire/inspection.js';
-import { LIMITS } from '../../wire/limits.js';
-import { formatAge, formatSize } from '../../wire/units.js';
+
+import { LIMITS } from '../../base/limits.js';
+import { formatAge, formatSize } from '../../base/units.js';
+import { KICKED } from '../../core/clients/access/refusal-reason.js';
+import type { ChannelInfo, ClusterWide, Explanation, UserIncident } from '../../wire/client/inspection.js';
 import type { Standing } from './local-users.js';
 import { isProblem } from './user-log.js';
 

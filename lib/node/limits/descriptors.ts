@@ -1,6 +1,6 @@
 /** How many file descriptors this process may have open, and how many of them client connections may use. */
 import { readFileSync } from 'node:fs';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
 
 /** Reserved for files that a node always has open, history files and DNS look-ups. */
 const RESERVED_FOR_FILES = 64;

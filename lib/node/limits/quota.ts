@@ -2,7 +2,7 @@
  * Limits for one user or one address on this node: connections, and new connections, messages and bytes per second.
  * A client that sends more goes into debt, and the node stops reading from it until enough time has passed.
  */
-import { TokenBucket } from '../../core/token-bucket.js';
+import { TokenBucket } from '../../core/runtime/token-bucket.js';
 
 /** 0 means no limit. */
 export interface QuotaLimits {

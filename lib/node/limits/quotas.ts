@@ -4,8 +4,8 @@
  */
 
 import type { IncomingMessage } from 'node:http';
+import { HalodError } from '../../base/errors.js';
 import type { NodeOptions } from '../../config/options.js';
-import { HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
 import type { UserLog } from '../inspection/user-log.js';
 import type { Stats } from '../stats.js';

@@ -4,7 +4,7 @@
  * block apps, other nodes and new clients for seconds. When the time is used up, further connections wait in a queue for the
  * next turns. The queue is fair to users and addresses, however many connections each has.
  */
-import { FairQueue } from '../../core/session/fair-queue.js';
+import { FairQueue } from '../../core/clients/session/fair-queue.js';
 import type { Pausable } from './quota.js';
 
 /**

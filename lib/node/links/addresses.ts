@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { nodeUrlOf } from '../../config/node-url.js';
-import { PEER_PATH } from '../../wire/handshake.js';
+import { PEER_PATH } from '../../wire/peer/handshake.js';
 
 /** At most this many addresses of one DNS name are dialled. */
 const ADDRESSES_MAX = 64;

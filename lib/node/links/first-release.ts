@@ -3,8 +3,8 @@
  * both would only time out. The question goes over a second connection, because it would spoil the handshake with a slow node.
  */
 import type { WebSocket } from 'ws';
-import { encodeFirstHello, refusalOfOtherHello } from '../../wire/handshake.js';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
+import { encodeFirstHello, refusalOfOtherHello } from '../../wire/peer/handshake.js';
 import type { PeerLink } from './link.js';
 import { makeEphemeralKeys } from './link-cipher.js';
 

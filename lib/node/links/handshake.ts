@@ -1,8 +1,10 @@
 /**
- * One side of the handshake between two nodes, without a socket. See wire/handshake.ts for the messages. The result is the
+ * One side of the handshake between two nodes, without a socket. See wire/peer/handshake.ts for the messages. The result is the
  * verified introduction of the other node and the cipher for the link, or a HandshakeError with the reason.
  */
 import { randomBytes } from 'node:crypto';
+import { LIMITS } from '../../base/limits.js';
+import type { NodeId } from '../../wire/ids.js';
 import {
   type ClusterSettings,
   compareSettings,
@@ -17,9 +19,7 @@ import {
   signedBytes,
   splitHello,
   splitSignature,
-} from '../../wire/handshake.js';
-import type { NodeId } from '../../wire/ids.js';
-import { LIMITS } from '../../wire/limits.js';
+} from '../../wire/peer/handshake.js';
 import type { Identity } from '../identity.js';
 import { idOfKey, verifySignature } from '../identity.js';
 import { computeSharedSecret, hashTranscript, LinkCipher, makeEphemeralKeys } from './link-cipher.js';

@@ -5,23 +5,23 @@
  *   55 for 57   forwarded publishes, as bytes (wire/bytes.ts):
  *               (flags|hops  [kind]  req−previous  channel  [user]  [publisher]  [seq]  [id]  age  length u32  data)*
  *               If an ephemeral message is only for the readers on one node, `publisher` is that node, and `seq` is 1.
- *   47 for 58   `feed-entries` and `read-answer` (wire/routing.ts), in which each entry is a list:
+ *   47 for 58   `feed-entries` and `read-answer` (wire/peer/routing.ts), in which each entry is a list:
  *   52 for 59   [log, s, user, id, publisher, seq, time, data, others, kind?], or [user, id, time, data] if it is ephemeral
  */
 
-import { parseState } from '../../wire/after.js';
+import { LIMITS } from '../../base/limits.js';
 import { ByteReader, ByteWriter } from '../../wire/bytes.js';
-import type { Data } from '../../wire/client.js';
-import type { Entry } from '../../wire/entry.js';
-import { bytesOf, NO_PLACE, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
-import { readForwarded } from '../../wire/entry-reader.js';
-import { fail, list, text, uint } from '../../wire/fields.js';
-import { type Forward, ForwardsReader, ForwardsWriter } from '../../wire/forwards.js';
+import type { Entry } from '../../wire/entry/entry.js';
+import { bytesOf, NO_PLACE, STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
+import { readForwarded } from '../../wire/entry/entry-reader.js';
 import type { LogId, NodeId } from '../../wire/ids.js';
-import { LIMITS } from '../../wire/limits.js';
 import { MESSAGE_KINDS, type MessageKind } from '../../wire/message-kind.js';
-import { decodeFrame, encodeFrame } from '../../wire/peer-frame.js';
-import { decodeRouting, type EncodedMessage } from '../../wire/routing.js';
+import type { Data } from '../../wire/messages.js';
+import { fail, list, text, uint } from '../../wire/peer/fields.js';
+import { type Forward, ForwardsReader, ForwardsWriter } from '../../wire/peer/forwards.js';
+import { decodeFrame, encodeFrame } from '../../wire/peer/peer-frame.js';
+import { decodeRouting, type EncodedMessage } from '../../wire/peer/routing.js';
+import { parseState } from '../../wire/position/after.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
 
 const HOPS_MASK = 3;

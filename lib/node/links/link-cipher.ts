@@ -14,7 +14,7 @@ import {
   type KeyObject,
   scryptSync,
 } from 'node:crypto';
-import { HandshakeError, type Role } from '../../wire/handshake.js';
+import { HandshakeError, type Role } from '../../wire/peer/handshake.js';
 
 const TAG_BYTES = 16;
 /** What precedes the 32 bytes of an X25519 public key in its DER encoding. */

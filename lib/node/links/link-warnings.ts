@@ -1,9 +1,9 @@
 /** Tells the operator why this node is not in one cluster with the nodes that it has met or was told to meet. */
 
-import { type DialFailure, isLive } from '../../core/membership/types.js';
-import type { Core } from '../../core/node.js';
-import { isOtherRelease } from '../../wire/handshake.js';
+import { type DialFailure, isLive } from '../../core/cluster/membership/types.js';
+import type { Core } from '../../core/core.js';
 import type { NodeId } from '../../wire/ids.js';
+import { isOtherRelease } from '../../wire/peer/handshake.js';
 import { escapeControls } from '../log.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import type { LinkEnd, PeerLink } from './link.js';

@@ -4,14 +4,15 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { RawData, WebSocket } from 'ws';
+import { CLOSE } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
 import {
   ANNOUNCEMENT_MARK,
   type Announcement,
   decodeAnnouncement,
   encodeAnnouncement,
   WIRE_WITH_ANNOUNCEMENTS,
-} from '../../wire/announcement.js';
-import { CLOSE } from '../../wire/errors.js';
+} from '../../wire/peer/announcement.js';
 import {
   HandshakeError,
   joinBytes,
@@ -19,8 +20,7 @@ import {
   type RefusalCode,
   type Role,
   refusalReason,
-} from '../../wire/handshake.js';
-import { LIMITS } from '../../wire/limits.js';
+} from '../../wire/peer/handshake.js';
 import { escapeControls } from '../log.js';
 import { binaryHead } from '../transports/frames.js';
 import { bypassesWs, limitPayload, readWholeMessages, rememberSocket, socketOf } from '../transports/ws-internals.js';

@@ -1,7 +1,7 @@
 /** Dials seeds, each at all current addresses of its name. */
-import type { DialFailure } from '../../core/membership/types.js';
-import { isOtherRelease } from '../../wire/handshake.js';
+import type { DialFailure } from '../../core/cluster/membership/types.js';
 import type { NodeId } from '../../wire/ids.js';
+import { isOtherRelease } from '../../wire/peer/handshake.js';
 import { type Address, resolveAddresses } from './addresses.js';
 import type { LinkEnd, PeerLink } from './link.js';
 

@@ -4,7 +4,7 @@
  * link is hardly ever that old, because it stays here for only one round trip.
  */
 import type { IncomingMessage } from 'node:http';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
 
 const LOOPBACK = /^(::ffff:)?127\.|^::1$/;
 const ADDRESS_CHARACTERS_MAX = 64;

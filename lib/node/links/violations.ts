@@ -1,6 +1,7 @@
 /** Counts how often peers break the protocol, and puts a peer that does so too often in quarantine. */
+
+import { LIMITS } from '../../base/limits.js';
 import type { NodeId } from '../../wire/ids.js';
-import { LIMITS } from '../../wire/limits.js';
 
 /** A peer that breaks the protocol this often within a minute is refused for five minutes. */
 const VIOLATIONS_MAX = 3;

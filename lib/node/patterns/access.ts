@@ -1,9 +1,10 @@
 /** Decides whether a client may read a pattern, and which of its channels. */
-import type { ClientAccess } from '../../core/access/revocations.js';
-import { isForApps, maySubscribe } from '../../core/session/grants.js';
-import { HalodError } from '../../wire/errors.js';
+
+import { HalodError } from '../../base/errors.js';
+import type { ClientAccess } from '../../core/clients/access/revocations.js';
+import { isForApps, maySubscribe } from '../../core/delivery/grants.js';
 import { AppDecisions } from '../auth/app-decisions.js';
-import { askAll } from '../auth/app-gate.js';
+import { askAll } from '../auth/authorizer.js';
 import type { PatternDecisions } from '../auth/pattern-decisions.js';
 import type { NodeContext } from '../node-context.js';
 

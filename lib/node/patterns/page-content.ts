@@ -1,9 +1,9 @@
 /** Turns the items of a page into messages and gaps. Readers that get them at about the same time share these, and so their JSON. */
-import { bytesOfItem, entryOf } from '../../core/patterns/items.js';
-import type { PatternGap } from '../../wire/client.js';
-import { HistoryMessage } from '../../wire/codec-client.js';
-import type { PatternItem } from '../../wire/pattern-items.js';
-import { formatPlace } from '../../wire/pattern-position.js';
+import { bytesOfItem, entryOf } from '../../core/features/patterns/items.js';
+import { HistoryMessage } from '../../wire/client/codec-json.js';
+import type { PatternGap } from '../../wire/messages.js';
+import type { PatternItem } from '../../wire/peer/pattern-items.js';
+import { formatPlace } from '../../wire/position/pattern-position.js';
 
 interface PageContent {
   readonly items: readonly PatternItem[];

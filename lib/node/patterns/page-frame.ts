@@ -1,6 +1,7 @@
 /** Encodes a page of a pattern for a WebSocket with JSON. Readers at the same position are answered in turn, and share the work. */
-import type { ServerMessageOf } from '../../wire/client.js';
-import { historyJson } from '../../wire/codec-client.js';
+
+import { historyJson } from '../../wire/client/codec-json.js';
+import type { ServerMessageOf } from '../../wire/messages.js';
 import { joinedTextFrame } from '../transports/frames.js';
 
 type Page = ServerMessageOf<'history'>;

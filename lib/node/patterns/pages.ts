@@ -1,12 +1,13 @@
 /** Reads a page of a pattern, or of its state, for a client or the app, and leaves out what the reader may not see. */
-import type { ClientAccess } from '../../core/access/revocations.js';
-import type { PatternStatePage } from '../../core/patterns/questions.js';
-import type { PatternPage } from '../../core/patterns/reads.js';
-import { accountOf } from '../../core/session/grants.js';
-import { HistoryMessage } from '../../wire/codec-client.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { checkPattern, type PageAnswer } from '../../wire/pattern-pages.js';
+
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import type { ClientAccess } from '../../core/clients/access/revocations.js';
+import { accountOf } from '../../core/delivery/grants.js';
+import type { PatternStatePage } from '../../core/features/patterns/questions.js';
+import type { PatternPage } from '../../core/features/patterns/reads.js';
+import { HistoryMessage } from '../../wire/client/codec-json.js';
+import { checkPattern, type PageAnswer } from '../../wire/client/pattern-pages.js';
 import { query } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 import { allowedOf } from './access.js';

@@ -1,12 +1,13 @@
 /** Answers the frames with which the client of one WebSocket asks for pages of patterns. */
-import { rateError } from '../../core/session/request-costs.js';
-import type { Session } from '../../core/session/session.js';
-import type { ClientMessageOf } from '../../wire/client.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
-import { checkPattern, PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
-import { remember } from '../../wire/remember.js';
-import type { ClientConnection } from '../gate/connection.js';
+
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { remember } from '../../base/remember.js';
+import { rateError } from '../../core/clients/session/request-costs.js';
+import type { Session } from '../../core/clients/session/session.js';
+import { checkPattern, PATTERN_WAIT_S } from '../../wire/client/pattern-pages.js';
+import type { ClientMessageOf } from '../../wire/messages.js';
+import type { ClientConnection } from '../pipeline/connection.js';
 import { bytesBefore, readPageOrState, Waits } from './pages.js';
 
 type Request = ClientMessageOf<'history'>;

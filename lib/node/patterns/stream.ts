@@ -1,10 +1,10 @@
 /** A pattern as server-sent events or NDJSON. Its session gives it the limits, revocations and drain of any other stream. */
 import type { ServerResponse } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
-import { StreamPositions } from '../../core/session/stream-positions.js';
-import type { ServerMessage } from '../../wire/client.js';
-import { HistoryMessage } from '../../wire/codec-client.js';
-import { itemsOf, PATTERN_PACE_MS, PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
+import { StreamPositions } from '../../core/clients/session/stream-positions.js';
+import { HistoryMessage } from '../../wire/client/codec-json.js';
+import { itemsOf, PATTERN_PACE_MS, PATTERN_WAIT_S } from '../../wire/client/pattern-pages.js';
+import type { ServerMessage } from '../../wire/messages.js';
 import type { Allowance } from '../limits/quotas.js';
 import { sseBlock, streamFrame } from '../transports/frames.js';
 import { StreamConnection, type StreamRequest } from '../transports/stream.js';

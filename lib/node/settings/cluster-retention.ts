@@ -3,11 +3,11 @@
  * start, the limits of the previous process apply too, until this node knows what all members ask for.
  */
 import type { NodeOptions } from '../../config/options.js';
-import type { OtherLimits } from '../../core/channel/longest-limits.js';
-import { isLive, type Member } from '../../core/membership/types.js';
-import type { Core } from '../../core/node.js';
-import type { MemberPolicies, RetentionPolicy } from '../../wire/announcement.js';
+import { isLive, type Member } from '../../core/cluster/membership/types.js';
+import type { Core } from '../../core/core.js';
+import type { OtherLimits } from '../../core/log/storage/longest-limits.js';
 import type { NodeId } from '../../wire/ids.js';
+import type { MemberPolicies, RetentionPolicy } from '../../wire/peer/announcement.js';
 import type { Disk } from '../store/disk.js';
 import { describeExpiry, describeShortening, describeSmallerMemory } from './drop-reports.js';
 import { ABSENT_MS_MAX, KnownPolicies, type KnownPolicy } from './known-policies.js';

@@ -1,7 +1,7 @@
 /** The settings besides retention that should be equal on all nodes, and how they are compared without being revealed. */
 import { createHash, scrypt } from 'node:crypto';
 import { type NodeOptions, OPTIONS } from '../../config/options.js';
-import type { Announcement } from '../../wire/announcement.js';
+import type { Announcement } from '../../wire/peer/announcement.js';
 
 type Digests = Announcement['settings'];
 

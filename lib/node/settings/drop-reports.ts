@@ -1,5 +1,5 @@
 /** The warnings that say how many stored messages a node drops, and why. */
-import type { Dropped } from '../../core/channel/limit-changes.js';
+import type { Dropped } from '../../core/log/retention/limit-changes.js';
 import { LIMIT_FLAGS } from './policy.js';
 
 /** `isCertain`: the limits that applied before are known, so none of the messages was dropped earlier. */

@@ -2,9 +2,9 @@
  * The retention that each other member asks for. A member's policy counts until the member announces another one, a later node takes
  * its URL, or it has been gone for a while. So it also counts while the member restarts, and nodes pass it on to those that join.
  */
-import { isLive, type Member } from '../../core/membership/types.js';
-import type { MemberPolicies, MemberPolicy, RetentionPolicy } from '../../wire/announcement.js';
+import { isLive, type Member } from '../../core/cluster/membership/types.js';
 import type { NodeId } from '../../wire/ids.js';
+import type { MemberPolicies, MemberPolicy, RetentionPolicy } from '../../wire/peer/announcement.js';
 
 /** How long a policy counts after its member has left, or has been forgotten after a failure. */
 export const ABSENT_MS_MAX = 15 * 60_000;

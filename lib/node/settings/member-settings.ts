@@ -1,8 +1,8 @@
 /** Exchanges settings with the other members, and reports those that differ in the log and in a metric. */
 import type { NodeOptions } from '../../config/options.js';
-import { isLive, type Member } from '../../core/membership/types.js';
-import { type Announcement, WIRE_WITH_ANNOUNCEMENTS } from '../../wire/announcement.js';
+import { isLive, type Member } from '../../core/cluster/membership/types.js';
 import type { NodeId } from '../../wire/ids.js';
+import { type Announcement, WIRE_WITH_ANNOUNCEMENTS } from '../../wire/peer/announcement.js';
 import type { LinkPeer } from '../links/handshake.js';
 import { escapeControls } from '../log.js';
 import { ClusterRetention, type ClusterRetentionPorts } from './cluster-retention.js';

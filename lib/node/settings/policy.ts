@@ -2,9 +2,9 @@
 import { createHash } from 'node:crypto';
 import { readChannelPatterns } from '../../config/channel-rules.js';
 import type { ChannelOptions, NodeOptions } from '../../config/options.js';
-import type { ChannelRule } from '../../core/channel/options.js';
-import { matches } from '../../core/pattern.js';
-import type { RetentionPolicy, RetentionRule } from '../../wire/announcement.js';
+import type { ChannelRule } from '../../core/log/options.js';
+import type { RetentionPolicy, RetentionRule } from '../../wire/peer/announcement.js';
+import { matches } from '../../wire/wildcards.js';
 
 export type RetentionOptions = Pick<NodeOptions, 'history' | 'historyBytes' | 'historyAgeMs' | 'channels'>;
 type Rules = readonly RetentionRule[];

@@ -7,8 +7,13 @@ import { constants } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeOptions } from '../../config/options.js';
-import { type MemberPolicies, type RetentionPolicy, readMemberPolicies, readPolicy } from '../../wire/announcement.js';
-import { list, uint } from '../../wire/fields.js';
+import {
+  type MemberPolicies,
+  type RetentionPolicy,
+  readMemberPolicies,
+  readPolicy,
+} from '../../wire/peer/announcement.js';
+import { list, uint } from '../../wire/peer/fields.js';
 import { journalFilesIn, readTextIfThere, setAside, writeAtomically } from '../store/directory.js';
 import { policyOf } from './policy.js';
 

@@ -1,7 +1,7 @@
 /** The connections that carry the packets of a resumable socket: a WebSocket, or requests over HTTP. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { CLOSE, HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
+import { CLOSE, HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
 import {
   decodePacket,
   PACKET_DATA_BYTES_MAX,
@@ -9,7 +9,7 @@ import {
   type SocketClose,
   type SocketPacket,
   WINDOW_BYTES,
-} from '../../wire/socket-stream.js';
+} from '../../wire/client/socket-stream.js';
 import { announcedBytes } from '../http/request.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';

@@ -8,18 +8,18 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import type { ServerOptions, WebSocketServer } from 'ws';
-import { isLive, type Member } from '../../core/membership/types.js';
-import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
-import type { NodeId } from '../../wire/ids.js';
-import { LIMITS } from '../../wire/limits.js';
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { isLive, type Member } from '../../core/cluster/membership/types.js';
 import {
   type PacketHead,
   SERVICE_FAILED,
   SOCKET_LOST,
   SOCKET_SUBPROTOCOL,
   type SocketClose,
-} from '../../wire/socket-stream.js';
+} from '../../wire/client/socket-stream.js';
+import type { NodeId } from '../../wire/ids.js';
 import type { Credentials } from '../auth/authenticator.js';
 import { announcedBytes, credentialsFrom } from '../http/request.js';
 import { connectionLimitError, noSuchSocket } from '../http/respond.js';

@@ -1,6 +1,6 @@
 /** The WebSocket of a socket's client. It is pinged, and is not read while its quotas are in debt or its receiver is full. */
-import { CLOSE } from '../../wire/errors.js';
-import { type SocketClose, WINDOW_BYTES } from '../../wire/socket-stream.js';
+import { CLOSE } from '../../base/errors.js';
+import { type SocketClose, WINDOW_BYTES } from '../../wire/client/socket-stream.js';
 import type { Pausable } from '../limits/quota.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';

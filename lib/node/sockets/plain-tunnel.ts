@@ -1,5 +1,5 @@
 /** A socket for any WebSocket client: its messages, text or binary, are the bytes. It ends with that connection. */
-import { type SocketClose, WINDOW_BYTES } from '../../wire/socket-stream.js';
+import { type SocketClose, WINDOW_BYTES } from '../../wire/client/socket-stream.js';
 import type { ClientSocket } from '../transports/client-socket.js';
 import { type MessageReceiver, MeteredSocket } from './metered-socket.js';
 import { Tunnel, type TunnelParts } from './tunnel.js';

@@ -1,6 +1,6 @@
 /** A socket of halod's own client. It outlives the client's connections, which carry its bytes in packets. */
 import { randomBytes } from 'node:crypto';
-import { CLOSE, HalodError } from '../../wire/errors.js';
+import { CLOSE, HalodError } from '../../base/errors.js';
 import {
   encodePacket,
   RESUME_MS,
@@ -9,7 +9,7 @@ import {
   type SocketPacket,
   StreamEnd,
   WINDOW_BYTES,
-} from '../../wire/socket-stream.js';
+} from '../../wire/client/socket-stream.js';
 import { Tunnel, type TunnelParts } from './tunnel.js';
 
 /** Longer than a client tries, because the node may notice a break before the client does. */

@@ -3,7 +3,7 @@
  * and the claim `sockets` in place of the token's patterns. So kicks, bans, revocations and `refresh` apply as they do there.
  */
 import type { IncomingMessage } from 'node:http';
-import { HalodError } from '../../wire/errors.js';
+import { HalodError } from '../../base/errors.js';
 import { AppDecisions } from '../auth/app-decisions.js';
 import type { Access, Credentials } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';

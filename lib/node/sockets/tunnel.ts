@@ -1,8 +1,8 @@
 /** An open socket on the node that holds it: the TCP connection to the service, and the rights and quotas of its client. */
 import type { Socket } from 'node:net';
-import type { OpenSocket } from '../../core/api.js';
-import { CLOSE, type HalodError } from '../../wire/errors.js';
-import { SERVICE_FAILED, type SocketClose } from '../../wire/socket-stream.js';
+import { CLOSE, type HalodError } from '../../base/errors.js';
+import type { OpenSocket } from '../../core/host/ports.js';
+import { SERVICE_FAILED, type SocketClose } from '../../wire/client/socket-stream.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { ClientBacklog } from '../transports/backlog.js';

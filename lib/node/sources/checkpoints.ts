@@ -4,11 +4,12 @@
  * Each run of a source has a term, one above the highest so far, and writes its checkpoints under a key of that term. So a node
  * that wakes from a pause cannot overwrite the checkpoint of the node that has replaced it.
  */
-import { SOURCE_PREFIX } from '../../core/session/grants.js';
-import type { AppendResult } from '../../core/types.js';
-import type { Data } from '../../wire/client.js';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
+
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { SOURCE_PREFIX } from '../../core/delivery/grants.js';
+import type { AppendResult } from '../../wire/entry/entry.js';
+import type { Data } from '../../wire/messages.js';
 import { ID_BYTES } from '../app/publish.js';
 import { readState } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';

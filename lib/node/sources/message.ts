@@ -1,8 +1,8 @@
 /** Converts an entry of a source into a message. */
 import { isUtf8 } from 'node:buffer';
+import { HalodError } from '../../base/errors.js';
 import type { SourceEntry } from '../../config/source.js';
-import { isOfSource } from '../../core/session/grants.js';
-import { HalodError } from '../../wire/errors.js';
+import { isOfSource } from '../../core/delivery/grants.js';
 import { parseData, replaceTokens } from '../../wire/json.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { checkSize } from '../../wire/payload.js';

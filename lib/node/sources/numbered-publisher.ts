@@ -3,8 +3,8 @@
  * in order, however often it is sent, and whether or not the history still holds it (R4 in docs/design/channels.md).
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { AppendResult } from '../../core/types.js';
-import { ERRORS } from '../../wire/errors.js';
+import { ERRORS } from '../../base/errors.js';
+import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeContext } from '../node-context.js';
 import type { Checkpoint, NumberedMessage } from './checkpoints.js';
 import type { SourceMessage } from './message.js';

@@ -1,7 +1,7 @@
 /** Turns what a source throws into one line for operators, without the password of its URL. */
 import type { SourceOptions } from '../../config/source.js';
 import { parseSourceUrl } from '../../config/source-url.js';
-import { remedyForTls } from './connection.js';
+import { remedyForTls } from '../../connectors/connection.js';
 
 const LENGTH_MAX = 400;
 const CAUSES_MAX = 5;

@@ -65,10 +65,22 @@ async function sourceOf(options: SourceOptions, listener: RunListener): Promise<
   const { name, channel } = options;
   const settings = { url: parseSourceUrl(options.url), channel, warn: (text: string) => listener.warn(text, text) };
   if ('table' in options)
-    return { name, channel, read: await (await import('./postgres.js')).outboxReader(options.table, settings) };
+    return {
+      name,
+      channel,
+      read: await (await import('../../connectors/postgres/postgres.js')).outboxReader(options.table, settings),
+    };
   if ('stream' in options)
-    return { name, channel, read: await (await import('./redis.js')).streamReader(options.stream, settings) };
-  return { name, channel, read: await (await import('./kafka.js')).topicReader(options.topic, settings) };
+    return {
+      name,
+      channel,
+      read: await (await import('../../connectors/redis/redis.js')).streamReader(options.stream, settings),
+    };
+  return {
+    name,
+    channel,
+    read: await (await import('../../connectors/kafka/kafka.js')).topicReader(options.topic, settings),
+  };
 }
 
 /** Starts and stops the runs of one source. */

@@ -4,7 +4,7 @@
  * a push has those flags.
  */
 import type { StorageOptions } from '../../config/storage-options.js';
-import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/revocations.js';
+import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/peer/revocations.js';
 import { type Header, headerOf, type JournalScope } from './header.js';
 
 const FORMAT_WITH_END_MARK = 5;

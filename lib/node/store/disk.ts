@@ -1,9 +1,9 @@
 /** Stores history and the members of the cluster in the directory of `--data`. Without that option, both are only in memory. */
 
 import type { NodeOptions } from '../../config/options.js';
-import type { NodePorts } from '../../core/api.js';
-import type { Restored } from '../../core/channel/ports.js';
-import type { Core } from '../../core/node.js';
+import type { Core } from '../../core/core.js';
+import type { NodePorts } from '../../core/host/ports.js';
+import type { Restored } from '../../core/log/ports.js';
 import { RetentionFile } from '../settings/retention-file.js';
 import type { Stats } from '../stats.js';
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';

@@ -2,7 +2,7 @@
  * The first record of a history file or a backup: JSON that says whose history follows, and in which format. That
  * format also applies to the other files in its directory. CONTRIBUTING.md lists the formats.
  */
-import type { JournalFileKind } from '../../core/channel/journal-layout.js';
+import type { JournalFileKind } from '../../core/log/journal/journal-layout.js';
 import { VERSION } from '../version.js';
 
 /** The format that this release writes. It is independent of the versions of the protocol between nodes. */

@@ -1,18 +1,18 @@
 /**
- * Writes the journal of the core to the files of core/channel/journal-layout.ts. When `append` returns, the operating system has the
+ * Writes the journal of the core to the files of core/log/journal/journal-layout.ts. When `append` returns, the operating system has the
  * record, so it survives a crash of the process. It is on the disk itself within a second, or after `sync`. After a failed `append`
  * nothing more is written, because records after a hole could not be read.
  */
 
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { LIMITS } from '../../base/limits.js';
 import { type NodeOptions, OptionError } from '../../config/options.js';
-import { DISK_BUDGET_FACTOR, RESERVE_SHARE } from '../../core/channel/compaction.js';
-import { obsoleteFiles } from '../../core/channel/journal-layout.js';
-import type { JournalPort, Restored } from '../../core/channel/ports.js';
-import { JournalError } from '../../core/errors.js';
-import type { Core } from '../../core/node.js';
-import { LIMITS } from '../../wire/limits.js';
+import type { Core } from '../../core/core.js';
+import { DISK_BUDGET_FACTOR, RESERVE_SHARE } from '../../core/log/journal/compaction.js';
+import { obsoleteFiles } from '../../core/log/journal/journal-layout.js';
+import type { JournalPort, Restored } from '../../core/log/ports.js';
+import { JournalError } from '../../core/runtime/errors.js';
 import { checkFormat, journalFile, removeUnfinished, setAside, syncDirectory, syncToDisk } from './directory.js';
 import { type DiskStats, DiskWatch } from './disk-watch.js';
 import { headerOf, type JournalScope } from './header.js';

@@ -1,6 +1,6 @@
 /** Finds the history files of a directory, reads what still counts of them, and notices what is damaged or missing. */
 import { statSync } from 'node:fs';
-import { currentRecords, type JournalFile, newestSnapshots } from '../../core/channel/journal-layout.js';
+import { currentRecords, type JournalFile, newestSnapshots } from '../../core/log/journal/journal-layout.js';
 import { journalFile, journalFilesIn } from './directory.js';
 import type { Header, JournalScope } from './header.js';
 import { Format1Converter } from './legacy.js';

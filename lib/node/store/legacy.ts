@@ -8,10 +8,10 @@
  *   removed  2|flags  slot  channel  logs  (log 8  s)*  producers  (publisher  seq)*
  */
 import { ByteReader, isPublisher, malformed } from '../../wire/bytes.js';
-import type { NewMessage } from '../../wire/entry.js';
-import { bytesOf, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import type { NewMessage } from '../../wire/entry/entry.js';
+import { bytesOf, STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
 import type { LogId, NodeId } from '../../wire/ids.js';
-import { PartWriter, type Removed, type RemovedUpTo, type Run } from '../../wire/push.js';
+import { PartWriter, type Removed, type RemovedUpTo, type Run } from '../../wire/peer/push.js';
 
 const FIRST_BYTE = 1;
 /** No name or id in format 1 is longer. */

@@ -10,7 +10,7 @@ import {
   expectedMembers,
   leavingMembers,
   type SavedMembership,
-} from '../../core/membership/memory.js';
+} from '../../core/cluster/membership/memory.js';
 import { readIfThere, setAside, writeAtomically } from './directory.js';
 
 export const MEMBERS_FILE = 'members';

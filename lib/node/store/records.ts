@@ -6,7 +6,7 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
 import { type Header, parseHeader } from './header.js';
 import { Format1Converter, isFormat1 } from './legacy.js';
 

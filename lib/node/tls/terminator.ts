@@ -4,8 +4,8 @@
  */
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
 import type { Certificate } from './certificate.js';
 
 export class TlsTerminator {

@@ -3,8 +3,8 @@
  * ended in the same turn. Without this, the audience of a large room would stop the node for a second when it leaves.
  */
 import type { Socket } from 'node:net';
-import { Deque } from '../../core/memory/deque.js';
-import { COST, type Slices, type Work } from '../../core/slices.js';
+import { Deque } from '../../core/runtime/memory/deque.js';
+import { COST, type Slices, type Work } from '../../core/runtime/slices.js';
 
 export class Departures {
   readonly #steps = new Deque<() => void>();

@@ -2,11 +2,12 @@
  * Encodes messages for sockets. All readers of a channel get an entry one after the other, so a cache of only the latest entry
  * is enough to encode each entry once per framing.
  */
-import type { ServerMessage } from '../../wire/client.js';
-import { entryFields, messageJson, serverJson } from '../../wire/codec-client.js';
-import { entryMsgpack, serverMsgpack } from '../../wire/codec-client-msgpack.js';
-import { type Entry, positionAfter } from '../../wire/entry.js';
-import { CLOSE, type ErrorCode, type HalodError } from '../../wire/errors.js';
+
+import { CLOSE, type ErrorCode, type HalodError } from '../../base/errors.js';
+import { entryFields, messageJson, serverJson } from '../../wire/client/codec-json.js';
+import { entryMsgpack, serverMsgpack } from '../../wire/client/codec-msgpack.js';
+import { type Entry, positionAfter } from '../../wire/entry/entry.js';
+import type { ServerMessage } from '../../wire/messages.js';
 
 /**
  * Bytes for a socket. Short ASCII stays a string, with one character for each byte. Node.js then needs no buffer to write it,

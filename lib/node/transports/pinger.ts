@@ -3,8 +3,8 @@
  * that one timer is enough for all of them and the load is even.
  */
 
-import { COST, type Slices, type Work } from '../../core/slices.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import { COST, type Slices, type Work } from '../../core/runtime/slices.js';
 
 export interface Pingable {
   /** Set when anything arrives, and cleared when a ping is sent. */

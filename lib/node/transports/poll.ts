@@ -1,7 +1,8 @@
 /** Connects a long-poll of the core to timers and the HTTP response. */
-import { LongPoll, type LongPollRequest } from '../../core/session/long-poll.js';
-import { COST } from '../../core/slices.js';
-import { CLOSE, HalodError } from '../../wire/errors.js';
+
+import { CLOSE, HalodError } from '../../base/errors.js';
+import { LongPoll, type LongPollRequest } from '../../core/long-poll.js';
+import { COST } from '../../core/runtime/slices.js';
 import type { Access } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';
 import { jsonOf } from './frames.js';

@@ -4,8 +4,8 @@
  * closed.
  */
 import type { Socket } from 'node:net';
-import { COST } from '../../core/slices.js';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
+import { COST } from '../../core/runtime/slices.js';
 import { bufferOf, type ClientFrame } from './frames.js';
 import type { Flushable, WriteQueue } from './write-queue.js';
 

@@ -1,9 +1,10 @@
 /** Applies `after` in the URL of a WebSocket to each of the channels in the URL. */
-import { isStartWord } from '../../wire/after.js';
-import type { After } from '../../wire/client.js';
-import { HalodError } from '../../wire/errors.js';
-import { formatPosition } from '../../wire/position.js';
-import { parseStreamPosition } from '../../wire/stream-position.js';
+
+import { HalodError } from '../../base/errors.js';
+import type { After } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
+import { formatPosition } from '../../wire/position/position.js';
+import { parseStreamPosition } from '../../wire/position/stream-position.js';
 
 /**
  * Returns a function that says where a channel starts. A word such as `now` applies to all channels, and the position of a stream

@@ -5,17 +5,17 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { StreamPositions } from '../../core/session/stream-positions.js';
-import { isStartWord } from '../../wire/after.js';
-import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js';
-import type { Entry } from '../../wire/entry.js';
-import { CLOSE } from '../../wire/errors.js';
+import { CLOSE } from '../../base/errors.js';
+import type { StreamPositions } from '../../core/clients/session/stream-positions.js';
+import type { Entry } from '../../wire/entry/entry.js';
+import type { After, PresenceRequest, ServerMessage } from '../../wire/messages.js';
+import { isStartWord } from '../../wire/position/after.js';
 import type { Access } from '../auth/authenticator.js';
-import { ClientConnection } from '../gate/connection.js';
 import { SSE_HEADERS, SSE_START } from '../http/event-source.js';
 import { endWithTimeout } from '../http/respond.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
+import { ClientConnection } from '../pipeline/connection.js';
 import { frameOf, jsonOf, jsonOfMessage, positionOf, sseBlock, streamFrame } from './frames.js';
 
 export interface StreamRequest {

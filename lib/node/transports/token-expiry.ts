@@ -1,6 +1,6 @@
 /** Tracks when the tokens of connections expire. One timer serves all of them. */
-import { COST, type Slices, type Work } from '../../core/slices.js';
-import { entriesOf, visitInSteps } from '../../core/visit-in-steps.js';
+import { COST, type Slices, type Work } from '../../core/runtime/slices.js';
+import { entriesOf, visitInSteps } from '../../core/runtime/visit-in-steps.js';
 import { CLOCK_SKEW_MS, type Principal } from '../auth/tokens.js';
 
 export interface TokenBearer {

@@ -5,15 +5,15 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { CLOSE } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
+import { CLOSE } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
 import type { Access } from '../auth/authenticator.js';
-import { ClientGate } from '../gate/client-gate.js';
-import type { ClientConnection, SessionPlace } from '../gate/connection.js';
 import type { Target } from '../http/request.js';
 import type { SocketKeeper } from '../http/sockets.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
+import { ClientGate } from '../pipeline/client-pipeline.js';
+import type { ClientConnection, SessionPlace } from '../pipeline/connection.js';
 import type { ClientSocket, FrameReceiver } from './client-socket.js';
 import { type ClientFrame, closeReason, isBinaryFrame, isPong, PING_FRAME, payloadOf, pongFrame } from './frames.js';
 import { bypassesWs, limitPayload, socketOf, unreadInputBytes } from './ws-internals.js';

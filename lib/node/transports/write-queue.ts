@@ -1,9 +1,9 @@
 /**
  * Connections with something to send. They are flushed together at the end of the turn, up to a limit on the cost; the rest follow in
- * slices. One large room stays below that limit, because core/audience.ts spreads its readers over many turns. Many rooms may not.
+ * slices. One large room stays below that limit, because core/delivery/audience.ts spreads its readers over many turns. Many rooms may not.
  */
-import { Deque } from '../../core/memory/deque.js';
-import { COST, type Slices, type Work } from '../../core/slices.js';
+import { Deque } from '../../core/runtime/memory/deque.js';
+import { COST, type Slices, type Work } from '../../core/runtime/slices.js';
 import type { Stats } from '../stats.js';
 
 /** The most that a turn spends on writes at its end. */

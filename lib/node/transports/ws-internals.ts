@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net';
 import * as wsPackage from 'ws';
 import { WebSocket } from 'ws';
-import { LIMITS } from '../../wire/limits.js';
+import { LIMITS } from '../../base/limits.js';
 import { binaryPayloadAt } from './frames.js';
 
 /** Whether frames can be written directly to the socket, which depends on internals of ws. */

@@ -1,9 +1,9 @@
 /** The lines of the list that the source code declares: exports, frames, events, options, and codes. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CLOSE, ERRORS } from '../../../lib/base/errors.js';
 import { EXIT } from '../../../lib/cli/failure.js';
 import { OPTIONS } from '../../../lib/config/options.js';
-import { CLOSE, ERRORS } from '../../../lib/wire/errors.js';
 import { ROOT } from '../../architecture/sources.js';
 import { programOf, TypeLines } from './types.js';
 
@@ -23,7 +23,7 @@ function typeLines(): Iterable<string> {
   const entries: Record<string, string> = {};
   for (const [path, { types }] of Object.entries<{ types?: string }>(exports))
     if (types !== undefined) entries[join('halod', path)] = join(ROOT, types.replace(/^\.\/dist|\.d(?=\.ts$)/g, ''));
-  const [frames, cli] = [join(ROOT, 'lib/wire/client.ts'), join(ROOT, 'lib/cli')];
+  const [frames, cli] = [join(ROOT, 'lib/wire/messages.ts'), join(ROOT, 'lib/cli')];
   const program = programOf([...Object.values(entries), frames, join(cli, 'main.ts')]);
   const types = new TypeLines(program);
   types.addExports(entries);

@@ -1,8 +1,8 @@
 /** What an app calls on the node in its own process: publish, subscribe, history, presence. */
 import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
+import { LIMITS } from '../../../lib/base/limits.js';
 import type { AppSubscription, Node, WireMessage } from '../../../lib/index.js';
-import { LIMITS } from '../../../lib/wire/limits.js';
 import { startCluster, TestSocket, until, within } from '../running.js';
 
 /** Starts three nodes. `owner` owns the channel, and `other` holds no copy of its messages. */

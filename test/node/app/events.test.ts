@@ -1,7 +1,7 @@
 /** The events about users and channels that an app gets from the node in its process. */
 import type { EventEmitter } from 'node:events';
 import test from 'ava';
-import type { PresenceEvent } from '../../../lib/core/presence/types.js';
+import type { PresenceEvent } from '../../../lib/core/features/presence/types.js';
 import { PRESENCE_EVENTS } from '../../../lib/node/events.js';
 import { startCluster, TestSocket, until } from '../running.js';
 

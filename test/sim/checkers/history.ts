@@ -2,7 +2,7 @@
  * The recorded history of a run: one event in JSON on each line, and one append-only file for each process. The simulator and
  * tests with real processes write the same events, so the same checkers work for both. Files are long, so field names are short.
  */
-import type { GapReason } from '../../../lib/wire/client.js';
+import type { GapReason } from '../../../lib/wire/messages.js';
 
 /**
  * Identifies a message: the nth message of publisher `p` to channel `ch`. After a failure that may change the order, the

@@ -1,6 +1,6 @@
 /** What one client read in one channel: its messages, their order, and its gaps. */
 import type { LogId } from '../../../lib/wire/ids.js';
-import { type Position, parsePosition, readUpTo } from '../../../lib/wire/position.js';
+import { type Position, parsePosition, readUpTo } from '../../../lib/wire/position/position.js';
 import { describe, type Message } from './messages.js';
 import type { HistoryVerdict } from './verdict.js';
 

@@ -2,14 +2,15 @@
  * Serves the HTTP requests of simulated clients on a node: long-polls and publishes. Each request is a `CallMessage` over the
  * link between client and node, and gets one answer. Long-polls run the product's own code, with simulated timers.
  */
-import type { Core } from '../../../lib/core/node.js';
-import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
-import { LongPoll } from '../../../lib/core/session/long-poll.js';
-import { StreamPositions } from '../../../lib/core/session/stream-positions.js';
-import type { PublishedResult, PublishItem } from '../../../lib/wire/client.js';
-import { entryFields } from '../../../lib/wire/codec-client.js';
-import { plainError } from '../../../lib/wire/error-meanings.js';
-import { type ErrorBody, HalodError } from '../../../lib/wire/errors.js';
+
+import { plainError } from '../../../lib/base/error-meanings.js';
+import { type ErrorBody, HalodError } from '../../../lib/base/errors.js';
+import { StreamPositions } from '../../../lib/core/clients/session/stream-positions.js';
+import type { Core } from '../../../lib/core/core.js';
+import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
+import { LongPoll } from '../../../lib/core/long-poll.js';
+import { entryFields } from '../../../lib/wire/client/codec-json.js';
+import type { PublishedResult, PublishItem } from '../../../lib/wire/messages.js';
 
 export interface HttpPollCall {
   readonly channel: string;

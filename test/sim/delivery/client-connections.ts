@@ -1,9 +1,10 @@
 /** A program of the simulated world that runs the real client core. Its connections to a node share the link between the hosts. */
+
+import { CLOSED_ABNORMALLY } from '../../../lib/base/errors.js';
 import type { ClientCore } from '../../../lib/client/core/core.js';
 import type { ConnectionPorts } from '../../../lib/client/core/ports.js';
-import type { ClientMessage, ServerMessage } from '../../../lib/wire/client.js';
-import { CLOSED_ABNORMALLY } from '../../../lib/wire/errors.js';
 import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
+import type { ClientMessage, ServerMessage } from '../../../lib/wire/messages.js';
 import type { DownReason, ProcessPorts } from '../world-hosts.js';
 import type { StreamMessage } from './node-program.js';
 

@@ -6,8 +6,8 @@
 import { ChannelMembers, type MembersChange } from '../../../lib/client/core/channel-members.js';
 import { ClientCore } from '../../../lib/client/core/core.js';
 import type { ExportedState } from '../../../lib/client/core/ports.js';
-import { startWithLast } from '../../../lib/wire/after.js';
-import type { ServerMessage, WireMessage } from '../../../lib/wire/client.js';
+import type { ServerMessage, WireMessage } from '../../../lib/wire/messages.js';
+import { startWithLast } from '../../../lib/wire/position/after.js';
 import type { Presence } from '../../../lib/wire/queries.js';
 import { entryOf, type HistoryBody } from '../checkers/history.js';
 import type { StateWrite } from '../checkers/state.js';

@@ -3,7 +3,7 @@
  * messages have an id chosen by the application. Each profile has its own kind of fault.
  */
 
-import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';
 import type { Fault } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 import type { ClientPlan } from './client-program.js';

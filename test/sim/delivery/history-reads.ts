@@ -3,8 +3,8 @@
  * until the first fault, and at the end of the run on every node.
  */
 
-import { historyPlace } from '../../../lib/wire/after.js';
-import { LIMITS } from '../../../lib/wire/limits.js';
+import { LIMITS } from '../../../lib/base/limits.js';
+import { historyPlace } from '../../../lib/wire/position/after.js';
 import type { HistoryBody } from '../checkers/history.js';
 import { LAN } from '../network-options.js';
 import type { World } from '../world.js';

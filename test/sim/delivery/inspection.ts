@@ -1,6 +1,6 @@
 /** Lets the checkers look into the channels of a node without changing them: which entries it holds, and in which order. */
-import type { Channels } from '../../../lib/core/channel/channels.js';
-import type { Entry } from '../../../lib/core/types.js';
+import type { Channels } from '../../../lib/core/log/channels.js';
+import type { Entry } from '../../../lib/wire/entry/entry.js';
 import type { LogId } from '../../../lib/wire/ids.js';
 
 /**

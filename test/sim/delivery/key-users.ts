@@ -1,9 +1,9 @@
 /** Clients that set keys and edit messages, and keep their own picture of both as docs/protocol.md tells a client to. */
 import type { ClientCore } from '../../../lib/client/core/core.js';
-import type { Core } from '../../../lib/core/node.js';
-import type { Random } from '../../../lib/core/random.js';
-import type { PublishItem, ServerMessageOf, WireMessage } from '../../../lib/wire/client.js';
-import { wireMessageOf } from '../../../lib/wire/codec-client.js';
+import type { Core } from '../../../lib/core/core.js';
+import type { Random } from '../../../lib/core/runtime/random.js';
+import { wireMessageOf } from '../../../lib/wire/client/codec-json.js';
+import type { PublishItem, ServerMessageOf, WireMessage } from '../../../lib/wire/messages.js';
 import { REFUSALS, type SeenState, SHARED, type StateWrite } from '../checkers/state.js';
 
 /** The other checkers know nothing of these channels. */

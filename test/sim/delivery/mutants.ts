@@ -40,13 +40,13 @@ const WITHOUT_NUMBERS_AND_IDS: Edit = {
 export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a new copy gets no values that have left the history',
-    edit: { file: 'core/channel/slot-copy', find: 'store.keys.keepsIn(slot.number)', replace: 'false' },
+    edit: { file: 'core/log/replication/slot-copy', find: 'store.keys.keepsIn(slot.number)', replace: 'false' },
     profiles: ['keys'],
     seedsMax: 8,
   },
   {
     name: 'a new owner answers readers before it has delivered what it holds',
-    edit: { file: 'core/channel/channels', find: 'this.store.channel(channel)?.isBehind !== true', replace: 'true' },
+    edit: { file: 'core/log/channels', find: 'this.store.channel(channel)?.isBehind !== true', replace: 'true' },
     profiles: ['arrivals'],
     seedsMax: 8,
     quick: true,
@@ -54,7 +54,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a restarted node mistakes an answer to its previous process for the answer to a new publish',
     edit: {
-      file: 'core/routing/publish-router',
+      file: 'core/delivery/routing/publish-router',
       find: 'if (to.linkNumber === this.#linkNumberOf(to.from))',
       replace: 'if (true)',
     },
@@ -77,7 +77,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a long-poll does not report gaps',
     edit: {
-      file: 'core/session/long-poll',
+      file: 'core/long-poll',
       find: 'if (gapReason !== undefined)\n            this.gaps.push',
       replace: 'if (false)\n            this.gaps.push',
     },
@@ -88,7 +88,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a node orders the messages of a channel by their arrival',
     edit: {
-      file: 'core/channel/channel',
+      file: 'core/log/storage/channel',
       find: 'if (stamp > this.#lastStamp) {',
       replace: 'if (true) {',
     },
@@ -99,7 +99,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'an owner may order a new message before those that it already has',
     edit: {
-      file: 'core/channel/store',
+      file: 'core/log/storage/store',
       find: 'slot.lastStamp + 1,',
       replace: '',
     },
@@ -110,7 +110,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a message that is sent again is stored and delivered again',
     edit: {
-      file: 'core/channel/deduplicator',
+      file: 'core/log/storage/deduplicator',
       find: 'mayBeKnown = entry.seq <= producer.seq;',
       replace: 'mayBeKnown = false;',
     },
@@ -122,7 +122,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'one copy is enough for an acknowledgement',
     edit: {
-      file: 'core/channel/copies',
+      file: 'core/log/replication/copies',
       find: 'this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;',
       replace: 'this.#requiredHolders = 1;',
     },
@@ -133,7 +133,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'a copy in the same zone is enough for a commit',
-    edit: { file: 'core/channel/delivery', find: 'otherZones.committableUpTo(log)', replace: 'log.end' },
+    edit: { file: 'core/log/replication/commits', find: 'otherZones.committableUpTo(log)', replace: 'log.end' },
     scenarios: ['other-zone-slow'],
     profiles: [],
     seedsMax: 0,
@@ -142,7 +142,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: "a node in the owner's zone answers the publishes that it has forwarded",
     edit: {
-      file: 'core/channel/copies',
+      file: 'core/log/replication/copies',
       find: 'otherZones.areRequired ? otherZones.reaches(peer.id) : peer.id === forwarder',
       replace: 'otherZones.reaches(peer.id) || peer.id === forwarder',
     },
@@ -153,7 +153,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'an owner waits forever for a zone that only other nodes reach',
-    edit: { file: 'core/channel/other-zones', find: '< this.#options.leaseMs', replace: '< Infinity' },
+    edit: { file: 'core/log/replication/other-zones', find: '< this.#options.leaseMs', replace: '< Infinity' },
     scenarios: ['owner-without-zone'],
     profiles: [],
     seedsMax: 0,
@@ -161,7 +161,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a new copy does not learn which messages retention has removed',
     edit: {
-      file: 'core/channel/gone',
+      file: 'core/log/replication/gone',
       find: 'if (logs.length === 0 && removed.length === 0)',
       replace: 'if (true)',
     },
@@ -173,7 +173,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a query for history is answered before all acknowledged messages are delivered',
     edit: {
-      file: 'core/history/local-reads',
+      file: 'core/delivery/history/local-reads',
       find: 'if (behind.length === 0)',
       replace: 'if (true)',
     },
@@ -185,7 +185,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a reader of the newest messages begins one message too late',
     edit: {
-      file: 'core/history/local-reads',
+      file: 'core/delivery/history/local-reads',
       find: 'this.#indexOfLast(channel, countOfLast(after))',
       replace: '1 + this.#indexOfLast(channel, countOfLast(after))',
     },
@@ -197,7 +197,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'the page before a message includes that message',
     edit: {
-      file: 'core/history/local-reads',
+      file: 'core/delivery/history/local-reads',
       find: 'return upTo;',
       replace: 'return upTo + 1;',
     },
@@ -209,7 +209,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'copies keep deleted messages',
     edit: {
-      file: 'core/channel/deletions',
+      file: 'core/log/storage/deletions',
       find: 'channel.addDeletion({ stamp, id, askedAt });',
       replace: 'if (!channel.slot.isServed) return; channel.addDeletion({ stamp, id, askedAt });',
     },
@@ -221,7 +221,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'an unstored message resets the position of its reader to the beginning',
     edit: {
-      file: 'core/feed/feed',
+      file: 'core/delivery/feed/feed',
       find: 'ephemeralEntry(this.#lasting(message), cursor);',
       replace: 'ephemeralEntry(this.#lasting(message), new Map());',
     },
@@ -233,7 +233,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a reader does not learn the numbers of deleted messages',
     edit: {
-      file: 'core/history/local-reads',
+      file: 'core/delivery/history/local-reads',
       find: '(isDuplicate || isVoid)',
       replace: '(isDuplicate || this.#store.entries.at(address).isErased)',
     },
@@ -244,7 +244,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'an unstored message advances the position like a stored one',
-    edit: { file: 'wire/entry', find: 's: first[1],', replace: 's: first[1] + 1,' },
+    edit: { file: 'wire/entry/entry', find: 's: first[1],', replace: 's: first[1] + 1,' },
     scenarios: ['typing'],
     profiles: [],
     seedsMax: 0,
@@ -253,7 +253,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'each node uses its own wall clock',
     edit: {
-      file: 'core/clock',
+      file: 'core/cluster/clock',
       find: 'return this.#offsetMs + now;',
       replace: 'return this.#wallNow();',
     },
@@ -265,7 +265,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a message that two owners stored reaches a reader twice',
     edit: {
-      file: 'core/feed/feed',
+      file: 'core/delivery/feed/feed',
       find: 'if (this.#mayHaveDuplicates && ',
       replace: 'if (false && ',
     },
@@ -277,7 +277,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'retention removes messages that are not delivered yet',
     edit: {
-      file: 'core/channel/store',
+      file: 'core/log/storage/store',
       find: '&& (!channel.slot.isServed || this.entries.isDelivered(channel, first))',
       replace: '',
     },
@@ -287,7 +287,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: "an owner stores a publisher's message although the previous one is missing",
     edit: {
-      file: 'core/channel/owner',
+      file: 'core/log/owner/owner',
       find: 'if (producer !== undefined && seq > producer.seq + 1)',
       replace: 'if (false)',
     },
@@ -297,7 +297,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'entries that a node confirmed before its restart still count as copies',
-    edit: { file: 'core/channel/log', find: 'this.#match = 0;', replace: ';' },
+    edit: { file: 'core/log/storage/log', find: 'this.#match = 0;', replace: ';' },
     profiles: ['small-side'],
     seedsMax: 40,
     quick: true,
@@ -305,7 +305,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a node does not send the owner the entries that it holds',
     edit: {
-      file: 'core/channel/copies',
+      file: 'core/log/replication/copies',
       find: '? [this.#table?.ownerOf(number)]',
       replace: '? []',
     },
@@ -316,7 +316,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'the journal lacks the entries from other nodes',
     edit: {
-      file: 'core/channel/channels',
+      file: 'core/log/channels',
       find: 'this.#journal?.onReceived(stored);',
       replace: ';',
     },

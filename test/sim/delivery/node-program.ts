@@ -3,22 +3,24 @@
  * their real bytes. All connections of a client to a node share the link between the two hosts, and their messages are real JSON.
  */
 
-import type { HistoryResult, NodePorts, ResultCallback } from '../../../lib/core/api.js';
-import type { ChannelsOptions } from '../../../lib/core/channel/options.js';
-import { describeEvent } from '../../../lib/core/events.js';
-import type { MembershipTiming } from '../../../lib/core/membership/options.js';
-import type { Member } from '../../../lib/core/membership/types.js';
-import { Core } from '../../../lib/core/node.js';
-import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
-import { withAddedAge } from '../../../lib/core/session/publish-batch.js';
-import type { Session } from '../../../lib/core/session/session.js';
-import type { SessionSink } from '../../../lib/core/session/types.js';
-import type { AppendResult, Entry } from '../../../lib/core/types.js';
-import type { After, ClientMessage, ServerMessage } from '../../../lib/wire/client.js';
-import { entryFields, messageJson, readJsonFrame, serverJson } from '../../../lib/wire/codec-client.js';
-import { positionAfter } from '../../../lib/wire/entry.js';
+import { withAddedAge } from '../../../lib/core/clients/session/publish-batch.js';
+import type { Session } from '../../../lib/core/clients/session/session.js';
+import type { SessionSink } from '../../../lib/core/clients/session/types.js';
+import { describeEvent } from '../../../lib/core/cluster/events.js';
+import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
+import type { Member } from '../../../lib/core/cluster/membership/types.js';
+import { Core } from '../../../lib/core/core.js';
+import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
+import type { HistoryResult } from '../../../lib/core/delivery/history/history-answer.js';
+import type { NodePorts } from '../../../lib/core/host/ports.js';
+import type { ChannelsOptions } from '../../../lib/core/log/options.js';
+import type { ResultCallback } from '../../../lib/core/runtime/result.js';
+import { entryFields, messageJson, readJsonFrame, serverJson } from '../../../lib/wire/client/codec-json.js';
+import type { AppendResult, Entry } from '../../../lib/wire/entry/entry.js';
+import { positionAfter } from '../../../lib/wire/entry/entry.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
-import { formatPosition } from '../../../lib/wire/position.js';
+import type { After, ClientMessage, ServerMessage } from '../../../lib/wire/messages.js';
+import { formatPosition } from '../../../lib/wire/position/position.js';
 import { savedMembershipOn } from '../membership/cluster-memory.js';
 import { fakeSignature, idOfKey, idOfNumber, keyOfNumber, verifyFakeSignature } from '../membership/member-program.js';
 import { SCALING_DEFAULTS } from '../scaling-defaults.js';

@@ -4,8 +4,8 @@
  * remembers only its position, not the messages, so it cannot recognise a message that comes again from another log.
  */
 
-import type { WireMessage } from '../../../lib/wire/client.js';
 import { hasContent } from '../../../lib/wire/message-kind.js';
+import type { WireMessage } from '../../../lib/wire/messages.js';
 import { entryOf, type HistoryBody } from '../checkers/history.js';
 import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import type { CallAnswer, CallMessage, HttpPollCall, HttpPublishCall } from './calls.js';

@@ -3,8 +3,8 @@
  * nodes that are down start again. Once the cluster has had time to recover, its state and the recorded history are checked.
  */
 
-import { TIMINGS } from '../../../lib/core/membership/options.js';
-import { decodeFrame } from '../../../lib/wire/peer-frame.js';
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
+import { decodeFrame } from '../../../lib/wire/peer/peer-frame.js';
 import { type CheckOptions, HistoryChecker } from '../checkers/checker.js';
 import type { HistoryBody, HistoryEvent } from '../checkers/history.js';
 import { checkState, type StateWrite } from '../checkers/state.js';
@@ -44,7 +44,7 @@ export interface DeliveryObserver {
   readonly history?: HistoryEvent[];
 }
 
-/** Messages between nodes: number on the wire (wire/replication.ts, wire/routing.ts) → name for `Trigger.on`. */
+/** Messages between nodes: number on the wire (wire/peer/replication.ts, wire/peer/routing.ts) → name for `Trigger.on`. */
 const MESSAGE_NAMES = new Map([
   [20, 'push'],
   [21, 'confirm'],

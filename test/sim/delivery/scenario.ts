@@ -4,8 +4,8 @@
  * mask a loss. Nodes without a journal get time to restore all copies between two kills, so no acknowledged message may be lost.
  */
 
-import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
-import { TIMEOUTS } from '../../../lib/wire/timeouts.js';
+import { TIMEOUTS } from '../../../lib/base/timeouts.js';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';
 import type { Fault, Trigger } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 import type { ClientPlan } from './client-program.js';

@@ -3,8 +3,8 @@
  * channels. The reader only remembers its positions. When the connection ends, it resumes from them at another node.
  */
 
-import type { ClientMessage, ServerMessage, WireMessage } from '../../../lib/wire/client.js';
 import { hasContent } from '../../../lib/wire/message-kind.js';
+import type { ClientMessage, ServerMessage, WireMessage } from '../../../lib/wire/messages.js';
 import { entryOf } from '../checkers/history.js';
 import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import type { ClientPlan, ClientWorld } from './client-program.js';

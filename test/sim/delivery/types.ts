@@ -1,5 +1,5 @@
 /** What goes into a run of the delivery simulation, and what it may find. */
-import type { ChannelsOptions } from '../../../lib/core/channel/options.js';
+import type { ChannelsOptions } from '../../../lib/core/log/options.js';
 import type { Fault, Trigger } from '../world-faults.js';
 import type { ClientPlan } from './client-program.js';
 

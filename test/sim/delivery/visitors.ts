@@ -1,10 +1,10 @@
 /** An app that writes short channels to their end, and readers that arrive at any node at any moment: see checkers/arrivals.ts. */
 
-import type { Core } from '../../../lib/core/node.js';
-import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
-import type { Session } from '../../../lib/core/session/session.js';
-import type { SessionSink } from '../../../lib/core/session/types.js';
-import type { AppendResult, Entry } from '../../../lib/wire/entry.js';
+import type { Session } from '../../../lib/core/clients/session/session.js';
+import type { SessionSink } from '../../../lib/core/clients/session/types.js';
+import type { Core } from '../../../lib/core/core.js';
+import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
+import type { AppendResult, Entry } from '../../../lib/wire/entry/entry.js';
 import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
 import { ARRIVAL_STARTS, Arrival, CHANNEL_SCRIPTS, type ChannelScript } from '../checkers/arrivals.js';
 import type { World } from '../world.js';

@@ -4,10 +4,10 @@
  * one report interval.
  */
 
-import { REPORT_INTERVAL_MS as STEP_MS } from '../../../lib/core/peer-network.js';
-import { ClusterLoad } from '../../../lib/core/scaling/cluster-load.js';
+import { REPORT_INTERVAL_MS as STEP_MS } from '../../../lib/core/cluster/peer-network.js';
+import { ClusterLoad } from '../../../lib/core/cluster/scaling/cluster-load.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
-import type { LoadReport } from '../../../lib/wire/load-report.js';
+import type { LoadReport } from '../../../lib/wire/peer/load-report.js';
 import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import type { SeededRandom } from '../world-random.js';
 import type { Demand, DemandFault } from './demand.js';

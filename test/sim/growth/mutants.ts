@@ -13,7 +13,7 @@ export interface GrowthMutant extends Edit {
   readonly violation: string;
 }
 
-const LOAD = 'core/scaling/cluster-load';
+const LOAD = 'core/cluster/scaling/cluster-load';
 
 export const GROWTH_MUTANTS: readonly GrowthMutant[] = [
   {
@@ -34,7 +34,7 @@ export const GROWTH_MUTANTS: readonly GrowthMutant[] = [
   },
   {
     name: 'leaves no room after shrinking',
-    file: 'core/scaling/needed-nodes',
+    file: 'core/cluster/scaling/needed-nodes',
     find: 'FILL_AFTER_SHRINKING = 0.8',
     replace: 'FILL_AFTER_SHRINKING = 1',
     demand: 'edge',
@@ -66,7 +66,7 @@ export const GROWTH_MUTANTS: readonly GrowthMutant[] = [
   },
   {
     name: 'divides the total load by the number of nodes',
-    file: 'core/scaling/needed-nodes',
+    file: 'core/cluster/scaling/needed-nodes',
     find: 'total + use[resource], 0) / fill',
     replace: 'total + use[resource], 0) / uses.length / fill',
     demand: 'spikes',

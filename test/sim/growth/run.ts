@@ -1,6 +1,6 @@
 /** Runs a cluster through one demand, and checks that the number of nodes does not oscillate, fall short or waste nodes. */
 
-import { REPORT_INTERVAL_MS as STEP_MS } from '../../../lib/core/peer-network.js';
+import { REPORT_INTERVAL_MS as STEP_MS } from '../../../lib/core/cluster/peer-network.js';
 import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import { SeededRandom } from '../world-random.js';
 import { COPIES, ScaledCluster } from './cluster.js';

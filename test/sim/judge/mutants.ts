@@ -8,8 +8,8 @@ export interface JudgeMutant {
   readonly seeds: readonly number[];
 }
 
-const inChannel = (file: string, find: string, replace: string): Edit => ({
-  file: `core/channel/${file}`,
+const inLog = (file: string, find: string, replace: string): Edit => ({
+  file: `core/log/${file}`,
   find,
   replace,
 });
@@ -17,29 +17,33 @@ const inChannel = (file: string, find: string, replace: string): Edit => ({
 export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'a lease never lapses',
-    edit: inChannel('lease', 'return now - this.#confirmedAt >= ms &&', 'return false &&'),
+    edit: inLog('replication/lease', 'return now - this.#confirmedAt >= ms &&', 'return false &&'),
     seeds: [4, 41],
   },
   {
     name: 'the ids of a channel stay taken after it was cleared',
     edit: {
-      ...inChannel('entries', '(entry.stamp > clearedStamp || entry.isDeletion)', 'true'),
-      alsoEdit: inChannel('deduplicator', 'return clearedStamp === 0 ?', 'return true ?'),
+      ...inLog('storage/entries', '(entry.stamp > clearedStamp || entry.isDeletion)', 'true'),
+      alsoEdit: inLog('storage/deduplicator', 'return clearedStamp === 0 ?', 'return true ?'),
     },
     seeds: [37, 39, 49],
   },
   {
     name: 'an owner without a lease still answers reads',
     edit: {
-      ...inChannel('channels', '!this.lease.isHeld || this.#owner.isPaused', 'false'),
-      alsoEdit: { file: 'core/history/local-reads', find: 'this.#channels.lease.isValid(now)', replace: 'true' },
+      ...inLog('channels', '!this.lease.isHeld || this.#owner.isPaused', 'false'),
+      alsoEdit: {
+        file: 'core/delivery/history/local-reads',
+        find: 'this.#channels.lease.isValid(now)',
+        replace: 'true',
+      },
     },
     seeds: [41, 75],
   },
   {
     name: 'requests that waited through a stall are applied',
-    edit: inChannel(
-      'lease',
+    edit: inLog(
+      'replication/lease',
       'now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now)',
       'false',
     ),
@@ -48,69 +52,69 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'a node that has missed removed entries keeps the older ones',
     edit: {
-      ...inChannel('gone', 'hasMissed = true;', ''),
-      alsoEdit: inChannel('store', '!slot.hasSeen(entry)', 'false'),
+      ...inLog('replication/gone', 'hasMissed = true;', ''),
+      alsoEdit: inLog('storage/store', '!slot.hasSeen(entry)', 'false'),
     },
     seeds: [284, 657],
   },
   {
     name: 'a clearing is not passed on once its entry is removed',
-    edit: inChannel('gone', 'clearedStamp: removedClearing', 'clearedStamp: 0'),
+    edit: inLog('replication/gone', 'clearedStamp: removedClearing', 'clearedStamp: 0'),
     seeds: [39, 53],
   },
   {
     name: 'a census is ignored',
-    edit: inChannel('gone', 'if (missed.length > 0) {', 'if (false) {'),
+    edit: inLog('replication/gone', 'if (missed.length > 0) {', 'if (false) {'),
     seeds: [469],
   },
   {
     name: 'a census also removes the values that its sender keeps',
-    edit: inChannel('census', '!this.#survivors.has(censusName(entry.channel, key))', 'true'),
+    edit: inLog('storage/keys/slot-summary', '!this.#survivors.has(censusName(entry.channel, key))', 'true'),
     seeds: [72],
   },
   {
     name: 'a census also removes entries that its sender has never had',
-    edit: inChannel('census', 'wasSeen && ', ''),
+    edit: inLog('storage/keys/slot-summary', 'wasSeen && ', ''),
     seeds: [6, 72],
   },
   {
     name: 'a backup includes slots that the node has handed over',
-    edit: inChannel('channels', '!this.copies.hasHandedOver(slot)', 'true'),
+    edit: inLog('channels', '!this.copies.hasHandedOver(slot)', 'true'),
     seeds: [2, 7],
   },
   {
     name: 'a former holder keeps its slots',
-    edit: inChannel('former-slots', 'if (!this.#isDue(slot))', 'if (true)'),
+    edit: inLog('replication/former-slots', 'if (!this.#isDue(slot))', 'if (true)'),
     seeds: [38],
   },
   {
     name: 'a journal with deleted text is not compacted',
-    edit: inChannel('compaction', 'if (hasDeleted || (', 'if (('),
+    edit: inLog('journal/compaction', 'if (hasDeleted || (', 'if (('),
     seeds: [11, 12],
   },
   {
     name: 'the key of a missing user is removed for good',
-    edit: inChannel('key-upkeep', "presence === 'left' || isWhole", 'true'),
+    edit: inLog('owner/key-upkeep', "presence === 'left' || isWhole", 'true'),
     seeds: [58],
   },
   {
     name: 'the key of a user who has left is only hidden',
-    edit: inChannel('key-upkeep', "presence === 'left' || isWhole", 'false'),
+    edit: inLog('owner/key-upkeep', "presence === 'left' || isWhole", 'false'),
     seeds: [7, 9],
   },
   {
     name: 'what an owner decides about a key outranks newer values',
-    edit: inChannel('key-upkeep', 'versionAfter(version, this.#ports.timeAt(this.#now), change)', 'undefined'),
+    edit: inLog('owner/key-upkeep', 'versionAfter(version, this.#ports.timeAt(this.#now), change)', 'undefined'),
     seeds: [33, 42],
   },
   {
     name: 'an owner reports on a stamp before its entries are committed',
-    edit: { file: 'core/patterns/sources', find: 'uncommittedFrom <= pull.closed', replace: 'false' },
+    edit: { file: 'core/features/patterns/scans', find: 'uncommittedFrom <= pull.closed', replace: 'false' },
     seeds: [20],
   },
   {
     name: 'a new owner of a group forgets its leases',
-    edit: { file: 'core/groups/ledger', find: 'byIndex[record.lease] ?? null', replace: 'null' },
+    edit: { file: 'core/features/groups/ledger', find: 'byIndex[record.lease] ?? null', replace: 'null' },
     seeds: [45],
   },
   {
@@ -125,12 +129,12 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'keys do not expire',
-    edit: inChannel('key-upkeep', 'yield* this.#removeExpired(ofChannel);', ';'),
+    edit: inLog('owner/key-upkeep', 'yield* this.#removeExpired(ofChannel);', ';'),
     seeds: [32, 51],
   },
   {
     name: 'a new copy gets no values that have left the history',
-    edit: inChannel('slot-copy', 'store.keys.keepsIn(slot.number)', 'false'),
+    edit: inLog('replication/slot-copy', 'store.keys.keepsIn(slot.number)', 'false'),
     seeds: [2, 7],
   },
 ];

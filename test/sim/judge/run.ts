@@ -1,8 +1,8 @@
 /** Runs one scenario with whole nodes and real clients, records what users see, and has the model judge it. */
 
-import { ruleOf } from '../../../lib/core/channel/options.js';
-import { TIMINGS } from '../../../lib/core/membership/options.js';
-import type { Core } from '../../../lib/core/node.js';
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
+import type { Core } from '../../../lib/core/core.js';
+import { ruleOf } from '../../../lib/core/log/options.js';
 import { journalFilesOn } from '../delivery/disk.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
@@ -17,9 +17,9 @@ import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 import { SeededRandom } from '../world-random.js';
-import { SimulatedManyDoor } from './many-door.js';
-import { NodeDoor } from './node-door.js';
+import { NodeDoor } from './node-api.js';
 import { PageProgram } from './page-program.js';
+import { SimulatedManyDoor } from './pattern-api.js';
 import {
   type CutKind,
   type JudgeFault,

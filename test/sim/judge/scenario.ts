@@ -3,7 +3,7 @@
  * Operations crowd around the moments at which faults begin and end. In the profile `chain`, each fault begins as the last one ends,
  * while users hold bound keys in one more channel.
  */
-import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/channel/options.js';
+import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/log/options.js';
 import { type Operation, OperationMix, USERS } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
 

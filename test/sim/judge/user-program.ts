@@ -2,7 +2,7 @@
 import { isBehind, RELOAD_WAITS_MS } from '../../../lib/client/channel-state.js';
 import { ClientCore } from '../../../lib/client/core/core.js';
 import { KeyValues } from '../../../lib/client/core/key-values.js';
-import type { ServerMessageOf, WireMessage } from '../../../lib/wire/client.js';
+import type { ServerMessageOf, WireMessage } from '../../../lib/wire/messages.js';
 import { ConnectedProgram } from '../delivery/client-connections.js';
 import { type ClientDoor, itemOf, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
 import { type ReaderRecord, textsIn, type Write } from '../model/history.js';

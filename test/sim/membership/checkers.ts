@@ -2,10 +2,11 @@
  * Checks the rules of the membership protocol: at every change in the view of any node, so that even a brief
  * violation is found; once a second; and in the end against the actual state of the simulated world.
  */
-import type { MemberState } from '../../../lib/core/membership/types.js';
+
+import { LIMITS } from '../../../lib/base/limits.js';
+import type { MemberState } from '../../../lib/core/cluster/membership/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
-import { LIMITS } from '../../../lib/wire/limits.js';
-import type { MemberRecord } from '../../../lib/wire/membership.js';
+import type { MemberRecord } from '../../../lib/wire/peer/membership.js';
 import type { World } from '../world.js';
 import type { Fault } from '../world-faults.js';
 import { frameSize, type MemberListener, type MemberProgram, type SimFrame } from './member-program.js';

@@ -1,7 +1,7 @@
 /** Stores on the simulated disk which members a node knows, so that it finds them again after a restart. */
 
-import type { NodePorts } from '../../../lib/core/api.js';
-import { decodeSavedMembership, encodeSavedMembership } from '../../../lib/core/membership/memory.js';
+import { decodeSavedMembership, encodeSavedMembership } from '../../../lib/core/cluster/membership/memory.js';
+import type { NodePorts } from '../../../lib/core/host/ports.js';
 import type { ProcessPorts } from '../world-hosts.js';
 
 export function savedMembershipOn({ disk }: ProcessPorts): NonNullable<NodePorts['savedMembership']> {

@@ -1,7 +1,7 @@
-import { type MembershipTiming, TIMINGS } from '../../../lib/core/membership/options.js';
-import type { MemberState } from '../../../lib/core/membership/types.js';
+import { LIMITS } from '../../../lib/base/limits.js';
+import { type MembershipTiming, TIMINGS } from '../../../lib/core/cluster/membership/options.js';
+import type { MemberState } from '../../../lib/core/cluster/membership/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
-import { LIMITS } from '../../../lib/wire/limits.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import { frameSize, frameType, idOfNumber, MemberProgram } from './member-program.js';

@@ -3,7 +3,7 @@
  * millions of frames. Sizes include the header that MessagePack puts before each value. A test compares the sizes with the
  * real codec.
  */
-import type { Claim, MemberRecord, MembershipMessage } from '../../../lib/wire/membership.js';
+import type { Claim, MemberRecord, MembershipMessage } from '../../../lib/wire/peer/membership.js';
 
 /** What comes before the message: an array header and two digests, each a text of 16 characters. */
 export const FRAME_HEADER_BYTES = 35;

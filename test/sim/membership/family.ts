@@ -62,7 +62,7 @@ export const FAMILY: Family<MembershipScenario, MembershipOutcome> = {
   },
   mutants: MEMBERSHIP_MUTANTS.map((mutant) => ({
     name: mutant.name,
-    edit: { ...mutant, file: `core/membership/${mutant.file}` },
+    edit: { ...mutant, file: `core/cluster/membership/${mutant.file}` },
     detect: () => detect(mutant),
   })),
 };

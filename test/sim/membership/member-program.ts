@@ -6,17 +6,17 @@
  */
 
 import { Packr } from 'msgpackr';
-import { hashText } from '../../../lib/core/membership/hash.js';
-import { Membership } from '../../../lib/core/membership/membership.js';
-import type { MembershipTiming } from '../../../lib/core/membership/options.js';
-import type { DialFailure, MemberState } from '../../../lib/core/membership/types.js';
+import { hashText } from '../../../lib/core/cluster/membership/hash.js';
+import { Membership } from '../../../lib/core/cluster/membership/membership.js';
+import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
+import type { DialFailure, MemberState } from '../../../lib/core/cluster/membership/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import {
   decodeMembership,
   encodeMembership,
   type MemberRecord,
   type MembershipMessage,
-} from '../../../lib/wire/membership.js';
+} from '../../../lib/wire/peer/membership.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 import { FRAME_HEADER_BYTES, sizeOfMessage } from './codec-size.js';
 

@@ -2,7 +2,7 @@ import type { MembershipProfile } from './scenario.js';
 
 export interface MembershipMutant {
   readonly name: string;
-  /** File of lib/core/membership, without extension. */
+  /** File of lib/core/cluster/membership, without extension. */
   readonly file: string;
   /** Must occur exactly once in the compiled file. */
   readonly find: string;

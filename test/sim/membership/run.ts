@@ -2,7 +2,7 @@
  * Runs one membership scenario. During the faults, the checkers look for what must never happen. Then the faults stop, and the
  * cluster must recover in time. Finally one node is killed and one falls silent, and the others must notice both in time.
  */
-import type { MembershipTiming } from '../../../lib/core/membership/options.js';
+import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';

@@ -2,8 +2,8 @@
  * A run of the membership simulation as data, generated from its seed: how many nodes there are, which faults happen, and when.
  * There are several profiles, because many faults at once hide bugs that a single kind of fault exposes.
  */
-import type { MembershipTiming } from '../../../lib/core/membership/options.js';
-import { TIMINGS } from '../../../lib/core/membership/options.js';
+import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { Fault, Trigger } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 

@@ -1,5 +1,5 @@
 /** Carries out operations and records them. Callers with plain HTTP try again at another node, as the manual tells them to. */
-import type { PublishItem } from '../../../lib/wire/client.js';
+import type { PublishItem } from '../../../lib/wire/messages.js';
 import { dataOf, NEVER, type Read, type ReaderRecord, textOfNumber, UserHistory, type Write } from './history.js';
 import type { Operation, WriteOperation } from './workload.js';
 

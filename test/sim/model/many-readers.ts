@@ -2,7 +2,7 @@
  * Readers of a pattern and the workers of a group, as apps with plain HTTP are: they keep nothing but a position or a receipt, ask
  * any node, and ask another if they get no answer. What they get is recorded for each channel, like a subscription's events.
  */
-import type { WireMessage } from '../../../lib/wire/client.js';
+import type { WireMessage } from '../../../lib/wire/messages.js';
 import type { SeededRandom } from '../world-random.js';
 import { NEVER, type ReaderEvent, type ReaderRecord, textsIn, type UserHistory } from './history.js';
 

@@ -3,8 +3,8 @@
  * the same table. A table computed from the members alone must be the same, slot by slot, and each owner must serve its slots.
  */
 
-import { buildTable, type Table } from '../../../lib/core/table/table.js';
-import type { TableMember, TableParameters } from '../../../lib/core/table/types.js';
+import { buildTable, type Table } from '../../../lib/core/cluster/table/table.js';
+import type { TableMember, TableParameters } from '../../../lib/core/cluster/table/types.js';
 import type { NodeProgram } from './node-program.js';
 import type { GroundTruth } from './truth.js';
 

@@ -22,8 +22,8 @@
  * convergence deadline after the last one. A small side that is still cut off also needs the time for which it suspects its own
  * isolation.
  */
-import type { MembershipTiming } from '../../../lib/core/membership/options.js';
-import { suspicionTimeoutMs } from '../../../lib/core/membership/suspicion.js';
+import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
+import { suspicionTimeoutMs } from '../../../lib/core/cluster/membership/suspicion.js';
 import { convergenceDeadlineMs } from '../membership/run.js';
 import { LAN } from '../network-options.js';
 

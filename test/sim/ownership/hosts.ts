@@ -1,7 +1,8 @@
 /** A simulated cluster of whole nodes, and faults in it. */
-import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
-import { TIMINGS } from '../../../lib/core/membership/options.js';
-import type { Core } from '../../../lib/core/node.js';
+
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
+import type { Core } from '../../../lib/core/core.js';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import type { Fault } from '../world-faults.js';

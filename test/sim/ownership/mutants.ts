@@ -27,7 +27,7 @@ export interface OwnershipMutant {
 export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   {
     name: 'dead nodes keep their slots',
-    file: 'placement',
+    file: 'cluster/placement',
     find: "live: state !== 'failed'",
     replace: 'live: true',
     rule: 'every slot has an owner',
@@ -36,7 +36,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a death changes the table only after a second',
-    file: 'membership/table-schedule',
+    file: 'cluster/membership/table-schedule',
     find: 'const at = atOnce ? now :',
     replace: 'const at = atOnce ? now + 1_000 :',
     rule: 'every slot has an owner',
@@ -45,7 +45,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a closed link does not cause a suspicion',
-    file: 'node',
+    file: 'core',
     find: 'this.membership.onLinkDown(peer, why, now);',
     replace: "this.membership.onLinkDown(peer, 'idle', now);",
     rule: 'every slot has an owner',
@@ -54,7 +54,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a leave changes the table only after four seconds',
-    file: 'membership/table-schedule',
+    file: 'cluster/membership/table-schedule',
     find: 'Math.min(now + this.#quietMs, this.#firstAt + this.#maxMs)',
     replace: 'now + 4_000',
     rule: 'every slot has an owner',
@@ -63,7 +63,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'joining nodes own slots',
-    file: 'placement',
+    file: 'cluster/placement',
     find: "record.state === 'joining' && !hasJoined(member)",
     replace: 'false',
     rule: 'a newcomer owns nothing',
@@ -72,7 +72,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a suspected joining node owns slots',
-    file: 'placement',
+    file: 'cluster/placement',
     find: "record.state === 'joining' && !hasJoined(member)",
     replace: "state === 'joining' && !hasJoined(member)",
     rule: 'a newcomer owns nothing',
@@ -90,11 +90,11 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a joining node does not believe others that a member is dead',
-    file: 'membership/suspicions',
+    file: 'cluster/membership/suspicions',
     find: "return this.#self.record.state === 'joining';",
     replace: 'return false;',
     // without this, the node would wait until its own dials to dead nodes fail, and so know of their death
-    alsoEdit: { file: 'core/membership/membership', find: '&& this.#unmet.isWaitOver(now)', replace: '' },
+    alsoEdit: { file: 'core/cluster/membership/membership', find: '&& this.#unmet.isWaitOver(now)', replace: '' },
     rule: 'a newcomer knows the dead',
     scenarios: 'single',
     runsMax: 40,
@@ -110,7 +110,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a node that reaches no other founds a cluster',
-    file: 'membership/founding',
+    file: 'cluster/membership/founding',
     find: 'return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);',
     replace: 'return true;',
     rule: 'one cluster is founded',
@@ -119,7 +119,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a leaving node gives up its slots at once',
-    file: 'placement',
+    file: 'cluster/placement',
     find: 'this.#table = finish(this.#build());',
     replace: 'this.#table = finish(this.#build({ hasLeft: isDraining }));',
     rule: 'a leaving node owns its slots',
@@ -128,7 +128,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a node reuses parts of an earlier table for other members',
-    file: 'table/layout',
+    file: 'cluster/table/layout',
     find: 'layout(parameters, members, key) {',
     replace: 'layout(parameters, members, key) {\n        key = String(members.length);',
     rule: 'one table in the end',
@@ -137,7 +137,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   },
   {
     name: 'a node serves only the slots that it gets in its first seconds',
-    file: 'channel/takeover',
+    file: 'log/owner/takeover',
     find: 'this.#copies.serve(number);',
     replace: 'if (now - (this.firstServedAt ??= now) < 4_000) this.#copies.serve(number);',
     rule: 'one table in the end',

@@ -3,13 +3,13 @@
  * are cheap imitations. The class of the core is an option, so that mutants can run too.
  */
 
-import type { NodePorts, NodeState } from '../../../lib/core/api.js';
-import type { ChannelsOptions } from '../../../lib/core/channel/options.js';
-import type { ClusterEvent } from '../../../lib/core/events.js';
-import type { MembershipTiming } from '../../../lib/core/membership/options.js';
-import type { DialFailure } from '../../../lib/core/membership/types.js';
-import { Core } from '../../../lib/core/node.js';
-import type { TableParameters } from '../../../lib/core/table/types.js';
+import type { ClusterEvent } from '../../../lib/core/cluster/events.js';
+import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
+import type { DialFailure } from '../../../lib/core/cluster/membership/types.js';
+import type { TableParameters } from '../../../lib/core/cluster/table/types.js';
+import { Core } from '../../../lib/core/core.js';
+import type { NodePorts, NodeState } from '../../../lib/core/host/ports.js';
+import type { ChannelsOptions } from '../../../lib/core/log/options.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { savedMembershipOn } from '../membership/cluster-memory.js';
 import { fakeSignature, idOfKey, idOfNumber, keyOfNumber, verifyFakeSignature } from '../membership/member-program.js';

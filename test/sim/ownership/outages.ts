@@ -4,8 +4,8 @@
  * whenever a process, a link or a table changes.
  */
 
-import type { MembershipTiming } from '../../../lib/core/membership/options.js';
-import type { Table } from '../../../lib/core/table/table.js';
+import type { MembershipTiming } from '../../../lib/core/cluster/membership/options.js';
+import type { Table } from '../../../lib/core/cluster/table/table.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { type Cause, DIAL_TIMEOUT_MS, ownerlessBoundMs, severalFaultsBoundMs } from './bounds.js';
 import type { NodeProgram } from './node-program.js';

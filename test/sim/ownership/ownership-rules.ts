@@ -3,8 +3,9 @@
  * declares itself `alive`, and it may only do that once it has fetched the entries of its slots, or has tried for `prepareMs`. A
  * leaving node owns its slots until it declares itself `left`. Every node uses the table that follows from its own view.
  */
-import type { NodeState } from '../../../lib/core/api.js';
-import type { ClusterEvent } from '../../../lib/core/events.js';
+
+import type { ClusterEvent } from '../../../lib/core/cluster/events.js';
+import type { NodeState } from '../../../lib/core/host/ports.js';
 import { LIFECYCLE_TIMES } from '../../../lib/core/lifecycle.js';
 import type { Generation, NodeId } from '../../../lib/wire/ids.js';
 import type { World } from '../world.js';

@@ -3,8 +3,8 @@
  * Then the faults stop. By a deadline that is derived from the timing, all nodes must have the same table, and keep it.
  */
 
+import { TIMEOUTS } from '../../../lib/base/timeouts.js';
 import { LIFECYCLE_TIMES } from '../../../lib/core/lifecycle.js';
-import { TIMEOUTS } from '../../../lib/wire/timeouts.js';
 import { convergenceDeadlineMs } from '../membership/run.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';

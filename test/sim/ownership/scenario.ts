@@ -6,9 +6,10 @@
  * - `split`: partitions, some so long that each side declares the other dead
  * - `storm`: everything at once
  */
-import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../../lib/core/channel/options.js';
-import { type MembershipTiming, TIMINGS } from '../../../lib/core/membership/options.js';
-import type { TableParameters } from '../../../lib/core/table/types.js';
+
+import { type MembershipTiming, TIMINGS } from '../../../lib/core/cluster/membership/options.js';
+import type { TableParameters } from '../../../lib/core/cluster/table/types.js';
+import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../../lib/core/log/options.js';
 import type { Fault } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 

@@ -1,6 +1,6 @@
 import { setImmediate as letAvaReport } from 'node:timers/promises';
 import test from 'ava';
-import { TIMINGS } from '../../../lib/core/membership/options.js';
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import { ownerlessBoundMs } from './bounds.js';
 import { runOwnership } from './run.js';
 import { makeOwnershipScenario, OWNERSHIP_PROFILES, STUCK_JOINER } from './scenario.js';

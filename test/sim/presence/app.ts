@@ -1,7 +1,7 @@
 /** An app behind `--events-url`: it takes events from all nodes, is down at times, and builds its picture of who is online. */
 
-import type { EventQueue } from '../../../lib/core/presence/event-queue.js';
-import type { BatchOutcome, EventBatch } from '../../../lib/core/presence/types.js';
+import type { EventQueue } from '../../../lib/core/features/presence/event-queue.js';
+import type { BatchOutcome, EventBatch } from '../../../lib/core/features/presence/types.js';
 import type { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { World } from '../world.js';
 import type { SeededRandom } from '../world-random.js';

@@ -16,7 +16,7 @@ export interface PresenceMutant extends Edit {
 export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   {
     name: 'users of a lost node leave immediately',
-    file: 'core/presence/times',
+    file: 'core/features/presence/times',
     find: 'lostMs: 3_000',
     replace: 'lostMs: 0',
     rule: 'flicker',
@@ -25,7 +25,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'users of a lost node stay',
-    file: 'core/presence/roster',
+    file: 'core/features/presence/roster',
     find: 'this.#sources.delete(node);',
     replace: 'if (!this.#sources.delete(node) || true) return true;',
     rule: 'wrong list',
@@ -34,7 +34,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'a new owner does not wait for the reports of other nodes',
-    file: 'core/presence/times',
+    file: 'core/features/presence/times',
     find: 'settleMs: 3_000',
     replace: 'settleMs: 0',
     rule: 'flicker',
@@ -43,11 +43,11 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'nodes do not ask a new owner who is present',
-    file: 'core/presence/roster-views',
+    file: 'core/features/presence/roster-views',
     find: 'if (!view.hasMoved ||',
     replace: 'if (true ||',
     alsoEdit: {
-      file: 'core/presence/roster-views',
+      file: 'core/features/presence/roster-views',
       find: "this.#parts.send(owner, { type: 'watch', items })",
       replace: 'undefined',
     },
@@ -57,11 +57,11 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'a lost report of changes is not repaired',
-    file: 'core/presence/roster',
+    file: 'core/features/presence/roster',
     find: "if (this.#version !== '' && version !== this.#version)",
     replace: "if (this.#version !== '' && version === '')",
     alsoEdit: {
-      file: 'core/presence/roster-views',
+      file: 'core/features/presence/roster-views',
       find: 'else if (!view.onChanges(m))',
       replace: 'else if (!view.onChanges(m) && false)',
     },
@@ -71,7 +71,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'a user with two tabs leaves when the first one is closed',
-    file: 'core/presence/local-readers',
+    file: 'core/features/presence/local-readers',
     find: 'return readers.length === 0;',
     replace: 'return true;',
     rule: 'wrong list',
@@ -80,7 +80,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'a new owner does not repeat the events that the app has not accepted',
-    file: 'core/presence/observer',
+    file: 'core/features/presence/observer',
     find: 'if (observed.hasCompleteList)',
     replace: 'if (false)',
     rule: 'wrong events',
@@ -89,7 +89,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'an event that the app has refused is dropped',
-    file: 'core/presence/event-queue',
+    file: 'core/features/presence/event-queue',
     find: 'OFFERS_MAX = 9',
     replace: 'OFFERS_MAX = 1',
     rule: 'wrong events',
@@ -98,7 +98,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'after a partition, the owner does not learn what the other side has told the app',
-    file: 'core/presence/lost-slots',
+    file: 'core/features/presence/lost-slots',
     find: 'if (prepared === undefined)',
     replace: 'if (false)',
     rule: 'wrong picture',
@@ -107,7 +107,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'a new owner sends no snapshots',
-    file: 'core/presence/observer',
+    file: 'core/features/presence/observer',
     find: 'queue.addSnapshots(this.#toRepair);',
     replace: ';',
     rule: 'wrong picture',
@@ -116,7 +116,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'a node answers who is present before it knows the other nodes',
-    file: 'core/presence/presence-queries',
+    file: 'core/features/presence/presence-queries',
     find: 'if (!this.#parts.lifecycle.hasJoined)',
     replace: 'if (false)',
     rule: 'wrong answer',

@@ -3,10 +3,10 @@
  * answer, and a first list, must name every user who was there all the while.
  */
 
-import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
-import type { Session } from '../../../lib/core/session/session.js';
-import type { SessionSink } from '../../../lib/core/session/types.js';
-import type { ClientMessage } from '../../../lib/wire/client.js';
+import type { Session } from '../../../lib/core/clients/session/session.js';
+import type { SessionSink } from '../../../lib/core/clients/session/types.js';
+import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
+import type { ClientMessage } from '../../../lib/wire/messages.js';
 import type { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { World } from '../world.js';
 import { callNode } from './call-node.js';

@@ -1,5 +1,5 @@
 /** Who is online, as an app knows it that applies events and snapshots in the order in which they arrive. */
-import type { PresenceEvent, Snapshot } from '../../../lib/core/presence/types.js';
+import type { PresenceEvent, Snapshot } from '../../../lib/core/features/presence/types.js';
 
 export class OnlinePicture {
   /** Facts such as `ann is in room`, each with its slot. */

@@ -2,8 +2,9 @@
  * Tests presence with the real node core and client core during crashes, partitions and handovers. At the end each client, and
  * the app, must see exactly the connected users. If no client leaves the room during a run, no client may be notified that one left.
  */
-import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
-import { TIMINGS } from '../../../lib/core/membership/options.js';
+
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';
 import { type ClientPlan, ClientProgram, type ClientWorld } from '../delivery/client-program.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import { LAN } from '../network-options.js';

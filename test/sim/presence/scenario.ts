@@ -1,5 +1,5 @@
 /** A run of the presence simulation as data, generated from its seed: nodes, clients, faults, and who leaves at the end. */
-import type { BatchOutcome } from '../../../lib/core/presence/types.js';
+import type { BatchOutcome } from '../../../lib/core/features/presence/types.js';
 import type { ClientPlan } from '../delivery/client-program.js';
 import { noise } from '../delivery/random-faults.js';
 import type { Fault } from '../world-faults.js';

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
-import { PRESENCE_TIMES } from '../../../../lib/core/presence/times.js';
+import { PRESENCE_TIMES } from '../../../../lib/core/features/presence/times.js';
 import type { ScaleCase } from '../case.js';
 import { Room } from '../room.js';
 

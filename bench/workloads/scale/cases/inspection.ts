@@ -1,5 +1,5 @@
 /** An operator looks at the channels and users of a large cluster. */
-import type { ChannelList, ClusterWide } from '../../../../lib/wire/inspection.js';
+import type { ChannelList, ClusterWide } from '../../../../lib/wire/client/inspection.js';
 import { percentiles } from '../../../harness/stats.js';
 import type { ScaleCase } from '../case.js';
 import { publishAll, SHORT_TEXT } from '../history.js';

@@ -2,8 +2,8 @@
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { WebSocket } from 'ws';
-import type { ServerMessageOf } from '../../../../lib/wire/client.js';
-import { PATTERN_PACE_MS, type PageAnswer } from '../../../../lib/wire/pattern-pages.js';
+import { PATTERN_PACE_MS, type PageAnswer } from '../../../../lib/wire/client/pattern-pages.js';
+import type { ServerMessageOf } from '../../../../lib/wire/messages.js';
 import { sum } from '../../../harness/stats.js';
 import { until } from '../../../torture/harness/cluster.js';
 import type { ScaleBed } from '../bed.js';

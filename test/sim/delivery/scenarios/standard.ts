@@ -3,9 +3,9 @@
  * node owns a channel depends only on the host numbers, so a script knows it before the run.
  */
 
-import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../../../lib/core/channel/options.js';
-import { buildTable } from '../../../../lib/core/table/table.js';
-import type { TableMember } from '../../../../lib/core/table/types.js';
+import { buildTable } from '../../../../lib/core/cluster/table/table.js';
+import type { TableMember } from '../../../../lib/core/cluster/table/types.js';
+import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../../../lib/core/log/options.js';
 import type { HistoryEvent } from '../../checkers/history.js';
 import { idOfNumber } from '../../membership/member-program.js';
 import type { Fault, Trigger } from '../../world-faults.js';

@@ -1,0 +1,217 @@
+/** Every fixed limit of halod. Limits that users can set are options (config/options.ts). */
+
+import { PUBLIC_LIMITS } from './public-limits.js';
+
+const KiB = 1024;
+const MiB = 1024 * KiB;
+
+export const LIMITS = {
+  ...PUBLIC_LIMITS,
+
+  // names
+  publisherBytesMax: 64,
+  clusterNameBytesMax: 64,
+  zoneBytesMax: 64,
+
+  // what clients and apps may send
+  /** One WebSocket frame of a client, or one HTTP body. */
+  clientFrameBytesMax: 1 * MiB,
+  /** One frame before the client has sent its token, when it only needs to send `connect`. */
+  unauthenticatedFrameBytesMax: 8 * KiB,
+  batchMessagesMax: 1_000,
+  /** The data of an entry between nodes and on disk. Checkpoints of sources use it all. */
+  entryDataBytesMax: 128 * KiB,
+  tokenBytesMax: 4 * KiB,
+  /** The query of a URL. */
+  queryBytesMax: 8 * KiB,
+  /** Messages in the answer to a request for history without a `limit`. */
+  historyMessagesDefault: 100,
+  /** The highest value of `--client-channels`. It must be below `decisionsPerClient`. */
+  clientChannelsMax: 1_000,
+  /** Requests for history or presence from one connection that other nodes have not answered. */
+  queriesPerSession: 32,
+  /** Unanswered requests of one connection for pages of patterns. */
+  patternReadsPerSession: 128,
+  /** Lists, objects and fields in one frame or body. JSON.parse takes up to 1 µs for each and blocks the event loop. */
+  jsonValuesMax: 65_536,
+  /** Higher than `jsonDepthMax`, so that data which is nested too deeply fails only its own message, not the whole frame. */
+  msgpackDepthMax: 64,
+  msgpackElementsMax: 4_096,
+
+  // secrets
+  secretBytesMin: 8,
+  /** The minimum for a node that other machines can reach. */
+  exposedSecretBytesMin: 16,
+  secretBytesMax: 4 * KiB,
+  /** Secrets of each kind that a node accepts at the same time. */
+  secretsMax: 4,
+
+  // what apps decide (`authenticate`, `authorize`, `--auth-url`)
+  /** Channels of one WebSocket, or of one publish request, that the app is asked to authorize concurrently. */
+  appCallsPerClient: 32,
+  /** Unanswered requests to `--auth-url`. */
+  authCallsMax: 1_000,
+  /** Unanswered requests to `--auth-url` that authenticate clients from one IP address. */
+  authCallsPerAddress: 50,
+  /** Authorization requests that are queued until the app has answered earlier ones. */
+  authCallsWaitingMax: 10_000,
+  /** Channels per connection that a node remembers as allowed by the app: this many for reading, and as many for publishing. */
+  decisionsPerClient: 1_024,
+
+  // revocations
+  /**
+   * Revocations in the whole cluster. A disconnect or refresh of a user counts for five minutes, and a kick or a
+   * revoked token until older tokens have expired.
+   */
+  revocationsMax: 10_000,
+  /** The user, or the id of the token, in a revocation. */
+  revokedNameBytesMax: 256,
+
+  // presence
+  /** The `info` of a user, and the `state` of a user in a channel, as JSON. */
+  userInfoBytesMax: 1 * KiB,
+  /** If a channel has more users, clients see only how many there are. */
+  presenceListedMax: 1_000,
+  /** User names that one node reports when another counts the distinct users of a channel. */
+  presenceNamedMax: 10_000,
+  /** Users in one report to the owner of a channel. */
+  presenceReportUsers: 1_000,
+
+  /** Events in one request to `--events-url`. */
+  webhookEventsPerRequestMax: 100,
+  /** Events that the app has refused, and that wait to be offered again. */
+  webhookRefusedMax: 10_000,
+  /** Slots, users and channels in the snapshots of one request, unless a single slot has more. Express takes 100 kB by default. */
+  snapshotEntriesPerRequest: 500,
+
+  // positions
+  /** Each new owner of a slot begins a new log. If a slot has more logs than this, empty ones are forgotten early. */
+  slotLogsMax: 1_024,
+  /** Forgotten logs of a slot that a node still knows by name, so that their removed entries do not come back. */
+  forgottenLogsMax: 16,
+  /** A slot with more channels and keys than this gets no census, because that would not fit into a frame. */
+  censusNamesMax: 800_000,
+
+  // connections
+  connectionsMax: 100_000,
+  /**
+   * Connections that wait to be accepted while this process is busy. If the queue is full, the client's TCP retries after
+   * 1, 3 and 7 s, which is longer than a client waits. The system may allow fewer (net.core.somaxconn).
+   */
+  listenBacklog: 4_096,
+  /** Unanswered requests on one connection. HTTP/1.1 clients usually send one at a time. */
+  requestsUnanswered: 16,
+  /** Bytes queued for one client before its connection is closed with `slow`. */
+  clientQueueBytesMax: 4 * MiB,
+  /** If more bytes are queued for a client, it gets no messages that were published with `keep: false`. */
+  ephemeralQueueBytesMax: 64 * KiB,
+  /** For such messages with a key, the newest one per key is kept for the client, up to this many bytes in total. */
+  newestValuesBytesMax: 1 * MiB,
+  /** Time for a client to send its token, and for the handshake of two nodes. */
+  handshakeMs: 5_000,
+  /** Connections in a TLS handshake. If there are more, the oldest is closed. */
+  tlsHandshakesMax: 1_024,
+
+  // links between nodes
+  peerFrameBytesMax: 16 * MiB,
+  /** Numbers, texts and lists in one frame: several times as many as the largest `inventory` has (`digestItemsMax`). */
+  peerFrameValuesMax: 1_000_000,
+  peerQueueBytesMax: 64 * MiB,
+  handshakeBytesMax: 4 * KiB,
+  /** Links on which the other side has not yet proved that it knows the secrets. If there are more, an old one is closed. */
+  unprovenLinksMax: 256,
+  /** Unproven links from one IP address. */
+  unprovenLinksPerAddressMax: 64,
+  /** Links on which the other side has proved that it knows the secrets, but which are not in use yet. */
+  halfOpenLinksMax: 64,
+  membersMax: 4_096,
+
+  // membership
+  urlBytesMax: 256,
+  versionBytesMax: 32,
+  weightMax: 1_000,
+  /** Nodes named in one claim: the one that began the suspicion, and as many others as can shorten it by confirming it. */
+  reportersMax: 4,
+  /** One `news` message: at most about 9 KiB of records and 7 KiB of claims. */
+  newsRecordsMax: 40,
+  newsClaimsMax: 80,
+  /** One `sync` message, in which two nodes compare their member lists: at most about 20 KiB. */
+  syncPartsMax: 32,
+  syncListsMax: 512,
+  syncEntriesMax: 512,
+  /** Ids of forgotten members kept so that an old rumour does not bring them back. */
+  tombstonesMax: 1_024,
+
+  // delivery
+  publishesInFlightMax: 65_536,
+  /** Entries that a reader gets in one batch while it catches up. */
+  catchUpEntriesMax: 10_000,
+  /** Entries in one read of a channel. */
+  catchUpReadMax: 512,
+  /**
+   * Bytes of entries in one read, and in one message of a feed to a peer. Even at three bytes per character this is far below
+   * `peerFrameBytesMax`.
+   */
+  catchUpReadBytes: 1 * MiB,
+  /** Bytes in one answer to a request for history; large messages make it shorter. */
+  historyAnswerBytes: 4 * MiB,
+  /** Bytes of missed messages in one answer to a long-poll. Each channel may still add one message beyond that. */
+  pollBytesMax: 1 * MiB,
+  /** Messages in one answer to a long-poll. */
+  pollMessagesMax: 500,
+  /** Publishes that wait while a slot is being taken over; more are refused with `overloaded`. */
+  slotQueueMax: 1_024,
+  /**
+   * Nodes that get copies of a slot although the table does not name them, because they are joining, act as owner, or
+   * replace a slow copy.
+   */
+  extraCopiesMax: 8,
+  /** Bytes of entries sent to one peer for its copies, and not confirmed yet. */
+  pushWindowBytes: 8 * MiB,
+  /** Bytes of one message with such entries. A longer one would block the event loop for too long. */
+  pushBytes: 256 * KiB,
+  /** How long a confirmation that nothing depends on may wait to share a frame with other replication messages. */
+  confirmSlackMs: 100,
+  /** Ids chosen by apps that a node remembers after their messages were removed. It may keep up to twice as many. */
+  removedIdsMax: 1_000_000,
+  /** A copy that has missed removed messages gets this many of their ids, for each slot. */
+  removedIdsCopiedMax: 4_096,
+  /** Messages from other nodes that a node recognises if another owner sends them again. It may keep up to twice as many. */
+  deliveredIdsMax: 200_000,
+  /** Logs that readers' positions name, but this node lacks, so that it searches for them on other nodes. */
+  logSearchesMax: 10_000,
+  /** Requests of new owners for a slot's entries that wait because this node still serves the slot. Further ones are answered immediately. */
+  slotQuestionsMax: 64,
+  /**
+   * Channels in memory. Usually `--history-memory` is the lower limit, because a channel takes at least 420 bytes: 256 MiB
+   * hold 640,000 empty ones.
+   */
+  channelsMax: 1_000_000,
+  /** Patterns in `--channels`, because each new channel is compared with all of them. */
+  channelRulesMax: 100,
+  /** The highest value of `--keys`. A reader that begins with the state gets all of them. */
+  keysMax: 100_000,
+  /** A page of a channel's state ends after this many keys or bytes. */
+  statePageKeys: 1_000,
+  statePageBytes: 512 * KiB,
+  /** Items in a page of a pattern, and messages that a worker gets at once. */
+  patternPageMax: 1_000,
+  /** Notes about late entries that a node keeps (core/features/patterns/notes.ts). */
+  notesMax: 2_000,
+  /** Patterns that are read at once. One that is read on several nodes, or from positions far apart, counts several times. */
+  patternStreamsMax: 50_000,
+  groupsMax: 1_000,
+  groupNameBytesMax: 100,
+  /** Channels that a group may name instead of a pattern. */
+  groupChannelsMax: 100,
+  /** Workers of a group that have messages at once. */
+  groupLeasesMax: 500,
+  /** A message is set aside after it has been handed out this often without being acknowledged. */
+  groupTriesMax: 5,
+  /** Slots and logs in one `offer`, `ask` or `inventory` (replication.ts). */
+  digestItemsMax: 65_536,
+
+  // what a node keeps on disk
+  /** One record of a history file. One turn of the event loop writes far less, and a node needs this much memory to read one. */
+  diskRecordBytesMax: 256 * MiB,
+} as const;

@@ -1,0 +1,114 @@
+/** Measures history as a node would hold it, without keeping the messages. */
+import { bufferOver } from '../../wire/bytes.js';
+import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
+import { lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';
+import { EntryReader } from '../../wire/entry/entry-reader.js';
+import { readFacts } from '../../wire/peer/push.js';
+
+/** Upper bounds of what `ChannelStore.bytes` counts besides the bytes of entries and names. */
+const OVERHEAD = { entry: 100, channel: 420, producer: 90, deletion: 150, key: 500, keyedChannel: 600 } as const;
+const HEAD_BYTES = 4;
+/** This many bits of a number fit into a small integer of V8. */
+const BITS = 30;
+
+export interface ChannelContent {
+  messages: number;
+  bytes: number;
+  /** The time of the oldest entry, in ms since 1970. */
+  oldest: number;
+  /** Some node has removed all entries up to this time. */
+  removedUpTo: number;
+}
+
+interface Tally extends ChannelContent {
+  lastProducer: string;
+  /** The size of the largest value of each key. */
+  keys: Map<string, number> | null;
+}
+
+export class BackupContent {
+  readonly #channels = new Map<string, Tally>();
+  /** The numbers of the entries that are counted, as a sparse bit set for each log. Several nodes send the same entries. */
+  readonly #counted = new Map<string, Map<number, number>>();
+  readonly #entry = new EntryReader();
+  #memoryBytes = 0;
+
+  get channels(): ReadonlyMap<string, Readonly<ChannelContent>> {
+    return this.#channels;
+  }
+
+  /** At least the `--history-memory` that all of it takes. */
+  get memoryBytes(): number {
+    return this.#memoryBytes;
+  }
+
+  add(record: Uint8Array): void {
+    const bytes = bufferOver(record);
+    try {
+      for (let at = 0; at < bytes.length && lengthAt(bytes, at) > HEAD_BYTES; at += lengthAt(bytes, at)) {
+        const part = partAt(bytes, at);
+        if (part === PART.removed) this.#addFacts(bytes, at);
+        else if (part !== PART.run) this.#addEntry(this.#entry.read(bytes, at), part);
+      }
+    } catch {
+      // a node skips the rest of a malformed record too, and reports it
+    }
+  }
+
+  #addFacts(bytes: Buffer, at: number): void {
+    const facts = readFacts(bytes, at, lengthAt(bytes, at));
+    if (facts.type !== 'removed') return;
+    if (!this.#channels.has(facts.channel)) this.#memoryBytes += facts.producers.length * OVERHEAD.producer;
+    const tally = this.#tallyOf(facts.channel);
+    tally.removedUpTo = Math.max(tally.removedUpTo, facts.removedStamp / STAMPS_PER_MS);
+  }
+
+  #addEntry(entry: EntryReader, part: number): void {
+    if (!this.#isNew(`${part} ${entry.slot} ${entry.log}`, entry.s)) return;
+    const tally = this.#tallyOf(entry.channel);
+    const key = entry.tagged?.key;
+    if (key !== undefined) this.#addValue(tally, key, entry.length);
+    if (entry.isDeletion) this.#memoryBytes += OVERHEAD.deletion + (part === PART.kept ? OVERHEAD.key : 0);
+    this.#memoryBytes += OVERHEAD.entry;
+    if (part === PART.kept) return;
+    const producer = `${entry.user} ${entry.publisher}`;
+    this.#memoryBytes += entry.length + (entry.seq > 0 && producer !== tally.lastProducer ? OVERHEAD.producer : 0);
+    tally.lastProducer = producer;
+    if (entry.isMessage) tally.messages++;
+    tally.bytes += entry.length;
+    tally.oldest = Math.min(tally.oldest, entry.stamp / STAMPS_PER_MS);
+  }
+
+  #addValue(tally: Tally, key: string, length: number): void {
+    if (tally.keys === null) this.#memoryBytes += OVERHEAD.keyedChannel;
+    tally.keys ??= new Map();
+    const before = tally.keys.get(key) ?? 0;
+    const size = Math.max(before, OVERHEAD.key + key.length + length);
+    tally.keys.set(key, size);
+    this.#memoryBytes += size - before;
+  }
+
+  #isNew(log: string, s: number): boolean {
+    const words = this.#counted.get(log) ?? this.#counted.set(log, new Map()).get(log)!;
+    const [index, bit] = [Math.floor(s / BITS), 1 << (s % BITS)];
+    const word = words.get(index) ?? 0;
+    words.set(index, word | bit);
+    return (word & bit) === 0;
+  }
+
+  #tallyOf(channel: string): Tally {
+    const known = this.#channels.get(channel);
+    if (known !== undefined) return known;
+    const tally = {
+      messages: 0,
+      bytes: 0,
+      oldest: Number.POSITIVE_INFINITY,
+      removedUpTo: 0,
+      lastProducer: '',
+      keys: null,
+    };
+    this.#channels.set(channel, tally);
+    this.#memoryBytes += OVERHEAD.channel + channel.length;
+    return tally;
+  }
+}

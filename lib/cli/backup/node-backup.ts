@@ -1,0 +1,71 @@
+/** Reads the answer of one node to `GET /v1/backup`, whatever its release, and notices if it is cut short or damaged. */
+import {
+  type BackupSource,
+  type EndMark,
+  hasEndMark,
+  parseEndMark,
+  parseSource,
+} from '../../node/store/backup-file.js';
+import { type Header, parseHeader } from '../../node/store/header.js';
+import { type Format1Converter, isFormat1 } from '../../node/store/legacy.js';
+import { recordsIn } from '../../node/store/records.js';
+import { CommandError } from '../failure.js';
+import { type NodeTarget, openStream, REQUEST_TIMEOUT_MS } from '../request.js';
+
+export class NodeBackup {
+  readonly #target: NodeTarget;
+  readonly #abort = new AbortController();
+  readonly #records = recordsIn(this.#pieces());
+  #header: Header | null = null;
+
+  constructor(target: NodeTarget) {
+    this.#target = target;
+  }
+
+  /** Sends the request. Returns null for a node before 1.0.0-rc.4. */
+  async open(): Promise<BackupSource | null> {
+    const record = await this.#next();
+    this.#header = record && parseHeader(record, `the history of ${this.#target.node}`);
+    if (this.#header === null) throw new CommandError('damaged', `${this.#target.node} did not answer with a backup`);
+    return parseSource(record!);
+  }
+
+  /** Passes on the history in the current format. Returns the end mark, or null for a node before 1.0.0-rc.4. */
+  async copy(write: (record: Uint8Array) => Promise<void>, converter: Format1Converter): Promise<EndMark | null> {
+    for (let record = await this.#next(); record !== null; record = await this.#next()) {
+      const end = parseEndMark(record);
+      if (end !== null) return end;
+      const isOld = this.#header!.records === null && isFormat1(record);
+      const { converted, isWhole } = isOld ? converter.convert(record) : { converted: record, isWhole: true };
+      if (!isWhole) throw this.#brokenOff('a record cannot be converted');
+      if (converted.length > 0) await write(converted);
+    }
+    if (hasEndMark(this.#header!)) throw this.#brokenOff('the end mark is missing');
+    return null;
+  }
+
+  close(): void {
+    this.#abort.abort();
+  }
+
+  async *#pieces(): AsyncGenerator<Uint8Array> {
+    const init = { method: 'GET', signal: this.#abort.signal };
+    yield* await openStream(this.#target, '/v1/backup', init);
+  }
+
+  async #next(): Promise<Uint8Array | null> {
+    const silence = (): Error => new Error(`no answer within ${REQUEST_TIMEOUT_MS / 1_000} s`);
+    const timer = setTimeout(() => this.#abort.abort(silence()), REQUEST_TIMEOUT_MS);
+    try {
+      return (await this.#records.next()).value ?? null;
+    } catch (error) {
+      throw error instanceof CommandError ? error : this.#brokenOff((error as Error).message);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #brokenOff(why: string): CommandError {
+    return new CommandError('unreachable', `the backup of ${this.#target.node} broke off: ${why}`, true);
+  }
+}

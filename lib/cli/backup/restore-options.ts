@@ -1,0 +1,117 @@
+/** Chooses the options with which a node keeps all of a backup: those that the backup states, raised where its content needs more. */
+import { isDeepStrictEqual } from 'node:util';
+import { readChannelPatterns } from '../../config/channel-rules.js';
+import { DAY, MiB, SECOND } from '../../config/kinds.js';
+import { DEFAULTS, OPTIONS } from '../../config/options.js';
+import {
+  RETENTION_KEYS,
+  type StorageOptions,
+  storageOptionsOf,
+  writeChannelPatterns,
+} from '../../config/storage-options.js';
+import { formatBytes } from '../../config/values.js';
+import { SOURCE_PREFIX } from '../../core/delivery/grants.js';
+import { matches } from '../../wire/wildcards.js';
+import type { BackupContent } from './backup-content.js';
+
+const HOUR = 3_600 * SECOND;
+/** A message counts as past its age if it will be by the time that the node has started. */
+const START_MS = 60 * SECOND;
+/** A node whose memory is nearly full begins to forget channels, and new messages need room too. */
+const MEMORY_MARGIN = 1.25;
+/** The name of each limit in a rule of `--channels`, and as an option for all channels. */
+const OPTION_OF = { history: 'history', historyBytes: 'historyBytes', historyAge: 'historyAgeMs' } as const;
+
+type Limit = keyof typeof OPTION_OF;
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+export interface RestoreOptions {
+  readonly options: StorageOptions;
+  /** Why they differ from those of the cluster that was backed up, as lines to print. */
+  readonly reasons: readonly string[];
+}
+
+export interface Origin {
+  /** The options of each node of the backup, as far as they are known. */
+  readonly stated: readonly Partial<StorageOptions>[];
+  /** The content includes history that the directory had before. */
+  readonly hasOtherHistory: boolean;
+}
+
+/** `now` is in ms since 1970. */
+export function optionsToKeep(content: BackupContent, origin: Origin, now: number): RestoreOptions {
+  const { stated, hasOtherHistory } = origin;
+  const base = highestOf(stated);
+  const isKnown =
+    stated.length > 0 && stated.every((each) => RETENTION_KEYS.every((key) => isDeepStrictEqual(each[key], base[key])));
+  const { options, raised } = raiseRetention(base, content, { isKnown, hasOtherHistory }, now);
+  const needed = roundUp(content.memoryBytes * MEMORY_MARGIN, 16 * MiB);
+  const historyMemory = Math.max(base.historyMemory, Math.min(needed, maxOf('historyMemory')));
+  const reasons = [
+    !isKnown &&
+      'the retention of this history is not known for certain, so the command below keeps all of it for at least a day; ' +
+        "use your cluster's options instead if they keep more",
+    isKnown &&
+      raised.has('historyAge') &&
+      "some messages are past or near their cluster's history age, and a node with that age drops them; " +
+        'the command below keeps them for at least another hour',
+    isKnown &&
+      (raised.has('history') || raised.has('historyBytes')) &&
+      "some channels are longer than their cluster's options allow; the command below keeps them whole",
+    needed > base.historyMemory &&
+      `the node holds all history until others have their share, and with a --history-memory of ${formatBytes(base.historyMemory)} ` +
+        `it may drop the oldest messages; the command below gives it ${formatBytes(historyMemory)}, and its machine needs that memory`,
+    (needed > historyMemory || raised.has('too-much')) &&
+      'some messages exceed the highest limits that a node accepts, and will be dropped',
+  ];
+  return { options: { ...options, historyMemory }, reasons: reasons.filter((reason) => reason !== false) };
+}
+
+/** Rules cannot be compared, so those of the node with the most are taken. The content corrects them afterwards. */
+function highestOf(stated: readonly Partial<StorageOptions>[]): StorageOptions {
+  const ruleCount = ({ channels }: Partial<StorageOptions>): number => (channels ? Object.keys(channels).length : -1);
+  const [first] = stated.toSorted((a, b) => ruleCount(b) - ruleCount(a));
+  const options: Mutable<StorageOptions> = storageOptionsOf({ ...DEFAULTS, ...first });
+  for (const key of ['history', 'historyBytes', 'historyAgeMs', 'keys', 'historyMemory'] as const)
+    options[key] = Math.max(options[key], ...stated.map((each) => each[key] ?? 0));
+  return options;
+}
+
+function raiseRetention(
+  base: StorageOptions,
+  content: BackupContent,
+  { isKnown, hasOtherHistory }: { readonly isKnown: boolean; readonly hasOtherHistory: boolean },
+  now: number,
+): { readonly options: StorageOptions; readonly raised: Set<Limit | 'too-much'> } {
+  const options: Mutable<StorageOptions> = { ...base };
+  const rules = readChannelPatterns(base.channels).map((rule): Mutable<typeof rule> => ({ ...rule }));
+  const raised = new Set<Limit | 'too-much'>();
+  for (const [name, { messages, bytes, oldest, removedUpTo }] of content.channels) {
+    const rule = rules.find(({ pattern }) => matches(pattern, name));
+    if (bytes === 0 || rule?.history === 0 || name.startsWith(SOURCE_PREFIX)) continue;
+    const raise = (limit: Limit, needed: number, wanted: number): void => {
+      const key = OPTION_OF[limit];
+      if (needed <= (rule?.[limit] ?? options[key])) return;
+      raised.add(needed > maxOf(key) ? 'too-much' : limit);
+      if (rule?.[limit] === undefined) options[key] = Math.min(wanted, maxOf(key));
+      else rule[limit] = Math.min(wanted, maxOf(key));
+    };
+    const age = now - oldest;
+    if (isKnown) raise('historyAge', age + START_MS, roundUp(age + HOUR, HOUR));
+    else raise('historyAge', age + DAY, roundUp(age + DAY, DAY));
+    // the nodes were read one by one, so the first may have sent messages that the last had removed
+    if (isKnown && !hasOtherHistory && oldest <= removedUpTo) continue;
+    raise('history', messages, roundUp(messages + 1, 1_000));
+    raise('historyBytes', bytes, roundUp(bytes + 1, MiB));
+  }
+  return { options: { ...options, channels: writeChannelPatterns(rules) }, raised };
+}
+
+function roundUp(value: number, unit: number): number {
+  return Math.ceil(value / unit) * unit;
+}
+
+function maxOf(key: keyof StorageOptions): number {
+  const { kind } = OPTIONS.find((spec) => spec.key === key)!;
+  return 'maxMs' in kind ? kind.maxMs : 'max' in kind ? kind.max : Number.POSITIVE_INFINITY;
+}

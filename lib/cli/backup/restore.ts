@@ -1,0 +1,140 @@
+/** `halod restore`: copies a backup into the `--data` directory of a stopped node, which reads it at its next start. */
+import { existsSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
+import { chmod, copyFile, mkdir, rename, truncate } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { joinRevocations, RevocationFile } from '../../node/auth/revocation-file.js';
+import { type EndMark, hasEndMark, parseEndMark } from '../../node/store/backup-file.js';
+import { checkFormat, journalFile, journalFilesIn, syncDirectory, syncToDisk } from '../../node/store/directory.js';
+import type { Header } from '../../node/store/header.js';
+import { Format1Converter } from '../../node/store/legacy.js';
+import { lockDirectory } from '../../node/store/lock.js';
+import { type Damage, frameOf, readHeader, recordsOf } from '../../node/store/records.js';
+import { CommandError, UsageError } from '../failure.js';
+import { escaped, printJson, printLine } from '../output.js';
+import { flagsOf, quoted } from '../start/start-command.js';
+import { undoOnFailure } from '../undo.js';
+import { shortcomingsOf } from './backup.js';
+import { BackupContent } from './backup-content.js';
+import { optionsToKeep } from './restore-options.js';
+
+interface Backup {
+  readonly file: string;
+  readonly header: Header;
+  /** Null for a backup of a release before 1.0.0-rc.4. */
+  readonly end: EndMark | null;
+  /** The length of the file without its end mark. */
+  readonly historyBytes: number;
+}
+
+const NO_END_MARK =
+  'the backup has no end mark, because it is of a release before 1.0.0-rc.4; it may have been cut short';
+
+export async function runRestore(
+  file: string,
+  options: { readonly data: string; readonly json?: true },
+): Promise<void> {
+  const { data } = options;
+  checkFormat(data);
+  const content = new BackupContent();
+  const backup = readBackup(file, content);
+  const hasOtherHistory = addHistoryOf(data, content);
+  const kept = optionsToKeep(content, { stated: backup.end?.options ?? [], hasOtherHistory }, Date.now());
+  await install(backup, data);
+
+  const { cluster, slots } = backup.header;
+  const flags = `--data ${quoted(resolve(data))} --cluster ${quoted(cluster)} --slots ${slots}${flagsOf(kept.options)}`;
+  const command = `halod start ${flags}`;
+  const notes = [...notesOn(backup, data), ...kept.reasons];
+  if (options.json) return printJson({ data, cluster, slots, command, notes });
+  printLine(escaped(`restored ${file} to ${data}`));
+  for (const text of notes) printLine(`note: ${text}`);
+  printLine(`now start the node with these options, and add your addresses and secrets: ${command}`);
+}
+
+function notesOn({ end }: Backup, data: string): string[] {
+  const notes = shortcomingsOf(end ?? { lacks: [], isWhole: true, options: [], revocations: null });
+  if (end === null) notes.push(NO_END_MARK);
+  const ofWorker = join(data, 'worker-1');
+  if (existsSync(ofWorker))
+    notes.push(escaped(`--workers does not read ${data} itself; for that, restore to ${ofWorker}`));
+  return notes;
+}
+
+/** Reads the whole file, because damage is only found while its records are read. */
+function readBackup(file: string, content: BackupContent): Backup {
+  const header = readHeader(file);
+  if (header === null) throw new UsageError(`${file} was not written by halod backup, or was cut short`);
+  const refuse = ({ kind, offset }: Damage): never => {
+    const why = kind === 'torn' ? 'was cut short' : 'is damaged';
+    throw new CommandError('damaged', `${file} ${why}: it cannot be read from byte ${offset} on`);
+  };
+  let end: EndMark | null = null;
+  let historyBytes = statSync(file).size;
+  for (const record of recordsOf(file, refuse)) {
+    if (end !== null) throw new CommandError('damaged', `${file} is damaged: it goes on after its end mark`);
+    end = parseEndMark(record);
+    if (end === null) content.add(record);
+    else historyBytes -= frameOf(record).length;
+  }
+  if (end === null && hasEndMark(header))
+    throw new CommandError('damaged', `${file} was cut short: it has no end mark`);
+  return { file, header, end, historyBytes };
+}
+
+/** Returns whether the directory has any. The node reports damage in it when it starts. */
+function addHistoryOf(data: string, content: BackupContent): boolean {
+  const converter = new Format1Converter();
+  let hasHistory = false;
+  for (const { path } of existsSync(data) ? journalFilesIn(data) : []) {
+    for (const record of recordsOf(path, () => undefined, converter)) {
+      content.add(record);
+      hasHistory = true;
+    }
+  }
+  return hasHistory;
+}
+
+async function install(backup: Backup, data: string): Promise<void> {
+  const created = await mkdir(resolve(data), { recursive: true });
+  const lock = await lockDirectory(data).catch((error: Error) => {
+    throw new CommandError('in-use', `${error.message}; stop the node first`);
+  });
+  const before = new Set(readdirSync(data));
+  const undo = (): void => {
+    const added = readdirSync(data).filter((name) => !before.has(name));
+    for (const name of added) rmSync(join(data, name), { force: true });
+    if (created !== undefined) removeCreated(resolve(data), created);
+  };
+  await undoOnFailure(undo, () => copyInto(data, backup)).finally(() => lock.release());
+}
+
+/** `top` is the first directory that was created on the way to `data`. Another command may be using it by now. */
+function removeCreated(data: string, top: string): void {
+  rmSync(data, { recursive: true, force: true });
+  for (let path = dirname(data); path.startsWith(top) && readdirSync(path).length === 0; path = dirname(path))
+    rmdirSync(path);
+}
+
+/** The history gets its name last, so that no node reads it without the revocations. */
+async function copyInto(data: string, { file, header, end, historyBytes }: Backup): Promise<void> {
+  const existing = journalFilesIn(data);
+  // a directory without history can take a backup of any cluster
+  const { cluster, slots } = existing.flatMap(({ path }) => readHeader(path) ?? [])[0] ?? header;
+  if (cluster !== header.cluster || slots !== header.slots) {
+    throw new UsageError(
+      `${data} belongs to the cluster ${cluster} with ${slots} slots, and ${file} to ${header.cluster} with ${header.slots}`,
+    );
+  }
+  const { path } = journalFile(data, (existing.at(-1)?.number ?? 0) + 1);
+  await copyFile(file, `${path}.new`);
+  // the copy has the mode of the backup, which others may be able to read
+  await chmod(`${path}.new`, 0o600);
+  await truncate(`${path}.new`, historyBytes);
+  await syncToDisk(`${path}.new`);
+  if (end?.revocations?.length) {
+    const stored = await new RevocationFile(data, () => []).read();
+    await new RevocationFile(data, () => joinRevocations([stored, end.revocations!])).save();
+  }
+  await rename(`${path}.new`, path);
+  await syncDirectory(data);
+}

@@ -1,0 +1,205 @@
+/**
+ * `halod cluster N`: starts N node processes on this machine that form one cluster, for development. With `--min` and
+ * `--max` their number follows the load.
+ */
+import { DEFAULTS } from '../../config/options.js';
+import { resolveOptions } from '../../config/resolve.js';
+import { secretsIn } from '../../config/values.js';
+import { CommandError, EXIT, UsageError } from '../failure.js';
+import { colour, formatTable, note, printJson, printLine } from '../output.js';
+import { type ScaledNodes, Scaler } from '../scaler.js';
+import { nodeColour } from '../status.js';
+import { onHangup } from './hangup.js';
+import { describeExit, killAll, type NodeProcess, nodeCommand, startNodeProcess } from './processes.js';
+import { addOneCommand } from './start-command.js';
+
+type ClusterOptions = Readonly<Record<string, string | number | true>>;
+
+/** Options that are passed on to each node. */
+const OPTIONS_FOR_NODES = ['copies', 'acks', 'slots', 'history', 'assets', 'target-clients', 'target-cpu'];
+
+/** Minimum and maximum number of nodes. */
+interface Limits {
+  readonly min: number;
+  readonly max: number;
+}
+
+export async function runCluster(count: number | undefined, options: ClusterOptions): Promise<void> {
+  const json = options['json'] === true;
+  const limits = limitsOf(options);
+  const nodes = new LocalNodes(options);
+  const shutdown = new Shutdown(nodes, json);
+  const initialCount = limits === null ? (count ?? 3) : Math.min(limits.max, Math.max(limits.min, count ?? 0));
+  try {
+    for (let i = 0; i < initialCount && !shutdown.hasBegun; i++) await nodes.start();
+  } catch (error) {
+    // if one node cannot start, stop the others too, so that this process can end
+    shutdown.killNodes();
+    throw error;
+  }
+  onHangup(() => killAll(nodes.processes, 'SIGHUP'));
+  if (!json && !shutdown.hasBegun) await printWelcome(nodes.processes, options, limits);
+  if (limits !== null && !shutdown.hasBegun) await followLoad(nodes, limits, shutdown, json);
+  const exits = await Promise.all(nodes.processes.map((node) => node.exited));
+  if (shutdown.hasBegun || exits.every((exit) => exit === EXIT.done)) return;
+  throw new CommandError('node-failed', 'some nodes failed or were killed');
+}
+
+/** Returns null if the number of nodes is fixed. */
+function limitsOf(options: ClusterOptions): Limits | null {
+  const { min, max } = options;
+  if (min === undefined && max === undefined) return null;
+  if (max === undefined) throw new UsageError('--min needs --max, the maximum number of nodes');
+  const minimum = Number(min ?? Math.min(Number(max), Number(options['copies'] ?? DEFAULTS.copies)));
+  if (minimum > Number(max)) throw new UsageError('--min must not exceed --max');
+  return { min: minimum, max: Number(max) };
+}
+
+/** Starts and drains nodes as the load changes, until Ctrl-C or SIGTERM. */
+async function followLoad(nodes: LocalNodes, limits: Limits, shutdown: Shutdown, json: boolean): Promise<void> {
+  const scaler = new Scaler(nodes, {
+    ...limits,
+    apiKey: secretsIn(process.env['HALOD_API_KEY'] ?? '')[0],
+    onDecision(from, to, why) {
+      if (json) printJson({ event: 'scale', from, to, why });
+      else note(`${from} → ${to} nodes: ${why}`);
+    },
+    onError: (message) => note(message),
+  });
+  scaler.run();
+  await shutdown.signalled;
+  scaler.stop();
+}
+
+class LocalNodes implements ScaledNodes {
+  readonly #options: ClusterOptions;
+  /** By number, from 0. The number of a node that has ended is used again. */
+  readonly #nodes = new Map<number, NodeProcess>();
+  readonly #starting = new Set<number>();
+  readonly #leaving = new Set<NodeProcess>();
+  isStopping = false;
+
+  constructor(options: ClusterOptions) {
+    this.#options = options;
+  }
+
+  get processes(): NodeProcess[] {
+    return [...this.#nodes.values()];
+  }
+
+  serving(): string[] {
+    return this.processes.filter((node) => node.running() && !this.#leaving.has(node)).map((node) => node.url);
+  }
+
+  async start(): Promise<void> {
+    let number = 0;
+    while (this.#starting.has(number) || this.#nodes.get(number)?.running()) number++;
+    this.#starting.add(number);
+    try {
+      this.#nodes.set(number, await this.#startNode(number));
+    } finally {
+      this.#starting.delete(number);
+    }
+  }
+
+  async removeOne(): Promise<void> {
+    const staying = [...this.#nodes].filter(([, node]) => node.running() && !this.#leaving.has(node));
+    // remove the node with the highest number, so that the first ports stay in use
+    const [, node] = staying.reduce((a, b) => (a[0] > b[0] ? a : b));
+    this.#leaving.add(node);
+    node.kill('SIGTERM');
+    await node.exited;
+    this.#leaving.delete(node);
+  }
+
+  async #startNode(number: number): Promise<NodeProcess> {
+    const { json, port } = this.#options;
+    const firstPort = Number(port);
+    const label = `node ${number + 1}`;
+    const seeds = this.serving().flatMap((url) => ['--seed', url]);
+    const shared = [...flagsForNodes(this.#options)].flatMap(([name, value]) => [`--${name}`, value]);
+    const own = ['--port', String(firstPort === 0 ? 0 : firstPort + number)];
+    const node = await startNodeProcess(nodeCommand([...own, ...seeds, ...shared]), {
+      onEvent: (event) => {
+        if (json) printJson({ ...event, node: number + 1 });
+      },
+      onLog: (line) => note(`${colour('dim', label, process.stderr)} ${line}`),
+    });
+    // the shutdown began while this node started
+    if (this.isStopping) node.kill('SIGKILL');
+    void node.exited.then((exit) => {
+      if (!json && !this.isStopping && exit !== EXIT.done) note(`${label} (${node.url}) ${describeExit(exit)}`);
+    });
+    return node;
+  }
+}
+
+function flagsForNodes(options: ClusterOptions): Map<string, string> {
+  const given = OPTIONS_FOR_NODES.flatMap((name): [string, string][] => {
+    const value = options[name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())];
+    return value === undefined ? [] : [[name, String(value)]];
+  });
+  return new Map([['preset', 'local'], ...given]);
+}
+
+async function printWelcome(
+  nodes: readonly NodeProcess[],
+  options: ClusterOptions,
+  limits: Limits | null,
+): Promise<void> {
+  const ofNodes = await resolveOptions({ flags: flagsForNodes(options), environment: process.env });
+  const rows = nodes.map((node, i) => [
+    colour(nodeColour(i), node.id),
+    node.url,
+    `${node.url}/console`,
+    String(node.pid),
+  ]);
+  for (const line of formatTable(['node', 'url', 'console', '>pid'], rows)) printLine(line);
+  printLine();
+  if (limits === null) printLine(`Add one      ${addOneCommand(ofNodes.options, nodes[0]!.url)}`);
+  else printLine(`Scales       with the load, from ${limits.min} to ${limits.max} nodes`);
+  printLine(`Look at it   halod status --node ${nodes[0]!.url}`);
+  printLine(`Kill one     kill -9 ${nodes.at(-1)!.pid}`);
+  printLine('Stop all     Ctrl-C');
+}
+
+/** The first Ctrl-C or SIGTERM stops all nodes without a handover. A second one kills them. */
+class Shutdown {
+  readonly #nodes: LocalNodes;
+  #stopRequests = 0;
+  /** Resolves at the first signal. */
+  readonly signalled: Promise<void>;
+
+  constructor(nodes: LocalNodes, json: boolean) {
+    this.#nodes = nodes;
+    this.signalled = new Promise((resolve) => {
+      const stop = (): void => {
+        this.#stopRequests++;
+        nodes.isStopping = true;
+        if (this.#stopRequests > 1) {
+          killAll(nodes.processes);
+          process.exit(EXIT.failed);
+        }
+        if (!json) note('stopping; press Ctrl-C again to stop at once');
+        // No node will be left to take over slots, so send SIGTERM twice: then nodes exit without a handover. Wait in between,
+        // because two signals at the same time may arrive as one.
+        killAll(nodes.processes, 'SIGTERM');
+        setTimeout(() => killAll(nodes.processes, 'SIGTERM'), 200).unref();
+        resolve();
+      };
+      process.on('SIGINT', stop);
+      process.on('SIGTERM', stop);
+    });
+  }
+
+  /** Kills all nodes, because one of them could not be started. */
+  killNodes(): void {
+    this.#stopRequests++;
+    this.#nodes.isStopping = true;
+    killAll(this.#nodes.processes);
+  }
+
+  get hasBegun(): boolean {
+    return this.#stopRequests > 0;
+  }
+}

@@ -1,0 +1,42 @@
+/** What `halod start` does on SIGHUP. Secrets, the key set and certificates are read separately, so a fault in one blocks no other. */
+import { isDeepStrictEqual } from 'node:util';
+import { type NodeOptions, OPTIONS } from '../../config/options.js';
+import type { Reloadable } from '../../node/node.js';
+
+export interface ReloadPorts {
+  /** Reads the config file and the files of secrets again. */
+  readOptions(): Promise<NodeOptions>;
+  warn(text: string): void;
+}
+
+/** `running`: the options that the node has now. Resolves with those that have changed, or with null if a part has failed. */
+export async function reload(node: Reloadable, running: NodeOptions, ports: ReloadPorts): Promise<string[] | null> {
+  const parts = {
+    secrets: async () => replaceSecrets(node, running, await ports.readOptions(), ports),
+    'key set': async () => ((await node.reloadKeySet()) ? ['token-jwks'] : []),
+    'TLS certificate': async () => ((await node.reloadCertificate()) ? ['tls-cert'] : []),
+  };
+  const changed: string[] = [];
+  let hasFailed = false;
+  for (const [what, read] of Object.entries(parts)) {
+    try {
+      changed.push(...(await read()));
+    } catch (error) {
+      hasFailed = true;
+      ports.warn(`could not reload the ${what}, so the node keeps what it has: ${(error as Error).message}`);
+    }
+  }
+  return hasFailed ? null : changed;
+}
+
+function replaceSecrets(node: Reloadable, running: NodeOptions, fresh: NodeOptions, ports: ReloadPorts): string[] {
+  const changed = OPTIONS.filter(({ key }) => !isDeepStrictEqual(running[key], fresh[key]));
+  const secrets = changed.filter(({ kind }) => kind.type === 'secrets');
+  // whether a node has a secret at all decides who may connect, and how links are encrypted
+  const switched = secrets.find(({ key }) => [running[key], fresh[key]].some((list) => isDeepStrictEqual(list, [])));
+  if (switched !== undefined) throw new Error(`--${switched.name} can only be turned on or off with a restart`);
+  const others = changed.filter((spec) => !secrets.includes(spec)).map(({ name }) => `--${name}`);
+  if (others.length > 0) ports.warn(`a reload does not change ${others.join(', ')}; that needs a restart`);
+  if (secrets.length > 0) node.replaceSecrets(fresh);
+  return secrets.map(({ name }) => name);
+}

@@ -1,0 +1,303 @@
+/**
+ * `halod start --workers N`: runs N nodes on this host behind one shared port. Each worker is a process and a full member
+ * of the cluster, with its own port. The primary process only distributes connections of the shared port to the workers in
+ * turn, and restarts workers that have ended. A worker accepts or redirects the clients it gets, like any node.
+ */
+
+import cluster, { type Worker } from 'node:cluster';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { type AddressInfo, createServer, Socket } from 'node:net';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { NodeOptions } from '../../config/options.js';
+import { bareAddress, listenUrl } from '../../node/listen-url.js';
+import type { Node } from '../../node/node.js';
+import { CommandError, EXIT, UsageError } from '../failure.js';
+import { colour, note, printJson, printLine } from '../output.js';
+import { onHangup } from './hangup.js';
+import { describeExit, MAIN } from './processes.js';
+import { SharedPort } from './shared-port.js';
+
+/** A worker is restarted at most this many times in a row. A run longer than `STABLE_AFTER_MS` resets the count. */
+const RESTARTS_MAX = 5;
+const RESTART_DELAY_MS = 1_000;
+const STABLE_AFTER_MS = 60_000;
+
+/** Sent by a worker once its node serves. From then on it gets connections of the shared port. */
+interface ServingMessage {
+  readonly halod: 'serving';
+  readonly id: string;
+  readonly url: string;
+}
+
+/**
+ * `taken`: the worker has the connection that it was given last. `leaving`: it was asked over HTTP to drain, so the whole group
+ * drains, as on SIGTERM. `left`: it wants no more connections.
+ */
+type WorkerMessage = ServingMessage | { readonly halod: 'taken' | 'leaving' | 'left' };
+
+/** `connection`: comes with a connection of the shared port. `last`: all workers that have not sent `leaving` have ended. */
+interface PrimaryMessage {
+  readonly halod: 'connection' | 'last';
+}
+
+/** Called in a worker whose node serves. */
+export function joinGroup(node: Node): void {
+  // the callback takes the error if the primary process has ended
+  const send = (message: WorkerMessage): void => void process.send?.(message, undefined, {}, () => undefined);
+  const isLast = new Promise<void>((resolve) => {
+    process.on('message', ({ halod }: PrimaryMessage, socket) => {
+      if (halod === 'last') return resolve();
+      // before anything is read, because until then another worker could still serve the connection
+      send({ halod: 'taken' });
+      if (socket instanceof Socket) node.acceptSocket(socket);
+    });
+    process.once('disconnect', resolve);
+  });
+  // the primary process has ended
+  process.once('disconnect', () => void node.close());
+  node.once('draining', () => {
+    node.endDrainAfter(isLast);
+    send({ halod: 'leaving' });
+  });
+  node.on('state', (state) => {
+    if (state === 'left') send({ halod: 'left' });
+  });
+  send({ halod: 'serving', id: node.id, url: node.url });
+}
+
+export async function runWorkers(options: NodeOptions, json: boolean): Promise<number> {
+  if (options.advertise !== '')
+    throw new UsageError(
+      '--workers cannot be used with --advertise, because each worker has its own address',
+      'bad-option',
+    );
+  if (options.keyFile !== '')
+    throw new UsageError(
+      '--workers cannot be used with --key-file, because each worker has its own key; use --data',
+      'bad-option',
+    );
+  return new WorkerGroup(options, json).run();
+}
+
+class WorkerGroup {
+  readonly #options: NodeOptions;
+  readonly #json: boolean;
+  /** These three are by the worker's number, from 1. */
+  readonly #workers = new Map<number, Worker>();
+  readonly #serving = new Map<number, ServingMessage>();
+  readonly #restarts = new Map<number, number>();
+  /** With --json: output that waits for the ready line, which must come first; null from then on. */
+  #earlyOutput: string[] | null = [];
+  /** Workers that were asked over HTTP to drain. They end last, because the caller waits for the whole group. */
+  readonly #askedToDrain = new Set<Worker>();
+  readonly #shared = new SharedPort<Worker>((worker, socket) => {
+    worker.send({ halod: 'connection' } satisfies PrimaryMessage, socket, { keepOpen: true }, () => undefined);
+  });
+  /** Workers that were starting when SIGHUP came. They get it once they serve, because at first it would end them. */
+  readonly #mustReload = new WeakSet<Worker>();
+  #sharedPort = 0;
+  /** How often the group was asked to stop: by signals, or through a worker that leaves. */
+  #stopRequests = 0;
+  #end!: (code: number) => void;
+  #fail!: (error: Error) => void;
+
+  constructor(options: NodeOptions, json: boolean) {
+    this.#options = options;
+    this.#json = json;
+  }
+
+  async run(): Promise<number> {
+    const { host, workers } = this.#options;
+    this.#sharedPort = await freePort(host, this.#options.port);
+    const ended = new Promise<number>((resolve, reject) => {
+      this.#end = resolve;
+      this.#fail = reject;
+    });
+    // a failure must not count as an unhandled rejection before it is awaited below
+    ended.catch(() => undefined).finally(() => this.#shared.close());
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => this.#stop());
+    onHangup(() => this.#reload());
+    process.once('exit', () => this.#killAll('SIGKILL'));
+    const started: Promise<void>[] = [];
+    for (let i = 1; i <= workers && this.#stopRequests === 0; i++) {
+      // unless they know each other, each worker waits for the earlier ones, which are its seeds
+      if (!this.#workersKnowEachOther) await Promise.race([Promise.all(started), ended]);
+      started.push(this.#start(i));
+    }
+    await Promise.race([Promise.all(started), ended]);
+    if (this.#stopRequests === 0) this.#reportReady();
+    return ended;
+  }
+
+  /**
+   * Whether all workers have run before, and have fixed ports. Then they can start together, with each other's addresses as
+   * seeds.
+   */
+  get #workersKnowEachOther(): boolean {
+    const { data, port, workers } = this.#options;
+    if (data === '' || port === 0) return false;
+    return Array.from({ length: workers }, (_, i) => join(data, `worker-${i + 1}`, 'members')).every(existsSync);
+  }
+
+  #start(index: number): Promise<void> {
+    cluster.setupPrimary({ exec: MAIN, args: this.#argsOf(index), silent: true });
+    const worker = cluster.fork();
+    const startedAt = performance.now();
+    this.#workers.set(index, worker);
+    createInterface({ input: worker.process.stdout! }).on('line', (line) => this.#onLine(index, line));
+    worker.process.stderr?.on('data', (text: Buffer) => process.stderr.write(text));
+    worker.on('exit', (code) => {
+      this.#shared.onEnded(worker);
+      this.#onExit(index, code, performance.now() - startedAt);
+      this.#continueStop();
+    });
+    return new Promise((resolve) => {
+      worker.on('message', (message: WorkerMessage) => {
+        if (message.halod !== 'serving') return this.#onMessage(worker, message.halod);
+        if (this.#workers.get(index) !== worker) return;
+        this.#serving.set(index, message);
+        this.#shared.add(worker);
+        if (this.#mustReload.delete(worker)) worker.process.kill('SIGHUP');
+        // the port opens only now, because it may be a seed of other groups
+        this.#shared.listen(this.#options.host, this.#sharedPort).then(resolve, (error) => this.#giveUp(error));
+      });
+    });
+  }
+
+  #onMessage(worker: Worker, type: 'taken' | 'leaving' | 'left'): void {
+    if (type === 'taken') return this.#shared.onTaken(worker);
+    if (type === 'left') this.#shared.remove(worker);
+    else {
+      this.#askedToDrain.add(worker);
+      this.#leave();
+    }
+    this.#continueStop();
+  }
+
+  #continueStop(): void {
+    if (this.#stopRequests === 0) return;
+    if (!this.#shared.hasWorkers) this.#shared.close();
+    const running = [...this.#workers.values()];
+    if (!running.every((worker) => this.#askedToDrain.has(worker))) return;
+    for (const worker of running) worker.send({ halod: 'last' } satisfies PrimaryMessage, () => undefined);
+  }
+
+  /** The original command line, followed by the options of this worker, which override earlier ones. */
+  #argsOf(index: number): string[] {
+    const { adminPort, data, host, port, seeds, tlsCert, workers } = this.#options;
+    // `port` itself is the shared one, so worker 1 gets the next; the admin port is not shared, so worker 1 gets it
+    const own = ['--workers', '1', '--json', '--port', String(port === 0 ? 0 : port + index)];
+    if (adminPort !== null) own.push('--admin-port', String(adminPort === 0 ? 0 : adminPort + index - 1));
+    if (data !== '') own.push('--data', join(data, `worker-${index}`));
+    // workers that know each other start together, perhaps with other ports than before, so each gets the same seeds
+    const others = this.#workersKnowEachOther
+      ? Array.from({ length: workers }, (_, i) => listenUrl(host, port + i + 1, tlsCert !== ''))
+      : [...this.#serving].filter(([i]) => i !== index).map(([, served]) => served.url);
+    // a seed is often the shared port of another group, which opens only when that group serves; its first worker has the next port
+    const firstWorkers = seeds.map((seed) => seed.replace(/(?<=:)\d+$/, (shared) => String(Number(shared) + 1)));
+    for (const seed of [...seeds, ...firstWorkers, ...others]) own.push('--seed', seed);
+    // this worker must not wait for the others, because they only start once it serves
+    if (seeds.length + others.length === 0 && !this.#workersKnowEachOther) own.push('--bootstrap');
+    return [...process.argv.slice(2), ...own];
+  }
+
+  #reportReady(): void {
+    const url = listenUrl(this.#options.host, this.#sharedPort, this.#options.tlsCert !== '');
+    const workers = [...this.#serving].map(([i, { id, url }]) => ({ id, url, pid: this.#workers.get(i)?.process.pid }));
+    if (this.#json) {
+      printJson({ event: 'ready', id: workers[0]?.id, url, cluster: this.#options.cluster, workers });
+      return this.#flushEarlyOutput();
+    }
+    printLine(`${colour('bold', 'halod')} serves ${colour('cyan', url)} with ${workers.length} nodes`);
+    for (const worker of workers) printLine(`  ${worker.id}  ${worker.url}  pid ${worker.pid}`);
+  }
+
+  /** Workers print JSON. Their lines are passed on with the number of the worker, except for the ready lines. */
+  #onLine(index: number, line: string): void {
+    if (line === '' || line.includes('"event":"ready"')) return;
+    if (!this.#json) return note(`worker ${index}: ${line}`);
+    const numbered = line.replace(/^\{/, `{"worker":${index},`);
+    if (this.#earlyOutput !== null) this.#earlyOutput.push(numbered);
+    else printLine(numbered);
+  }
+
+  #flushEarlyOutput(): void {
+    for (const line of this.#earlyOutput ?? []) printLine(line);
+    this.#earlyOutput = null;
+  }
+
+  #giveUp(error: Error): void {
+    this.#flushEarlyOutput();
+    this.#fail(error);
+  }
+
+  #onExit(index: number, code: number | null, ranMs: number): void {
+    this.#workers.delete(index);
+    this.#serving.delete(index);
+    if (this.#stopRequests > 0) {
+      if (this.#workers.size === 0) this.#end(EXIT.done);
+      return;
+    }
+    if (code === EXIT.done) return this.#leave();
+    if (code === EXIT.usage)
+      return this.#giveUp(
+        new UsageError(`worker ${index} did not accept its options; see its message above`, 'bad-option'),
+      );
+    const restarts = ranMs > STABLE_AFTER_MS ? 1 : (this.#restarts.get(index) ?? 0) + 1;
+    this.#restarts.set(index, restarts);
+    if (restarts > RESTARTS_MAX)
+      return this.#giveUp(new CommandError('node-failed', `worker ${index} exits again after every restart`));
+    note(`worker ${index} ${describeExit(code ?? 'a signal')}; starting it again`);
+    this.#restartSoon(index);
+  }
+
+  #restartSoon(index: number): void {
+    setTimeout(() => {
+      if (this.#stopRequests > 0) return;
+      // if all workers have ended, only one may start a new cluster, which the others then join
+      const isAnotherFirst = this.#serving.size === 0 && this.#workers.size > 0 && !this.#workersKnowEachOther;
+      if (isAnotherFirst) this.#restartSoon(index);
+      else void this.#start(index);
+    }, RESTART_DELAY_MS);
+  }
+
+  /** When one worker leaves, the whole group does. If another one is asked too, that does not count as a second request. */
+  #leave(): void {
+    if (this.#stopRequests === 0) this.#stop();
+  }
+
+  /** The first request drains the workers together, the second kills them. */
+  #stop(): void {
+    this.#stopRequests++;
+    if (this.#workers.size === 0) this.#end(EXIT.done);
+    if (this.#stopRequests > 1) {
+      this.#killAll('SIGKILL');
+      process.exit(EXIT.failed);
+    }
+    this.#killAll('SIGTERM');
+  }
+
+  #reload(): void {
+    for (const [index, worker] of this.#workers) {
+      if (this.#serving.has(index)) worker.process.kill('SIGHUP');
+      else this.#mustReload.add(worker);
+    }
+  }
+
+  #killAll(signal: NodeJS.Signals): void {
+    for (const worker of this.#workers.values()) worker.process.kill(signal);
+  }
+}
+
+/** Resolves to `port`, or to a free one if it is 0. Rejects if the port is taken. */
+async function freePort(host: string, port: number): Promise<number> {
+  const probe = createServer().listen({ host: bareAddress(host), port, exclusive: true });
+  await once(probe, 'listening').catch((error: Error) => {
+    throw Object.assign(error, { port, address: host });
+  });
+  const { port: free } = probe.address() as AddressInfo;
+  await once(probe.close(), 'close');
+  return free;
+}

@@ -1,0 +1,196 @@
+/** Connects to the brokers of a Kafka cluster, and sends the requests that kafka.ts needs for one topic. */
+import { readFile } from 'node:fs/promises';
+import type { Broker, ClusterMetadata, Consumer, fetchV17, metadataV12, SASLOptions } from '@platformatic/kafka';
+import { libraryError, loadLibrary } from '../client-library.js';
+import {
+  ANSWER_TIMEOUT_MS,
+  checkParameters,
+  parameterOf,
+  type QueueSettings,
+  TLS_PARAMETERS,
+  tlsOptionsOf,
+} from '../connection.js';
+
+type KafkaLibrary = typeof import('@platformatic/kafka');
+
+export type Fetched = fetchV17.FetchResponsePartition;
+
+/** A partition as the metadata shows it. */
+export interface TopicPartition {
+  readonly topicId: string;
+  readonly index: number;
+  /** Negative if the partition has no leader. */
+  readonly leader: number;
+  readonly leaderEpoch: number;
+}
+
+export interface Wanted {
+  readonly partition: TopicPartition;
+  readonly offset: number;
+  /** The leader epoch of the record before the offset. If the broker's log has diverged before that, the response says where. */
+  readonly lastEpoch?: number;
+}
+
+const PACKAGE = '@platformatic/kafka';
+/** Version 1.35, which npm chooses on Node 20, delivers the records of aborted transactions. */
+const WANTED = `${PACKAGE}@^2.15`;
+const DEFAULT_PORT = 9092;
+const MECHANISM_PARAMETERS = ['mechanism', 'sasl.mechanism', 'sasl_mechanism'];
+const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'];
+const READ_UNCOMMITTED = 0;
+const READ_COMMITTED = 1;
+const EARLIEST = -2n;
+const FETCH_WAIT_MS = 500;
+/** New partitions and leaders are looked for this often. */
+const METADATA_AGE_MS = 1_000;
+/** The timeout once fetches cannot shrink any further, because a broker always sends at least one whole batch. */
+const PATIENT_TIMEOUT_MS = 6 * ANSWER_TIMEOUT_MS;
+
+/** Returns a function that connects. The connection is closed when its signal is aborted. */
+export async function kafkaConnector(
+  topic: string,
+  settings: QueueSettings,
+): Promise<(signal: AbortSignal, isPatient: boolean) => TopicConnection> {
+  const { url, warn } = settings;
+  const library = await loadLibrary('Kafka', WANTED, loadKafka);
+  checkParameters(settings, url.isSecure ? [...MECHANISM_PARAMETERS, ...TLS_PARAMETERS] : MECHANISM_PARAMETERS);
+  if (url.path !== '' && url.path !== topic) warn('the path of the URL is ignored; the option topic names the topic');
+  const mechanism = (parameterOf(url, ...MECHANISM_PARAMETERS) ?? 'PLAIN').toUpperCase() as SASLOptions['mechanism'];
+  const seeds = url.addresses.map(({ host, port }) => ({ host, port: port ?? DEFAULT_PORT }));
+  let learnt: readonly Broker[] = [];
+  let failures = 0;
+  const onBrokers = (brokers: readonly Broker[]): void => {
+    learnt = brokers.map(({ host, port }) => ({ host, port }));
+    failures = 0;
+  };
+  return (signal, isPatient) => {
+    if (url.user !== '' && !MECHANISMS.includes(mechanism))
+      throw new Error(`the mechanism of the URL must be one of ${MECHANISMS.join(', ')}`);
+    // rotate the list, because the library skips a broker that refuses connections, but not one that does not answer
+    const brokers = [...seeds, ...learnt];
+    const first = failures++ % brokers.length;
+    const consumer = new library.Consumer({
+      clientId: 'halod',
+      // the library demands a name, but the group is never joined
+      groupId: 'halod',
+      bootstrapBrokers: [...brokers.slice(first), ...brokers.slice(0, first)],
+      connectTimeout: ANSWER_TIMEOUT_MS,
+      requestTimeout: isPatient && first === 0 ? PATIENT_TIMEOUT_MS : ANSWER_TIMEOUT_MS,
+      metadataMaxAge: METADATA_AGE_MS,
+      autocreateTopics: false,
+      retries: 0,
+      ...(url.isSecure && { tls: tlsOptionsOf(url), tlsServerName: true }),
+      ...(url.user !== '' && { sasl: { mechanism, username: url.user, password: url.password } }),
+    });
+    acceptLeaderless(consumer, library);
+    // ignore the event, because the next request fails too
+    consumer.on('error', () => undefined);
+    signal.addEventListener('abort', () => void consumer.close(true).catch(() => undefined));
+    return new TopicConnection(consumer, topic, onBrokers);
+  };
+}
+
+export class TopicConnection {
+  readonly #consumer: Consumer;
+  readonly #topic: string;
+  readonly #onBrokers: (brokers: readonly Broker[]) => void;
+
+  constructor(consumer: Consumer, topic: string, onBrokers: (brokers: readonly Broker[]) => void) {
+    this.#consumer = consumer;
+    this.#topic = topic;
+    this.#onBrokers = onBrokers;
+    // brokers before 3.1 fetch by name, and the library finds the names only of topics that it tracks
+    consumer.topics.track(topic);
+  }
+
+  async partitions(): Promise<TopicPartition[]> {
+    const { brokers, topics } = await this.#consumer.metadata({ topics: [this.#topic] });
+    this.#onBrokers([...brokers.values()]);
+    const { id: topicId, partitions } = topics.get(this.#topic)!;
+    return partitions.map(({ leader, leaderEpoch }, index) => ({ topicId, index, leader, leaderEpoch }));
+  }
+
+  /** The first offset and the end offset of each of these partitions, by partition index. */
+  async bounds(partitions: readonly TopicPartition[]): Promise<{ starts: number[]; ends: number[] }> {
+    const wanted = { topics: [this.#topic], partitions: { [this.#topic]: partitions.map(({ index }) => index) } };
+    const list = async (options: object): Promise<number[]> =>
+      (await this.#consumer.listOffsets({ ...wanted, ...options })).get(this.#topic)!.map(Number);
+    return { starts: await list({ timestamp: EARLIEST }), ends: await list({ isolationLevel: READ_UNCOMMITTED }) };
+  }
+
+  /**
+   * The partitions must have the same leader, which must not be answering another fetch. In the mode `look`, the fetch does not
+   * wait, and also sees open transactions. The broker refuses the fetch if the partition's leader epoch has changed.
+   */
+  async fetch(wanted: readonly Wanted[], maxBytes: number, mode: 'read' | 'look'): Promise<Fetched[]> {
+    const { leader, topicId } = wanted[0]!.partition;
+    const partitions = wanted.map(({ partition, offset, lastEpoch = -1 }) => ({
+      partition: partition.index,
+      fetchOffset: BigInt(offset),
+      partitionMaxBytes: maxBytes,
+      currentLeaderEpoch: partition.leaderEpoch,
+      lastFetchedEpoch: lastEpoch,
+    }));
+    const limits =
+      mode === 'read'
+        ? { minBytes: 1, maxBytes, maxWaitTime: FETCH_WAIT_MS, isolationLevel: READ_COMMITTED }
+        : { minBytes: 0, maxBytes, maxWaitTime: 0, isolationLevel: READ_UNCOMMITTED };
+    const { responses } = await this.#consumer.fetch({ node: leader, topics: [{ topicId, partitions }], ...limits });
+    return responses.flatMap((response) => response.partitions);
+  }
+}
+
+/** The library refuses the metadata of a topic if one partition has no leader, which would hold up all the others. */
+function acceptLeaderless(consumer: Consumer, { findErrorBy, kMetadata }: KafkaLibrary): void {
+  type Failure = Error & { response?: metadataV12.MetadataResponse };
+  type Request = (options: object, callback: (error: Failure | null, metadata?: ClusterMetadata) => void) => void;
+  const methods = consumer as unknown as Record<symbol, Request>;
+  const request = methods[kMetadata]!.bind(consumer);
+  methods[kMetadata] = (options, callback) =>
+    request(options, (error, metadata) => {
+      const response = error && findErrorBy(error, 'apiId', 'LEADER_NOT_AVAILABLE') && error.response;
+      if (response?.topics.every(({ errorCode, topicId }) => errorCode === 0 && topicId))
+        callback(null, metadataOf(response));
+      else callback(error, metadata);
+    });
+}
+
+function metadataOf({ clusterId, controllerId, brokers, topics }: metadataV12.MetadataResponse): ClusterMetadata {
+  const lastUpdate = Date.now();
+  const topicOf = ({ topicId, partitions }: (typeof topics)[number]) => ({
+    id: topicId,
+    partitionsCount: partitions.length,
+    lastUpdate,
+    partitions: partitions
+      .toSorted((a, b) => a.partitionIndex - b.partitionIndex)
+      .map(({ leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }) => ({
+        leader: leaderId,
+        leaderEpoch,
+        replicas: replicaNodes,
+        isr: isrNodes,
+        offlineReplicas,
+      })),
+  });
+  return {
+    id: clusterId!,
+    controllerId,
+    lastUpdate,
+    brokers: new Map(brokers.map(({ nodeId, host, port, rack }) => [nodeId, { host, port, rack }])),
+    topics: new Map(topics.map((topic) => [topic.name!, topicOf(topic)])),
+  };
+}
+
+async function loadKafka(): Promise<KafkaLibrary> {
+  if (isBelow(process.versions.node, 22, 22))
+    throw libraryError('Kafka', WANTED, `needs Node 22.22 or later, not ${process.versions.node}`);
+  const manifest = new URL('../package.json', import.meta.resolve(PACKAGE));
+  const { version } = JSON.parse(await readFile(manifest, 'utf8')) as { version: string };
+  if (isBelow(version, 2, 15))
+    throw libraryError('Kafka', WANTED, `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`);
+  return import('@platformatic/kafka');
+}
+
+function isBelow(version: string, majorMin: number, minorMin: number): boolean {
+  const [major, minor] = version.split('.').map(Number);
+  return major! < majorMin || (major === majorMin && minor! < minorMin);
+}

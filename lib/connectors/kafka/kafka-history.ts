@@ -1,0 +1,142 @@
+/** Detects with marks (marks.ts) whether a partition of a Kafka topic still has the history that was read. */
+import type { KafkaRecord, RecordsBatch } from '@platformatic/kafka';
+import { type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from '../marks.js';
+import type { TopicConnection, TopicPartition } from './kafka-connection.js';
+
+/** How far a partition was read. */
+export interface PartitionPosition {
+  /** The next offset. */
+  readonly offset: number;
+  readonly marks: Marks;
+}
+
+/** Where the leader epoch of the newest mark, or else the last one before it, ends in the broker's log. */
+interface Divergence {
+  readonly epoch: number;
+  readonly end: number;
+}
+
+const IS_CONTROL_BATCH = 0x20;
+const LOOK_BYTES = 16 * 1024;
+
+/** Control batches end transactions. The library has emptied the batches of those that were aborted. */
+export function recordsOf(batch: RecordsBatch): readonly KafkaRecord[] {
+  return batch.attributes & IS_CONTROL_BATCH ? [] : batch.records;
+}
+
+/** A record's fingerprint: the leader epoch and a digest. A batch without records has only the epoch. */
+export function fingerprintOfRecord(batch: RecordsBatch, record?: KafkaRecord): string {
+  if (record === undefined) return `${batch.partitionLeaderEpoch}.`;
+  const time = String(batch.firstTimestamp + record.timestampDelta);
+  return `${batch.partitionLeaderEpoch}.${fingerprintOf([time, record.value ?? ''])}`;
+}
+
+const epochOf = ({ fingerprint }: Mark): number => Number(fingerprint.split('.')[0]);
+const digestIn = (fingerprint: string): string => fingerprint.split('.')[1]!;
+
+/** A partition with its current start and end offsets. */
+export class PartitionLog {
+  readonly #connection: TopicConnection;
+  readonly #partition: TopicPartition;
+  readonly #start: number;
+  readonly #end: number;
+
+  constructor(connection: TopicConnection, partition: TopicPartition, start: number, end: number) {
+    this.#connection = connection;
+    this.#partition = partition;
+    this.#start = start;
+    this.#end = end;
+  }
+
+  /** Returns where to continue reading. `hasForked`: the log has diverged, so offsets may be reused. */
+  async check(from: PartitionPosition): Promise<PartitionPosition & { lost: string[]; hasForked: boolean }> {
+    const name = `partition ${this.#partition.index}`;
+    const divergence = await this.#divergenceFrom(from.marks.newest);
+    const fork = await from.marks.findFork((marks) => this.#look(marks, divergence?.end ?? this.#end));
+    const lost: string[] = [];
+    let { offset } = from;
+    if (fork !== null) {
+      const resumption = this.#resumptionAt(fork, divergence);
+      offset = resumption.offset;
+      lost.push(reportOfFork(name, offset > 0 ? `the offset ${offset - 1}` : undefined, resumption.repeated));
+    } else if (offset > this.#end) lost.push(`${name} was cut back from offset ${offset} to ${this.#end}`);
+    const hasForked = lost.length > 0;
+    if (offset < this.#start) lost.push(`${name} dropped the unread offsets ${offset} to ${this.#start - 1}`);
+    return { offset: this.#within(offset), marks: fork?.kept ?? from.marks, lost, hasForked };
+  }
+
+  /** Where to continue after the topic was recreated: at its start, unless it is a copy with the same offsets. */
+  async checkReplaced({ offset, marks }: PartitionPosition): Promise<PartitionPosition> {
+    let isCopy = false;
+    const fork = await marks.findFork(async (some) => {
+      const findings = await this.#look(some, this.#start);
+      isCopy ||= findings.includes('same');
+      return findings;
+    });
+    if (!isCopy) return { offset: this.#start, marks: Marks.empty() };
+    // the leader epochs of the marks mean nothing in this topic
+    const next = fork === null ? offset : Number(fork.after?.place ?? -1) + 1;
+    return { offset: this.#within(next), marks: Marks.empty(next) };
+  }
+
+  /** The batches with the newest `count` offsets. */
+  async newestBatches(count: number): Promise<RecordsBatch[]> {
+    const all: RecordsBatch[] = [];
+    for (let offset = this.#within(this.#end - count); offset < this.#end; offset = endOf(all.at(-1)!)) {
+      const batches = await this.#batchesAt(offset);
+      if (batches.length === 0) break;
+      all.push(...batches);
+    }
+    return all;
+  }
+
+  #within(offset: number): number {
+    return Math.min(Math.max(offset, this.#start), this.#end);
+  }
+
+  #resumptionAt({ after, before, unsure }: Fork, divergence?: Divergence): { offset: number; repeated: number } {
+    const earliest = Number(after?.place ?? -1) + 1;
+    const latest = Math.min(Number(before.place), this.#end);
+    if (divergence?.epoch === epochOf(before) && divergence.end >= earliest && divergence.end <= latest)
+      return { offset: divergence.end, repeated: 0 };
+    // without an older mark, the whole partition would be repeated
+    if (after === undefined && unsure > 0) return { offset: latest, repeated: 0 };
+    return { offset: earliest, repeated: Math.min(unsure, latest - earliest) };
+  }
+
+  async #divergenceFrom(mark: Mark | undefined): Promise<Divergence | undefined> {
+    // a broker refuses an epoch that it does not know
+    if (mark === undefined || Number(mark.place) < this.#start || epochOf(mark) >= this.#partition.leaderEpoch)
+      return undefined;
+    const wanted = { partition: this.#partition, offset: Number(mark.place) + 1, lastEpoch: epochOf(mark) };
+    const [fetched] = await this.#connection.fetch([wanted], 1, 'look');
+    const { epoch = -1, endOffset } = fetched?.divergingEpoch ?? {};
+    return epoch < 0 ? undefined : { epoch, end: Number(endOffset) };
+  }
+
+  /** Looks up each mark. A record that is missing below `sureUpTo` was removed by retention or compaction. */
+  async #look(marks: readonly Mark[], sureUpTo: number): Promise<MarkFinding[]> {
+    const findings: MarkFinding[] = [];
+    let batches: readonly RecordsBatch[] = [];
+    for (const { place, fingerprint } of marks) {
+      const offset = Number(place);
+      const canExist = offset >= this.#start && offset < this.#end && digestIn(fingerprint) !== '';
+      if (canExist && !batches.some((batch) => endOf(batch) > offset)) batches = await this.#batchesAt(offset);
+      const batch = canExist ? batches.find((one) => endOf(one) > offset) : undefined;
+      const record = batch?.records.find(({ offsetDelta }) => Number(batch.firstOffset) + offsetDelta === offset);
+      if (record === undefined) findings.push(offset < sureUpTo ? 'gone' : 'other');
+      else findings.push(digestIn(fingerprintOfRecord(batch!, record)) === digestIn(fingerprint) ? 'same' : 'other');
+    }
+    return findings;
+  }
+
+  async #batchesAt(offset: number): Promise<RecordsBatch[]> {
+    const [fetched] = await this.#connection.fetch([{ partition: this.#partition, offset }], LOOK_BYTES, 'look');
+    return fetched?.records ?? [];
+  }
+}
+
+/** The offset after the batch. */
+export function endOf({ firstOffset, lastOffsetDelta }: RecordsBatch): number {
+  return Number(firstOffset) + lastOffsetDelta + 1;
+}

@@ -1,0 +1,174 @@
+/**
+ * Detects with marks (marks.ts) whether an outbox still has the history that was read. The app may also delete and update rows.
+ */
+
+import { agesOfMarks, type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from '../marks.js';
+import { isWithin, type ReadIds } from './id-gaps.js';
+import type { OutboxPage, OutboxTable, RowFingerprints } from './postgres-table.js';
+
+/** The positions of 1.0.0-rc.2 have only the first five fields. */
+export interface OutboxPosition extends ReadIds {
+  readonly table: string;
+  /** The filenode of the sequence, which changes when the sequence is restarted, and when the database is dumped and restored. */
+  readonly file: string;
+  /** The digest of the data in the row `last`. */
+  readonly digest: string;
+  /** Identifies the run of the server in which the marks were last checked: `OutboxPage.life` and `statisticsSince`. */
+  readonly life: string | undefined;
+  /**
+   * `ServerIdentity.origin`. While it is unchanged, a row from another transaction is a new row, even if its data is
+   * the same. Null forever once the app has updated a row, because an update changes the row's transaction too.
+   */
+  readonly origin: string | null | undefined;
+  /** The highest id up to `last` that the table still had. */
+  readonly top: string;
+  /** All transactions that could fill a gap up to this id have ended. */
+  readonly swept: string;
+  /** The columns that are part of the fingerprints; undefined if the marks have yet to be created. */
+  readonly fields: string | undefined;
+  readonly marks: Marks;
+}
+
+export type SavedPosition = Pick<OutboxPosition, 'table' | 'last' | 'gaps' | 'file' | 'digest'> &
+  Partial<OutboxPosition>;
+
+/** Caps the distance between two marks, so that the count of entries stays a safe integer. */
+const STEP_MAX = 1e9;
+
+const WRITER_DIGITS = 2;
+
+/** The fingerprint for a row's mark. It ends with the last digits of the row's transaction id. */
+export function markOf({ fingerprint, xmin }: RowFingerprints): string {
+  return fingerprint + Number(xmin).toString(36).padStart(WRITER_DIGITS, '0').slice(-WRITER_DIGITS);
+}
+
+export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPosition {
+  const fields = String(table.fields);
+  const beginning = {
+    last: '0',
+    gaps: [],
+    file: '',
+    digest: '',
+    life: undefined,
+    origin: undefined,
+    top: '0',
+    swept: '0',
+  };
+  if (saved?.table !== table.name || saved.last === '0')
+    return { ...beginning, table: table.name, fields, marks: Marks.empty() };
+  const position = { ...beginning, top: saved.last, ...saved };
+  if (saved.fields === fields) return { ...position, fields, marks: Marks.from(saved.marks!) };
+  // the marks are missing or cover other columns, so only the data of the last row can be checked
+  return { ...position, fields: undefined, marks: Marks.empty(1).with(saved.last, fingerprintOf([saved.digest])) };
+}
+
+/** Compares a position with a page that was read from it. */
+export class HistoryCheck {
+  readonly #table: OutboxTable;
+  readonly #position: OutboxPosition;
+  readonly #page: OutboxPage;
+  readonly #origin: string | null;
+  readonly #file: string;
+  readonly #top: bigint;
+  readonly #isSameLife: boolean;
+  /** A row has appeared among ids that were already read and deleted. */
+  readonly #hasRefilled: boolean;
+  #hasOtherWriters = false;
+  #hasUpdatedRows = false;
+  #mayBeReplaced = false;
+
+  constructor(table: OutboxTable, position: OutboxPosition, page: OutboxPage, origin: string | null) {
+    const top = page.top?.id ?? '0';
+    this.#table = table;
+    this.#position = position;
+    this.#page = page;
+    this.#origin = origin;
+    this.#file = page.life.split(' ')[0]!;
+    this.#top = BigInt(top);
+    this.#isSameLife = position.life === undefined ? position.file === this.#file : position.life === page.life;
+    this.#hasRefilled = this.#top > BigInt(position.top) && !isWithin([top, top], position.gaps);
+  }
+
+  /** `wasAway`: the table was not watched since the position was saved. If the result has `lost`, the read must be repeated. */
+  async run(wasAway: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
+    const { marks: former, origin: formerOrigin } = this.#position;
+    // without rows up to the position, there is nothing that could be new
+    const fork = this.#top === 0n ? null : await former.findFork((marks) => this.#look(marks));
+    const isUpdated = formerOrigin === null || (this.#isSameLife && !this.#hasRefilled && this.#hasOtherWriters);
+    const origin = isUpdated ? null : this.#origin;
+    const checked = { ...this.#position, file: this.#file, life: this.#page.life, origin, top: String(this.#top) };
+    if (fork === null) {
+      const position = await this.#withMarks(checked);
+      if (!this.#mayBeReplaced || !wasAway) return { position };
+      const doubt = `all rows of ${this.#table.name} that were checked have changed; if they were replaced rather than updated, the new ones up to the id ${checked.last} are missed`;
+      return { position, lost: doubt };
+    }
+    const { last, repeated } = await this.#resumptionAt(fork);
+    const lost = reportOfFork(this.#table.name, last === '0' ? undefined : `the id ${last}`, repeated);
+    const gaps = checked.gaps.filter(([, to]) => BigInt(to) < BigInt(last));
+    const digest = (await this.#table.fingerprintsOf([last])).get(last)?.digest ?? '';
+    const marks = last === '0' ? Marks.empty() : fork.kept;
+    return { position: await this.#withMarks({ ...checked, last, gaps, digest, top: last, swept: last, marks }), lost };
+  }
+
+  async #look(marks: readonly Mark[]): Promise<MarkFinding[]> {
+    const rows = await this.#table.fingerprintsOf(marks.map(({ place }) => place));
+    const sequence = await this.#table.lastOfSequence();
+    const isLostByFork = (id: bigint): boolean => {
+      if (id <= this.#top) return false;
+      if (this.#hasRefilled) return true;
+      if (typeof sequence === 'bigint') return id > sequence;
+      // a clean-up is unlikely to remove the newest rows, leave older ones, and coincide with a restart
+      return !this.#isSameLife && id <= BigInt(this.#position.top);
+    };
+    const findings = marks.map(({ place, fingerprint }): MarkFinding => {
+      const row = rows.get(place);
+      if (row === undefined) return isLostByFork(BigInt(place)) ? 'other' : 'gone';
+      if (this.#position.fields === undefined) return fingerprint === fingerprintOf([row.digest]) ? 'same' : 'other';
+      if (fingerprint === markOf(row)) return 'same';
+      if (fingerprint.slice(0, -WRITER_DIGITS) !== row.fingerprint) return 'other';
+      this.#hasOtherWriters = true;
+      const isSameOrigin = this.#origin !== null && this.#origin === this.#position.origin;
+      return !this.#isSameLife && isSameOrigin ? 'other' : 'same';
+    });
+    const last = BigInt(this.#position.last);
+    const isSequenceBehind = typeof sequence === 'bigint' && sequence < last;
+    if (!this.#isSameLife || this.#hasRefilled || isSequenceBehind) return findings;
+    // a server that has not restarted loses no rows, so rows that differ were updated, unless all were replaced after a `setval`
+    this.#hasUpdatedRows = findings.includes('other');
+    this.#mayBeReplaced = this.#hasUpdatedRows && !findings.includes('same');
+    if (this.#mayBeReplaced && this.#top < BigInt(this.#position.top)) return findings;
+    return findings.map((finding) => (finding === 'other' ? 'gone' : finding));
+  }
+
+  async #resumptionAt({ kept, after, before, unsure }: Fork): Promise<{ last: string; repeated: number }> {
+    const { last, file, top } = this.#position;
+    if (after === undefined && unsure > 0) {
+      // there are no marks of earlier rows, so assume that they are the old ones if the table still reaches half of the ids read
+      const isSameTable = file === this.#file && 2n * this.#top > BigInt(last);
+      return isSameTable ? { last: String(this.#top), repeated: 0 } : { last: '0', repeated: Number(this.#top) };
+    }
+    const known = kept.all.map(({ place }) => BigInt(place));
+    if (this.#isSameLife && this.#hasRefilled) known.push(BigInt(top));
+    // a transaction survives as a whole
+    if (after !== undefined && unsure > 0)
+      known.push(BigInt((await this.#table.endOfTransaction(after.place, before.place)) ?? 0));
+    const resumed = known.toSorted((a, b) => Number(a - b)).at(-1) ?? 0n;
+    const unknownUpTo = this.#top < BigInt(before.place) ? this.#top : BigInt(before.place) - 1n;
+    return { last: String(resumed), repeated: Math.min(unsure, Number(unknownUpTo - resumed)) };
+  }
+
+  /** If the position has no marks, or some are outdated, creates them from the table's current rows. */
+  async #withMarks(position: OutboxPosition): Promise<OutboxPosition> {
+    const isOutdated = this.#hasUpdatedRows || (this.#hasOtherWriters && position.origin !== null);
+    if (position.fields !== undefined && !isOutdated) return position;
+    const top = BigInt(position.top);
+    const ids = Array.from(agesOfMarks(Number(top) - 1), (age) => String(top - BigInt(age)));
+    let marks = top === 0n && position.last !== '0' ? Marks.empty().with(position.last, '') : Marks.empty();
+    for (const [id, row] of await this.#table.fingerprintsOf(ids)) {
+      const step = marks.newest === undefined ? 1 : Number(BigInt(id) - BigInt(marks.newest.place));
+      marks = marks.with(id, markOf(row), Math.min(step, STEP_MAX));
+    }
+    return { ...position, fields: String(this.#table.fields), marks };
+  }
+}

@@ -1,0 +1,292 @@
+/** The queries with which postgres.ts reads an outbox. */
+import { PUBLIC_LIMITS } from '../../base/public-limits.js';
+import { Unreadable } from '../../node/sources/message.js';
+import { type EntryContent, SAMPLE_ENTRIES } from '../field-check.js';
+import { fingerprintOf } from '../marks.js';
+import type { ReadIds } from './id-gaps.js';
+import type { PostgresConnection, Row } from './postgres-connection.js';
+
+export interface RowFingerprints {
+  /** The digest of the data. */
+  readonly digest: string;
+  /** The fingerprint of the data and of the columns that name the channel. */
+  readonly fingerprint: string;
+  /** The transaction that wrote the row, or updated it last. */
+  readonly xmin: string;
+}
+
+export interface OutboxRow extends RowFingerprints, Required<EntryContent> {
+  readonly id: string;
+}
+
+/** The result of one read. All fields come from the same snapshot. */
+export interface OutboxPage {
+  /** The first rows that were not read. */
+  readonly rows: readonly OutboxRow[];
+  /** Identifies this run of the server. It changes when the server or the sequence is restarted or replaced. */
+  readonly life: string;
+  /** 0 if the table is empty. */
+  readonly newestId: bigint;
+  /** The highest row up to the position. */
+  readonly top: Pick<OutboxRow, 'id' | 'xmin'> | undefined;
+}
+
+export interface ServerIdentity {
+  /** Changes when the server recovers from the crash of one of its processes, which does not count as a restart. */
+  readonly statisticsSince: string;
+  /**
+   * Identifies the table: the same in a standby or a copy of the files, but not after restoring a dump. Null without
+   * the privilege.
+   */
+  readonly origin: string | null;
+}
+
+interface TableFacts {
+  /** With its schema, and quoted where SQL needs that. */
+  readonly name: string;
+  readonly sequence: string | null;
+  readonly columns: readonly string[];
+  readonly is_jsonb: boolean;
+  readonly is_in_order: boolean;
+  readonly is_standby: boolean;
+}
+
+/** The sequence is the one in the default of `id`, which the column need not own, or else the one of its identity. */
+const describe = (table: string): string => `
+select to_json(facts) from (
+  select format('%I.%I', nspname, relname) as name, columns, sequence, seqincrement = 1 and seqcache = 1 as is_in_order,
+    pg_is_in_recovery() as is_standby,
+    exists (select from pg_attribute where attrelid = c.oid and attname = 'data' and atttypid = 'jsonb'::regtype) as is_jsonb
+  from pg_class c
+  join pg_namespace n on n.oid = relnamespace
+  cross join lateral (
+    select array(select attname::text from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns
+  ) a
+  cross join lateral (
+    select case when 'id' = any(columns) then coalesce((
+      select format('%s.%I', s.relnamespace::regnamespace, s.relname)
+      from pg_attribute join pg_attrdef d on adrelid = attrelid and adnum = attnum
+      join pg_depend on classid = 'pg_attrdef'::regclass and objid = d.oid and refclassid = 'pg_class'::regclass
+      join pg_class s on s.oid = refobjid and s.relkind = 'S'
+      where attrelid = c.oid and attname = 'id' and pg_get_expr(adbin, adrelid) ~ '^nextval\\([^()]*\\)$'
+    ), pg_get_serial_sequence(c.oid::regclass::text, 'id')) end as sequence
+  ) s
+  left join pg_sequence on seqrelid = sequence::regclass
+  where c.oid = ${table}::regclass
+) facts`;
+
+/** Whether a policy shows this role all rows, and no other policy restricts that. */
+const seesAllRows = (table: string): string => `
+select coalesce(bool_or(polpermissive and is_open) and bool_and(polpermissive or is_open), false)
+from (
+  select polpermissive, coalesce(pg_get_expr(polqual, polrelid) = 'true', not polpermissive) as is_open from pg_policy
+  where polrelid = ${table}::regclass and polcmd in ('r', '*')
+    and exists (select from unnest(polroles) role where case when role = 0 then true else pg_has_role(role, 'usage') end)
+) policies`;
+
+const IN_THIS_DATABASE = 'database = (select oid from pg_database where datname = current_database())';
+const ID_MAX = String(2n ** 63n - 1n);
+/** The text of jsonb has a space after each comma and colon, so it may be half again as long as what the app wrote. */
+const JSON_TEXT = `coalesce(left(data::text, ${2 * PUBLIC_LIMITS.dataBytesMax}), 'null')`;
+const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*")| /g;
+/** Stored positions have digests, so this must never change. */
+const DIGEST = `hashtextextended(coalesce(left(data::text, 65537), 'null'), 0)`;
+const NO_FIELDS = {};
+const LOCK_NOT_AVAILABLE = '55P03';
+/** The class of errors that a value causes, such as bytes that are not valid in UTF-8. */
+const DATA_EXCEPTION = '22';
+
+export function isOfValue(error: unknown): boolean {
+  return String((error as NodeJS.ErrnoException).code).startsWith(DATA_EXCEPTION);
+}
+
+export class OutboxTable {
+  readonly name: string;
+  readonly sequence: string;
+  readonly columns: readonly string[];
+  /** The fields of the channel that are columns. */
+  readonly fields: readonly string[];
+  readonly #connection: PostgresConnection;
+  readonly #isJsonb: boolean;
+  readonly #literals: { readonly table: string; readonly sequence: string };
+  readonly #values: readonly string[];
+  readonly #fingerprints: string;
+
+  /** @throws Error if the table cannot be read without missing rows */
+  static async open(connection: PostgresConnection, table: string, fields: readonly string[]): Promise<OutboxTable> {
+    const [row] = await queryTable(connection, table, describe(connection.literal(table)));
+    const facts = JSON.parse(row![0]!) as TableFacts;
+    const { name, sequence } = facts;
+    if (facts.is_standby)
+      throw new Error('the server is a standby, which does not show open transactions; use the primary');
+    if (sequence === null || !facts.columns.includes('data'))
+      throw new Error(`${name} needs the columns id (bigserial or an identity) and data (jsonb, json or text)`);
+    if (!facts.is_in_order)
+      throw new Error(`${sequence} hands out ids out of order; run: ALTER SEQUENCE ${sequence} INCREMENT 1 CACHE 1`);
+    return new OutboxTable(connection, facts, fields);
+  }
+
+  private constructor(connection: PostgresConnection, facts: TableFacts, fields: readonly string[]) {
+    this.name = facts.name;
+    this.sequence = facts.sequence!;
+    this.columns = facts.columns;
+    this.fields = fields.filter((field) => facts.columns.includes(field));
+    this.#connection = connection;
+    this.#isJsonb = facts.is_jsonb;
+    this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
+    this.#values = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
+    this.#fingerprints = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#values})::text)`}`;
+  }
+
+  /**
+   * With `unreadable`, the values of the rows are left out, and the rows are skipped with that error.
+   * @throws Error if row-level security may hide rows
+   */
+  async read({ last, gaps }: ReadIds, limit: number, unreadable?: Error): Promise<OutboxPage> {
+    const { table, sequence } = this.#literals;
+    const wanted = last === ID_MAX ? gaps : [...gaps, [String(BigInt(last) + 1n), ID_MAX]];
+    const [lows, highs] = [0, 1].map((end) => bigints(wanted.map((range) => range[end]!)));
+    const values = unreadable === undefined ? [JSON_TEXT, ...this.#values] : [];
+    // the outer join returns the facts even without rows
+    const rows = await this.#query(`
+      select facts.*, page.* from (
+        select concat(pg_relation_filenode(${sequence}), ' ', extract(epoch from pg_postmaster_start_time())),
+          row_security_active(${table}), (select coalesce(max(id), 0) from ${this.name}),
+          (select concat(id, ' ', xmin) from ${this.name} where id <= ${BigInt(last)} order by id desc limit 1)
+        offset 0
+      ) facts left join (
+        select ${['t.id::bigint', this.#fingerprints, ...values]}
+        from (
+          select t.* from unnest(${lows}, ${highs}) wanted (low, high) cross join lateral (
+            select xmin, * from ${this.name} where id between wanted.low and wanted.high order by id limit ${limit}
+          ) t order by t.id limit ${limit}
+        ) t
+      ) page (id) on true
+      order by page.id`);
+    const [life, hasPolicies, newestId, top, firstId] = rows[0]!;
+    if (hasPolicies === 't' && (await this.#value(seesAllRows(table))) !== 't')
+      throw new Error(
+        `row-level security hides rows of ${this.name}; give the role BYPASSRLS, or a policy FOR SELECT USING (true)`,
+      );
+    const [id, xmin] = top?.split(' ') ?? [];
+    return {
+      rows: firstId === null ? [] : rows.map((row) => this.#rowOf(row.slice(4), unreadable)),
+      life: life!,
+      newestId: BigInt(newestId!),
+      top: id === undefined ? undefined : { id, xmin: xmin! },
+    };
+  }
+
+  async canSend(id: string): Promise<boolean> {
+    try {
+      await this.#query(`select ${[JSON_TEXT, ...this.#values]} from ${this.name} t where id = ${BigInt(id)}`);
+      return true;
+    } catch (error) {
+      if (isOfValue(error)) return false;
+      throw error;
+    }
+  }
+
+  /** Reads the data as bytes, so that one row with an invalid encoding cannot fail the others. */
+  async readNewest(): Promise<EntryContent[]> {
+    const bytes = `encode(convert_to(${JSON_TEXT}, getdatabaseencoding()), 'base64')`;
+    const rows = await this.#query(`select ${bytes} from ${this.name} order by id desc limit ${SAMPLE_ENTRIES}`);
+    return rows.map(([text]) => ({ json: Buffer.from(text!, 'base64').toString() }));
+  }
+
+  /** The transactions that may have taken an id, and have not ended. */
+  async writers(): Promise<string[]> {
+    const { table, sequence } = this.#literals;
+    const rows = await this.#query(`
+      select distinct case when pid is null then 'prepared' else virtualtransaction end from pg_locks
+      where relation in (${table}::regclass, ${sequence}::regclass) and mode = 'RowExclusiveLock' and ${IN_THIS_DATABASE}`);
+    return rows.map(([writer]) => writer!);
+  }
+
+  async hasRowBefore(id: string): Promise<boolean> {
+    return (await this.#value(`select min(id) < ${BigInt(id)} from ${this.name}`)) === 't';
+  }
+
+  /** The fingerprints of those rows that exist, in the order of their ids. */
+  async fingerprintsOf(ids: readonly string[]): Promise<Map<string, RowFingerprints>> {
+    const query = `select id, ${this.#fingerprints} from ${this.name} t where id = any(${bigints(ids)}) order by id`;
+    const rows = await this.#query(query);
+    return new Map(rows.map(([id, ...fingerprints]) => [id!, fingerprintsOf(fingerprints)]));
+  }
+
+  /** The highest id below `before` that was written by the same transaction as the row `id`. */
+  async endOfTransaction(id: string, before: string): Promise<string | null> {
+    return this.#value(`
+      select max(id) from ${this.name}
+      where id >= ${BigInt(id)} and id < ${BigInt(before)} and xmin = (select xmin from ${this.name} where id = ${BigInt(id)} limit 1)`);
+  }
+
+  /**
+   * The last id that the sequence handed out. `unused`: none since it was created or restarted. `hidden`: no privilege
+   * to read it.
+   */
+  async lastOfSequence(): Promise<bigint | 'unused' | 'hidden'> {
+    const { sequence } = this.#literals;
+    const value = await this.#value(`
+      select case when has_sequence_privilege(${sequence}::text, 'select, usage')
+        then pg_sequence_last_value(${sequence})::text else 'hidden' end`);
+    return value === null ? 'unused' : value === 'hidden' ? value : BigInt(value);
+  }
+
+  async identity(): Promise<ServerIdentity> {
+    const [row] = await this.#query(`
+      select extract(epoch from pg_stat_get_bgwriter_stat_reset_time()), has_function_privilege('pg_control_system()', 'execute')`);
+    const origin = `
+      select concat_ws(' ', system_identifier, d.oid, ${this.#literals.table}::regclass::oid)
+      from pg_control_system(), pg_database d where datname = current_database()`;
+    return { statisticsSince: row![0] ?? '', origin: row![1] === 't' ? await this.#value(origin) : null };
+  }
+
+  /**
+   * Whether rows may have been updated. Always true for a partitioned table, whose statistics omit the updates of its partitions.
+   */
+  async mayHaveUpdates(): Promise<boolean> {
+    const query = `
+      select relhassubclass or pg_stat_get_tuples_updated(oid) > 0 from pg_class where oid = ${this.#literals.table}::regclass`;
+    return (await this.#value(query)) === 't';
+  }
+
+  #rowOf([id, xmin, digest, ofFields, text, ...values]: Row, unreadable: Error | undefined): OutboxRow {
+    const row = { id: id!, ...fingerprintsOf([xmin!, digest!, ofFields!]), json: text!, fields: NO_FIELDS };
+    if (unreadable !== undefined) return { ...row, json: new Unreadable(unreadable.message) };
+    if (this.fields.length > 0) row.fields = Object.fromEntries(this.fields.map((field, i) => [field, values[i]]));
+    if (this.#isJsonb && Buffer.byteLength(row.json) > PUBLIC_LIMITS.dataBytesMax)
+      row.json = row.json.replace(STRING_OR_SPACE, '$1');
+    return row;
+  }
+
+  async #value(query: string): Promise<string | null> {
+    return (await this.#query(query))[0]![0]!;
+  }
+
+  #query(text: string): Promise<Row[]> {
+    return queryTable(this.#connection, this.name, text);
+  }
+}
+
+/** If the table is locked, the error names the session that holds the lock. */
+async function queryTable(connection: PostgresConnection, table: string, text: string): Promise<Row[]> {
+  try {
+    return await connection.query(text);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== LOCK_NOT_AVAILABLE) throw error;
+    // a migration that waits for the lock blocks later readers too
+    const [holder] = await connection.query(`
+      select pid from pg_locks where relation = to_regclass(${connection.literal(table)}) and mode = 'AccessExclusiveLock'
+        and ${IN_THIS_DATABASE} order by granted desc`);
+    throw new Error(`${table} is locked${holder?.[0] ? ` by the session with pid ${holder[0]}` : ''}`);
+  }
+}
+
+function fingerprintsOf([xmin, digest, ofFields]: Row): RowFingerprints {
+  return { xmin: xmin!, digest: digest!, fingerprint: fingerprintOf([digest! + ofFields]) };
+}
+
+function bigints(ids: readonly string[]): string {
+  return `'{${ids.map(BigInt)}}'::bigint[]`;
+}

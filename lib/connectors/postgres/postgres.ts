@@ -1,0 +1,251 @@
+/**
+ * Reads a PostgreSQL outbox: a table with a serial `id` and a column `data`. It needs no trigger, extra column or replication slot.
+ *
+ * Ids commit out of order, so the position lists the ids that were missing when later ones were read, and each poll looks for them
+ * again. A transaction that takes an id holds a lock on the sequence until it ends. So once all holders of that lock
+ * have ended, the ids that were missing before, and still are, will never come. An open transaction does not hold up
+ * other rows.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { SourceEntry } from '../../config/source.js';
+import { fieldsIn } from '../../node/sources/message.js';
+import type { QueueBatch, Source } from '../../node/sources/read-ahead.js';
+import { loadLibrary } from '../client-library.js';
+import { checkParameters, parameterOf, QueueServers, type QueueSettings } from '../connection.js';
+import { FieldCheck } from '../field-check.js';
+import { PageSize } from '../page-size.js';
+import { type IdGap, isWithin, type ReadIds, withId, withoutWidest } from './id-gaps.js';
+import { addressesOf, PARAMETERS, PostgresConnection, SCHEMA_PARAMETERS } from './postgres-connection.js';
+import { HistoryCheck, markOf, type OutboxPosition, positionOf, type SavedPosition } from './postgres-history.js';
+import { isOfValue, type OutboxPage, type OutboxRow, OutboxTable, type ServerIdentity } from './postgres-table.js';
+
+/** Waits for the transactions in `writers`. Once they have ended, the gaps up to `upTo` are final. */
+interface Sweep {
+  readonly upTo: bigint;
+  /** The gaps that need not be watched after that. */
+  readonly closing: readonly IdGap[];
+  writers: readonly string[];
+}
+
+const POLL_INTERVAL_MS = 15;
+/** With this many gaps, reading waits until some are closed. 300 gaps of the longest ids take 14 KB of the position. */
+const GAPS_MAX = 300;
+/**
+ * A row with an explicit id leaves a gap that the sequence has yet to fill. So the widest such gaps, up to this many, stay open.
+ */
+const WATCHED_GAPS = 20;
+const SWEEP_INTERVAL_MS = 100;
+const TABLE_CHECK_MS = 1_000;
+
+export async function outboxReader(table: string, settings: QueueSettings): Promise<Source['read']> {
+  const { default: pg } = await loadLibrary('PostgreSQL', 'pg@8', () => import('pg'));
+  const { url, channel } = settings;
+  checkParameters(settings, PARAMETERS);
+  const servers = new QueueServers(addressesOf(url));
+  const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(channel)];
+  return async function* (given, signal) {
+    const saved = given as SavedPosition | undefined;
+    const outbox = await servers.connect(signal, async (address) => {
+      const connection = await PostgresConnection.open(pg, url, address, signal);
+      try {
+        return await OutboxTable.open(connection, await nameOf(connection, table, saved, settings), fieldsIn(channel));
+      } catch (error) {
+        connection.close();
+        throw error;
+      }
+    });
+    const reader = new OutboxReader(outbox, positionOf(outbox, saved), pageSize, fieldCheck);
+    for (let batch = await reader.next(); batch !== null; batch = await reader.next()) {
+      yield batch;
+      if (!reader.hasMore) await delay(POLL_INTERVAL_MS, undefined, { signal });
+    }
+  };
+}
+
+/** Looks for a table without a schema in the schemas of the URL. */
+async function nameOf(
+  connection: PostgresConnection,
+  table: string,
+  saved: SavedPosition | undefined,
+  { url, warn }: QueueSettings,
+): Promise<string> {
+  const schemas = parameterOf(url, ...SCHEMA_PARAMETERS);
+  if (schemas === undefined || table.replace(/"[^"]*"/g, '').includes('.')) return table;
+  const names = schemas.split(',').map((schema) => `${connection.identifier(schema.trim())}.${table}`);
+  const oids = [...names, table, saved?.table ?? names[0]!].map(
+    (name) => `to_regclass(${connection.literal(name)})::oid`,
+  );
+  const [found] = await connection.query(`select ${oids}`);
+  const name = names.find((_, i) => found![i] !== null);
+  const [unqualifiedOid, savedOid] = found!.slice(-2);
+  const wasReadWithoutSchema = savedOid !== null && savedOid === unqualifiedOid;
+  if (name !== undefined || !wasReadWithoutSchema) return name ?? names[0]!;
+  // 1.0.0-rc.2 ignored the parameter
+  warn(`the schema of the URL has no table ${table}, so ${saved!.table} is read as before`);
+  return table;
+}
+
+class OutboxReader {
+  readonly #table: OutboxTable;
+  readonly #pageSize: PageSize;
+  readonly #fieldCheck: FieldCheck;
+  #position: OutboxPosition;
+  /** The server's identity at the first read. */
+  #server: ({ readonly life: string } & ServerIdentity) | undefined;
+  /** The id and transaction that the highest row up to the position should have; undefined until the history is checked. */
+  #top: string | undefined;
+  #sequence: bigint | 'unused' | 'hidden' = 'unused';
+  #caveat: string | undefined;
+  #sweep: Sweep | null = null;
+  #sweepAt = 0;
+  #checkAt = 0;
+  #hasMore = false;
+
+  constructor(table: OutboxTable, position: OutboxPosition, pageSize: PageSize, fieldCheck: FieldCheck) {
+    this.#table = table;
+    this.#position = position;
+    this.#pageSize = pageSize;
+    this.#fieldCheck = fieldCheck;
+  }
+
+  /** Whether the next call need not wait. */
+  get hasMore(): boolean {
+    return this.#hasMore;
+  }
+
+  /** Null if the table must be opened again, because a pooler has changed the server or the table was replaced. */
+  async next(): Promise<QueueBatch<OutboxPosition> | null> {
+    const before = this.#position;
+    const sweep = await this.#advanceSweep();
+    const { page, isFull } = await this.#read();
+    this.#server ??= { life: page.life, ...(await this.#table.identity()) };
+    if (page.life !== this.#server.life) return null;
+    const life = `${page.life} ${this.#server.statisticsSince}`;
+    await this.#checkTable(page.newestId);
+    const caveat = this.#caveat;
+    this.#hasMore = false;
+    // only its rows will show whether an empty table is a new one, or is being restored
+    if (page.newestId === 0n && before.last !== '0' && before.life !== life) return { entries: [], lag: 0, caveat };
+    const fork = await this.#checkHistory({ ...page, life }, this.#server.origin);
+    if (fork !== undefined) return { entries: [], position: this.#position, lost: fork, caveat };
+    const { rows, newestId } = page;
+    await this.#fieldCheck.check(rows, () => this.#table.readNewest(), this.#table.columns);
+    const entries: SourceEntry<OutboxPosition>[] = [];
+    for (const row of rows) {
+      const ids = withId(this.#position, row.id);
+      if (ids.gaps.length > GAPS_MAX) break;
+      entries.push(this.#entryOf(row, ids));
+    }
+    const isComplete = entries.length === rows.length && !isFull;
+    // the read has shown all rows below the first one that it did not return
+    const shownUpTo = BigInt(isComplete ? this.#position.last : (rows[entries.length] ?? rows.at(-1)!).id);
+    const lost = sweep === null ? undefined : await this.#closeGaps(sweep, shownUpTo);
+    this.#hasMore = !isComplete && entries.length > 0;
+    const lag = isComplete ? 0 : Math.max(rows.length - entries.length, Number(newestId - BigInt(this.#position.last)));
+    const hasMoved = this.#position !== (entries.at(-1)?.position ?? before);
+    return { entries, lag, lost, caveat, ...(hasMoved && { position: this.#position }) };
+  }
+
+  /** The server refuses a whole page for one value that it cannot send, so pages shrink until that row is alone. */
+  async #read(): Promise<{ page: OutboxPage; isFull: boolean }> {
+    const read = async (size: number, unreadable?: Error) => {
+      const page = await this.#table.read(this.#position, size, unreadable);
+      return { page, isFull: page.rows.length === size };
+    };
+    for (;;) {
+      const { size } = this.#pageSize;
+      try {
+        return await this.#pageSize.read(read, ({ isFull }) => isFull);
+      } catch (error) {
+        if (!isOfValue(error)) throw error;
+        if (size > 1) continue;
+        const alone = await read(1, error as Error);
+        // another row may have committed before it meanwhile
+        if (alone.isFull && !(await this.#table.canSend(alone.page.rows[0]!.id))) return alone;
+      }
+    }
+  }
+
+  /** Checks the marks on the first read, and whenever the highest row that was read has changed. Returns the report of a fork. */
+  async #checkHistory(page: OutboxPage, origin: string | null): Promise<string | undefined> {
+    const top = `${page.top?.id} ${page.top?.xmin}`;
+    if (top === this.#top) return undefined;
+    const check = new HistoryCheck(this.#table, this.#position, page, origin);
+    const { position, lost } = await check.run(this.#top === undefined);
+    const isChanged = (['life', 'origin', 'top', 'marks'] as const).some(
+      (key) => position[key] !== this.#position[key],
+    );
+    if (isChanged) this.#position = position;
+    if (lost !== undefined) this.#sweep = null;
+    this.#top = lost === undefined ? top : undefined;
+    return lost;
+  }
+
+  /**
+   * Checks for updated rows, and for a sequence that is behind. It is read after the table, so it is never behind an id it chose.
+   */
+  async #checkTable(newestId: bigint): Promise<void> {
+    if (performance.now() < this.#checkAt) return;
+    this.#checkAt = performance.now() + TABLE_CHECK_MS;
+    if (this.#position.origin && (await this.#table.mayHaveUpdates()))
+      this.#position = { ...this.#position, origin: null };
+    const { sequence, name } = this.#table;
+    const value = await this.#table.lastOfSequence();
+    this.#sequence = value;
+    if (value === 'hidden')
+      this.#caveat = `cannot check whether the sequence is behind the ids of ${name}; run: GRANT SELECT ON SEQUENCE ${sequence} TO the role of the source`;
+    else if (value !== 'unused' && value < newestId)
+      this.#caveat = `the sequence ${sequence} is behind the id ${newestId}, so rows may be missed or refused; move it there with setval`;
+    else this.#caveat = undefined;
+  }
+
+  #entryOf(row: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
+    const { id, xmin, json, digest, fingerprint, fields } = row;
+    const before = this.#position;
+    const isTop = id === ids.last || BigInt(id) > BigInt(before.top);
+    if (isTop) this.#top = `${id} ${xmin}`;
+    this.#position = {
+      ...before,
+      last: ids.last,
+      gaps: ids.gaps,
+      digest: id === ids.last ? digest : before.digest,
+      top: isTop ? id : before.top,
+      marks: before.marks.with(id, markOf(row)),
+    };
+    // after a failover or a restore the server may reuse the id, and even the transaction id, so the fingerprint is included
+    return { id: `${id}-${xmin}-${fingerprint}`, json, fields, position: this.#position };
+  }
+
+  /** Returns a sweep once the next read sees every row that will ever commit in its gaps. */
+  async #advanceSweep(): Promise<Sweep | null> {
+    const { gaps, last, swept } = this.#position;
+    if (gaps.length === 0 || this.#top === undefined) return null;
+    if (performance.now() < this.#sweepAt && gaps.length < GAPS_MAX) return null;
+    this.#sweepAt = performance.now() + SWEEP_INTERVAL_MS;
+    const isPassed = ([, to]: IdGap): boolean => typeof this.#sequence === 'bigint' && BigInt(to) <= this.#sequence;
+    const ahead = gaps.filter((gap) => !isPassed(gap));
+    const closing = [...gaps.filter(isPassed), ...withoutWidest(ahead, WATCHED_GAPS)];
+    if (closing.length === 0 && BigInt(gaps.at(-1)![1]) <= BigInt(swept)) return null;
+    const writers = await this.#table.writers();
+    const sweep = this.#sweep ?? { upTo: BigInt(last), closing, writers };
+    // wait for all prepared transactions, because a transaction gets another name when it is prepared
+    sweep.writers = writers.filter((writer) => writer === 'prepared' || sweep.writers.includes(writer));
+    this.#sweep = sweep.writers.length > 0 ? sweep : null;
+    return this.#sweep === null ? sweep : null;
+  }
+
+  /** Returns a report if rows may have been deleted before they were read. */
+  async #closeGaps(sweep: Sweep, shownUpTo: bigint): Promise<string | undefined> {
+    const { gaps, swept } = this.#position;
+    const upTo = sweep.upTo < shownUpTo ? sweep.upTo : shownUpTo;
+    const final = gaps.filter(([, to]) => BigInt(to) <= upTo);
+    const closed = new Set(final.filter((gap) => isWithin(gap, sweep.closing)));
+    const first = final.find(([, to]) => BigInt(to) > BigInt(swept));
+    if (closed.size === 0 && first === undefined) return undefined;
+    const open = gaps.filter((gap) => !closed.has(gap));
+    this.#position = { ...this.#position, gaps: open, swept: first === undefined ? swept : String(upTo) };
+    // most gaps are rollbacks; a clean-up removes the oldest rows first, so it leaves no row before its gap
+    if (first === undefined || first[0] === '1' || (await this.#table.hasRowBefore(first[0]))) return undefined;
+    return `the ids ${first[0]} to ${first[1]} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Ends the connections and subscriptions that new revocations forbid. Those of one user end at once. To find the others, all
+ * sessions and sockets are checked in slices, and one pass serves all revocations that came before it began.
+ */
+import { CLOSE, HalodError } from '../../../base/errors.js';
+import type { Revocation } from '../../../wire/peer/revocations.js';
+import type { Basics } from '../../host/base-parts.js';
+import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
+import type { Session } from '../session/session.js';
+import type { Permissions } from './permissions.js';
+
+export interface EnforcementParts extends Basics {
+  readonly permissions: Permissions;
+  readonly sessions: { all(): readonly Session[]; ofUser(user: string): readonly Session[] };
+}
+
+/** `refresh`: the app is asked again about the client. `check`: the client loses what it may no longer do. */
+type Effect = 'refresh' | 'check';
+
+interface Pass {
+  /** On sessions. Every pass checks the sockets. */
+  readonly effects: Set<Effect>;
+  readonly onDone: (() => void)[];
+}
+
+export class Enforcement {
+  readonly #parts: EnforcementParts;
+  #running: Pass | null = null;
+  #next: Pass | null = null;
+  readonly #run: (budget: number) => void;
+
+  constructor(parts: EnforcementParts) {
+    this.#parts = parts;
+    this.#run = parts.slices.job(() => this.#checkAll());
+  }
+
+  enforce(revocations: readonly Revocation[]): void {
+    const next: Pass = this.#next ?? { effects: new Set(), onDone: [] };
+    for (const { kind, subject } of revocations) {
+      const effect = kind === 'refresh' ? 'refresh' : 'check';
+      if (kind !== 'token' && subject !== '') {
+        for (const session of this.#parts.sessions.ofUser(subject)) this.#apply(effect, session);
+      } else next.effects.add(effect);
+    }
+    this.#next = next;
+    this.#run(COST_PER_SHARE);
+  }
+
+  /** Calls back once all revocations so far are enforced, which is usually at once. */
+  whenDone(onDone: () => void): void {
+    const last = this.#next ?? this.#running;
+    if (last === null) onDone();
+    else last.onDone.push(onDone);
+  }
+
+  *#checkAll(): Generator<number, void> {
+    while (this.#next !== null) {
+      const pass = this.#next;
+      [this.#running, this.#next] = [pass, null];
+      for (const session of pass.effects.size > 0 ? this.#parts.sessions.all() : []) {
+        for (const effect of pass.effects) yield this.#apply(effect, session);
+      }
+      const sockets = this.#parts.ports.openSockets?.() ?? new Set();
+      for (const socket of sockets) {
+        socket.enforce();
+        yield sockets.has(socket) ? COST.item : COST.send;
+      }
+      this.#running = null;
+      for (const onDone of pass.onDone) onDone();
+    }
+  }
+
+  /** Returns the cost. */
+  #apply(effect: Effect, session: Session): number {
+    if (session.state === 'closed') return COST.item;
+    if (effect === 'refresh') session.sink.refresh?.();
+    else if (!closeIfRevoked(session, this.#parts.permissions, this.#parts.slices.now)) {
+      session.endForbidden();
+      return COST.item;
+    }
+    return COST.send;
+  }
+}
+
+/** Closes the session if its token was revoked or the app disconnected its user. Returns whether it did. */
+export function closeIfRevoked(session: Session, permissions: Permissions, now: number): boolean {
+  try {
+    permissions.checkNotRevoked(session);
+    return false;
+  } catch (error) {
+    if (!(error instanceof HalodError)) throw error;
+    session.close(error.code === 'unauthorized' ? CLOSE.unauthorized : CLOSE.forbidden, error.message, now);
+    return true;
+  }
+}

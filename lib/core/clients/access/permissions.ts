@@ -1,0 +1,59 @@
+/** What a client may do now: what its token and the app allow, minus revocations. */
+import { HalodError } from '../../../base/errors.js';
+import type { Action, Decisions } from '../../delivery/grants.js';
+import { mayPublish, maySubscribe } from '../../delivery/grants.js';
+import { whyRefused } from './refusal-reason.js';
+import type { ClientAccess, Revocations } from './revocations.js';
+
+export class Permissions {
+  readonly #revocations: Revocations;
+  readonly #onRefusal: ((user: string, error: HalodError) => void) | undefined;
+
+  constructor(revocations: Revocations, onRefusal?: (user: string, error: HalodError) => void) {
+    this.#revocations = revocations;
+    this.#onRefusal = onRefusal;
+  }
+
+  /** @throws HalodError `unauthorized` if the client's token was revoked, `forbidden` if the app disconnected its user */
+  checkNotRevoked(client: ClientAccess): void {
+    const refusal = this.#revocations.refusalOf(client);
+    if (refusal !== null) throw refusal;
+  }
+
+  maySubscribe(client: ClientAccess, channel: string): boolean {
+    if (!maySubscribe(client.grants, client.user, channel)) return false;
+    const { decisions } = client.grants;
+    // users may always read their own channel; about others, the node has already asked the app
+    if (decisions !== undefined && channel !== `@${client.user}`)
+      return this.#isAllowed(decisions, client, 'subscribe', channel);
+    return !this.#revocations.isKicked(client, channel);
+  }
+
+  /** Reports to operators that `maySubscribe` is false, or `error` if there is another reason. Returns the error for the client. */
+  refuseReading(client: ClientAccess, channel: string, error = this.#forbidden(client, channel)): HalodError {
+    this.#onRefusal?.(client.user, error);
+    return error;
+  }
+
+  mayPublish(client: ClientAccess, channel: string): boolean {
+    if (!mayPublish(client.grants, client.user, channel)) return false;
+    const { decisions } = client.grants;
+    if (decisions !== undefined) return this.#isAllowed(decisions, client, 'publish', channel);
+    return !this.#revocations.isKicked(client, channel);
+  }
+
+  /** Whether the app decided about this client before the last `refresh` of its user, so that it must be asked again. */
+  hasOutdatedDecisions({ user, grants }: ClientAccess): boolean {
+    return grants.decisions !== undefined && grants.decisions.firstAskedAt <= this.#revocations.refreshedAt(user);
+  }
+
+  #forbidden(client: ClientAccess, channel: string): HalodError {
+    const why = whyRefused(client, 'subscribe', channel);
+    return new HalodError('forbidden', `this client may not read ${JSON.stringify(channel)}: ${why}`);
+  }
+
+  #isAllowed(decisions: Decisions, client: ClientAccess, action: Action, channel: string): boolean {
+    const allowedAt = decisions.allowedAt(action, channel);
+    return allowedAt !== undefined && !this.#revocations.isKicked(client, channel, allowedAt);
+  }
+}

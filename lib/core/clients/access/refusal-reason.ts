@@ -1,0 +1,44 @@
+/** Says in words why a client may not read a channel or publish to it. It tells the client nothing about other users. */
+import { HalodError } from '../../../base/errors.js';
+import type { Action, Grants } from '../../delivery/grants.js';
+import { isForApps, isOfSource, mayPublish, maySubscribe } from '../../delivery/grants.js';
+
+/** A token may have hundreds of patterns. */
+const PATTERNS_SHOWN = 5;
+
+export const KICKED = 'the user was kicked from it';
+
+interface Client {
+  readonly user: string;
+  readonly grants: Grants;
+}
+
+/** The error for a client that may not publish to a channel, which it may still be allowed to read. */
+export function publishForbidden(client: Client, channel: string): HalodError {
+  const name = JSON.stringify(channel);
+  const message =
+    client.user === '' && client.grants.publish.length === 0 && !client.grants.isApp
+      ? `an anonymous client may not publish to ${name}; identify it with authenticate or a token, or allow it with authorize`
+      : `this client may not publish to ${name}: ${whyRefused(client, 'publish', channel)}`;
+  return new HalodError('forbidden', message);
+}
+
+/** Call it only for an action that is refused. */
+export function whyRefused({ user, grants }: Client, action: Action, channel: string): string {
+  if (isOfSource(channel)) return 'only the nodes use it';
+  const patterns = grants[action];
+  const hasToken = grants.issuedAt !== undefined;
+  const isOthers = channel.startsWith('@') && channel !== `@${user}`;
+  const isGranted = (action === 'subscribe' ? maySubscribe : mayPublish)(grants, user, channel);
+  const isUndecided = grants.decisions !== undefined && grants.decisions.allowedAt(action, channel) === undefined;
+  if (isGranted && !isUndecided) return KICKED;
+  if ((hasToken || grants.isApp) && !isGranted && patterns !== 'all') {
+    const more = patterns.length > PATTERNS_SHOWN ? ` and ${patterns.length - PATTERNS_SHOWN} more` : '';
+    const shown = patterns.slice(0, PATTERNS_SHOWN).map((pattern) => JSON.stringify(pattern));
+    const hint = isOthers || isForApps(channel) ? `; this channel needs a pattern that begins with ${channel[0]}` : '';
+    return `its ${hasToken ? 'token' : 'key'} allows ${patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`}${hint}`;
+  }
+  if (isForApps(channel)) return 'it is for apps';
+  if (isOthers && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";
+  return isGranted ? 'the application does not allow it' : 'that needs a token or the API key';
+}

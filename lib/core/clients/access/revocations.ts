@@ -1,0 +1,196 @@
+/**
+ * The set of all revocations, the same on all nodes. Of two entries that revoke the same thing the newer one wins, so nodes can
+ * exchange their sets in any order and end with the same set. An entry is removed once no token to which it applies is
+ * still valid.
+ */
+import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { Revocation, RevocationKind } from '../../../wire/peer/revocations.js';
+import { hash32, mix32 } from '../../../wire/slot.js';
+import type { Grants } from '../../delivery/grants.js';
+
+/** The client whose access is checked. */
+export interface ClientAccess {
+  readonly user: string;
+  readonly grants: Grants;
+  /** When the client first connected, perhaps to another node: milliseconds since 1970. */
+  readonly firstConnectedAt: number;
+}
+
+/** The arguments of a call that revokes access. */
+export interface RevocationRequest {
+  readonly kind: RevocationKind;
+  /** The user, or the id of the token; '' for the tokens of all users. */
+  readonly subject: string;
+  readonly channel?: string;
+  /** Applies to tokens that were issued, and connections that were opened, up to this time. The default is now. */
+  readonly before?: number;
+  /** Until when a kicked user must stay away. If absent, the time of an earlier kick still applies. */
+  readonly until?: number;
+}
+
+/** How long a `disconnect` or `refresh` is kept. A node that was cut off for longer misses it. */
+const DISCONNECT_KEPT_MS = 300_000;
+/** Tokens and bans last at most a year. An entry from another node that would be kept for two years is wrong, and is ignored. */
+const KEPT_MS_MAX = 2 * 366 * 86_400_000;
+/** A digest omits entries that expire within one or two minutes, because nodes whose clocks are ahead may have removed them. */
+const DIGEST_ROUNDING_MS = 60_000;
+
+const DAY_MS = 86_400_000;
+const YEAR_MS = 365 * DAY_MS;
+const KEPT_LONG_MAX = 1_000;
+/** In place of the id of a token. No call can name it, because it is a control character. */
+const OLD_TOKENS = '\0';
+
+export class Revocations {
+  readonly #entries = new Map<string, Revocation>();
+  readonly #wallNow: () => number;
+  readonly #tokenLifetimeMs: number;
+
+  constructor(wallNow: () => number, tokenLifetimeMs: number) {
+    this.#wallNow = wallNow;
+    this.#tokenLifetimeMs = tokenLifetimeMs;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  get all(): Revocation[] {
+    return [...this.#entries.values()];
+  }
+
+  /** Equal on two nodes with the same entries. */
+  get digest(): number {
+    const horizon = Math.ceil(this.#wallNow() / DIGEST_ROUNDING_MS + 1) * DIGEST_ROUNDING_MS;
+    let digest = 0;
+    for (const [key, { version, expiresAt }] of this.#entries) {
+      if (expiresAt > horizon) digest ^= mix32(hash32(key) ^ hash32(String(version)));
+    }
+    return digest >>> 0;
+  }
+
+  /** @throws HalodError `overloaded` if there are too many */
+  add({ kind, subject, channel = '', before, until }: RevocationRequest): Revocation {
+    const now = this.#wallNow();
+    this.#removeExpired(now);
+    const key = keyOf(kind, subject, channel);
+    const known = this.#entries.get(key);
+    if (known === undefined && this.#entries.size >= LIMITS.revocationsMax) {
+      throw new HalodError('overloaded', `at most ${LIMITS.revocationsMax} revocations may be in force at a time`);
+    }
+    const appliesUpTo = Math.max(known?.before ?? 0, before ?? now);
+    const bannedUntil = until ?? known?.until ?? 0;
+    const keptMs = this.#keptMs(kind, subject, appliesUpTo);
+    const entry: Revocation = {
+      kind,
+      subject,
+      channel,
+      version: Math.max(now, (known?.version ?? 0) + 1),
+      before: appliesUpTo,
+      until: bannedUntil,
+      expiresAt: Math.max(appliesUpTo + keptMs, bannedUntil),
+    };
+    this.#entries.set(key, entry);
+    return entry;
+  }
+
+  /**
+   * Where tokens may last a year, keeping every entry that long would fill the set. So beyond `KEPT_LONG_MAX` entries, new ones are
+   * kept for a day, and one entry for `OLD_TOKENS` ends the tokens that would outlast them. It reaches other nodes by the digest.
+   */
+  #keptMs(kind: RevocationKind, subject: string, before: number): number {
+    if (kind === 'disconnect' || kind === 'refresh') return DISCONNECT_KEPT_MS;
+    const isCrowded = this.#tokenLifetimeMs >= YEAR_MS && this.#keptLongCount() >= KEPT_LONG_MAX;
+    if (!isCrowded || subject === OLD_TOKENS) return this.#tokenLifetimeMs;
+    this.add({ kind: 'token', subject: OLD_TOKENS, before });
+    return DAY_MS;
+  }
+
+  #keptLongCount(): number {
+    let count = 0;
+    for (const { kind } of this.#entries.values()) if (kind !== 'disconnect' && kind !== 'refresh') count++;
+    return count;
+  }
+
+  /** Whether the token may outlast a revocation that was kept for only a day. */
+  #isTooOld({ issuedAt, expiresAt }: Grants): boolean {
+    if (issuedAt === undefined || issuedAt > this.#appliesUpTo('token', OLD_TOKENS)) return false;
+    // a token without `iat` has no age, so its remaining time counts
+    return (issuedAt === 0 ? expiresAt - this.#wallNow() : this.#wallNow() - issuedAt) > DAY_MS;
+  }
+
+  /** Adds entries from another node, and returns those that are new here. */
+  merge(entries: readonly Revocation[]): Revocation[] {
+    const now = this.#wallNow();
+    const added = entries.filter((entry) => {
+      const key = keyOf(entry.kind, entry.subject, entry.channel);
+      const known = this.#entries.get(key);
+      const isPlausible = entry.expiresAt > now && entry.expiresAt <= now + KEPT_MS_MAX;
+      if (!isPlausible || (known !== undefined && !isNewer(entry, known))) return false;
+      this.#entries.set(key, entry);
+      return true;
+    });
+    if (this.#entries.size > LIMITS.revocationsMax) this.#removeExpired(now);
+    if (this.#entries.size > LIMITS.revocationsMax) this.#removeFirstToExpire();
+    return added;
+  }
+
+  /** Why a client may not be connected; null if it may. */
+  refusalOf({ user, grants, firstConnectedAt }: ClientAccess): HalodError | null {
+    if (this.#entries.size === 0) return null;
+    const { issuedAt, tokenId } = grants;
+    const isRevoked =
+      issuedAt !== undefined &&
+      (issuedAt <= this.#appliesUpTo('user', user) ||
+        issuedAt <= this.#appliesUpTo('user', '') ||
+        (tokenId !== undefined && this.#appliesUpTo('token', tokenId) >= 0));
+    if (isRevoked) return new HalodError('unauthorized', 'the token was revoked');
+    if (this.#isTooOld(grants)) return new HalodError('unauthorized', 'after many revocations, tokens last only a day');
+    const wasDisconnected = user !== '' && firstConnectedAt <= this.#appliesUpTo('disconnect', user);
+    return wasDisconnected ? new HalodError('forbidden', 'disconnected by the application') : null;
+  }
+
+  /**
+   * Whether a kick keeps the client out of the channel. It does while its ban lasts, and if it came after the client got access:
+   * at `allowedAt` if an app decides, otherwise when the token was issued or, without a token, when the client first connected.
+   */
+  isKicked(
+    { user, grants, firstConnectedAt }: ClientAccess,
+    channel: string,
+    allowedAt = grants.issuedAt ?? firstConnectedAt,
+  ): boolean {
+    if (this.#entries.size === 0 || user === '') return false;
+    const entry = this.#entries.get(keyOf('kick', user, channel));
+    return entry !== undefined && (allowedAt <= entry.before || this.#wallNow() < entry.until);
+  }
+
+  /** When the last `refresh` of the user was; -1 if there was none lately. */
+  refreshedAt(user: string): number {
+    return this.#appliesUpTo('refresh', user);
+  }
+
+  /** The time up to which tokens, connections and decisions are revoked; -1 if none are. */
+  #appliesUpTo(kind: RevocationKind, subject: string): number {
+    return this.#entries.get(keyOf(kind, subject, ''))?.before ?? -1;
+  }
+
+  #removeExpired(now: number): void {
+    for (const [key, entry] of this.#entries) if (entry.expiresAt <= now) this.#entries.delete(key);
+  }
+
+  /** After a partition the merged set may be too large. Then each node removes the same entries: those that expire first. */
+  #removeFirstToExpire(): void {
+    const order = [...this.#entries].sort(([a, x], [b, y]) => y.expiresAt - x.expiresAt || (a < b ? -1 : 1));
+    for (const [key] of order.slice(LIMITS.revocationsMax)) this.#entries.delete(key);
+  }
+}
+
+function isNewer(a: Revocation, b: Revocation): boolean {
+  return (a.version - b.version || a.before - b.before || a.until - b.until) > 0;
+}
+
+/** A control character separates the parts, because users and channels never contain one. */
+function keyOf(kind: RevocationKind, subject: string, channel: string): string {
+  return `${kind}\n${subject}\n${channel}`;
+}

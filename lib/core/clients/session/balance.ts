@@ -1,0 +1,202 @@
+/**
+ * Decides which node serves a reader. Usually that is its home, where messages need no further hop. But the anonymous readers of a
+ * crowded channel would all have the same home, so they are spread by load, and so are readers whose home is full.
+ *
+ * Nodes tell each other their number of clients, their room and their crowds. While decisions depend on these figures, a node
+ * sends them as soon as they change, so that a reader is not sent back and forth between nodes that each take the other for emptier.
+ */
+import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { NodeId } from '../../../wire/ids.js';
+import { type ClientsReport, CROWDS_MAX } from '../../../wire/peer/load-report.js';
+import type { Home } from '../../cluster/directory.js';
+import type { ClusterParts } from '../../delivery/parts.js';
+import type { NodeState } from '../../host/ports.js';
+import { type NodeLoad, Shares } from './shares.js';
+
+/** A channel is a crowd once it has this many readers on one node, and they are this share of the node's clients. */
+const CROWD_MIN = { readers: 100, share: 0.05 } as const;
+/** It remains one while it has this part of that, because spreading it lowers its readers on each node. */
+const CROWD_KEPT_AT = 1 / 4;
+/** And for this long afterwards, because all long-polls end together when a message comes. */
+const CROWD_LINGER_MS = 30_000;
+/** Other nodes stop sending readers to a home with so little room, because their figure may be a moment old. */
+const HOME_ROOM_MIN = 8;
+/** The shortest time between two reports is this for each peer, which keeps them to a few percent of a core. */
+const REPORT_PAUSE_MS_PER_PEER = 1;
+
+export interface BalanceParts extends ClusterParts {
+  readonly sessions: { readonly admitted: { readonly size: number }; readonly admissionQueueLength: number };
+  readonly lifecycle: { readonly state: NodeState };
+}
+
+export interface NewReader {
+  /** '' for an anonymous reader. */
+  readonly user: string;
+  /** The first channel that it reads; '' if that is not known yet. */
+  readonly channel: string;
+  /** It already has a session here, which is counted. */
+  readonly hasSession?: boolean;
+  /** `never`: it cannot be redirected. `if-busy`: it can, but would then depend on the other node for good. */
+  readonly leaves: 'never' | 'if-busy' | 'freely';
+}
+
+interface PeerClients {
+  readonly report: ClientsReport;
+  /** Readers that this node has sent there since the report. */
+  sent: number;
+}
+
+export class ClientBalance {
+  readonly #parts: BalanceParts;
+  /** The most sessions that this node has descriptors for. */
+  readonly #clientsMax: number;
+  /** Nodes of earlier releases are missing here. They redirect every reader to its home, so no other reader is sent to them. */
+  readonly #peers = new Map<NodeId, PeerClients>();
+  /** The crowds that this node has found, and until when each counts as one. */
+  readonly #crowds = new Map<string, number>();
+  /** The crowds that peers report. */
+  #peersCrowds: ReadonlySet<string> = new Set();
+  #withoutSession = 0;
+  #reportedClients = 0;
+  /** A crowd is new since the last report. */
+  #hasNews = false;
+  #nextReportAt = 0;
+
+  constructor(parts: BalanceParts) {
+    this.#parts = parts;
+    this.#clientsMax = parts.options.clientsMax ?? LIMITS.connectionsMax;
+  }
+
+  /** Counts a client that takes a descriptor but has no session, until the returned function is called. */
+  addClientWithoutSession(): () => void {
+    this.#withoutSession++;
+    return () => void this.#withoutSession--;
+  }
+
+  get #clients(): number {
+    const { sessions } = this.#parts;
+    return sessions.admitted.size + sessions.admissionQueueLength + this.#withoutSession;
+  }
+
+  get isFull(): boolean {
+    return this.#clients >= this.#clientsMax;
+  }
+
+  /** Nodes of earlier releases do not say whether they have room, so they may. */
+  get hasRoomElsewhere(): boolean {
+    return this.#parts.directory.reachablePeers().some(({ id }) => this.#peers.get(id)?.report.room !== 0);
+  }
+
+  get hasCrowds(): boolean {
+    return this.#crowds.size + this.#peersCrowds.size > 0;
+  }
+
+  isCrowd(channel: string): boolean {
+    return this.#crowds.has(channel) || this.#peersCrowds.has(channel);
+  }
+
+  /** Whether readers may be sent to this home. */
+  hasRoom(home: NodeId): boolean {
+    return (this.#peers.get(home)?.report.room ?? HOME_ROOM_MIN) >= HOME_ROOM_MIN;
+  }
+
+  /** The error for a reader that has no place. */
+  refusal(): HalodError {
+    const limit = `its limit of connections (${this.#clientsMax} clients)`;
+    return new HalodError('too-many', `this node has reached ${limit}; add nodes, or raise ulimit -n`);
+  }
+
+  /** Where a new reader is served. `nowhere`: this node is full, and no other can take the reader. */
+  place({ user, channel, hasSession = false, leaves }: NewReader): Home | 'here' | 'nowhere' {
+    const { directory, options, ports, lifecycle } = this.#parts;
+    const others = this.#clients - (hasSession ? 1 : 0);
+    const isFull = others >= this.#clientsMax;
+    const stay = isFull ? 'nowhere' : 'here';
+    const isBusy = isFull || others >= options.scaling.targets.clients;
+    if (leaves === 'never' || (leaves === 'if-busy' && !isBusy)) return stay;
+    const isCrowd = user === '' && this.isCrowd(channel);
+    const home = directory.homeOf(user === '' ? channel : `@${user}`);
+    const hasOtherHome = !home.self && this.hasRoom(home.id);
+    if (!isCrowd && hasOtherHome && leaves === 'freely') return home;
+    const mustLeave = isFull || lifecycle.state === 'draining';
+    if (!isCrowd && !mustLeave) return 'here';
+    const shares = this.shares(mustLeave);
+    const peer = mustLeave || shares.isAboveShare ? shares.draw(ports.random) : undefined;
+    if (peer === undefined) return mustLeave && hasOtherHome ? home : stay;
+    this.#peers.get(peer.id)!.sent++;
+    return { self: false, id: peer.id, url: peer.url };
+  }
+
+  /** How the clients are divided among the nodes with room. `withoutSelf`: this node takes none. */
+  shares(withoutSelf: boolean): Shares {
+    const peers: NodeLoad[] = [];
+    for (const { id, record } of this.#parts.directory.reachablePeers()) {
+      const peer = this.#peers.get(id);
+      if (peer === undefined || peer.report.room === 0) continue;
+      peers.push({ id, url: record.url, weight: record.weight, clients: peer.report.clients + peer.sent });
+    }
+    return new Shares(
+      { clients: this.#clients, weight: withoutSelf ? 0 : this.#parts.options.membership.weight },
+      peers,
+    );
+  }
+
+  /** An anonymous reader has subscribed to its first channel here. */
+  onAnonymousReader(channel: string, now: number): void {
+    if (this.#crowds.has(channel) || this.#crowds.size >= CROWDS_MAX || this.#crowdedness(channel) < 1) return;
+    this.#crowds.set(channel, now + CROWD_LINGER_MS);
+    this.#hasNews = true;
+  }
+
+  /** 1 at the size from which a channel is a crowd. */
+  #crowdedness(channel: string): number {
+    const min = Math.max(CROWD_MIN.readers, CROWD_MIN.share * this.#clients);
+    return this.#parts.feeds.readerCount(channel) / min;
+  }
+
+  // reports
+
+  /** `report`: undefined from a node of an earlier release, or if the peer is gone. */
+  onReport(from: NodeId, report: ClientsReport | undefined): void {
+    const previous = this.#peers.get(from)?.report;
+    if (report === undefined) this.#peers.delete(from);
+    else this.#peers.set(from, { report, sent: 0 });
+    if (String(previous?.crowds ?? []) === String(report?.crowds ?? [])) return;
+    this.#peersCrowds = new Set([...this.#peers.values()].flatMap((peer) => peer.report.crowds));
+  }
+
+  /** The figures of this node. The caller sends them to all peers. */
+  report(now: number): ClientsReport {
+    for (const [channel, until] of this.#crowds) {
+      if (this.#crowdedness(channel) >= CROWD_KEPT_AT) this.#crowds.set(channel, now + CROWD_LINGER_MS);
+      else if (now >= until) this.#crowds.delete(channel);
+    }
+    const clients = this.#clients;
+    this.#reportedClients = clients;
+    this.#hasNews = false;
+    return { clients, room: Math.max(0, this.#clientsMax - clients), crowds: [...this.#crowds.keys()] };
+  }
+
+  nextWakeAt(): number {
+    return this.#isReportDue ? this.#nextReportAt : Number.POSITIVE_INFINITY;
+  }
+
+  tick(now: number): void {
+    if (now < this.nextWakeAt()) return;
+    const { network, load, sessions } = this.#parts;
+    const clients = this.report(now);
+    if (load.ownReport === undefined) return;
+    network.sendLoad({ type: 'load', connections: sessions.admitted.size, report: { ...load.ownReport, clients } });
+    this.#nextReportAt = now + REPORT_PAUSE_MS_PER_PEER * network.linked.size;
+  }
+
+  get #isReportDue(): boolean {
+    const clients = this.#clients;
+    const change = Math.abs(clients - this.#reportedClients);
+    // the less room there is, the smaller the change that matters
+    const room = this.#clientsMax - Math.max(clients, this.#reportedClients);
+    const isNearlyFull = change > Math.max(0, (room - HOME_ROOM_MIN) / 2);
+    return this.#hasNews || isNearlyFull || (this.hasCrowds && change >= Shares.toleranceAt(clients) / 2);
+  }
+}

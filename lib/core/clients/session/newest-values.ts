@@ -1,0 +1,78 @@
+/**
+ * The messages with a key and `keep: false` that a slow reader has no room for: the newest of each key, until it has caught up.
+ * If they take too much memory, the keys that have not changed for longest are dropped.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { copyOf, type Entry, ephemeralEntry, positionAfter } from '../../../wire/entry/entry.js';
+import type { ServerMessage } from '../../../wire/messages.js';
+import { parsePosition } from '../../../wire/position/position.js';
+
+/** Memory of a message besides its data. */
+const FIELDS_BYTES = 500;
+const NO_BYTES = Buffer.alloc(0);
+/** All slow readers of a message share one copy of it. */
+const copies = new WeakMap<Entry, Entry>();
+
+export class NewestValues {
+  /** By channel and key, the oldest first. */
+  readonly #values = new Map<string, Entry>();
+  /** For the channels that the reader still reads, where it is. A late message must not move it back. */
+  readonly #positions = new Map<string, string>();
+  #bytes = 0;
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  hold(entry: Entry): void {
+    if (!this.#positions.has(entry.channel)) this.#positions.set(entry.channel, positionAfter(entry));
+    this.#delete(nameOf(entry));
+    this.#values.set(nameOf(entry), sharedCopyOf(entry));
+    this.#bytes += entry.data.length + FIELDS_BYTES;
+    while (this.#bytes > LIMITS.newestValuesBytesMax) this.#delete(this.#values.keys().next().value!);
+  }
+
+  /** Call it for each entry that the reader gets meanwhile. */
+  onEntry(entry: Entry): void {
+    if (!this.#positions.has(entry.channel)) return;
+    this.#positions.set(entry.channel, positionAfter(entry));
+    if (entry.key !== undefined) this.#delete(nameOf(entry));
+  }
+
+  /** Call it for everything else that the reader gets meanwhile. */
+  onMessage(message: ServerMessage): void {
+    if (!('channel' in message) || !this.#positions.has(message.channel!)) return;
+    if (message.type === 'gap' || message.type === 'position') this.#positions.set(message.channel, message.position);
+    const isOver = message.type === 'subscribed' || message.type === 'unsubscribed';
+    if (!isOver && (message.type !== 'error' || message.ref !== undefined)) return;
+    for (const [name, { channel }] of this.#values) if (channel === message.channel) this.#delete(name);
+    this.#positions.delete(message.channel!);
+  }
+
+  /** The messages to send now. `positionOf`: where the reader is, if it has not got all entries of their channels. */
+  release(positionOf = (channel: string): string | undefined => this.#positions.get(channel)): Entry[] {
+    return [...this.#values.values()].map((entry) => ephemeralEntry(entry, parsePosition(positionOf(entry.channel)!)));
+  }
+
+  #delete(name: string): void {
+    const entry = this.#values.get(name);
+    if (entry === undefined) return;
+    this.#values.delete(name);
+    this.#bytes -= entry.data.length + FIELDS_BYTES;
+  }
+}
+
+function nameOf({ channel, key }: Entry): string {
+  return `${channel}\n${key}`;
+}
+
+/** The bytes and the data of an entry keep the whole frame in memory in which it came. */
+function sharedCopyOf(entry: Entry): Entry {
+  let copy = copies.get(entry);
+  if (copy === undefined) {
+    copy = copyOf(entry, NO_BYTES);
+    copies.set(entry, copy);
+  }
+  return copy;
+}

@@ -1,0 +1,103 @@
+/** Publishes the messages of one frame or request. Each is checked and stored separately, and all are answered together. */
+
+import { HalodError } from '../../../base/errors.js';
+import type { AppendResult } from '../../../wire/entry/entry.js';
+import type { PublishItem, PublishOutcome } from '../../../wire/messages.js';
+import { checkChannel, checkId } from '../../../wire/names.js';
+import { taggedFieldsOf } from '../../../wire/tagged-fields.js';
+import type { Grants } from '../../delivery/grants.js';
+import { checkMayEnd, senderOf } from '../../delivery/grants.js';
+import type { AppendRequest } from '../../log/append.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import { publishForbidden } from '../access/refusal-reason.js';
+
+export interface BatchPorts {
+  readonly user: string;
+  readonly grants: Grants;
+  mayPublish(channel: string): boolean;
+  publish(request: AppendRequest, now: number): void;
+  newId(): string;
+  /** The error that the publisher gets. An unexpected one becomes `internal` or is thrown again, so that no details get out. */
+  refusalOf(error: unknown): HalodError;
+  /** Called once all messages have an outcome, with the outcomes in their order. */
+  onAnswered(outcomes: readonly PublishOutcome[]): void;
+}
+
+/** Adds the wait for the app to each age, so that a slow attempt cannot bring back a message that was stored and deleted meanwhile. */
+export function withAddedAge(items: readonly PublishItem[], waitedMs: number): PublishItem[] {
+  return items.map((item) => ({ ...item, ageMs: (item.ageMs ?? 0) + waitedMs }));
+}
+
+/** All at once, because the next frame of a connection must not overtake this one. */
+export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, now: number): void {
+  const batch = new Batch(items.length, ports);
+  for (let i = 0; i < items.length; i++) batch.publish(i, items[i]!, now);
+}
+
+/** For a request that no other has to follow. */
+export function* publishInSteps(items: readonly PublishItem[], ports: BatchPorts, now: () => number): Work {
+  const batch = new Batch(items.length, ports);
+  for (let i = 0; i < items.length; i++) {
+    if (i > 0) yield items[i]!.channel === items[i - 1]!.channel ? COST.item : COST.send;
+    batch.publish(i, items[i]!, now());
+  }
+}
+
+class Batch {
+  readonly #ports: BatchPorts;
+  readonly #outcomes: PublishOutcome[];
+  #pendingCount: number;
+
+  constructor(count: number, ports: BatchPorts) {
+    this.#ports = ports;
+    this.#outcomes = new Array<PublishOutcome>(count);
+    this.#pendingCount = count;
+    if (count === 0) ports.onAnswered([]);
+  }
+
+  publish(index: number, item: PublishItem, now: number): void {
+    const ports = this.#ports;
+    try {
+      // found while decoding
+      if (item.error !== undefined) throw item.error;
+      checkChannel(item.channel);
+      if (item.id !== undefined) checkId(item.id);
+      if (!ports.mayPublish(item.channel)) throw publishForbidden(ports, item.channel);
+      checkMayEnd(item, ports.grants);
+      const user = senderOf(item, ports.user, ports.grants);
+      ports.publish(requestOf(item, user, ports, now, this.#doneOf(index, item.channel)), now);
+    } catch (error) {
+      this.#set(index, { error: ports.refusalOf(error).toBody() });
+    }
+  }
+
+  /** In a method of its own, so that the function does not keep the item in memory. */
+  #doneOf(index: number, channel: string): AppendRequest['done'] {
+    return (result) => this.#set(index, outcomeOf(result, channel));
+  }
+
+  #set(index: number, outcome: PublishOutcome): void {
+    this.#outcomes[index] = outcome;
+    if (--this.#pendingCount === 0) this.#ports.onAnswered(this.#outcomes);
+  }
+}
+
+function requestOf(
+  item: PublishItem,
+  user: string,
+  ports: BatchPorts,
+  now: number,
+  done: AppendRequest['done'],
+): AppendRequest {
+  const { channel, data, kind, publisher = '', seq = 0, ageMs = 0 } = item;
+  // a numbered message without an id gets `<publisher>.<seq>`
+  const explicitId = item.id ?? (seq > 0 ? '' : ports.newId());
+  const request = { channel, user, explicitId, publisher, seq, data, kind, firstTriedAt: now - ageMs, done };
+  const tagged = taggedFieldsOf(item);
+  return tagged === null ? request : Object.assign(request, tagged);
+}
+
+function outcomeOf(result: AppendResult, channel: string): PublishOutcome {
+  if (!result.ok) return { error: new HalodError(result.code, result.message).toBody() };
+  return { id: result.id, channel, position: result.position, copies: result.copies };
+}

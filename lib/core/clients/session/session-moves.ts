@@ -1,0 +1,269 @@
+/**
+ * Moves sessions to their new homes after the table has changed, and readers of crowds to emptier nodes. The new home limits the rate: other nodes tell it how many of
+ * their sessions should move there, it divides its budget among these nodes, and each moves as many as it was granted, evenly
+ * over time. Until then a session is served where it is.
+ */
+
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import type { NodeId } from '../../../wire/ids.js';
+import type { Home } from '../../cluster/directory.js';
+import type { ClusterParts } from '../../delivery/parts.js';
+import type { NodeState } from '../../host/ports.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import type { ClientBalance } from './balance.js';
+import type { Session } from './session.js';
+import type { Sessions } from './sessions.js';
+import { Shares } from './shares.js';
+
+export const MOVE_TIMES = {
+  /** How often nodes ask new homes for grants, and new homes answer. */
+  roundMs: 250,
+  /** How long such a request is valid. */
+  requestTtlMs: 1_000,
+  /** In place of `TIMEOUTS.moveMs` if all nodes share one address. A client may then reconnect to this node by chance, and should soon try again. */
+  sharedAddressDeadlineMs: 3_000,
+  /** After this many attempts a session is served where it is, until its home changes. */
+  attemptsMax: 3,
+  /**
+   * Readers of a crowd move once their node has been above its share for this long while the cluster has not grown. So a wave of
+   * arrivals moves none, and neither do readers that have left for another node and are not counted there yet.
+   */
+  unevenMs: 1_000,
+} as const;
+
+/**
+ * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
+ * hardly ever idle since its last grants, it grants half as many moves. If not, twice as many. The lowest pace is below the 50
+ * connections a second that a new node was seen to accept while it had to wait for a core.
+ */
+const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
+
+export interface MovesParts extends ClusterParts {
+  readonly balance: ClientBalance;
+  readonly sessions: Sessions;
+  readonly lifecycle: { readonly state: NodeState };
+}
+
+export class SessionMoves {
+  /** Number of sessions that may move to this node per second. */
+  readonly perSecond: number;
+  readonly #parts: MovesParts;
+  #needsScan = false;
+  #isScanning = false;
+  #nextRoundAt = 0;
+  /** The limit on moves per second in the last round. */
+  #pace = 0;
+  /** The fraction of a move left over from the last round. Without it, low rates would round down to zero. */
+  #fraction = 0;
+  /** Since when this node has had more than its share of the clients, with no move under way. */
+  #unevenSince = Number.POSITIVE_INFINITY;
+  /** The clients of all nodes at that time. */
+  #unevenTotal = 0;
+  /** Sessions to move, by their destination, which is checked again before each move. */
+  readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
+  #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
+  /** When a client last moved or tried to, or is next due to. */
+  #movedAt = Number.NEGATIVE_INFINITY;
+  /** Requests from other nodes that want to move sessions here. */
+  readonly #requests = new Map<NodeId, { waiting: number; at: number }>();
+
+  constructor(parts: MovesParts) {
+    this.#parts = parts;
+    this.perSecond = parts.options.movesPerSecond ?? parts.options.sessionsPerSecond;
+  }
+
+  get isIdle(): boolean {
+    return !this.#needsScan && !this.#isScanning && this.#queued.size + this.#moving.length === 0;
+  }
+
+  /** Whether a leaving node should stay for its clients. It does not for those that ignore `move`, such as frozen pages. */
+  isUnderWay(now: number): boolean {
+    if (this.#needsScan || this.#isScanning || this.#queued.size > 0) return true;
+    const isRecent = now < this.#movedAt + TIMEOUTS.leavingMoveMs;
+    return this.#moving.some(({ session }) => isRecent || (session.hasBegunMove && session.ignoredMoves === 0));
+  }
+
+  /** The load balancer has sent a client back to this leaving node, so that client has to be asked again. */
+  onTurnedAway(now: number): void {
+    this.#movedAt = Math.max(this.#movedAt, now + MOVE_TIMES.sharedAddressDeadlineMs);
+  }
+
+  /** Call it when homes may have changed: with the table, or when a node is back to which no client could be sent. */
+  rescan(): void {
+    this.#needsScan = true;
+  }
+
+  onRequest(from: NodeId, waiting: number, now: number): void {
+    this.#requests.set(from, { waiting, at: now });
+  }
+
+  onGrant(from: NodeId, count: number, spreadMs: number, now: number): void {
+    this.#parts.slices.start(this.#sendMoves(from, count, spreadMs, now));
+  }
+
+  *#sendMoves(to: NodeId, count: number, spreadMs: number, now: number): Work {
+    const retryMs = this.#parts.options.relay ? MOVE_TIMES.sharedAddressDeadlineMs : TIMEOUTS.moveMs;
+    for (let sent = 0; sent < count; yield COST.send) {
+      const queue = this.#queued.get(to);
+      if (queue === undefined) return;
+      const { url, sessions } = queue;
+      const session = sessions.pop()!;
+      if (sessions.length === 0) this.#queued.delete(to);
+      if (session.state !== 'open') continue;
+      if (this.#homeOf(session).id !== to && !this.#fitsAnywhere(session)) continue;
+      const afterMs = Math.floor(((sent + this.#parts.ports.random.next()) * spreadMs) / count);
+      session.state = 'moving';
+      session.send({
+        type: 'move',
+        url: this.#parts.options.relay ? (session.directUrlOf?.(url) ?? '') : url,
+        afterMs,
+        // not `retryMs`: the client may take longer, because it ignores another `move` meanwhile
+        deadlineMs: TIMEOUTS.moveMs,
+      });
+      this.#moving.push({ session, home: to, deadlineAt: now + spreadMs + retryMs });
+      this.#movedAt = Math.max(this.#movedAt, now + afterMs);
+      sent++;
+    }
+  }
+
+  nextWakeAt(): number {
+    const hasWork = !this.isIdle || this.#requests.size > 0 || this.#parts.balance.hasCrowds;
+    return hasWork ? this.#nextRoundAt : Number.POSITIVE_INFINITY;
+  }
+
+  tick(now: number): void {
+    if (now < this.#nextRoundAt) return;
+    this.#nextRoundAt = now + MOVE_TIMES.roundMs;
+    if (this.#isUneven(now) || (this.#needsScan && !this.#isScanning)) this.#beginScan();
+    this.#expire(now);
+    this.#requestGrants();
+    this.#grant(now);
+  }
+
+  /** Clients without a channel are spread over the nodes by the time at which they connected. */
+  #homeOf({ homeChannel, firstConnectedAt }: Session): Home {
+    return this.#parts.directory.homeOf(homeChannel === '' ? String(firstConnectedAt) : homeChannel);
+  }
+
+  /** Whether the session is as well off at any node with room as at its home. */
+  #fitsAnywhere(session: Session): boolean {
+    return this.#isInCrowd(session) || !this.#parts.balance.hasRoom(this.#homeOf(session).id);
+  }
+
+  #isInCrowd({ user, homeChannel }: Session): boolean {
+    return user === '' && this.#parts.balance.isCrowd(homeChannel);
+  }
+
+  /** Whether this node has been far above its share for `unevenMs`. */
+  #isUneven(now: number): boolean {
+    const { balance, options } = this.#parts;
+    const shares = balance.hasCrowds && !options.relay && this.isIdle ? balance.shares(false) : null;
+    if (shares === null || !shares.isFarAboveShare) {
+      this.#unevenSince = Number.POSITIVE_INFINITY;
+      return false;
+    }
+    const hasGrown = shares.total - this.#unevenTotal > Shares.toleranceAt(this.#parts.sessions.admitted.size);
+    if (this.#unevenSince > now || hasGrown) [this.#unevenSince, this.#unevenTotal] = [now, shares.total];
+    return now - this.#unevenSince >= MOVE_TIMES.unevenMs;
+  }
+
+  #beginScan(): void {
+    const givesSurplus = this.#unevenSince !== Number.POSITIVE_INFINITY;
+    this.#unevenSince = Number.POSITIVE_INFINITY;
+    this.#needsScan = false;
+    this.#queued.clear();
+    // if all nodes share one address, a client stays until this node leaves, and then reconnects through that address
+    if (this.#parts.options.relay && this.#parts.lifecycle.state !== 'draining') return;
+    this.#isScanning = true;
+    this.#parts.slices.add(this.#scan(givesSurplus));
+  }
+
+  /** `givesSurplus`: readers of crowds move until this node has its share. */
+  *#scan(givesSurplus: boolean): Generator<number, void> {
+    const { balance, ports } = this.#parts;
+    const isLeaving = this.#parts.lifecycle.state === 'draining';
+    const shares = balance.shares(isLeaving);
+    let surplus = givesSurplus ? shares.surplus : 0;
+    for (const session of this.#parts.sessions.admitted) {
+      yield COST.item;
+      const mayMove = session.movable === 'when-leaving' ? isLeaving : session.movable && !session.mustRelay;
+      if (session.state !== 'open' || !mayMove) continue;
+      // any node serves a client that only publishes equally well, so it stays until this node leaves
+      if (session.homeChannel === '' && !(session.hasPublished && isLeaving)) continue;
+      if (this.#fitsAnywhere(session)) {
+        // a client that has ignored a move is left alone while others can go in its place
+        const goes = isLeaving
+          ? session.ignoredMoves < MOVE_TIMES.attemptsMax
+          : session.ignoredMoves === 0 && this.#isInCrowd(session) && surplus-- > 0;
+        const peer = goes ? shares.draw(ports.random) : undefined;
+        if (peer !== undefined) this.#enqueue(session, peer);
+        continue;
+      }
+      const home = this.#homeOf(session);
+      if (session.ignoredHomeNode !== home.id) session.ignoredMoves = 0;
+      if (!home.self && session.ignoredMoves < MOVE_TIMES.attemptsMax) this.#enqueue(session, home);
+    }
+    this.#isScanning = false;
+    // the first round need not wait
+    this.#requestGrants();
+  }
+
+  #enqueue(session: Session, { id, url }: Pick<Home, 'id' | 'url'>): void {
+    const queue = this.#queued.get(id);
+    if (queue === undefined) this.#queued.set(id, { url, sessions: [session] });
+    else queue.sessions.push(session);
+  }
+
+  /** Sessions that have not moved by their deadline stay here, and the next scan may ask them again. */
+  #expire(now: number): void {
+    this.#moving = this.#moving.filter(({ session, home, deadlineAt }) => {
+      if (session.state !== 'moving') {
+        this.#movedAt = Math.max(this.#movedAt, now);
+        return false;
+      }
+      if (now < deadlineAt) return true;
+      session.state = 'open';
+      session.ignoredHomeNode = home;
+      session.ignoredMoves++;
+      this.#needsScan = true;
+      return false;
+    });
+  }
+
+  #requestGrants(): void {
+    for (const [to, { sessions }] of this.#queued) {
+      this.#parts.network.sendRouting(to, { type: 'move-ask', waiting: sessions.length });
+    }
+  }
+
+  /** Divides this round's remaining budget among the other nodes, in proportion to their waiting sessions, at least one each. */
+  #grant(now: number): void {
+    let total = 0;
+    for (const [from, { waiting, at }] of this.#requests) {
+      if (now > at + MOVE_TIMES.requestTtlMs) this.#requests.delete(from);
+      else total += waiting;
+    }
+    if (total === 0) return;
+    // nine tenths, as for the admission in sessions.ts, because sessions that move here use it too
+    const moves = this.#fraction + (this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
+    this.#fraction = moves % 1;
+    // new sessions that already wait come first
+    const budget = Math.max(0, Math.floor(moves) - this.#parts.sessions.admissionQueueLength);
+    for (const [from, { waiting }] of this.#requests) {
+      const count = Math.min(waiting, Math.max(1, Math.floor((budget * waiting) / total)));
+      this.#requests.delete(from);
+      if (budget > 0)
+        this.#parts.network.sendRouting(from, { type: 'move-grant', count, spreadMs: MOVE_TIMES.roundMs });
+    }
+  }
+
+  #adjustPace(): number {
+    const busy = this.#parts.ports.busyShare?.();
+    // the clients that a leaving node has not moved by its deadline would all come at once
+    const isLeaving = (id: NodeId): boolean => this.#parts.membership.get(id)?.record.state === 'draining';
+    if (busy === undefined || [...this.#requests.keys()].some(isLeaving)) return this.perSecond;
+    const pace = busy > PACE.busyAbove ? this.#pace / 2 : this.#pace * 2;
+    this.#pace = Math.min(this.perSecond, Math.max(PACE.perSecondMin, pace));
+    return this.#pace;
+  }
+}

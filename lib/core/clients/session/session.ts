@@ -1,0 +1,445 @@
+/**
+ * One client's state on this node: its user and its subscriptions. Any node can serve any client, so a session misses no messages
+ * while it waits to be moved, or if it never moves.
+ */
+
+import { plainError } from '../../../base/error-meanings.js';
+import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import { HistoryMessage } from '../../../wire/client/codec-json.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import type { After, ClientMessage, PresenceRequest, PublishItem, ServerMessage } from '../../../wire/messages.js';
+import { checkChannel } from '../../../wire/names.js';
+import { checkState } from '../../../wire/payload.js';
+import { historyPlace, parseAfter, type StartWord } from '../../../wire/position/after.js';
+import { EMPTY_POSITION, formatPosition, type Position } from '../../../wire/position/position.js';
+import { FeedReader } from '../../delivery/feed/reader.js';
+import type { Grants } from '../../delivery/grants.js';
+import type { HistoryResult } from '../../delivery/history/history-answer.js';
+import { historyAnswer } from '../../delivery/history/history-answer.js';
+import type { HistoryQueries } from '../../delivery/history/history-queries.js';
+import type { ClusterParts } from '../../delivery/parts.js';
+import type { PublishRouter } from '../../delivery/routing/publish-router.js';
+import type { ChannelPresence } from '../../features/presence/presence.js';
+import type { PresenceResult } from '../../features/presence/types.js';
+import type { Gap } from '../../log/append.js';
+import type { ResultCallback } from '../../runtime/result.js';
+import type { Permissions } from '../access/permissions.js';
+import type { ClientBalance } from './balance.js';
+import { type BatchPorts, publishBatch } from './publish-batch.js';
+import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
+import type { SessionRequest, SessionSink } from './types.js';
+
+/** Messages ahead of a reader's turn are encoded for it alone, which would take long if everybody published at once. */
+const EARLY_MESSAGES_MAX = 8;
+
+/** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
+export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
+
+/** What a session calls in the rest of the core. */
+export interface SessionParts extends ClusterParts {
+  readonly permissions: Permissions;
+  readonly presence: ChannelPresence;
+  readonly balance: ClientBalance;
+  readonly publishRouter: PublishRouter;
+  readonly queries: HistoryQueries;
+}
+
+/** What a session calls in `Sessions`, which creates it. */
+export interface SessionHost {
+  readonly parts: SessionParts;
+  welcome(session: Session): ServerMessage;
+  place(session: Session, channel: string, isAdmitted: boolean): boolean;
+  keepForLater(session: Session, message: ClientMessage): void;
+  remove(session: Session): void;
+}
+
+/** One subscription of a session. */
+export class SessionReader extends FeedReader {
+  readonly session: Session;
+
+  constructor(session: Session, channel: string, after: StartWord | Position, now: number) {
+    super(channel, after, now);
+    this.session = session;
+  }
+
+  override get isClient(): boolean {
+    return !this.session.isHidden;
+  }
+
+  onStart(position: string, recovered: boolean, hasEnded: boolean): void {
+    const ended = hasEnded ? { ended: true } : {};
+    this.session.send({ type: 'subscribed', channel: this.channel, position, recovered, ...ended });
+  }
+
+  onEntry(entry: Entry): void {
+    this.session.sink.entry(entry, this.state !== 'live');
+  }
+
+  onGap(gap: Gap): void {
+    const position = formatPosition(gap.position);
+    this.session.send({ type: 'gap', channel: this.channel, reason: gap.reason, position });
+  }
+
+  onPosition(position: Position): void {
+    this.session.send({ type: 'position', channel: this.channel, position: formatPosition(position) });
+  }
+}
+
+export class Session {
+  readonly user: string;
+  readonly sink: SessionSink;
+  /** This node must serve the client, whatever the table says. */
+  mustRelay: boolean;
+  readonly #isPlaced: boolean;
+  readonly movable: SessionRequest['movable'];
+  readonly directUrlOf: SessionRequest['directUrlOf'];
+  /** When the client first connected, perhaps to another node, in milliseconds since 1970. */
+  readonly firstConnectedAt: number;
+  /** The application's `info` about the user, as JSON, or ''. */
+  readonly info: string;
+  readonly isHidden: boolean;
+  readonly isAnswered: boolean;
+  grants: Grants;
+  state: SessionState = 'waiting';
+  /** How often the client did not follow a `move` to `ignoredHomeNode`. After a few times it is served here. */
+  ignoredMoves = 0;
+  ignoredHomeNode = '';
+  /** A hash of what the client was last told to do if this node dies. */
+  toldFallbacks = 0;
+  hasPublished = false;
+  /** The client has answered a `move` with a ping, so it is not frozen. */
+  hasBegunMove = false;
+  /** Number of the client's publishes and queries without an answer. */
+  #unanswered = 0;
+  /** Those of them that are queries. */
+  #openQueries = 0;
+  /** Set once the session only waits for these answers. */
+  #closeWhenAnswered: (() => void) | null = null;
+  readonly #sessions: SessionHost;
+  /** Where to start in the user's own channel. */
+  readonly #ownAfter: After;
+  /** Readers of all channels except the user's own. null until there is one, because most sessions only read that channel. */
+  #readers: Map<string, SessionReader> | null = null;
+  #ownReader: SessionReader | null = null;
+
+  /** @throws HalodError `bad-position`: already here, because it may take long until the session is admitted */
+  constructor(sessions: SessionHost, sink: SessionSink, request: SessionRequest) {
+    this.#sessions = sessions;
+    this.sink = sink;
+    this.user = request.user;
+    this.grants = request.grants;
+    this.mustRelay = request.relay;
+    this.#isPlaced = request.isPlaced ?? false;
+    this.movable = request.movable;
+    this.directUrlOf = request.directUrlOf;
+    this.firstConnectedAt = request.firstConnectedAt;
+    this.info = request.info ?? '';
+    this.isHidden = request.hidden ?? false;
+    this.isAnswered = request.isAnswered ?? false;
+    this.#ownAfter = request.after ?? 'now';
+    parseAfter(this.#ownAfter);
+  }
+
+  get #parts(): SessionParts {
+    return this.#sessions.parts;
+  }
+
+  get mayRedirect(): boolean {
+    return !this.mustRelay && !this.#isPlaced;
+  }
+
+  /** The channel whose owner should serve this session; '' while it reads nothing. */
+  get homeChannel(): string {
+    if (this.user !== '') return `@${this.user}`;
+    return this.#readers?.keys().next().value ?? '';
+  }
+
+  send(message: ServerMessage): void {
+    this.sink.send(message);
+  }
+
+  open(now: number): void {
+    this.state = 'open';
+    this.send(this.#sessions.welcome(this));
+    if (this.user !== '') this.#subscribe(`@${this.user}`, this.#ownAfter, now);
+  }
+
+  /** `now` is only used if the session has subscriptions; otherwise it may be 0. */
+  close(code: number, reason: string, now: number): void {
+    if (this.state === 'closed') return;
+    for (const reader of this.readers()) this.#parts.feeds.deliverWaiting(reader);
+    this.sink.close(code, reason);
+    this.onClosed(now);
+  }
+
+  /** Answers the publishes and queries that have arrived, and then closes the session. Refuses further messages meanwhile. */
+  closeAfterAnswers(code: number, reason: string, now: number): void {
+    if (this.#unanswered === 0) this.close(code, reason, now);
+    else this.#closeWhenAnswered = () => this.close(code, reason, now);
+  }
+
+  #onAnswered(): void {
+    if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
+  }
+
+  /** `pollsAgain`: the session was that of a long-poll, whose client gets its answer. */
+  onClosed(now: number, pollsAgain = false): void {
+    if (this.state === 'closed') return;
+    this.#parts.slices.setTime(now);
+    const ending = pollsAgain ? 'answered' : this.state === 'moving' ? 'moved' : 'closed';
+    this.state = 'closed';
+    for (const reader of this.readers()) {
+      this.#parts.presence.onDisconnect(reader, now, ending);
+      this.#parts.feeds.detach(reader);
+    }
+    this.#readers = null;
+    this.#ownReader = null;
+    this.#sessions.remove(this);
+  }
+
+  readers(): SessionReader[] {
+    const others = this.#readers === null ? [] : [...this.#readers.values()];
+    return this.#ownReader === null ? others : [this.#ownReader, ...others];
+  }
+
+  /** Sets new permissions, from a new token or new decisions of the app. Ends subscriptions that they do not allow. */
+  regrant(grants: Grants): void {
+    this.grants = grants;
+    this.endForbidden();
+    this.#parts.core.requestFlush();
+  }
+
+  /** Ends subscriptions that the client is no longer allowed, with an error for each. */
+  endForbidden(): void {
+    for (const { channel } of this.readers()) {
+      if (this.#parts.permissions.maySubscribe(this, channel)) continue;
+      this.#endSubscription(channel);
+      this.send({ type: 'error', channel, error: this.#parts.permissions.refuseReading(this, channel).toBody() });
+    }
+  }
+
+  /** Ends the subscription with an error, or for '' all of them, except that to the user's own channel. */
+  unsubscribeByApp(which: string): void {
+    for (const channel of [...(this.#readers?.keys() ?? [])]) {
+      if (which !== '' && channel !== which) continue;
+      this.#endSubscription(channel);
+      const error = new HalodError('forbidden', 'unsubscribed by the application');
+      this.send({ type: 'error', channel, error: error.toBody() });
+    }
+  }
+
+  onMessage(message: ClientMessage, now: number): void {
+    // if the client's queue is full, it is about to be disconnected, but its last frame may ask for a thousand more histories
+    if (this.state === 'closed' || this.sink.full === true) return;
+    if (this.state === 'waiting') return this.#sessions.keepForLater(this, message);
+    this.#parts.slices.setTime(now);
+    try {
+      if (this.#closeWhenAnswered !== null) throw plainError('draining');
+      this.#handle(message, now);
+    } catch (error) {
+      if (!(error instanceof HalodError)) throw error;
+      this.refuse(message, error);
+    }
+    this.#parts.core.requestFlush();
+  }
+
+  #handle(message: ClientMessage, now: number): void {
+    switch (message.type) {
+      case 'connect':
+        // the upgrade request has already said who the client is, and opened the session; only `relay` and the position are new
+        this.mustRelay ||= message.relay === true;
+        if (message.after !== undefined && this.user !== '') this.#subscribe(`@${this.user}`, message.after, now);
+        return;
+      case 'subscribe':
+        this.#checkMayRead(message.channel);
+        return this.#subscribeWith(message.presence, message.channel, message.after ?? 'now', now);
+      case 'unsubscribe':
+        return this.#unsubscribe(message.channel);
+      case 'state': {
+        const reader = this.#readerOf(message.channel);
+        // if there is no subscription, the client already knows, because it got an error or the end of the channel
+        if (reader !== undefined) this.#parts.presence.setState(reader, stateText(message.state));
+        return;
+      }
+      case 'publish':
+        return this.#publish(message.ref, message.messages, now);
+      case 'history':
+        this.#checkMayRead(message.channel);
+        return this.#queryHistory(message, now);
+      case 'presence':
+        this.#checkMayRead(message.channel);
+        return this.#queryPresence(message, now);
+      case 'refresh':
+        // the transport verifies tokens and calls `regrant`
+        return;
+      case 'ping':
+        this.hasBegunMove = this.state === 'moving';
+        return this.send({ type: 'pong' });
+      default:
+        message satisfies never;
+    }
+  }
+
+  /** @throws HalodError `bad-channel`, `forbidden` */
+  #checkMayRead(channel: string): void {
+    checkChannel(channel);
+    const { permissions } = this.#parts;
+    if (!permissions.maySubscribe(this, channel)) throw permissions.refuseReading(this, channel);
+  }
+
+  /** Answers the message with an error. */
+  refuse(message: ClientMessage, error: HalodError): void {
+    const ref = 'ref' in message ? { ref: message.ref } : {};
+    const channel = 'channel' in message && typeof message.channel === 'string' ? { channel: message.channel } : {};
+    this.send({ type: 'error', ...ref, ...channel, error: error.toBody() });
+  }
+
+  #subscribe(channel: string, after: After, now: number): void {
+    const start = parseAfter(after);
+    const isFirst = this.homeChannel === '';
+    if (isFirst && !this.#sessions.place(this, channel, true)) return;
+    this.#endSubscription(channel);
+    const reader = new SessionReader(this, channel, start, now);
+    if (this.user !== '' && channel === `@${this.user}`) {
+      this.#ownReader = reader;
+    } else {
+      this.#readers ??= new Map();
+      const channelsMax = this.#parts.options.channelsPerSession ?? LIMITS.channelsPerSession;
+      if (this.#readers.size >= channelsMax) {
+        const why = `a connection may read at most ${channelsMax} channels (--client-channels), so not ${JSON.stringify(channel)}`;
+        throw this.#parts.permissions.refuseReading(this, channel, new HalodError('too-many', why));
+      }
+      this.#readers.set(channel, reader);
+    }
+    this.#parts.feeds.attach(reader);
+    this.#parts.presence.attach(reader);
+    if (isFirst) this.#parts.balance.onAnonymousReader(channel, now);
+  }
+
+  #subscribeWith(presence: PresenceRequest | undefined, channel: string, after: After, now: number): void {
+    const state = presence?.state === undefined ? '' : stateText(presence.state);
+    this.#subscribe(channel, after, now);
+    const reader = this.#readerOf(channel);
+    // a redirected client has no reader
+    if (presence === undefined || reader === undefined) return;
+    if (state !== '') this.#parts.presence.setState(reader, state, presence.ageMs);
+    this.#parts.presence.watch(reader, presence.known ?? '');
+  }
+
+  #unsubscribe(channel: string): void {
+    // this subscription must stay, because the node finds all connections of a user through it
+    if (channel === `@${this.user}`)
+      throw new HalodError('bad-request', 'you cannot unsubscribe from your own channel');
+    this.#endSubscription(channel);
+    this.send({ type: 'unsubscribed', channel });
+  }
+
+  #readerOf(channel: string): SessionReader | undefined {
+    return this.#ownReader?.channel === channel ? this.#ownReader : this.#readers?.get(channel);
+  }
+
+  /** A client that has published to a large room need not wait for its turn to see its own message. */
+  #deliverOwn(channel: string): void {
+    const reader = this.#readerOf(channel);
+    if (reader !== undefined) this.#parts.feeds.deliverWaiting(reader, EARLY_MESSAGES_MAX);
+  }
+
+  #endSubscription(channel: string): void {
+    const reader = this.#readerOf(channel);
+    if (reader === undefined) return;
+    this.#parts.feeds.deliverWaiting(reader);
+    // the client counts on an answer to each `subscribe`, even if its subscription never started
+    reader.confirmStart(EMPTY_POSITION, false, false);
+    this.#parts.presence.detach(reader);
+    const wasReading = this.#parts.feeds.detach(reader);
+    if (wasReading) this.sink.charge?.(ABANDONED_READ_COST);
+    if (reader === this.#ownReader) this.#ownReader = null;
+    else this.#readers?.delete(channel);
+  }
+
+  #queryHistory(m: Extract<ClientMessage, { type: 'history' }>, now: number): void {
+    const { ref, channel } = m;
+    const isGone = (): boolean => this.state === 'closed' || this.sink.full === true;
+    const mayContinue = (): boolean => !isGone() && this.sink.isInDebt !== true;
+    const answer: ResultCallback<HistoryResult> = (result) => {
+      if (isGone()) return;
+      if (this.sink.isInDebt === true) return this.refuse(m, rateError());
+      const { permissions } = this.#parts;
+      if (!permissions.maySubscribe(this, channel)) return this.refuse(m, permissions.refuseReading(this, channel));
+      if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
+      this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
+    };
+    const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
+    this.#query(answer, (done) =>
+      this.#parts.queries.history(channel, historyPlace(m), limit, done, now, { mayContinue }),
+    );
+  }
+
+  #queryPresence(m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
+    const { ref, channel } = m;
+    // one frame may hold a thousand requests
+    if (this.sink.isInDebt === true) throw rateError();
+    const answer: ResultCallback<PresenceResult> = (result) => {
+      if (this.state === 'closed') return;
+      if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
+      this.sink.charge?.(presenceCost(result.value));
+      const { members, count, anonymous } = result.value;
+      this.send({ type: 'presence', ref, users: members.map(({ user }) => user), count, members, anonymous });
+    };
+    this.#query(answer, (done) => this.#parts.presence.ask(channel, done, now));
+  }
+
+  /** @throws HalodError `too-many`, because otherwise one small frame could make nodes send each other gigabytes */
+  #query<T>(answer: ResultCallback<T>, send: (done: ResultCallback<T>) => void): void {
+    if (this.#openQueries >= LIMITS.queriesPerSession) {
+      throw new HalodError(
+        'too-many',
+        `a connection may have at most ${LIMITS.queriesPerSession} unanswered requests for history or presence`,
+      );
+    }
+    this.#openQueries++;
+    this.#unanswered++;
+    const onDone = (): void => {
+      this.#openQueries--;
+      this.#onAnswered();
+    };
+    try {
+      send((result) => {
+        answer(result);
+        onDone();
+      });
+    } catch (error) {
+      onDone();
+      throw error;
+    }
+  }
+
+  #publish(ref: number, items: readonly PublishItem[], now: number): void {
+    const channels = items.map(({ channel }) => channel);
+    const ports: BatchPorts = {
+      user: this.user,
+      grants: this.grants,
+      mayPublish: (channel) => this.#parts.permissions.mayPublish(this, channel),
+      publish: (request, at) => this.#parts.publishRouter.publish(request, at),
+      newId: this.#parts.core.newId,
+      refusalOf: (error) => {
+        if (error instanceof HalodError) return error;
+        throw error;
+      },
+      onAnswered: (results) => {
+        for (const channel of channels) this.#deliverOwn(channel);
+        if (this.state !== 'closed') this.send({ type: 'published', ref, results });
+        this.#onAnswered();
+      },
+    };
+    this.hasPublished = true;
+    this.#unanswered++;
+    publishBatch(items, ports, now);
+  }
+}
+
+/** '' for no state. @throws HalodError `too-large`, `bad-request` */
+function stateText(state: unknown): string {
+  return state === undefined ? '' : checkState(state);
+}

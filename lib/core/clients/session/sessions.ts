@@ -1,0 +1,218 @@
+/**
+ * All sessions of this node. Admits new ones or redirects them to their homes, and sends clients the URLs to use if this node
+ * dies. The rate of admissions is limited: if too many clients come at once, they wait in a queue, without an error.
+ */
+
+import { CLOSE } from '../../../base/errors.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import type { ClientMessage, ServerMessage } from '../../../wire/messages.js';
+import { hash32 } from '../../../wire/slot.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import { TokenBucket } from '../../runtime/token-bucket.js';
+import { closeIfRevoked } from '../access/enforcement.js';
+import { FairQueue } from './fair-queue.js';
+import { Session, type SessionHost, type SessionParts, SessionReader } from './session.js';
+import type { SessionRequest, SessionSink } from './types.js';
+
+export const SESSION_TIMES = {
+  /** How often waiting sessions are admitted. */
+  admitMs: 20,
+  /** The most clients that get new fallback URLs in one step. */
+  notifySessions: 100,
+  /** The most clients whose fallback URLs are checked in one step. */
+  checkSessions: 500,
+  /** The pause between two steps. */
+  notifyMs: 25,
+} as const;
+
+/** Number of messages that a client may send before its session is admitted. */
+const WAITING_MESSAGES_MAX = 256;
+/** Smaller changes of `spreadMs` are not worth a message. */
+const SPREAD_SLACK_MS = 50;
+
+export class Sessions implements SessionHost {
+  readonly admitted = new Set<Session>();
+  readonly parts: SessionParts;
+  readonly #admission: TokenBucket;
+  readonly #waiting = new FairQueue<Session, ClientMessage>();
+  /** Sessions that may need a `next` message: the new URLs to use if this node dies. */
+  #toNotify: Session[] = [];
+  #notifyAt = Number.POSITIVE_INFINITY;
+  /** The `spreadMs` in the last `next` messages. */
+  #announcedSpreadMs = 0;
+
+  constructor(parts: SessionParts) {
+    this.parts = parts;
+    const { sessionsPerSecond } = parts.options;
+    // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit
+    this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
+  }
+
+  get admissionQueueLength(): number {
+    return this.#waiting.size;
+  }
+
+  open(sink: SessionSink, request: SessionRequest, now: number): Session {
+    const session = new Session(this, sink, request);
+    if (closeIfRevoked(session, this.parts.permissions, now)) return session;
+    // this session missed a `refresh` that came after the app's decisions
+    if (this.parts.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
+    // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
+    const isPlacedNow = request.user !== '' || (this.parts.balance.isFull && request.grants.isApp !== true);
+    if (isPlacedNow && !this.place(session, '', false)) return session;
+    if (session.isAnswered || (this.#waiting.size === 0 && this.#admission.take(now))) {
+      this.#admit(session, now);
+    } else {
+      this.#waiting.add(session, request.user, request.address ?? '');
+    }
+    return session;
+  }
+
+  /** Keeps a message of a waiting session until it is admitted. */
+  keepForLater(session: Session, message: ClientMessage): void {
+    const messages = this.#waiting.messagesOf(session);
+    if (messages === null) return;
+    if (messages.length < WAITING_MESSAGES_MAX) messages.push(message);
+    else session.close(CLOSE.tooMany, 'too many messages before the connection was accepted', 0);
+  }
+
+  /** Closes the sessions that this node has now, because it leaves. */
+  *closeAll(): Work {
+    for (const session of [...this.admitted]) {
+      session.closeAfterAnswers(CLOSE.draining, 'this node is leaving', this.parts.slices.now);
+      yield COST.send;
+    }
+  }
+
+  remove(session: Session): void {
+    this.admitted.delete(session);
+    this.#waiting.delete(session);
+  }
+
+  /**
+   * Returns whether this node serves the client. If not, redirects or refuses it, and closes the session. `channel`: the first
+   * that it reads; '' if that is not known yet. `isAdmitted`: the session is already counted.
+   */
+  place(session: Session, channel: string, isAdmitted: boolean): boolean {
+    // the app on an embedded node needs no descriptor, and a poll that does not wait, or has its answer, ends at once
+    if (session.isHidden || session.isAnswered) return true;
+    const leaves = session.mayRedirect && !this.parts.options.relay ? 'freely' : 'never';
+    const place = this.parts.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
+    if (place === 'here') return true;
+    if (place === 'nowhere') {
+      session.close(CLOSE.tooMany, this.parts.balance.refusal().message, 0);
+    } else {
+      const reason = `${place.id} serves ${session.user === '' ? channel || 'this client' : `@${session.user}`}`;
+      session.send({ type: 'redirect', url: place.url, reason });
+      session.close(CLOSE.redirect, 'served by another node', 0);
+    }
+    return false;
+  }
+
+  welcome(session: Session): ServerMessage {
+    const [next, spreadMs] = [this.#fallbacksOf(session), this.spreadMs()];
+    session.toldFallbacks = hashOfFallbacks(next, spreadMs);
+    return {
+      type: 'connected',
+      node: this.parts.self,
+      url: this.parts.options.relay ? '' : this.parts.options.membership.url,
+      user: session.user,
+      iteration: this.parts.placement.table.iteration,
+      pingMs: TIMEOUTS.clientPingMs,
+      next,
+      spreadMs,
+      keys: true,
+    };
+  }
+
+  /** If this node dies, its clients should spread their reconnects over this time, to fit the budget of the other nodes. */
+  spreadMs(): number {
+    const successors = Math.max(1, this.parts.directory.alivePeers().length);
+    return Math.ceil((this.admitted.size / successors / this.parts.options.sessionsPerSecond) * 1_000);
+  }
+
+  /** Admitted and waiting sessions. */
+  all(): Session[] {
+    return [...this.admitted].concat([...this.#waiting]);
+  }
+
+  /** All sessions of a user, found through the readers of the user's own channel. */
+  ofUser(user: string): Session[] {
+    const sessions = [...this.#waiting].filter((session) => session.user === user);
+    for (const reader of this.parts.feeds.readersOf(`@${user}`)) {
+      if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
+    }
+    return sessions;
+  }
+
+  /** The table changed, so clients may need new URLs to connect to if this node dies. */
+  onTable(now: number): void {
+    this.#notifyAll(now);
+  }
+
+  nextWakeAt(now: number): number {
+    const admitAt = this.#waiting.size === 0 ? Number.POSITIVE_INFINITY : now + SESSION_TIMES.admitMs;
+    return Math.min(admitAt, this.#notifyAt);
+  }
+
+  tick(now: number): void {
+    while (this.#waiting.size > 0 && this.#admission.take(now)) {
+      const { session, messages } = this.#waiting.take()!;
+      try {
+        this.#admit(session, now);
+        for (const message of messages) session.onMessage(message, now);
+      } catch (error) {
+        if (session.sink.onUnexpectedError === undefined) throw error;
+        session.sink.onUnexpectedError(error);
+      }
+    }
+    if (now >= this.#notifyAt) this.#notifySome(now);
+  }
+
+  #notifySome(now: number): void {
+    const spreadMs = this.#announcedSpreadMs;
+    for (
+      let checked = 0, sent = 0;
+      checked < SESSION_TIMES.checkSessions && sent < SESSION_TIMES.notifySessions;
+      checked++
+    ) {
+      const session = this.#toNotify.pop();
+      if (session === undefined) break;
+      if (session.state !== 'open' || session.movable !== true) continue;
+      const next = this.#fallbacksOf(session);
+      const hash = hashOfFallbacks(next, spreadMs);
+      if (hash === session.toldFallbacks) continue;
+      session.toldFallbacks = hash;
+      session.send({ type: 'next', next, spreadMs });
+      sent++;
+    }
+    this.#notifyAt = this.#toNotify.length === 0 ? Number.POSITIVE_INFINITY : now + SESSION_TIMES.notifyMs;
+  }
+
+  #admit(session: Session, now: number): void {
+    this.admitted.add(session);
+    session.open(now);
+    // earlier clients got a shorter `spreadMs`; notify them once it has doubled
+    if (this.spreadMs() > 2 * this.#announcedSpreadMs + SPREAD_SLACK_MS) this.#notifyAll(now);
+  }
+
+  #notifyAll(now: number): void {
+    this.#announcedSpreadMs = this.spreadMs();
+    this.#toNotify = [...this.admitted];
+    this.#notifyAt = Math.min(this.#notifyAt, now + SESSION_TIMES.notifyMs);
+  }
+
+  #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {
+    const { directory, options } = this.parts;
+    if (options.relay && directUrlOf === undefined) return [];
+    const urls = directory.fallbackUrls(homeChannel, options.channels.copies);
+    return options.relay ? urls.map(directUrlOf!).filter(Boolean) : urls;
+  }
+}
+
+/** It changes with the URLs, and when `spreadMs` doubles. It is a small integer, which V8 keeps in the session itself. */
+function hashOfFallbacks(next: readonly string[], spreadMs: number): number {
+  let hash = Math.clz32(spreadMs + SPREAD_SLACK_MS);
+  for (const url of next) hash = hash32(url, hash);
+  return hash >> 1;
+}

@@ -1,0 +1,62 @@
+/** The clients of this node and of its peers at one moment, compared with the share that each should have by its weight. */
+import type { NodeId } from '../../../wire/ids.js';
+import type { Random } from '../../runtime/random.js';
+
+/** Differences between nodes that are not worth a redirect. */
+const TOLERANCE = { clients: 8, share: 0.03 } as const;
+
+export interface NodeLoad {
+  readonly id: NodeId;
+  readonly url: string;
+  readonly weight: number;
+  readonly clients: number;
+}
+
+export class Shares {
+  /** The clients of all these nodes. */
+  readonly total: number;
+  /** Clients that this node has beyond its share. */
+  readonly surplus: number;
+  /** How many more clients it has than the emptiest peer would at the same weight, in tolerances. */
+  readonly #lead: number;
+  /** The peers below their share. `upTo`: the clients that this one and those before it lack. */
+  readonly #lighter: { readonly peer: NodeLoad; readonly upTo: number }[] = [];
+  #lacking = 0;
+
+  /** With the weight 0, the peers share all clients. */
+  constructor(own: Pick<NodeLoad, 'clients' | 'weight'>, peers: readonly NodeLoad[]) {
+    const sumOf = (key: 'clients' | 'weight'): number => peers.reduce((sum, peer) => sum + peer[key], own[key]);
+    this.total = sumOf('clients');
+    const perWeight = this.total / sumOf('weight');
+    let emptiest = Number.POSITIVE_INFINITY;
+    for (const peer of peers) {
+      emptiest = Math.min(emptiest, peer.clients / peer.weight);
+      const lacks = perWeight * peer.weight - peer.clients;
+      if (lacks <= 0) continue;
+      this.#lacking += lacks;
+      this.#lighter.push({ peer, upTo: this.#lacking });
+    }
+    this.surplus = peers.length === 0 ? 0 : Math.floor(own.clients - perWeight * own.weight);
+    this.#lead = (own.clients - emptiest * own.weight) / Shares.toleranceAt(own.clients);
+  }
+
+  static toleranceAt(clients: number): number {
+    return Math.max(TOLERANCE.clients, TOLERANCE.share * clients);
+  }
+
+  /** New readers of a crowd should go to other nodes. */
+  get isAboveShare(): boolean {
+    return this.surplus > 0 && this.#lead > 1;
+  }
+
+  /** Readers that are connected should move. The margin is wider, so that redirects alone never lead to moves. */
+  get isFarAboveShare(): boolean {
+    return this.surplus > 0 && this.#lead > 2;
+  }
+
+  /** A peer below its share: the more it lacks, the likelier. */
+  draw(random: Random): NodeLoad | undefined {
+    const at = random.next() * this.#lacking;
+    return this.#lighter.find(({ upTo }) => at <= upTo)?.peer;
+  }
+}

@@ -1,0 +1,107 @@
+/**
+ * The wall clock of the cluster. It orders messages and decides how old they are. A machine's wall clock may be hours off, or be
+ * set while the node runs. So the cluster clock follows it only while the two differ by less than a second. Nodes also compare
+ * their cluster clocks, and one that is a second or more away from the median is set to it. Slow round trips do not count.
+ */
+import type { NodeId } from '../../wire/ids.js';
+import type { RoutingMessage } from '../../wire/peer/routing.js';
+
+type TimeMessage = Extract<RoutingMessage, { type: 'time' }>;
+
+/** A clock that is this far off is wrong. Smaller differences come from network delay, or from a clock that is being adjusted. */
+const WRONG_BY_MS = 1_000;
+const ROUND_TRIP_MAX_MS = 500;
+
+interface PeerClock {
+  /** When the peer sent its last time message, by its monotonic clock, and when that arrived, by this node's. */
+  sentAt: number;
+  receivedAt: number;
+  /** How far the peer's cluster time is ahead of this node's; undefined until it has answered quickly enough. */
+  aheadMs: number | undefined;
+}
+
+export class ClusterClock {
+  readonly #wallNow: () => number;
+  /** The cluster's time minus this node's monotonic clock; null before the first use. */
+  #offsetMs: number | null = null;
+  #beganAt = Number.POSITIVE_INFINITY;
+  readonly #peers = new Map<NodeId, PeerClock>();
+
+  constructor(wallNow: () => number) {
+    this.#wallNow = wallNow;
+  }
+
+  /** The cluster's time, in ms since 1970. */
+  at(now: number): number {
+    this.#offsetMs ??= this.#wallNow() - now;
+    return this.#offsetMs + now;
+  }
+
+  /** What the peer's cluster clock shows, as far as this node has measured that. */
+  atPeer(peer: NodeId, now: number): number {
+    return this.at(now) + (this.#peers.get(peer)?.aheadMs ?? 0);
+  }
+
+  /** When the first node started of which this one has heard, directly or not; 0 if one has restored a history. */
+  get beganAt(): number {
+    return this.#beganAt;
+  }
+
+  lowerBeganAt(time: number): void {
+    this.#beganAt = Math.min(this.#beganAt, Math.floor(time));
+  }
+
+  /** This clock was compared with at least one peer's, so it no longer depends on this node alone. */
+  get wasCompared(): boolean {
+    for (const { aheadMs } of this.#peers.values()) if (aheadMs !== undefined) return true;
+    return false;
+  }
+
+  /** How far the clock of a peer is ahead of this one, at most. One that is further off is about to be corrected. */
+  get aheadMs(): number {
+    const known = [...this.#peers.values()].map(({ aheadMs }) => aheadMs ?? 0);
+    return Math.min(WRONG_BY_MS, Math.max(0, ...known));
+  }
+
+  /** Follows this machine's wall clock while that is less than a second away. Call it before `at` is asked about another time. */
+  tick(now: number): void {
+    const wall = this.#wallNow();
+    if (Math.abs(wall - this.at(now)) < WRONG_BY_MS) this.#offsetMs = wall - now;
+  }
+
+  messageFor(peer: NodeId, now: number): TimeMessage {
+    const clock = this.#peers.get(peer);
+    const beganAt = Math.min(this.#beganAt, Math.floor(this.at(now)));
+    const echo =
+      clock === undefined ? null : { sentAt: clock.sentAt, heldMs: Math.round(now - clock.receivedAt), beganAt };
+    return { type: 'time', sentAt: Math.round(now), time: Math.round(this.at(now)), echo };
+  }
+
+  /** Returns whether the peer needs an answer to compare clocks. */
+  onMessage(peer: NodeId, { sentAt, time, echo }: TimeMessage, now: number): boolean {
+    const previous = this.#peers.get(peer);
+    const roundTripMs = echo === null ? Number.POSITIVE_INFINITY : now - echo.sentAt - echo.heldMs;
+    // −1, because nodes round the times that they send
+    const isQuick = roundTripMs >= -1 && roundTripMs <= ROUND_TRIP_MAX_MS;
+    const aheadMs = isQuick ? time + roundTripMs / 2 - this.at(now) : previous?.aheadMs;
+    this.#peers.set(peer, { sentAt, receivedAt: now, aheadMs });
+    if (echo !== null) this.lowerBeganAt(echo.beganAt);
+    if (isQuick) this.#adjustToMedian(now);
+    return echo === null || previous === undefined;
+  }
+
+  forget(peer: NodeId): void {
+    this.#peers.delete(peer);
+  }
+
+  #adjustToMedian(now: number): void {
+    const compared = [...this.#peers.values()].filter(({ aheadMs }) => aheadMs !== undefined);
+    // 0: this node's own clock is not ahead of itself
+    const sorted = [0, ...compared.map(({ aheadMs }) => aheadMs!)].sort((a, b) => a - b);
+    // of two middle values take the lower one, because a clock that is behind deletes no message too early
+    const median = sorted[(sorted.length - 1) >> 1]!;
+    if (Math.abs(median) < WRONG_BY_MS) return;
+    this.#offsetMs = this.at(now) - now + median;
+    for (const peer of compared) peer.aheadMs! -= median;
+  }
+}

@@ -1,0 +1,24 @@
+/** Changes of members and tables as a node sees them. Nodes log these events, and the simulator checks them. */
+import type { NodeId } from '../../wire/ids.js';
+import type { MemberState } from './membership/types.js';
+
+export type ClusterEvent =
+  /** `from` is undefined for a member that was not known before. */
+  | {
+      readonly type: 'member';
+      readonly id: NodeId;
+      readonly from: MemberState | undefined;
+      readonly to: MemberState;
+      readonly because: string;
+    }
+  | { readonly type: 'table'; readonly iteration: string; readonly members: number };
+
+/** The event as a log line. */
+export function describeEvent(event: ClusterEvent): string {
+  switch (event.type) {
+    case 'member':
+      return `${event.id} ${event.from ?? 'new'} → ${event.to}: ${event.because}`;
+    case 'table':
+      return `iteration ${event.iteration}: ${event.members} members`;
+  }
+}

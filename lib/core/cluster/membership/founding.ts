@@ -1,0 +1,160 @@
+/**
+ * Decides when a node that has just started may leave the state `joining`: when it has the same view of a running
+ * cluster as a peer, or when it may start a new cluster. Nodes that start together with the same seeds must form one
+ * cluster, and a node that is merely cut off must not start a cluster of its own. So a new cluster is started
+ *
+ * - by more than half of the expected nodes (the seeds, or the members saved before the restart, whichever are more), once
+ *   their number has not changed for a moment and another node has the same view. In a partition, two groups can both do
+ *   this, because nodes that are not seeds count too;
+ * - by two or more nodes, if the others stay away for `MAJORITY_WAIT_MS`;
+ * - by one node, only if it expects no others, or if the operator has set `--bootstrap`.
+ *
+ * If a partition has led to two clusters, they merge when it heals. Three things hold a node back:
+ *
+ * - Seeds that reject it belong to a running cluster. Unless they are a minority, a second cluster needs `--bootstrap`.
+ * - A seed runs a release that cannot work with this one. Two clusters would then share the same clients and never merge.
+ * - The node has left its cluster, so its history may be outdated. It waits for the members that stayed, or for `--bootstrap`.
+ */
+import type { MemberRecord } from '../../../wire/peer/membership.js';
+import type { Gossip } from './gossip.js';
+import { expectedMembers, expectsNoOthers, type SavedMembership } from './memory.js';
+import type { MembershipOptions } from './options.js';
+import type { DialFailure } from './types.js';
+import type { MemberEntry, MembershipView } from './view.js';
+
+/** How long a node searches for others before it starts a cluster alone. */
+const SEARCH_MS = 3_000;
+/** How long a group that is not a majority waits to become one. */
+const MAJORITY_WAIT_MS = 15_000;
+
+const NOTHING_SAVED: SavedMembership = { members: [], hasLeft: false };
+
+type SeedState = 'untried' | 'answered' | DialFailure;
+
+export interface FoundingParts {
+  readonly view: MembershipView;
+  readonly self: MemberEntry;
+  readonly gossip: Gossip;
+  isAuthentic(record: MemberRecord): boolean;
+}
+
+export class Founding {
+  readonly #parts: FoundingParts;
+  readonly #saved: SavedMembership;
+  readonly #expected: readonly MemberRecord[];
+  readonly #bootstrap: boolean;
+  /** A group may start a cluster only if its size has not changed for this long, twice the normal time for an answer. */
+  readonly #quietMs: number;
+  readonly #seeds = new Map<string, SeedState>();
+  /** Includes this node's own URL, if the operator has listed it. */
+  readonly #seedCount: number;
+  /** When this node started, plus the length of all stalls since, because a blocked node cannot meet others. */
+  #startedAt = 0;
+  /** When the first other node was met. */
+  #metAt = Number.POSITIVE_INFINITY;
+  /** The number of live members, including this node, and when it last changed. */
+  #size = 1;
+  #sizeChangedAt = 0;
+
+  constructor(options: MembershipOptions, parts: FoundingParts) {
+    this.#parts = parts;
+    this.#saved = options.savedMembership ?? NOTHING_SAVED;
+    this.#expected = expectedMembers(this.#saved);
+    this.#bootstrap = options.bootstrap ?? false;
+    this.#quietMs = 2 * options.timing.probeTimeoutMs;
+    this.#seedCount = options.seeds.length + (options.omitsOwnSeed ? 1 : 0);
+    for (const seed of options.seeds) this.#seeds.set(seed, 'untried');
+  }
+
+  start(now: number): void {
+    this.#startedAt = now;
+  }
+
+  /** The event loop was blocked for this long. */
+  extendDeadlines(ms: number): void {
+    this.#startedAt += ms;
+    this.#metAt += ms;
+    this.#sizeChangedAt += ms;
+  }
+
+  onSeedAnswered(seed: string | undefined): void {
+    if (seed !== undefined && this.#seeds.has(seed)) this.#seeds.set(seed, 'answered');
+  }
+
+  onDialFailed(seed: string, why: DialFailure): void {
+    if (this.#seeds.has(seed)) this.#seeds.set(seed, why);
+  }
+
+  /**
+   * True once this node knows a running cluster, or may start one. Call it repeatedly until then. `agreedAt` is when another
+   * node last had the same view.
+   */
+  mayFinishJoining(agreedAt: number | undefined, now: number): boolean {
+    if (agreedAt !== undefined && this.#clusterExists) return true;
+    const size = this.#parts.view.liveCount;
+    if (size !== this.#size) this.#sizeChangedAt = now;
+    this.#size = size;
+    if (this.#countSeeds('incompatible') > 0 || this.#mayBeOutdated) return false;
+    if (size === 1) return this.#mayStartAlone(now);
+    this.#metAt = Math.min(this.#metAt, now);
+    const isViewStable =
+      agreedAt !== undefined && agreedAt >= this.#sizeChangedAt && now - this.#sizeChangedAt >= this.#quietMs;
+    if (!isViewStable) return false;
+    if (this.#isRejected) return this.#bootstrap && now - this.#startedAt >= SEARCH_MS;
+    return size * 2 > this.#expectedCount || now - this.#metAt >= MAJORITY_WAIT_MS;
+  }
+
+  /**
+   * Called when this node becomes alive. If it starts a new cluster, saved members that have not come back are added as failed,
+   * so that they stay in the table.
+   */
+  restoreFormerMembers(now: number): void {
+    if (this.#saved.hasLeft || this.#clusterExists) return;
+    const { view, self, gossip } = this.#parts;
+    for (const record of this.#saved.members) {
+      if (view.get(record.id) || !this.#parts.isAuthentic(record)) continue;
+      if (view.merge(record, now, 'remembered') !== 'newer') continue;
+      const { id, generation, incarnation } = record;
+      view.fail(view.get(id)!, { generation, incarnation }, self.id, now, 'has not come back');
+      gossip.addRecord(id, now);
+      gossip.addClaim(id, now);
+    }
+  }
+
+  #mayStartAlone(now: number): boolean {
+    if (expectsNoOthers([...this.#seeds.keys()], this.#saved)) return true;
+    if (now - this.#startedAt < SEARCH_MS) return false;
+    return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);
+  }
+
+  /** The number of expected nodes, including this one. Saved members with the same URL were one machine. */
+  get #expectedCount(): number {
+    const { url } = this.#parts.self.record;
+    const otherSeeds = [...this.#seeds].filter(([seed, state]) => seed !== url && state !== 'self');
+    return 1 + Math.max(otherSeeds.length, new Set(this.#expected.map((member) => member.url)).size);
+  }
+
+  /**
+   * Whether at least half of the seeds reject this node. A minority may be unrelated nodes that have taken over a seed's address.
+   */
+  get #isRejected(): boolean {
+    const rejecting = this.#countSeeds('rejected');
+    return rejecting > 0 && rejecting * 2 >= this.#seedCount;
+  }
+
+  /** Whether a member that stayed when this node left is still away. */
+  get #mayBeOutdated(): boolean {
+    if (!this.#saved.hasLeft || this.#bootstrap) return false;
+    return this.#expected.some(({ id }) => !this.#parts.view.get(id)?.live);
+  }
+
+  #countSeeds(state: SeedState): number {
+    return [...this.#seeds.values()].filter((other) => other === state).length;
+  }
+
+  /** Whether another live member has finished joining. */
+  get #clusterExists(): boolean {
+    const { view, self } = this.#parts;
+    return view.entries.some((entry) => entry !== self && entry.live && entry.record.state !== 'joining');
+  }
+}

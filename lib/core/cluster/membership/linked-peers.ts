@@ -1,0 +1,41 @@
+/** The peers with an open link. Gossip gets them in random order. */
+import type { NodeId } from '../../../wire/ids.js';
+import { type Random, shuffle } from '../../runtime/random.js';
+
+export class LinkedPeers {
+  readonly #index = new Map<NodeId, number>();
+  readonly #peers: NodeId[] = [];
+  /** Peers that `next` returns before it starts again. */
+  #remaining: NodeId[] = [];
+
+  has(peer: NodeId): boolean {
+    return this.#index.has(peer);
+  }
+
+  get peers(): readonly NodeId[] {
+    return this.#peers;
+  }
+
+  add(peer: NodeId): void {
+    if (this.#index.has(peer)) return;
+    this.#index.set(peer, this.#peers.length);
+    this.#peers.push(peer);
+  }
+
+  delete(peer: NodeId): void {
+    const at = this.#index.get(peer);
+    if (at === undefined) return;
+    const last = this.#peers.pop() as NodeId;
+    this.#index.delete(peer);
+    if (last === peer) return;
+    this.#peers[at] = last;
+    this.#index.set(last, at);
+  }
+
+  /** Returns each peer once, then starts again in a new random order, so that consecutive gossip rounds reach different peers. */
+  next(random: Random): NodeId | undefined {
+    for (let id = this.#remaining.pop(); id !== undefined; id = this.#remaining.pop()) if (this.has(id)) return id;
+    this.#remaining = shuffle([...this.#peers], random);
+    return this.#remaining.pop();
+  }
+}

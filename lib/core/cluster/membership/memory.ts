@@ -1,0 +1,103 @@
+/**
+ * The other members of the cluster, which a node stores for its next start. Otherwise the first node back after an outage
+ * would believe that it is alone.
+ */
+import { Packr, Unpackr } from 'msgpackr';
+import { LIMITS } from '../../../base/limits.js';
+import type { NodeId } from '../../../wire/ids.js';
+import { type MemberRecord, packRecord, unpackRecord } from '../../../wire/peer/membership.js';
+import type { Member } from './types.js';
+
+const MAGIC = 'halod members 1';
+
+export interface SavedMembership {
+  /** Members whose record says `draining` are not expected back, but may hold history that this node lacks. */
+  readonly members: readonly MemberRecord[];
+  /** This node left the cluster before it stopped. If members stayed, they may have newer history than this node. */
+  readonly hasLeft: boolean;
+}
+
+/** The members for which a node waits after its restart. */
+export function expectedMembers(saved: SavedMembership | null): readonly MemberRecord[] {
+  return saved?.members.filter(({ state }) => state !== 'draining') ?? [];
+}
+
+/** Whether the node has no other node to wait for, and so may start a cluster at once. */
+export function expectsNoOthers(seeds: readonly string[], saved: SavedMembership | null): boolean {
+  return seeds.length === 0 && expectedMembers(saved).length === 0;
+}
+
+export function leavingMembers(saved: SavedMembership | null): readonly MemberRecord[] {
+  return saved?.members.filter(({ state }) => state === 'draining') ?? [];
+}
+
+/**
+ * Decides which members to store. Failed ones are included, because in an outage the last node to die has seen all others fail.
+ */
+export class MemberMemory {
+  readonly #self: NodeId;
+  readonly #copies: number;
+  /**
+   * Members that are draining, or that left while this node was draining. If all nodes stop together, each keeps its own history.
+   */
+  readonly #leaving = new Map<NodeId, MemberRecord>();
+  /** The generations of the members that were leaving when the previous process stopped. */
+  readonly #leftBefore: ReadonlyMap<NodeId, number>;
+  /** What was stored last, as text to compare. */
+  #stored = '';
+
+  constructor(self: NodeId, copies: number, saved: SavedMembership | null) {
+    this.#self = self;
+    this.#copies = copies;
+    this.#leftBefore = new Map(leavingMembers(saved).map(({ id, generation }) => [id, generation]));
+  }
+
+  /**
+   * Whether the member was leaving when this node's previous process stopped. Such a member stays in the table for its
+   * history, but is not cut off, so it does not count for `--when-short`.
+   */
+  hasStoppedWithPreviousProcess({ id, record }: Member): boolean {
+    return this.#leftBefore.get(id) === record.generation;
+  }
+
+  /** Another member has a new state. `isDraining`: this node is draining. */
+  onTransition(record: MemberRecord, to: Member['state'], isDraining: boolean): void {
+    if (record.state === 'draining' && to !== 'forgotten') this.#leaving.set(record.id, record);
+    else if (to !== 'left' || !isDraining) this.#leaving.delete(record.id);
+  }
+
+  /** What to store now; null if that has not changed. */
+  takeChange(members: readonly Member[], hasLeft: boolean): SavedMembership | null {
+    const staying = members.filter(({ id, record }) => id !== this.#self && record.state === 'alive');
+    const saved = this.#withLeaving({ members: staying.map(({ record }) => record), hasLeft });
+    const text = `${saved.hasLeft} ${saved.members.map((m) => `${m.id} ${m.generation} ${m.url} ${m.state}`).join()}`;
+    if (text === this.#stored) return null;
+    this.#stored = text;
+    return saved;
+  }
+
+  /** Adds the leaving members, unless this node has a copy of every slot, or has handed its history to members that stay. */
+  #withLeaving(staying: SavedMembership): SavedMembership {
+    const members = [...staying.members, ...this.#leaving.values()];
+    const holdsAll = members.length < this.#copies;
+    const hasHandedOver = staying.hasLeft && staying.members.length > 0;
+    return holdsAll || hasHandedOver ? staying : { members, hasLeft: false };
+  }
+}
+
+const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
+const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
+
+export function encodeSavedMembership({ members, hasLeft }: SavedMembership): Uint8Array {
+  return new Uint8Array(packr.pack([MAGIC, hasLeft, members.map(packRecord)]));
+}
+
+/** @throws Error if the bytes do not come from `encodeSavedMembership` */
+export function decodeSavedMembership(bytes: Uint8Array): SavedMembership {
+  const value: unknown = unpackr.unpack(bytes);
+  if (!Array.isArray(value) || value.length !== 3) throw new Error('not a list of members');
+  const [magic, hasLeft, members] = value as unknown[];
+  if (magic !== MAGIC || typeof hasLeft !== 'boolean') throw new Error('not a list of members');
+  if (!Array.isArray(members) || members.length > LIMITS.membersMax) throw new Error('not a list of members');
+  return { members: members.map(unpackRecord), hasLeft };
+}

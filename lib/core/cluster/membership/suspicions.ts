@@ -1,0 +1,384 @@
+/**
+ * All current suspicions. A suspicion begins with an unanswered probe or with a claim of another node. Its timeout shortens as
+ * other nodes confirm it. It ends with a newer record of the member, or when the member is declared failed. Two rules
+ * hold: a member gets time to answer, unless its address refuses connections; and a node that may itself be at fault
+ * waits until others suspect the member too.
+ */
+import type { NodeId } from '../../../wire/ids.js';
+import type { Claim, MembershipMessage } from '../../../wire/peer/membership.js';
+import type { Random } from '../../runtime/random.js';
+import type { Gossip } from './gossip.js';
+import type { LocalHealth } from './local-health.js';
+import type { Neighbours } from './neighbours.js';
+import type { MembershipTiming } from './options.js';
+import type { Prober } from './prober.js';
+import type { Reaper } from './reaper.js';
+import { compareVersions, type RecordVersion } from './record.js';
+import { Suspicion, type SuspicionTimeout } from './suspicion.js';
+import { SuspicionDeadlines } from './suspicion-deadlines.js';
+import type { MemberEntry, MembershipView } from './view.js';
+
+/** After this many members in a row have not answered, a node suspects that it is itself isolated. */
+const ISOLATED_AFTER = 3;
+/** At this health score or above (0 is healthy), a node declares a member failed only if others suspect it too. */
+const UNHEALTHY_SCORE = 2;
+/** The number of other nodes that must then suspect the member. */
+const CONFIRMERS_WHEN_UNHEALTHY = 2;
+/** If a member refuted suspicions in the last minute, up to this many more probes must fail before it is suspected again. */
+const EXTRA_PROBES_MAX = 5;
+const FLAPPING_WINDOW_MS = 60_000;
+/** Confirmations are collected for this share of `suspicionMinMs` before they are gossiped. */
+const COLLECTED_SHARE = 0.25;
+
+export interface SuspicionsPorts {
+  send(to: NodeId, message: MembershipMessage): void;
+  close(peer: NodeId): void;
+  readonly random: Random;
+}
+
+/** The other parts of the membership that suspicions depend on. */
+export interface SuspicionsParts {
+  readonly view: MembershipView;
+  readonly self: MemberEntry;
+  readonly health: LocalHealth;
+  readonly neighbours: Neighbours;
+  readonly prober: Prober;
+  readonly gossip: Gossip;
+  readonly reaper: Reaper;
+}
+
+export class Suspicions {
+  readonly #timing: MembershipTiming;
+  readonly #view: MembershipView;
+  readonly #self: MemberEntry;
+  readonly #health: LocalHealth;
+  readonly #neighbours: Neighbours;
+  readonly #prober: Prober;
+  readonly #gossip: Gossip;
+  readonly #reaper: Reaper;
+  readonly #ports: SuspicionsPorts;
+  dueAt = Number.POSITIVE_INFINITY;
+  readonly #deadlines = new SuspicionDeadlines();
+
+  constructor(timing: MembershipTiming, parts: SuspicionsParts, ports: SuspicionsPorts) {
+    this.#timing = timing;
+    this.#view = parts.view;
+    this.#self = parts.self;
+    this.#health = parts.health;
+    this.#neighbours = parts.neighbours;
+    this.#prober = parts.prober;
+    this.#gossip = parts.gossip;
+    this.#reaper = parts.reaper;
+    this.#ports = ports;
+  }
+
+  onClaim(from: NodeId, claim: Claim, now: number): void {
+    const entry = this.#view.get(claim.id);
+    // Only a record creates a member, so a claim about an unknown one is ignored.
+    if (!entry) return;
+    if (compareVersions(claim, entry.record) > 0) {
+      // Only the member itself can raise its incarnation, so get its new record before believing a claim about it.
+      this.#ports.send(from, { type: 'want', ids: [claim.id] });
+      return;
+    }
+    if (claim.kind === 'forgotten' && this.#reaper.mayForget(entry, claim)) {
+      this.#reaper.forget(entry, claim, now);
+      return;
+    }
+    if (!this.#view.canBeSuspected(entry, claim)) return;
+    const acceptsVerdict = this.#isJoining || entry.suspicion?.wasSuspectedAtJoin;
+    if (acceptsVerdict && claim.kind === 'failed') {
+      this.declareFailed(entry, claim, claim.reporters[0] as NodeId, now, 'declared failed by other nodes');
+      return;
+    }
+    const current = entry.suspicion;
+    if (current && compareVersions(claim, current.version) < 0) return;
+    const suspicion = current && compareVersions(claim, current.version) === 0 ? current : this.#suspect(entry, now);
+    // A new suspicion, refusal or verdict is passed on at once. Further reporters of a suspicion are first collected.
+    let isUrgent = suspicion !== current;
+    let hasNewReporters = false;
+    for (const reporter of claim.reporters) {
+      if (reporter === claim.id) continue;
+      if (suspicion.addReporter(reporter)) {
+        hasNewReporters = true;
+        suspicion.reportedAt = now;
+      }
+      if (claim.kind === 'refused' && suspicion.addRefusal(reporter)) isUrgent = true;
+    }
+    if (claim.kind === 'failed' || claim.kind === 'forgotten') {
+      if (!suspicion.failedElsewhere) isUrgent = true;
+      suspicion.failedElsewhere = true;
+      if (claim.kind === 'forgotten') suspicion.nextState = 'forgotten';
+    }
+    if (isUrgent) this.#gossip.addClaim(entry.id, now);
+    else if (hasNewReporters) this.#gossipConfirmations(entry, suspicion, now);
+    this.#evaluate(entry, suspicion, now, isUrgent || hasNewReporters);
+    if (suspicion === current || !entry.suspicion) return;
+    // On the first claim, probe the member as well, so that a true claim is soon confirmed and a false one refuted.
+    if (claim.kind !== 'suspect' || this.#shouldProbe(entry)) this.#prober.probeNow(entry, now);
+  }
+
+  /** A probe got no answer, neither directly nor through helpers. */
+  onProbeFailed(entry: MemberEntry, now: number): void {
+    if (!entry.live || !this.#view.canBeSuspected(entry, entry.record)) return;
+    if (!entry.suspicion && entry.missedProbes <= this.#extraProbesFor(entry, now)) {
+      this.#prober.probeNow(entry, now);
+      return;
+    }
+    const current = entry.suspicion;
+    const suspicion = current ?? this.#suspect(entry, now);
+    const isNewReporter = suspicion.addReporter(this.#self.id);
+    if (!isNewReporter) return;
+    if (current) this.#gossipConfirmations(entry, suspicion, now);
+    else this.#gossip.addClaim(entry.id, now);
+    this.notifySuspect(entry);
+    this.#evaluate(entry, suspicion, now);
+  }
+
+  /**
+   * The member's address refuses connections. This is strong evidence, and enough once a second node reports the same. If
+   * all other members refuse, there is no second node, and this node decides alone: it cannot be cut off, since a refusal
+   * is an answer.
+   */
+  onConnectionRefused(entry: MemberEntry, now: number): void {
+    if (!entry.live || !this.#view.canBeSuspected(entry, entry.record)) return;
+    const suspicion = entry.suspicion ?? this.#suspect(entry, now);
+    if (suspicion.refusedHere) return;
+    suspicion.refusedHere = true;
+    suspicion.addReporter(this.#self.id);
+    suspicion.addRefusal(this.#self.id);
+    this.#gossip.addClaim(entry.id, now);
+    this.#evaluate(entry, suspicion, now);
+    const refusing = [...this.#view.suspects].filter((suspect) => suspect.suspicion?.refusedHere);
+    if (refusing.length < this.#view.liveCount - 1) return;
+    for (const suspect of refusing)
+      this.declareFailed(suspect, suspect.record, this.#self.id, now, 'refuses connections, as do all others');
+  }
+
+  /** An answer does not end the suspicion: the suspect must refute the claim, so it gets the claim again, and time to do so. */
+  onProbeAnswered(entry: MemberEntry, now: number): void {
+    this.#restart(entry.suspicion, now);
+    this.notifySuspect(entry);
+  }
+
+  /**
+   * A member answered, after `unreached` members in a row had not. Suspects whose time is up, but which this node has not yet
+   * declared failed, are probed once more. If it was isolated, all suspects get more time, and the claims are sent again.
+   */
+  onContactRestored(unreached: number, now: number): void {
+    const wasIsolated = this.#isIsolated(unreached);
+    if (!wasIsolated && !this.#deadlines.hasPostponed) return;
+    for (const entry of this.#view.suspects) {
+      const { suspicion } = entry;
+      if (suspicion?.postponed) this.#prober.probeNow(entry, now);
+      if (!wasIsolated) continue;
+      // only once, because on the small side of a partition the few reachable members answer again and again
+      if (!suspicion || suspicion.restartedAfterIsolation) continue;
+      suspicion.restartedAfterIsolation = true;
+      this.#restart(suspicion, now);
+      this.#gossip.addConfirmations(entry.id, now, now);
+    }
+  }
+
+  /** Lifeguard's buddy rule: notify the suspect first. */
+  notifySuspect(entry: MemberEntry): void {
+    const claim = this.claimOf(entry.id);
+    if (claim) this.#ports.send(entry.id, { type: 'news', records: [], claims: [claim] });
+  }
+
+  /**
+   * The first message on a new link: this node's record and its claim against the peer, if any. If this node knows a later
+   * generation of the peer than `generation`, it also sends that record, so that the outdated process notices.
+   */
+  greeting(peer: NodeId, generation = Number.POSITIVE_INFINITY): MembershipMessage {
+    const records = [this.#self.record];
+    const known = this.#view.recordOf(peer);
+    if (known && known.generation > generation) records.push(known);
+    const claim = this.claimOf(peer);
+    return { type: 'news', records, claims: claim ? [claim] : [] };
+  }
+
+  /** This node's claim about a member, or that of other nodes if they have already declared it failed. */
+  claimOf(id: NodeId): Claim | undefined {
+    const entry = this.#view.get(id);
+    if (!entry) {
+      const tombstone = this.#view.tombstones.get(id);
+      if (!tombstone) return undefined;
+      const { generation, incarnation } = tombstone;
+      return { kind: 'forgotten', id, generation, incarnation, reporters: [this.#self.id] };
+    }
+    const { suspicion, failed } = entry;
+    if (failed && entry.state === 'failed') {
+      const { generation, incarnation } = failed;
+      return { kind: 'failed', id, generation, incarnation, reporters: [entry.failedBy ?? this.#self.id] };
+    }
+    if (!suspicion) return undefined;
+    const { reporters, refusedBy } = suspicion;
+    const { generation, incarnation } = suspicion.version;
+    if (suspicion.failedElsewhere) return { kind: suspicion.nextState, id, generation, incarnation, reporters };
+    // an address may refuse once and then fall silent, so nodes whose probes merely time out must still confirm the suspicion
+    const hasTimedOutHere = !suspicion.refusedHere && reporters.includes(this.#self.id);
+    if (refusedBy.length > 0 && !hasTimedOutHere)
+      return { kind: 'refused', id, generation, incarnation, reporters: refusedBy };
+    return { kind: 'suspect', id, generation, incarnation, reporters };
+  }
+
+  /** Moves all deadlines by the time for which this node's event loop was blocked. */
+  extendDeadlines(ms: number): void {
+    for (const entry of this.#view.suspects) entry.suspicion?.extend(ms);
+    this.dueAt += ms;
+    this.#deadlines.invalidate();
+  }
+
+  tick(now: number): void {
+    this.dueAt = this.#deadlines.checkDue(
+      now,
+      () => this.#confirmationsNeeded,
+      (entry, suspicion) => this.#evaluateDue(entry, suspicion, now),
+    );
+  }
+
+  /** Declares the member failed if its time is up. Returns when to evaluate the suspicion again. */
+  #evaluateDue(entry: MemberEntry, suspicion: Suspicion, now: number): number {
+    // a node that has left gets no more gossip, and handing over its history may saturate the link, so a silent peer may be fine
+    if (this.#self.record.state === 'left') return Number.POSITIVE_INFINITY;
+    suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
+    if (now >= suspicion.deadline && this.#needsMoreEvidence(suspicion) && now < this.#postponedUntil(suspicion)) {
+      suspicion.postponed = true;
+      suspicion.deadline = Math.min(now + this.#timing.probeIntervalMs, this.#postponedUntil(suspicion));
+    }
+    if (now < suspicion.deadline) return this.#probeBeforeDeadline(entry, suspicion, now);
+    this.declareFailed(entry, suspicion.version, suspicion.reporters[0] as NodeId, now, 'no answer in time');
+    return Number.POSITIVE_INFINITY;
+  }
+
+  declareFailed(entry: MemberEntry, version: RecordVersion, by: NodeId, now: number, because: string): void {
+    const isForgotten = entry.suspicion?.nextState === 'forgotten';
+    this.#view.fail(entry, { generation: version.generation, incarnation: version.incarnation }, by, now, because);
+    this.#gossip.addClaim(entry.id, now);
+    this.#ports.close(entry.id);
+    if (isForgotten) this.#reaper.forget(entry, version, now);
+  }
+
+  /**
+   * Waits until most of the member's neighbours have had time to confirm: one claim with four reporters costs half as
+   * much as four.
+   */
+  #gossipConfirmations(entry: MemberEntry, suspicion: Suspicion, now: number): void {
+    this.#gossip.addConfirmations(entry.id, now, suspicion.startedAt + this.#timing.suspicionMinMs * COLLECTED_SHARE);
+  }
+
+  /** A joining node has no evidence of its own, so it believes nodes that declare a member failed. */
+  get #isJoining(): boolean {
+    return this.#self.record.state === 'joining';
+  }
+
+  #suspect(entry: MemberEntry, now: number): Suspicion {
+    const suspicion = new Suspicion(entry.record, now);
+    suspicion.wasSuspectedAtJoin = this.#isJoining;
+    this.#view.suspect(entry, suspicion, now, 'suspected');
+    // A suspect cannot confirm other suspicions, so those may need fewer confirmations now, and are soon evaluated again.
+    this.dueAt = Math.min(this.dueAt, now + this.#timing.gossipIntervalMs);
+    return suspicion;
+  }
+
+  /** Declares the member failed if there is enough evidence. Otherwise updates the deadline, if it may have changed. */
+  #evaluate(entry: MemberEntry, suspicion: Suspicion, now: number, hasNewEvidence = true): void {
+    const refusersNeeded = Math.min(2, this.#view.liveCount - 1);
+    if (suspicion.refusedHere && (suspicion.failedElsewhere || suspicion.refusedBy.length >= refusersNeeded))
+      return this.declareFailed(entry, suspicion.version, suspicion.refusedBy[0] as NodeId, now, 'refuses connections');
+    if (hasNewEvidence || !this.#deadlines.isCurrent(this.#confirmationsNeeded)) {
+      suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
+      this.#deadlines.schedule(entry, suspicion, this.#nextCheckAt(suspicion), this.#confirmationsNeeded);
+    }
+    const waitedMs = now - suspicion.startedAt;
+    if (suspicion.failedElsewhere && waitedMs >= this.#timing.refuteMs)
+      return this.declareFailed(
+        entry,
+        suspicion.version,
+        suspicion.reporters[0] as NodeId,
+        now,
+        'declared failed by other nodes',
+      );
+    this.dueAt = Math.min(this.dueAt, suspicion.deadline - this.#timing.refuteMs);
+  }
+
+  get #timeout(): SuspicionTimeout {
+    const { suspicionMinMs, suspicionMaxFactor } = this.#timing;
+    const maxMs = suspicionMinMs * suspicionMaxFactor;
+    return { minMs: suspicionMinMs, maxMs, confirmations: this.#confirmationsNeeded };
+  }
+
+  /** The number of confirmations that shorten a suspicion to its minimum time. */
+  get #confirmationsNeeded(): number {
+    return Math.min(this.#timing.confirmations, this.#possibleConfirmers);
+  }
+
+  /**
+   * The number of nodes that could confirm a suspicion: all but this node and the suspects. So the small side of a
+   * partition can continue once its own members agree. It is at least 1 if there is a third member, so that an isolated
+   * node cannot decide alone.
+   */
+  get #possibleConfirmers(): number {
+    // without this node and the suspected member
+    const others = this.#view.liveCount - 2;
+    const otherSuspects = this.#view.suspects.size - 1;
+    return Math.min(others, Math.max(1, others - otherSuspects));
+  }
+
+  /**
+   * If few nodes share a suspicion, the member may not have heard of it. So it is notified and probed once more before the
+   * deadline. Returns when to evaluate the suspicion again.
+   */
+  #probeBeforeDeadline(entry: MemberEntry, suspicion: Suspicion, now: number): number {
+    const checkAt = this.#nextCheckAt(suspicion);
+    if (suspicion.finalProbeSent || now < checkAt) return checkAt;
+    suspicion.finalProbeSent = true;
+    if (suspicion.reporters.length <= this.#confirmationsNeeded) this.#prober.probeNow(entry, now);
+    return suspicion.deadline;
+  }
+
+  /** When to evaluate the suspicion again: in time for the final probe, then at the deadline. */
+  #nextCheckAt(suspicion: Suspicion): number {
+    return suspicion.finalProbeSent ? suspicion.deadline : suspicion.deadline - this.#timing.refuteMs;
+  }
+
+  #restart(suspicion: Suspicion | undefined, now: number): void {
+    suspicion?.restart(now, this.#timing.suspicionMinMs);
+    this.#deadlines.invalidate();
+  }
+
+  /** True on the nodes that regularly probe the member, and on about nine random others, in case there are too few of those. */
+  #shouldProbe(entry: MemberEntry): boolean {
+    if (this.#neighbours.watches(entry)) return true;
+    return this.#ports.random.next() * this.#view.liveCount < 3 * this.#timing.confirmations;
+  }
+
+  /**
+   * A member with a bad connection is suspected again and again, and all nodes get each suspicion and its refutation. So a
+   * member that has refuted one lately is probed a few more times first.
+   */
+  #extraProbesFor(entry: MemberEntry, now: number): number {
+    if (now - entry.refutedAt > FLAPPING_WINDOW_MS) entry.refutations = 0;
+    return Math.min(EXTRA_PROBES_MAX, entry.refutations);
+  }
+
+  /** Whether this node is isolated, or is unhealthy and too few other nodes share the suspicion. */
+  #needsMoreEvidence(suspicion: Suspicion): boolean {
+    if (this.#isIsolated(this.#prober.unreachedCount)) return true;
+    if (this.#health.score < UNHEALTHY_SCORE || suspicion.failedElsewhere) return false;
+    const otherReporters = suspicion.reporters.filter((id) => id !== this.#self.id).length;
+    return otherReporters < Math.min(CONFIRMERS_WHEN_UNHEALTHY, this.#possibleConfirmers);
+  }
+
+  /** If no member answers, it is more likely that this node is cut off than that all others died at once. */
+  #isIsolated(unreached: number): boolean {
+    const others = this.#view.liveCount - 1;
+    return others >= 2 && unreached >= Math.min(ISOLATED_AFTER, others);
+  }
+
+  /** Until when this node may postpone declaring the member failed. */
+  #postponedUntil(suspicion: Suspicion): number {
+    return suspicion.startedAt + this.#timing.suspicionMinMs * this.#timing.isolatedMaxFactor;
+  }
+}

@@ -1,0 +1,81 @@
+/** The interface between the membership and the rest of the node. */
+import type { NodeId } from '../../../wire/ids.js';
+import type { Claim, MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
+import type { Random } from '../../runtime/random.js';
+
+/** The member's own state, unless other nodes' claims override it. Members that are `forgotten` are no longer listed. */
+export type MemberState = SignedState | 'suspect' | 'failed' | 'forgotten';
+
+export interface Member {
+  readonly id: NodeId;
+  readonly record: MemberRecord;
+  readonly state: MemberState;
+  /** When it entered the current state, by this node's clock. */
+  readonly stateSince: number;
+  /** False while this node knows the member only from others (unmet-members.ts). Always true without the option `meetsAll`. */
+  readonly met: boolean;
+}
+
+/** Whether other nodes probe the member and send it gossip. */
+export function isLive({ state }: Pick<Member, 'state'>): boolean {
+  return state !== 'failed' && state !== 'left' && state !== 'forgotten';
+}
+
+/**
+ * Counts each live member as a machine, plus each URL of a failed member that no live member has taken over. Failed
+ * members are counted by URL because a node without a stored key leaves one behind with each crash.
+ */
+export function countMachines(members: readonly Member[]): number {
+  const live = members.filter(isLive);
+  const vacated = new Set(members.map(({ record }) => record.url));
+  for (const { record } of live) vacated.delete(record.url);
+  return live.length + vacated.size;
+}
+
+/**
+ * Why a seed led to no other node. `refused`: no node is there. `timeout`: no answer, or another error of the connection.
+ * `rejected`: a node refused this one in the handshake. `incompatible`: it runs a release that cannot work with this one.
+ * `self`: the seed leads back to this node.
+ */
+export type DialFailure = 'refused' | 'timeout' | 'rejected' | 'incompatible' | 'self';
+
+/** `refused`: the peer's address refuses connections. `idle`: this node closed the unused link, so the peer may be fine. */
+export type LinkDownReason = 'closed' | 'refused' | 'timeout' | 'idle';
+
+export interface MembershipPorts {
+  /** Sends over the link with `to`, or opens one to `url`. If that fails, the message is lost and `onLinkDown` says why. */
+  send(to: NodeId, url: string, message: MembershipMessage): void;
+  /** Opens a link to whichever nodes answer at this seed. */
+  dial(url: string): void;
+  /** Closes the link to a peer that was declared failed or has restarted. */
+  close(peer: NodeId): void;
+  /** Closes the link with a peer that other nodes reach, if it has been silent for a while. Absent if links are short-lived. */
+  closeIfSilent?(peer: NodeId): void;
+  /** Closes the link with a peer that sent a forged record. If this happens repeatedly, the peer is refused for a while. */
+  ban(peer: NodeId, why: string): void;
+  sign(bytes: Uint8Array): Uint8Array;
+  verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
+  /** The node id that belongs to a public key. */
+  nodeIdOf(key: Uint8Array): NodeId;
+  /** Too few peers answer this node, and the others may still be running. */
+  isCutOff?(now: number): boolean;
+  readonly random: Random;
+  /** The view changed. Called at most once per input. */
+  onViewChange(): void;
+  /**
+   * The cluster knows a later `generation` of this node's identity. If this node has just started, its own generation
+   * was too low, and it restarts with a higher one. Otherwise a newer process has replaced it, and it stops. In both
+   * cases, this `Membership` sends nothing from now on.
+   */
+  onSuperseded(generation: number): void;
+  /** Each change of a member's state, for logs, metrics and checkers. */
+  onTransition?(
+    id: NodeId,
+    from: MemberState | undefined,
+    to: MemberState,
+    record: MemberRecord,
+    because: string,
+  ): void;
+}
+
+export type { Claim, MemberRecord, MembershipMessage, SignedState };

@@ -1,0 +1,370 @@
+/**
+ * The merged view: for each member the newest record that it signed, and the newest version that was declared failed. Both
+ * are maxima over (generation, incarnation), so merging is commutative, associative and idempotent, and two views that got the
+ * same news in any order are equal. Suspicions are temporary, and are neither merged nor part of the digest.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { NodeId } from '../../../wire/ids.js';
+import type { MemberRecord } from '../../../wire/peer/membership.js';
+import type { TableMember } from '../table/types.js';
+import { combine, hashText, hex32 } from './hash.js';
+import { HashTree } from './hash-tree.js';
+import { compareVersions, type RecordVersion } from './record.js';
+import type { Suspicion } from './suspicion.js';
+import { isLive, type Member, type MemberState } from './types.js';
+
+export class MemberEntry implements Member {
+  readonly id: NodeId;
+  // The fields that every claim needs come first, so that reading them takes few cache lines.
+  record: MemberRecord;
+  state: MemberState;
+  suspicion: Suspicion | undefined = undefined;
+  /** The newest version that was declared failed. */
+  failed: RecordVersion | undefined = undefined;
+  failedBy: NodeId | undefined = undefined;
+  stateSince: number;
+  /** False while this node knows the member only from others (unmet-members.ts). */
+  met = true;
+  /**
+   * Determines the member's neighbours and its place in the hash tree. Hashes are signed 32-bit numbers, which V8
+   * stores without an extra object.
+   */
+  readonly idHash: number;
+  /** Another hash of its id, for the upper half of the digest. */
+  readonly salt: number;
+  /** The hash of its version, and of the version that was declared failed. */
+  stateHash = 0;
+  /** Number of suspicions that it refuted lately, and when it refuted the last one. */
+  refutations = 0;
+  refutedAt = 0;
+  /** Consecutive unanswered probes. */
+  missedProbes = 0;
+  /** Consecutive probes that only reached it through other nodes. */
+  indirectAnswers = 0;
+
+  constructor(record: MemberRecord, now: number) {
+    this.id = record.id;
+    this.record = record;
+    this.state = record.state;
+    this.stateSince = now;
+    this.idHash = hashText(record.id, 0) | 0;
+    this.salt = hashText(record.id, 1) | 0;
+  }
+
+  get live(): boolean {
+    return isLive(this);
+  }
+
+  /** Whether the member has a place in the slot table. It keeps the place when it fails, until it is forgotten. */
+  get provisioned(): boolean {
+    return isProvisioned(this.record);
+  }
+}
+
+function isProvisioned({ state }: MemberRecord): boolean {
+  return state === 'alive' || state === 'draining';
+}
+
+/** Remembers a forgotten member, to ignore old news about it and to try its address from time to time. */
+export interface Tombstone extends RecordVersion {
+  readonly record: MemberRecord;
+  readonly forgottenAt: number;
+}
+
+/** `forgotten`: the member was forgotten, and the record is not newer. `full`: there is no room for another member. */
+export type MergeResult = 'newer' | 'same' | 'older' | 'forgotten' | 'full';
+
+export interface ViewEvents {
+  onTransition(entry: MemberEntry, from: MemberState | undefined, to: MemberState, because: string): void;
+  /** The members for the slot table changed. `atOnce`: a member with slots died or came back. */
+  onTableChange(atOnce: boolean): void;
+  /** A member's `met` has changed. A joining member is not in the table yet, so `onTableChange` is not called for it. */
+  onMetChange(): void;
+}
+
+export class MembershipView {
+  /** In id order, without the members that were added since `entries` was last read. */
+  readonly #entries: MemberEntry[] = [];
+  #unsorted: MemberEntry[] = [];
+  readonly tombstones = new Map<NodeId, Tombstone>();
+  readonly suspects = new Set<MemberEntry>();
+  readonly #byId = new Map<NodeId, MemberEntry>();
+  /** Finds the members in which two nodes' views differ. */
+  readonly hashTree = new HashTree<MemberEntry>();
+  readonly #events: ViewEvents;
+  /** The two halves of the digest. */
+  #high = 0;
+  #low = 0;
+  #digest: string | undefined;
+  #liveCount = 0;
+  /** Counts changes in the set of live members, so that neighbours.ts knows when to choose again. */
+  liveChanges = 0;
+  /** Counts how often a member has become live. */
+  liveGains = 0;
+  /** Counts all changes of a member's state. */
+  stateChanges = 0;
+  #provisionedCount = 0;
+
+  constructor(events: ViewEvents) {
+    this.#events = events;
+  }
+
+  get(id: NodeId): MemberEntry | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Also returns records of forgotten members. */
+  recordOf(id: NodeId): MemberRecord | undefined {
+    return this.#byId.get(id)?.record ?? this.tombstones.get(id)?.record;
+  }
+
+  /** In id order. */
+  get entries(): readonly MemberEntry[] {
+    if (this.#unsorted.length > 0) this.#insertUnsorted();
+    return this.#entries;
+  }
+
+  get size(): number {
+    return this.#entries.length + this.#unsorted.length;
+  }
+
+  get liveCount(): number {
+    return this.#liveCount;
+  }
+
+  get provisionedCount(): number {
+    return this.#provisionedCount;
+  }
+
+  /** 16 hex digits, computed from the `stateHash` of all members. */
+  get digest(): string {
+    this.#digest ??= hex32(this.#high) + hex32(this.#low);
+    return this.#digest;
+  }
+
+  /** The caller must have checked the record's signature. */
+  merge(record: MemberRecord, now: number, because: string): MergeResult {
+    const entry = this.#byId.get(record.id);
+    if (entry) {
+      const order = compareVersions(record, entry.record);
+      if (order <= 0) return order === 0 ? 'same' : 'older';
+      const { record: previous } = entry;
+      entry.record = record;
+      if (entry.suspicion && compareVersions(record, entry.suspicion.version) > 0) {
+        entry.refutations += 1;
+        entry.refutedAt = now;
+        this.#endSuspicion(entry);
+      }
+      this.#applyChange(entry, previous, now, because);
+      return 'newer';
+    }
+    const tombstone = this.tombstones.get(record.id);
+    if (tombstone && compareVersions(record, tombstone) <= 0) return 'forgotten';
+    if (this.size >= LIMITS.membersMax) return 'full';
+    this.tombstones.delete(record.id);
+    this.#insert(new MemberEntry(record, now), because);
+    return 'newer';
+  }
+
+  /** Whether a claim about `version` still matters: no newer record refutes it, and that version has neither left nor failed. */
+  canBeSuspected(entry: MemberEntry, version: RecordVersion): boolean {
+    if (entry.record.state === 'left' && compareVersions(version, entry.record) <= 0) return false;
+    if (compareVersions(version, entry.record) < 0) return false;
+    return entry.failed === undefined || compareVersions(version, entry.failed) > 0;
+  }
+
+  suspect(entry: MemberEntry, suspicion: Suspicion, now: number, because: string): void {
+    entry.suspicion = suspicion;
+    this.suspects.add(entry);
+    this.#applyChange(entry, entry.record, now, because);
+  }
+
+  fail(entry: MemberEntry, version: RecordVersion, by: NodeId, now: number, because: string): void {
+    if (entry.failed === undefined || compareVersions(version, entry.failed) > 0) entry.failed = version;
+    entry.failedBy = by;
+    this.#endSuspicion(entry);
+    this.#applyChange(entry, entry.record, now, because);
+  }
+
+  forget(entry: MemberEntry, version: RecordVersion, now: number): void {
+    const latest = compareVersions(version, entry.record) > 0 ? version : entry.record;
+    const from = entry.state;
+    if (entry.live) this.#liveCount -= 1;
+    if (entry.provisioned) {
+      this.#provisionedCount -= 1;
+      this.#events.onTableChange(false);
+    }
+    this.#endSuspicion(entry);
+    this.#removeFromDigest(entry);
+    this.#byId.delete(entry.id);
+    this.hashTree.delete(entry);
+    if (this.#unsorted.length > 0) this.#insertUnsorted();
+    this.#entries.splice(this.#indexOf(entry.id, this.#entries.length), 1);
+    this.liveChanges += 1;
+    this.stateChanges += 1;
+    this.#addTombstone(entry.id, {
+      record: entry.record,
+      generation: latest.generation,
+      incarnation: latest.incarnation,
+      forgottenAt: now,
+    });
+    entry.state = 'forgotten';
+    this.#events.onTransition(entry, from, 'forgotten', 'forgotten');
+  }
+
+  setMet(entry: MemberEntry, met: boolean): void {
+    entry.met = met;
+    this.#events.onMetChange();
+    if (entry.provisioned) this.#events.onTableChange(false);
+  }
+
+  /** The members that have a place in the slot table. */
+  provisioned(): TableMember[] {
+    const members: TableMember[] = [];
+    for (const entry of this.entries)
+      if (entry.provisioned)
+        members.push({
+          id: entry.id,
+          weight: entry.record.weight,
+          zone: entry.record.zone,
+          // until a member is met, it owns no slots
+          live: entry.live && entry.met,
+        });
+    return members;
+  }
+
+  #insert(entry: MemberEntry, because: string): void {
+    this.#unsorted.push(entry);
+    this.hashTree.add(entry);
+    this.#byId.set(entry.id, entry);
+    if (entry.live) this.#liveCount += 1;
+    this.liveChanges += 1;
+    this.liveGains += 1;
+    this.stateChanges += 1;
+    this.#addToDigest(entry);
+    if (entry.provisioned) {
+      this.#provisionedCount += 1;
+      this.#events.onTableChange(false);
+    }
+    this.#events.onTransition(entry, undefined, entry.state, because);
+  }
+
+  /** Updates the member's state, the counts and the digest, and notifies listeners. `previous`: the record before the change. */
+  #applyChange(entry: MemberEntry, previous: MemberRecord, now: number, because: string): void {
+    const from = entry.state;
+    const wasLive = entry.live;
+    const wasProvisioned = isProvisioned(previous);
+    this.#updateDigest(entry);
+    const to = effectiveState(entry);
+    if (to !== from) {
+      this.stateChanges += 1;
+      entry.state = to;
+      entry.stateSince = now;
+    }
+    if (entry.live !== wasLive) {
+      this.#liveCount += entry.live ? 1 : -1;
+      this.liveChanges += 1;
+      if (entry.live) this.liveGains += 1;
+    }
+    if (wasProvisioned && entry.provisioned) {
+      if (entry.live !== wasLive) this.#events.onTableChange(true);
+      else if (entry.record.weight !== previous.weight || entry.record.zone !== previous.zone)
+        this.#events.onTableChange(false);
+    } else if (wasProvisioned !== entry.provisioned) {
+      this.#provisionedCount += entry.provisioned ? 1 : -1;
+      this.#events.onTableChange(false);
+    }
+    if (to !== from) this.#events.onTransition(entry, from, to, because);
+  }
+
+  #endSuspicion(entry: MemberEntry): void {
+    entry.suspicion = undefined;
+    this.suspects.delete(entry);
+  }
+
+  #addTombstone(id: NodeId, tombstone: Tombstone): void {
+    this.tombstones.set(id, tombstone);
+    for (const oldest of this.tombstones.keys()) {
+      if (this.tombstones.size <= LIMITS.tombstonesMax) break;
+      this.tombstones.delete(oldest);
+    }
+  }
+
+  #removeFromDigest(entry: MemberEntry): void {
+    this.#high = (this.#high - highOf(entry)) >>> 0;
+    this.#low = (this.#low - entry.stateHash) >>> 0;
+    this.hashTree.addToSums(entry.idHash, -entry.stateHash);
+    this.#digest = undefined;
+  }
+
+  #addToDigest(entry: MemberEntry, hash = currentHashOf(entry)): void {
+    entry.stateHash = hash | 0;
+    this.#high = (this.#high + highOf(entry)) >>> 0;
+    this.#low = (this.#low + entry.stateHash) >>> 0;
+    this.hashTree.addToSums(entry.idHash, entry.stateHash);
+    this.#digest = undefined;
+  }
+
+  /** Suspicions are not part of the digest, so most changes do not affect it. */
+  #updateDigest(entry: MemberEntry): void {
+    const hash = currentHashOf(entry);
+    if ((hash | 0) === entry.stateHash) return;
+    this.#removeFromDigest(entry);
+    this.#addToDigest(entry, hash);
+  }
+
+  /** Merges from the end, so that each existing member moves only once. */
+  #insertUnsorted(): void {
+    const all = this.#entries;
+    const added = sortById(this.#unsorted);
+    this.#unsorted = [];
+    // the sorted members that have not moved yet end here
+    let end = all.length;
+    for (const entry of added) all.push(entry);
+    for (let to = all.length, i = added.length - 1; i >= 0; i--) {
+      const entry = added[i] as MemberEntry;
+      const at = this.#indexOf(entry.id, end);
+      while (end > at) all[--to] = all[--end] as MemberEntry;
+      all[--to] = entry;
+    }
+  }
+
+  /** The index of the id, or where to insert it, in the first `high` entries. */
+  #indexOf(id: NodeId, high: number): number {
+    let low = 0;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#entries[middle] as MemberEntry).id < id) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** Sorts in place by id, the order in which members are always listed. */
+export function sortById(entries: MemberEntry[]): MemberEntry[] {
+  return entries.sort((a, b) => (a.id < b.id ? -1 : 1));
+}
+
+/** The upper half of the digest is the sum of these hashes. */
+function highOf(entry: MemberEntry): number {
+  return combine(entry.stateHash >>> 0, entry.salt);
+}
+
+function currentHashOf(entry: MemberEntry): number {
+  const { failed } = entry;
+  return hashOf(entry, failed && compareVersions(failed, entry.record) >= 0 ? failed : undefined);
+}
+
+/** The `stateHash` that the member would have with its current record if `failed` were the version declared failed. */
+export function hashOf(entry: MemberEntry, failed: RecordVersion | undefined): number {
+  const hash = combine(combine(entry.idHash, entry.record.generation), entry.record.incarnation);
+  return failed ? combine(combine(hash, failed.generation), failed.incarnation + 1) : hash;
+}
+
+function effectiveState(entry: MemberEntry): MemberState {
+  if (entry.record.state === 'left') return 'left';
+  if (entry.failed && compareVersions(entry.failed, entry.record) >= 0) return 'failed';
+  return entry.suspicion ? 'suspect' : entry.record.state;
+}

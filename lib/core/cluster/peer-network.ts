@@ -1,0 +1,281 @@
+/**
+ * The connections of this node to its peers: frames that wait to be sent, which peers can be reached, and the load and time that
+ * nodes send each other every two seconds.
+ */
+
+import type { AppendResult } from '../../wire/entry/entry.js';
+import type { NodeId } from '../../wire/ids.js';
+import type { Forward } from '../../wire/peer/forwards.js';
+import { WIRE_WITH_KEYS } from '../../wire/peer/handshake.js';
+import { encodeFrame } from '../../wire/peer/peer-frame.js';
+import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../../wire/peer/routing.js';
+import type { Slices } from '../runtime/slices.js';
+import type { ClusterClock } from './clock.js';
+import type { Membership } from './membership/membership.js';
+import type { LinkDownReason, MemberState } from './membership/types.js';
+import { PeerOutbox } from './peer-outbox.js';
+import type { Placement } from './placement.js';
+
+/** After a stall or a cut, it takes at least this long to read the requests that have waited in sockets. */
+export const WAITING_REQUESTS_MS = 250;
+export const REPORT_INTERVAL_MS = 2_000;
+/** The only release that speaks a wire version below `WIRE_WITH_KEYS` and links with this one. */
+const RELEASE_WITHOUT_KEYS = '1.0.0-rc.1';
+
+type LoadMessage = Extract<RoutingMessage, { type: 'load' }>;
+
+export interface NetworkParts {
+  readonly ports: { sendFrame(peer: NodeId, url: string, bytes: Uint8Array): void };
+  readonly core: { loadMessage(now: number): LoadMessage; requestFlush(): void };
+  readonly slices: Slices;
+  readonly clock: ClusterClock;
+  readonly membership: Pick<Membership, 'get' | 'digest'>;
+  readonly placement: Pick<Placement, 'table'>;
+  /** Sessions may move to a peer once it can be reached again. */
+  readonly sessionMoves: { rescan(): void };
+}
+
+export class PeerNetwork {
+  readonly #parts: NetworkParts;
+  readonly #outboxes = new Map<NodeId, PeerOutbox>();
+  /** The outboxes that have got something since the last flush, so that it need not look at all. */
+  #filled: PeerOutbox[] = [];
+  readonly #linked = new Set<NodeId>();
+  /** Peers whose link broke, and that have sent nothing since, each with the reason why the last connection ended. */
+  readonly #unreachable = new Map<NodeId, LinkDownReason>();
+  /** Client connections that each peer last reported. */
+  readonly #connections = new Map<NodeId, number>();
+  /** The wire version of each peer's latest link. */
+  readonly #wires = new Map<NodeId, number>();
+  /** Peers with a wire version below `WIRE_WITH_KEYS`, by their latest link or else by their release. */
+  readonly #oldPeers = new Set<NodeId>();
+  /** New members, which need this node's time and load again: what it sent before they were members was dropped. */
+  readonly #newMembers = new Set<NodeId>();
+  /** When each linked peer was last heard, and when it last began to speak after a long silence. */
+  readonly #heard = new Map<NodeId, { at: number; resumedAt: number }>();
+  readonly #silenceMs: number;
+  #lastLoad: LoadMessage | null = null;
+  #nextReportAt = 0;
+  #faultAt = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: NetworkParts, leaseMs: number) {
+    this.#silenceMs = Math.max(leaseMs, 1.25 * REPORT_INTERVAL_MS);
+    this.#parts = parts;
+  }
+
+  get linked(): ReadonlySet<NodeId> {
+    return this.#linked;
+  }
+
+  /** When a peer was last suspected, declared failed, or found to be back. */
+  get faultAt(): number {
+    return this.#faultAt;
+  }
+
+  get unreachable(): Iterable<NodeId> {
+    return this.#unreachable.keys();
+  }
+
+  /** Whether a linked node, or a member that may link again, speaks a version of the protocol without keys and edits. */
+  get hasOldPeer(): boolean {
+    if (this.#oldPeers.size === 0) return false;
+    return [...this.#oldPeers].some((peer) => this.#linked.has(peer) || this.#mayReturn(peer));
+  }
+
+  /** A member that has failed may come back, but not one that has left. */
+  #mayReturn(peer: NodeId): boolean {
+    return (this.#parts.membership.get(peer)?.state ?? 'left') !== 'left';
+  }
+
+  /** Undefined if the peer is not a member, or not yet. */
+  #urlOf(peer: NodeId): string | undefined {
+    return this.#parts.membership.get(peer)?.record.url;
+  }
+
+  /** `wasAway`: this node was lately out of touch, so the peer may have given up the frames that have waited for the link. */
+  onLinkUp(peer: NodeId, wire: number, now: number, wasAway = false): void {
+    if (wire < WIRE_WITH_KEYS) this.#oldPeers.add(peer);
+    else this.#oldPeers.delete(peer);
+    this.#wires.set(peer, wire);
+    this.#linked.add(peer);
+    this.#heard.set(peer, { at: now, resumedAt: wasAway ? now : Number.NEGATIVE_INFINITY });
+    this.onFrame(peer);
+    this.#greet(peer, now);
+  }
+
+  onLinkDown(peer: NodeId, why: LinkDownReason): void {
+    this.#linked.delete(peer);
+    this.#heard.delete(peer);
+    // what waits is dropped with the link
+    this.#outboxes.get(peer)?.take();
+    this.#outboxes.delete(peer);
+    if (this.#urlOf(peer) === undefined) {
+      this.#connections.delete(peer);
+      this.#wires.delete(peer);
+      this.#oldPeers.delete(peer);
+    } else if (why !== 'idle') this.#unreachable.set(peer, why);
+  }
+
+  /** A member has a new state; `from` is undefined if it is a new member. */
+  onTransition(peer: NodeId, from: MemberState | undefined, to: MemberState, release: string): void {
+    // clocks are compared immediately, so that a node with a wrong date does not store messages with that date
+    if (from === undefined) this.#newMembers.add(peer);
+    if (from === 'suspect' && to === 'alive') this.#parts.sessionMoves.rescan();
+    if (to === 'forgotten') this.#forget(peer);
+    else if ([from, to].some((state) => state === 'suspect' || state === 'failed'))
+      this.#faultAt = this.#parts.slices.now;
+    // a member may fail before this node has ever had a link with it, so its release has to show its version
+    if (this.#linked.has(peer)) return;
+    if (release === RELEASE_WITHOUT_KEYS && to !== 'forgotten') this.#oldPeers.add(peer);
+    else this.#oldPeers.delete(peer);
+  }
+
+  /** Call it before the frame is handled. `lapsedAt`: when this node was last out of touch; links come back one by one after that. */
+  onHeard(peer: NodeId, now: number, lapsedAt: number): void {
+    const heard = this.#heard.get(peer);
+    if (heard === undefined) return;
+    if (now - heard.at >= this.#silenceMs || heard.at <= lapsedAt) heard.resumedAt = now;
+    heard.at = now;
+  }
+
+  /** The peer was declared failed or has long been silent, so what comes from it now may have waited in the link through a cut. */
+  wasAway(peer: NodeId, now: number): boolean {
+    if (this.#parts.membership.get(peer)?.state === 'failed') return true;
+    return now < (this.#heard.get(peer)?.resumedAt ?? Number.NEGATIVE_INFINITY) + WAITING_REQUESTS_MS;
+  }
+
+  onFrame(peer: NodeId): void {
+    if (this.#unreachable.delete(peer)) this.#parts.sessionMoves.rescan();
+  }
+
+  onLoad(peer: NodeId, connections: number): void {
+    this.#connections.set(peer, connections);
+  }
+
+  onTime(peer: NodeId, message: Extract<RoutingMessage, { type: 'time' }>, now: number): void {
+    if (this.#parts.clock.onMessage(peer, message, now)) this.#sendTime(peer, now);
+  }
+
+  #forget(peer: NodeId): void {
+    this.#connections.delete(peer);
+    // a new process of the peer may have linked already
+    if (!this.#linked.has(peer)) this.#wires.delete(peer);
+    this.#parts.clock.forget(peer);
+    this.#unreachable.delete(peer);
+  }
+
+  /** Client connections that the peer last reported; -1 if it has not reported yet. */
+  connectionsOf(peer: NodeId): number {
+    return this.#connections.get(peer) ?? -1;
+  }
+
+  /** Undefined if this node has had no link with the peer. */
+  wireOf(peer: NodeId): number | undefined {
+    return this.#wires.get(peer);
+  }
+
+  isUnreachable(peer: NodeId): boolean {
+    return this.#unreachable.has(peer);
+  }
+
+  isRefusing(peer: NodeId): boolean {
+    return this.#unreachable.get(peer) === 'refused';
+  }
+
+  /** The owner itself, or another peer if the link with the owner is broken. */
+  nextHopTo(owner: NodeId): NodeId {
+    if (!this.#unreachable.has(owner)) return owner;
+    for (const id of this.#linked) if (!this.#unreachable.has(id)) return id;
+    return owner;
+  }
+
+  tick(now: number): void {
+    for (const peer of this.#newMembers) if (this.#linked.has(peer)) this.#greet(peer, now);
+    this.#newMembers.clear();
+    if (now < this.#nextReportAt) return;
+    this.#nextReportAt = now + REPORT_INTERVAL_MS;
+    this.sendLoad(this.#parts.core.loadMessage(now));
+    for (const peer of this.#linked) this.#sendTime(peer, now);
+  }
+
+  /** Sends it to all linked peers, and to those that link before the next one. */
+  sendLoad(load: LoadMessage): void {
+    this.#lastLoad = load;
+    for (const peer of this.#linked) this.sendRouting(peer, load);
+  }
+
+  nextWakeAt(): number {
+    return this.#newMembers.size > 0 ? 0 : this.#nextReportAt;
+  }
+
+  /** Sends with the next flush. */
+  send(to: NodeId, message: EncodedMessage): void {
+    this.#outboxOf(to).add(message);
+    this.#parts.core.requestFlush();
+  }
+
+  sendRouting(to: NodeId, message: RoutingMessage): void {
+    this.send(to, encodeRouting(message));
+  }
+
+  forward(to: NodeId, forward: Forward): void {
+    this.#outboxOf(to).forward(forward);
+    this.#parts.core.requestFlush();
+  }
+
+  /** `isDelegated`: the publish has succeeded once `to` has stored the entry. */
+  answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void {
+    this.#outboxOf(to).answer(req, result, isDelegated);
+    this.#parts.core.requestFlush();
+  }
+
+  /** Sends to a member with the next flush; to any other node immediately, over its link or a new one to `url`. */
+  sendToAnyNode(to: NodeId, url: string, message: EncodedMessage): void {
+    if (this.#urlOf(to) === undefined) this.#parts.ports.sendFrame(to, url, this.frameOf(message));
+    else this.send(to, message);
+  }
+
+  /** `urgent` leaves out peers for which only answers to publishes wait. */
+  flush(what: 'urgent' | 'all'): void {
+    if (this.#filled.length === 0) return;
+    const outboxes = this.#filled;
+    this.#filled = [];
+    for (const outbox of outboxes) {
+      if (what === 'all' || outbox.isUrgent) this.#sendFrames(outbox);
+      else this.#filled.push(outbox);
+    }
+  }
+
+  #sendFrames(outbox: PeerOutbox): void {
+    const { membership, placement, ports } = this.#parts;
+    const to = outbox.peer;
+    for (const messages of outbox.take()) {
+      // a node that joins or returns may send requests before this one has its record, and then waits for the answers
+      const url = this.#urlOf(to) ?? (this.#linked.has(to) ? '' : undefined);
+      if (url === undefined) this.#outboxes.delete(to);
+      else ports.sendFrame(to, url, encodeFrame(membership.digest(), placement.table.iteration, messages));
+    }
+  }
+
+  /** A frame with only this message. */
+  frameOf(message: EncodedMessage): Uint8Array {
+    return encodeFrame(this.#parts.membership.digest(), this.#parts.placement.table.iteration, [message]);
+  }
+
+  /** The caller must add something to it. */
+  #outboxOf(peer: NodeId): PeerOutbox {
+    const outbox = this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox(peer)).get(peer)!;
+    if (outbox.isEmpty) this.#filled.push(outbox);
+    return outbox;
+  }
+
+  /** A peer sends no readers to a node whose load it does not know. */
+  #greet(peer: NodeId, now: number): void {
+    if (this.#lastLoad !== null) this.sendRouting(peer, this.#lastLoad);
+    this.#sendTime(peer, now);
+  }
+
+  #sendTime(peer: NodeId, now: number): void {
+    this.sendRouting(peer, this.#parts.clock.messageFor(peer, now));
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * How many nodes the cluster needs. Every node gets the load of all others, and computes two numbers: how many nodes
+ * were needed throughout `riseMs`, which ignores a burst of reconnecting clients, and how many would have been enough,
+ * with some headroom. It keeps the highest value of each in the last `fallMs`. Nodes exchange these numbers too and use
+ * the highest, so that all nodes, even one that has just joined, give the same answer.
+ */
+import type { NodeId } from '../../../wire/ids.js';
+import type { LoadReport, NodeUse } from '../../../wire/peer/load-report.js';
+import { explain } from './explain.js';
+import { FILL_AFTER_SHRINKING, neededNodes } from './needed-nodes.js';
+import type { ScalingOptions } from './options.js';
+import { SlidingMax } from './sliding-max.js';
+
+export interface WantedNodes {
+  /** Never less than the option `copies`. */
+  readonly nodes: number;
+  readonly why: string;
+  /** The same for the load alone, which may be less than `copies`. */
+  readonly load: { readonly nodes: number; readonly why: string };
+  /** Estimated share of all slots and clients that move if the cluster changes to this number of nodes. */
+  readonly moves: number;
+}
+
+export class ClusterLoad {
+  readonly #self: NodeId;
+  readonly #options: ScalingOptions;
+  readonly #copies: number;
+  readonly #reports = new Map<NodeId, LoadReport>();
+  /** A sliding minimum of the nodes needed in the last `riseMs`, kept as the maximum of the negated numbers. */
+  readonly #needed: SlidingMax;
+  /** The highest value of that minimum in the last `fallMs`. */
+  readonly #lasting: SlidingMax;
+  /** The number of nodes that would have been enough, with some headroom, throughout the last `fallMs`. */
+  readonly #enough: SlidingMax;
+  #ownCounts = { nodesNeeded: 0, nodesEnough: 0 };
+  #recordedSince = Number.POSITIVE_INFINITY;
+
+  constructor(self: NodeId, options: ScalingOptions, copies: number) {
+    this.#self = self;
+    this.#options = options;
+    this.#copies = copies;
+    this.#needed = new SlidingMax(options.riseMs);
+    this.#lasting = new SlidingMax(options.fallMs);
+    this.#enough = new SlidingMax(options.fallMs);
+  }
+
+  /** The last result of `report`. */
+  get ownReport(): LoadReport | undefined {
+    return this.#reports.get(this.#self);
+  }
+
+  /** `report`: null from a node with an older version, which sends none. */
+  onReport(from: NodeId, report: LoadReport | null): void {
+    if (report !== null) this.#reports.set(from, report);
+  }
+
+  /**
+   * This node's report for the others. `used` is in absolute numbers. `loadedNodes`: the nodes that share the load,
+   * including this one.
+   */
+  report(used: NodeUse, loadedNodes: readonly NodeId[], now: number): LoadReport {
+    const { targets } = this.#options;
+    const use = {
+      clients: used.clients / targets.clients,
+      cpu: used.cpu / targets.cpu,
+      traffic: used.traffic / targets.traffic,
+      history: used.history / targets.history,
+    };
+    const uses = this.#usesOf(loadedNodes, use);
+    if (uses !== null) this.#record(uses, now);
+    const loaded = new Set(loadedNodes);
+    for (const id of this.#reports.keys()) if (!loaded.has(id)) this.#reports.delete(id);
+    const report = { use, ...this.#ownCounts };
+    this.#reports.set(this.#self, report);
+    return report;
+  }
+
+  /** Equal on all nodes with the same reports. `live`: the live nodes that are not leaving. */
+  wanted(live: readonly NodeId[]): WantedNodes {
+    const reports = live.flatMap((id) => this.#reports.get(id) ?? []);
+    const atLeast = Math.max(1, ...reports.map((report) => report.nodesNeeded));
+    const enough = Math.max(0, ...reports.map((report) => report.nodesEnough));
+    // keep the current size, unless the load needs more, or fewer have been enough for `fallMs` (`enough` is 0 until
+    // that is known)
+    const needed = Math.max(atLeast, enough === 0 ? live.length : Math.min(live.length, enough));
+    const uses = reports.map((report) => report.use);
+    const finding = { nodes: needed, uses, live: live.length, copies: this.#copies };
+    const load = { nodes: needed, why: explain(finding) };
+    const nodes = Math.max(needed, this.#copies);
+    const why =
+      nodes === needed
+        ? explain(finding, this.#copies)
+        : `each message is kept on ${nodes} nodes, and the load needs no more`;
+    return { nodes, why, load, moves: Math.abs(nodes - live.length) / Math.max(nodes, live.length) };
+  }
+
+  /** null while the report of a node is missing, because the sum would be too low. */
+  #usesOf(loadedNodes: readonly NodeId[], own: NodeUse): NodeUse[] | null {
+    const uses: NodeUse[] = [];
+    for (const id of loadedNodes) {
+      const use = id === this.#self ? own : this.#reports.get(id)?.use;
+      if (use === undefined) return null;
+      uses.push(use);
+    }
+    return uses;
+  }
+
+  #record(uses: readonly NodeUse[], now: number): void {
+    const { riseMs, fallMs } = this.#options;
+    this.#recordedSince = Math.min(this.#recordedSince, now);
+    const recordedMs = now - this.#recordedSince;
+    const lasting = -this.#needed.add(-neededNodes(uses, this.#copies).nodes, now);
+    const atLeast = this.#lasting.add(recordedMs < riseMs ? 0 : lasting, now);
+    const enough = this.#enough.add(neededNodes(uses, this.#copies, FILL_AFTER_SHRINKING).nodes, now);
+    this.#ownCounts = { nodesNeeded: atLeast, nodesEnough: recordedMs < fallMs ? 0 : enough };
+  }
+}

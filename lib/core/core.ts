@@ -1,0 +1,513 @@
+/**
+ * The node core. It passes inputs from clients, apps, peers and timers to its parts (parts.ts), and sends their output at the
+ * end of each turn of the event loop. It is pure, so production, tests and the simulator run the same class: every call passes
+ * `now`, a monotonic time in ms, and its effects are synchronous calls of `NodePorts`, which must not call back into the core.
+ */
+
+import { HalodError, MalformedFrame } from '../base/errors.js';
+import { TIMEOUTS } from '../base/timeouts.js';
+import { newEntry } from '../wire/entry/entry-bytes.js';
+import type { Generation, NodeId, Slot } from '../wire/ids.js';
+import { WIRE_VERSIONS } from '../wire/peer/handshake.js';
+import { encodeMembership } from '../wire/peer/membership.js';
+import { decodeFrame } from '../wire/peer/peer-frame.js';
+import { ROUTING_FROM } from '../wire/peer/routing.js';
+import type { Question } from '../wire/peer/surveys.js';
+import type { RevocationRequest, Revocations } from './clients/access/revocations.js';
+import type { RevocationResult } from './clients/access/spread.js';
+import type { Session } from './clients/session/session.js';
+import type { SessionRequest, SessionSink } from './clients/session/types.js';
+import type { SurveyReports, SurveyResult } from './clients/surveys.js';
+import type { ChannelLocation, ClusterInfo } from './cluster/cluster-info.js';
+import type { Home } from './cluster/directory.js';
+import { countMachines, type DialFailure, isLive, type LinkDownReason } from './cluster/membership/types.js';
+import type { HistoryQueries } from './delivery/history/history-queries.js';
+import type { Patterns } from './features/patterns/patterns.js';
+import type { EventQueue } from './features/presence/event-queue.js';
+import type { PresenceResult } from './features/presence/types.js';
+import type { CoreCallbacks } from './host/base-parts.js';
+import type { CoreOptions } from './host/options.js';
+import type { NodePorts, NodeState } from './host/ports.js';
+import { type AppendRequest, refusal, SLOT_MOVED } from './log/append.js';
+import type { JournalDamage, Restored } from './log/ports.js';
+import { Parts } from './parts.js';
+import { PeerInbox } from './peer-inbox.js';
+import { Contradiction, InvariantBroken, JournalError } from './runtime/errors.js';
+import type { ResultCallback } from './runtime/result.js';
+
+/** For this long after the start, publishes wait while this node looks for its cluster. */
+const CLUSTER_SEARCH_MS = 1_000;
+const STARTING = refusal('starting', 'this node waits for the other nodes of its cluster');
+
+export class Core {
+  readonly id: NodeId;
+  readonly generation: Generation;
+  readonly membership: Parts['membership'];
+  readonly placement: Parts['placement'];
+  readonly channels: Parts['channels'];
+  readonly clock: Parts['clock'];
+  readonly feeds: Parts['feeds'];
+  readonly slices: Parts['slices'];
+  readonly handover: Parts['handover'];
+  readonly sessions: Parts['sessions'];
+  readonly sessionMoves: Parts['sessionMoves'];
+  readonly balance: Parts['balance'];
+  readonly permissions: Parts['permissions'];
+  /** For storing them, and for restoring them before `start`. New ones go through `revoke`. */
+  readonly revocations: Pick<Revocations, 'all' | 'merge'>;
+  readonly #ports: NodePorts;
+  readonly #parts: Parts;
+  readonly #inbox: PeerInbox;
+  /** Members that had not failed or left when the table was last adopted. */
+  #live: readonly NodeId[] = [];
+  #startedAt = 0;
+  /** This node's view of the members has changed. */
+  #viewChanged = true;
+  /** The next table, or the one for homes, has changed. */
+  #planChanged = false;
+  #tableChanged = false;
+  /** Newly served slots, until `#onOwnershipChange` notifies the other parts. */
+  #served: Slot[] = [];
+  /** Channels have become readable, which is the last step of taking them over. */
+  #becameReadable = false;
+  #flushRequested = false;
+  #isStopped = false;
+  /** The last iteration that this node and a peer had in common. */
+  #sharedIteration = '';
+  #wakeAt = 0;
+  #idCount = 0;
+  /** 72 random bits, so that no two nodes create the same id. */
+  readonly #idPrefix: string;
+
+  constructor(options: CoreOptions, ports: NodePorts) {
+    this.#ports = ports;
+    this.id = options.membership.id;
+    this.generation = options.membership.generation;
+    this.#idPrefix = ports.random.name(9);
+    const parts = new Parts(options, ports, {
+      viewChanged: () => {
+        this.#viewChanged = true;
+      },
+      planChanged: () => {
+        this.#planChanged = true;
+      },
+      onServed: (slot) => void this.#served.push(slot),
+      onReadable: () => {
+        this.#becameReadable = true;
+      },
+      stateChanged: (state) => {
+        this.#storeMembers(state);
+        ports.onStateChange(state);
+      },
+      isTableShared: () =>
+        this.#sharedIteration === this.placement.table.iteration && this.placement.listsAsLive(this.id),
+      onTransition: (id, from, to, record, because) => {
+        ports.onEvent({ type: 'member', id, from, to, because });
+        if (id === this.id) return;
+        parts.memberMemory.onTransition(record, to, parts.lifecycle.state === 'draining');
+        parts.network.onTransition(id, from, to, record.version);
+      },
+      loadMessage: (now) => this.#loadMessage(now),
+      newId: () => this.newId(),
+      requestFlush: () => this.#requestFlush(),
+    });
+    this.#parts = parts;
+    this.#inbox = new PeerInbox(parts);
+    this.membership = parts.membership;
+    this.placement = parts.placement;
+    this.channels = parts.channels;
+    this.clock = parts.clock;
+    this.feeds = parts.feeds;
+    this.slices = parts.slices;
+    this.handover = parts.handover;
+    this.sessions = parts.sessions;
+    this.sessionMoves = parts.sessionMoves;
+    this.balance = parts.balance;
+    this.permissions = parts.permissions;
+    this.revocations = parts.revocations;
+  }
+
+  get state(): NodeState {
+    return this.#isStopped ? 'left' : this.#parts.lifecycle.state;
+  }
+
+  // lifecycle
+
+  /** Restores history from the journal of this node's last process. Call it before `start`. */
+  restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage): Restored {
+    this.slices.setTime(now);
+    this.#parts.clock.tick(now);
+    const restored = this.channels.restore(records, now, damage);
+    // history from disk shows that the cluster did not begin with this process
+    if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
+    return restored;
+  }
+
+  start(now: number): void {
+    this.slices.setTime(now);
+    this.#startedAt = now;
+    this.#parts.clock.tick(now);
+    this.#parts.clock.lowerBeganAt(this.#parts.clock.at(now));
+    this.membership.start(now);
+    this.#parts.lifecycle.start(now);
+    this.#adoptTable(now);
+    this.#afterInput(now);
+  }
+
+  /** Must be called at `nextWakeAt` or earlier. A late call shows the core that the event loop was blocked. */
+  tick(now: number): void {
+    this.slices.setTime(now);
+    if (this.#hasSearchedInVain(now)) this.#parts.publishRouter.refuseWaiting(STARTING);
+    for (const part of this.#parts.timed) part.tick(now);
+    this.#afterInput(now);
+  }
+
+  nextWakeAt(): number {
+    return this.#wakeAt;
+  }
+
+  /** Starts to leave the cluster. `onDrainProgress` reports each step, the last one with the phase `left`. */
+  drain(now: number): void {
+    this.slices.setTime(now);
+    this.#parts.lifecycle.drain(now);
+    this.#afterInput(now);
+  }
+
+  /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
+  stop(): void {
+    this.#isStopped = true;
+    const { channels, publishRouter, queries, presence, revocationSpread, surveys } = this.#parts;
+    channels.expirePublishes();
+    publishRouter.expireAll();
+    for (const part of [queries, revocationSpread, surveys]) part.tick(Number.POSITIVE_INFINITY);
+    presence.expireQueries();
+    this.#parts.patterns.stop();
+    this.slices.stop();
+  }
+
+  /** Call it after each turn in which the core called `flushSoon`. It sends what the turn produced to clients and peers. */
+  flush(now: number): void {
+    this.slices.setTime(now);
+    // parts that send something from here on need not request a flush, because it is sent below
+    this.#flushRequested = true;
+    // Flushing the channels may give them new work, whose messages should go into the same frames. After three passes
+    // the rest waits for the next flush.
+    for (let pass = 0; pass < 3 && this.channels.needsFlush(now); pass++) this.channels.flush(now);
+    this.#parts.queries.onDelivered(now);
+    this.#parts.patterns.sources.flush(now);
+    if (this.#ownershipChanged) this.#onOwnershipChange(now);
+    this.#parts.peerReaders.flush();
+    this.#flushRequested = false;
+    // first the frames on which commits on other nodes depend, then messages to clients, then answers to publishers
+    this.#parts.network.flush('urgent');
+    this.#ports.flushSessions();
+    this.#parts.network.flush('all');
+    this.slices.run(now);
+    if (this.#planChanged) this.#onPlanChange(now);
+    if (this.channels.needsFlush(now) || this.#ownershipChanged) this.#requestFlush();
+    this.#wakeAt = this.slices.nextWakeAt();
+    for (const part of this.#parts.timed) this.#wakeAt = Math.min(this.#wakeAt, part.nextWakeAt?.(now) ?? this.#wakeAt);
+  }
+
+  // links deliver frames in order; when one breaks, the last frames may be lost
+
+  /** `dialled`: the URL, if the link is the result of `dial`. `wire`: the peer's version of the protocol, by default this node's. */
+  onLinkUp(
+    peer: NodeId,
+    generation: Generation,
+    now: number,
+    dialled?: string,
+    wire: number = WIRE_VERSIONS.wire,
+  ): void {
+    this.slices.setTime(now);
+    this.#inbox.onPeerReset(peer, now);
+    this.channels.onPeerUp(peer, generation, now, wire);
+    this.#parts.network.onLinkUp(peer, wire, now, now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs);
+    const member = this.membership.get(peer);
+    const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
+    this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
+    this.membership.onLinkUp(peer, generation, now, dialled);
+    this.#afterInput(now);
+  }
+
+  onLinkDown(peer: NodeId, why: LinkDownReason, now: number): void {
+    this.slices.setTime(now);
+    this.#parts.network.onLinkDown(peer, why);
+    this.channels.onPeerDown(peer, now);
+    this.#parts.revocationSpread.onLinkDown(peer);
+    this.#inbox.onPeerReset(peer, now);
+    this.membership.onLinkDown(peer, why, now);
+    this.#afterInput(now);
+  }
+
+  /** This node sent the peer a frame a while ago, and has received nothing from it since. */
+  onLinkQuiet(peer: NodeId, now: number): void {
+    this.slices.setTime(now);
+    this.membership.onLinkQuiet(peer, now);
+    this.#afterInput(now);
+  }
+
+  onDialFailed(url: string, why: DialFailure, now: number): void {
+    this.slices.setTime(now);
+    this.membership.onDialFailed(url, why);
+    this.#afterInput(now);
+  }
+
+  onFrame(peer: NodeId, bytes: Uint8Array, now: number): void {
+    this.slices.setTime(now);
+    try {
+      const frame = decodeFrame(bytes);
+      this.#parts.network.onHeard(peer, now, this.channels.lease.lapsedAt);
+      const hasSameTable = frame.iteration === this.placement.table.iteration;
+      for (const message of frame.messages) this.#inbox.onMessage(peer, message, hasSameTable, now);
+      this.membership.onDigest(peer, frame.viewDigest, now);
+      if (hasSameTable) this.#onSameTable(peer, frame.iteration, now);
+      // a message that was routed by another table may have come to the wrong node, so find out at once why the tables differ
+      else if (frame.messages.some((message) => (message[0] as number) >= ROUTING_FROM))
+        this.membership.compareViews(peer, frame.viewDigest, now);
+      this.#parts.network.onFrame(peer);
+    } catch (error) {
+      if (error instanceof InvariantBroken || error instanceof JournalError) throw error;
+      const isExpected = [MalformedFrame, HalodError, Contradiction].some((type) => error instanceof type);
+      const reason = error instanceof Error ? error.message : String(error);
+      this.#ports.closeLink(peer, 'misbehaved', reason, isExpected ? undefined : error);
+    }
+    this.#afterInput(now);
+  }
+
+  #onSameTable(peer: NodeId, iteration: string, now: number): void {
+    this.#sharedIteration = iteration;
+    this.channels.onSameTable(peer, now);
+  }
+
+  /** A frame that proves to this `generation` of `peer` that a later one has replaced it; null if this node knows of none. */
+  proofOfSuccessor(peer: NodeId, generation: Generation): Uint8Array | null {
+    const record = this.membership.get(peer)?.record;
+    if (record === undefined || record.generation <= generation) return null;
+    return this.#parts.network.frameOf(encodeMembership({ type: 'news', records: [record], claims: [] }));
+  }
+
+  // clients and apps
+
+  openSession(sink: SessionSink, request: SessionRequest, now: number): Session {
+    this.slices.setTime(now);
+    const session = this.sessions.open(sink, request, now);
+    this.#requestFlush();
+    return session;
+  }
+
+  /**
+   * Publishes to the owner, over at most two hops. `request.done` is called once `acks` nodes hold the message, or with an
+   * error.
+   */
+  publish(request: AppendRequest, now: number): void {
+    this.slices.setTime(now);
+    if (this.#isStopped) return request.done(refusal('draining'));
+    if (this.#hasSearchedInVain(now)) return request.done(STARTING);
+    this.#parts.publishRouter.publish(request, now);
+    this.#requestFlush();
+  }
+
+  /** A node that has not found its cluster knows no owner, and after a moment its publishers had better try another node. */
+  #hasSearchedInVain(now: number): boolean {
+    const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
+    return isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS;
+  }
+
+  /** Like `publish` with a key, but answers `moved` if this node is not the owner. So a former owner cannot overwrite a value. */
+  setKeyAsOwner(request: AppendRequest, now: number): void {
+    this.slices.setTime(now);
+    if (this.#isStopped) return request.done(refusal('draining'));
+    if (this.#parts.network.hasOldPeer) return request.done(refusal('not-upgraded'));
+    if (this.channels.lease.isLost(now)) return request.done(SLOT_MOVED);
+    this.channels.append({ ...request, entry: newEntry(request) }, now);
+    this.#requestFlush();
+  }
+
+  /**
+   * Disconnects a user, kicks a user from a channel, revokes tokens, or asks the app again what users may do, on all nodes.
+   * `answer` is called when all nodes have done so, or after a second.
+   * @throws HalodError `overloaded`, or `unavailable` right after a stall
+   */
+  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
+    this.slices.setTime(now);
+    if (this.channels.lease.isStale(now, now))
+      throw new HalodError('unavailable', 'this node was stalled, so the request may be outdated; send it again');
+    this.#parts.revocationSpread.revoke(request, answer, now);
+    this.#afterCall();
+  }
+
+  history(...query: Parameters<HistoryQueries['history']>): void {
+    this.slices.setTime(query[4]);
+    this.#parts.queries.history(...query);
+    this.#afterCall();
+  }
+
+  /** Makes a call about many channels at once: `reads` and `questions` for a pattern, or `groupCalls`. Returns its result. */
+  many<T>(call: (patterns: Pick<Patterns, 'reads' | 'questions' | 'groupCalls'>) => T, now: number): T {
+    this.slices.setTime(now);
+    const result = call(this.#parts.patterns);
+    this.#afterCall();
+    return result;
+  }
+
+  /** The streams that this node serves for readers of patterns, on any node. */
+  get patternStreams(): number {
+    return this.#parts.patterns.sources.size;
+  }
+
+  /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
+  observePresence(...args: Parameters<Parts['presence']['observe']>): void {
+    this.slices.setTime(args[1]);
+    this.#parts.presence.observe(...args);
+  }
+
+  /** The same, but events stay queued until their receiver confirms them. `onWaiting`: there may be a new batch, to be taken once the core has returned. */
+  openEventFeed(onWaiting: () => void, now: number): EventQueue {
+    this.slices.setTime(now);
+    return this.#parts.presence.openFeed(onWaiting, now);
+  }
+
+  presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
+    this.slices.setTime(now);
+    this.#parts.presence.ask(channel, answer, now);
+    this.#afterCall();
+  }
+
+  /** Asks all nodes. `answer` is called when all have answered, or with an error. */
+  survey(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
+    this.slices.setTime(now);
+    this.#parts.surveys.ask(question, answer, now);
+    this.#afterCall();
+  }
+
+  /** Passes a question to the port `inspect` of all nodes but `skipped`. The answer names the nodes that it lacks. */
+  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
+    this.slices.setTime(now);
+    this.#parts.surveys.inspect(question, skipped, answer, now);
+    this.#afterCall();
+  }
+
+  /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
+  homeOf(channel: string): Home {
+    return this.#parts.directory.homeOf(channel);
+  }
+
+  /** `owner` is this node if no node owns the slot. */
+  locate(channel: string): ChannelLocation {
+    return this.#parts.directory.locate(channel);
+  }
+
+  cluster(): ClusterInfo {
+    const { membership, channels } = this.#parts.options;
+    return this.#parts.directory.cluster({
+      cluster: membership.cluster,
+      copies: channels.copies,
+      acks: channels.acks,
+      moveRate: this.#parts.sessionMoves.perSecond,
+      historyBytes: this.channels.store.bytes,
+      connections: this.sessions.admitted.size,
+      wanted: this.#parts.load.wanted(this.#parts.directory.stayingNodes()),
+    });
+  }
+
+  #loadMessage(now: number): ReturnType<CoreCallbacks['loadMessage']> {
+    const { load, directory } = this.#parts;
+    const clients = this.sessions.admitted.size;
+    const { cpu, traffic } = this.#ports.usage?.() ?? { cpu: 0, traffic: 0 };
+    const used = { clients, cpu, traffic, history: this.channels.store.bytes };
+    const report = { ...load.report(used, directory.liveNodes(), now), clients: this.balance.report(now) };
+    return { type: 'load', connections: clients, report };
+  }
+
+  /** Creates an id for a message that has none. */
+  newId(): string {
+    return `${this.#idPrefix}${(++this.#idCount).toString(36)}`;
+  }
+
+  // after every input
+
+  #afterInput(now: number): void {
+    if (this.#viewChanged) this.#onViewChange(now);
+    if (this.membership.takeTableChange(now)) this.#adoptTable(now);
+    if (this.#planChanged) this.#onPlanChange(now);
+    if (this.#ownershipChanged) this.#onOwnershipChange(now);
+    this.#requestFlush();
+  }
+
+  /** A node that has stopped gets no more answers from its peers, so a call must not wait for them. */
+  #afterCall(): void {
+    if (this.#isStopped) this.stop();
+    else this.#requestFlush();
+  }
+
+  #onViewChange(now: number): void {
+    this.#viewChanged = false;
+    if (!this.membership.isTableOutdated) this.placement.planNext();
+    // publishes wait while nodes have different tables, so a table that has been computed in advance is adopted at once
+    else if (this.placement.hasPlanComeTrue) this.membership.hurryTable(now);
+    // the planned table is kept until the new one is adopted, so that a node that has just joined goes on getting its copies
+    else this.placement.prepare();
+  }
+
+  #onPlanChange(now: number): void {
+    this.#planChanged = false;
+    this.channels.setNextTable(this.placement.nextTable, now);
+    this.#parts.sessionMoves.rescan();
+    this.sessions.onTable(now);
+  }
+
+  #adoptTable(now: number): void {
+    const previousIteration = this.placement.table.iteration;
+    this.placement.adopt();
+    const { table } = this.placement;
+    // a member that this node has only heard of may not exist, so it does not count as live
+    const members = this.membership.members().filter((m) => isLive(m) && m.met);
+    const live = members.map((m) => ({ id: m.id, generation: m.record.generation }));
+    const listed = table.members.map(({ id }) => this.membership.get(id)!);
+    const { memberMemory } = this.#parts;
+    const machines = countMachines(listed.filter((m) => isLive(m) || !memberMemory.hasStoppedWithPreviousProcess(m)));
+    this.channels.setTable(table, live, now, machines);
+    this.placement.planNext();
+    // links silently drop frames to a peer that has just failed, so requests to it will not be answered
+    for (const id of this.#live.filter((id) => !live.some((m) => m.id === id))) {
+      this.#inbox.onPeerGone(id, now);
+      this.#parts.surveys.onPeerGone(id);
+    }
+    this.#live = members.map((m) => m.id);
+    this.#storeMembers(this.#parts.lifecycle.state);
+    if (table.iteration === previousIteration) return;
+    this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
+    this.#tableChanged = true;
+    this.#parts.feeds.onTable();
+    this.#parts.publishRouter.onTable(now);
+    this.#parts.patterns.onTable();
+    this.#parts.sessionMoves.rescan();
+    this.sessions.onTable(now);
+  }
+
+  #storeMembers(state: NodeState): void {
+    if (this.#ports.savedMembership === undefined || state === 'starting' || state === 'joining') return;
+    const changed = this.#parts.memberMemory.takeChange(this.membership.members(), state === 'left');
+    if (changed !== null) this.#ports.savedMembership.write(changed);
+  }
+
+  get #ownershipChanged(): boolean {
+    return this.#tableChanged || this.#served.length > 0 || this.#becameReadable;
+  }
+
+  #onOwnershipChange(now: number): void {
+    const [tableChanged, served] = [this.#tableChanged, this.#served];
+    [this.#tableChanged, this.#served, this.#becameReadable] = [false, [], false];
+    if (tableChanged) this.#parts.presence.onTable(now);
+    else if (served.length > 0) this.#parts.presence.onServed(served, now);
+    this.#parts.feeds.tick(now);
+    this.#parts.earlyInterests.recheck();
+  }
+
+  #requestFlush(): void {
+    if (this.#flushRequested) return;
+    this.#flushRequested = true;
+    this.#ports.flushSoon();
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * The readers of one channel on this node, who all get the same messages in the same order. The first ones get each message at
+ * once. The others have their turn in slices, so that neither a large room nor a burst of messages makes a long pause.
+ */
+import { appended } from '../runtime/memory/appended.js';
+import { Deque } from '../runtime/memory/deque.js';
+import { COST, type Slices } from '../runtime/slices.js';
+
+/** This many readers never wait. */
+const READERS_AT_ONCE = 64;
+/** What one step delivers at most, so that two steps fill a slice. A transport encodes each message once per step. */
+const STEP_MAX = { readers: 40, messages: 128, bytes: 256 * 1024 } as const;
+/** Above this backlog, `send` does two messages' worth of delivery work itself, so the backlog shrinks. One full batch fits. */
+const WAITING_BYTES_MAX = 2 * 1024 * 1024;
+/** A generous estimate of the overhead of a waiting message. */
+const MESSAGE_BYTES = 1024;
+
+/** Gives one message to one reader. It may be called much later, so it must not depend on anything that changes, nor send another. */
+type Message<R> = (reader: R) => void;
+
+/** What audiences share. */
+export interface FanOut {
+  readonly slices: Pick<Slices, 'job'>;
+  waitingBytes: number;
+}
+
+export class Audience<R extends object> {
+  readonly #fanOut: FanOut;
+  #first: R[] = [];
+  /** Most channels never have any. */
+  #later: LaterReaders<R> | null = null;
+
+  constructor(fanOut: FanOut) {
+    this.#fanOut = fanOut;
+  }
+
+  get size(): number {
+    return this.#first.length + (this.#later?.size ?? 0);
+  }
+
+  /** The readers that never wait. */
+  get first(): readonly R[] {
+    return this.#first;
+  }
+
+  /** Whether the next message will reach some readers only later. */
+  get isLarge(): boolean {
+    return this.#later !== null && this.#later.size > 0;
+  }
+
+  all(): R[] {
+    return this.#first.concat(this.#later?.all() ?? []);
+  }
+
+  /** The reader gets the messages that are sent from now on. */
+  add(reader: R, mayWait: boolean): void {
+    if (mayWait && this.#first.length >= READERS_AT_ONCE) {
+      this.#later ??= new LaterReaders(this.#fanOut);
+      this.#later.add(reader);
+    } else this.#first = appended(this.#first, reader);
+  }
+
+  /** The reader does not get the messages that wait for it. */
+  delete(reader: R): void {
+    if (this.#later?.delete(reader)) return;
+    const i = this.#first.indexOf(reader);
+    if (i < 0) return;
+    // the order of readers does not matter, so the last one takes the free place
+    this.#first[i] = this.#first.at(-1)!;
+    this.#first.pop();
+  }
+
+  /** `bytes`: about the size of the message. */
+  send(message: Message<R>, bytes = 0): void {
+    const first = this.#first;
+    for (let i = 0; i < first.length; i++) message(first[i]!);
+    this.#later?.send(message, bytes);
+  }
+
+  /** Removes each reader after its waiting messages, and passes it to `onRemoved`. */
+  disband(onRemoved: Message<R>): void {
+    for (const reader of this.#first.splice(0)) onRemoved(reader);
+    this.#later?.send((reader) => {
+      this.delete(reader);
+      onRemoved(reader);
+    }, 0);
+  }
+
+  /** Gives the reader its waiting messages ahead of its turn, unless they are more than `messagesMax`. */
+  deliverWaiting(reader: R, messagesMax = Number.POSITIVE_INFINITY): void {
+    this.#later?.deliverWaiting(reader, messagesMax);
+  }
+}
+
+interface Place<R> {
+  readonly reader: R;
+  /** The index of the reader's next message; `GONE` once it is removed. */
+  next: number;
+}
+
+/** A small integer, which V8 keeps in the place itself. */
+const GONE = -1;
+
+class LaterReaders<R> {
+  readonly #fanOut: FanOut;
+  readonly #places = new Map<R, Place<R>>();
+  readonly #waiting = new Deque<{ readonly message: Message<R>; readonly bytes: number }>();
+  readonly #run: (budget: number) => void;
+
+  constructor(fanOut: FanOut) {
+    this.#fanOut = fanOut;
+    this.#run = fanOut.slices.job(() => this.#deliverAll());
+  }
+
+  get size(): number {
+    return this.#places.size;
+  }
+
+  all(): R[] {
+    return [...this.#places.keys()];
+  }
+
+  add(reader: R): void {
+    this.#places.set(reader, { reader, next: this.#waiting.end });
+  }
+
+  delete(reader: R): boolean {
+    const place = this.#places.get(reader);
+    if (place !== undefined) place.next = GONE;
+    return this.#places.delete(reader);
+  }
+
+  send(message: Message<R>, bytes: number): void {
+    if (this.size === 0) return;
+    this.#waiting.push({ message, bytes });
+    this.#fanOut.waitingBytes += MESSAGE_BYTES + bytes;
+    const mustKeepUp = this.#fanOut.waitingBytes > WAITING_BYTES_MAX;
+    const shareOfWrite = Math.max(1 / STEP_MAX.messages, bytes / STEP_MAX.bytes);
+    this.#run(mustKeepUp ? 2 * this.size * (COST.glance + shareOfWrite * COST.send) : 0);
+  }
+
+  deliverWaiting(reader: R, messagesMax: number): void {
+    const place = this.#places.get(reader);
+    if (place === undefined || this.#waiting.end - place.next > messagesMax) return;
+    while (this.#isBehind(place)) this.#deliver([place]);
+  }
+
+  #isBehind({ next }: Place<R>): boolean {
+    return next !== GONE && next < this.#waiting.end;
+  }
+
+  /** Goes round the readers. After each round it forgets the messages that all of them have. */
+  *#deliverAll(): Generator<number, void> {
+    while (this.#waiting.length > 0) {
+      let allHave = this.#waiting.end;
+      const unvisited = this.#places.values();
+      // readers that are added meanwhile lack none of these, and need not be waited for
+      for (let left = this.size; left > 0; left -= STEP_MAX.readers) {
+        const places = take(unvisited, STEP_MAX.readers);
+        const cost = this.#deliver(places.filter((place) => this.#isBehind(place)));
+        for (const { next } of places) if (next !== GONE) allHave = Math.min(allHave, next);
+        yield cost + places.length * COST.glance;
+      }
+      while (this.#waiting.first < allHave) this.#fanOut.waitingBytes -= MESSAGE_BYTES + this.#waiting.shift()!.bytes;
+    }
+  }
+
+  /** Gives these readers their next messages. Returns the cost. */
+  #deliver(places: readonly Place<R>[]): number {
+    let index = this.#waiting.end;
+    for (const { next } of places) index = Math.min(index, next);
+    const end = Math.min(this.#waiting.end, index + STEP_MAX.messages);
+    let cost = places.length * COST.send;
+    for (let bytes = 0; index < end && bytes < STEP_MAX.bytes; index++) {
+      const waiting = this.#waiting.at(index)!;
+      for (const place of places) {
+        if (place.next !== index) continue;
+        place.next++;
+        waiting.message(place.reader);
+      }
+      bytes += waiting.bytes;
+      cost += places.length * COST.glance;
+    }
+    return cost;
+  }
+}
+
+function take<T>(items: Iterator<T>, count: number): T[] {
+  const taken: T[] = [];
+  while (taken.length < count) {
+    const { done, value } = items.next();
+    if (done) break;
+    taken.push(value);
+  }
+  return taken;
+}

@@ -1,0 +1,158 @@
+/**
+ * Requests for streams that arrive before this node has taken their channel over. They wait here until it has, because a node that
+ * is refused asks again only after a pause, and its readers would wait that much longer.
+ */
+import type { NodeId, Slot } from '../../../wire/ids.js';
+import type { Placement } from '../../cluster/placement.js';
+import type { Basics } from '../../host/base-parts.js';
+import type { Channels } from '../../log/channels.js';
+import { COST } from '../../runtime/slices.js';
+import type { Interest, PeerReaders } from './peer-readers.js';
+
+/** Further ones are refused. */
+const WAITING_MAX = 100_000;
+/** A takeover has its own timeout. A request that waits for a planned table or for missing entries is refused after this time. */
+const WAIT_MS = 500;
+const RECHECK_MS = 100;
+/** Up to this many streams start at once when their channels become readable. The others follow in slices. */
+const STREAMS_AT_ONCE = 8;
+
+export interface EarlyInterestsParts extends Pick<Basics, 'self' | 'slices'> {
+  readonly placement: Pick<Placement, 'slotOf' | 'nextTable'>;
+  readonly channels: Pick<Channels, 'owns' | 'serves' | 'isReadable' | 'hurry'>;
+  readonly peerReaders: Pick<PeerReaders, 'onInterest'>;
+  readonly presence: { onInterest(from: NodeId, channel: string, isResumed: boolean, now: number): void };
+}
+
+interface Waiting {
+  readonly from: NodeId;
+  readonly interest: Interest;
+  readonly since: number;
+}
+
+export class EarlyInterests {
+  readonly #parts: EarlyInterestsParts;
+  /** By slot, then by `keyOf`. */
+  readonly #waiting = new Map<Slot, Map<string, Waiting>>();
+  /** Slots with a publish, or with a request that waits for more than the takeover. They go first: most others have nothing to deliver. */
+  readonly #busy = new Set<Slot>();
+  #size = 0;
+  #hasChanged = false;
+  #recheckAt = 0;
+  readonly #release: (budget: number) => void;
+  readonly #releaseFirst: (budget: number) => void;
+
+  constructor(parts: EarlyInterestsParts) {
+    this.#parts = parts;
+    this.#release = parts.slices.job(() => this.#releaseAll());
+    this.#releaseFirst = parts.slices.job(() => this.#releaseBusy());
+  }
+
+  onInterest(from: NodeId, interest: Interest, now: number): void {
+    this.onDrop(from, interest.channel);
+    const slot = this.#parts.placement.slotOf(interest.channel);
+    if (!this.#isEarly(slot, interest, 0) || this.#size >= WAITING_MAX) return this.#handle(from, interest, now);
+    const ofSlot = this.#waiting.get(slot) ?? new Map();
+    this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest, since: now }));
+    this.#size++;
+    if (!this.#isTakingOver(slot)) this.#busy.add(slot);
+    this.#parts.channels.hurry(slot, now);
+  }
+
+  /** Links keep the order, so whatever waits is older than the peer's drop. */
+  onDrop(from: NodeId, channel: string): void {
+    if (this.#size > 0 && this.#waiting.get(this.#parts.placement.slotOf(channel))?.delete(keyOf(from, channel)))
+      this.#size--;
+  }
+
+  onPublish(slot: Slot): void {
+    if (this.#size === 0 || !this.#mayHaveWaiting(slot)) return;
+    this.#busy.add(slot);
+    // in a slice, because a stream must not start while entries are being stored
+    if (!this.#isTakingOver(slot)) this.#releaseFirst(0);
+  }
+
+  onPeerReset(peer: NodeId): void {
+    for (const ofSlot of this.#waiting.values()) {
+      for (const { from, interest } of ofSlot.values()) if (from === peer) this.onDrop(from, interest.channel);
+    }
+  }
+
+  nextWakeAt(): number {
+    return this.#size > 0 ? this.#recheckAt : Number.POSITIVE_INFINITY;
+  }
+
+  tick(now: number): void {
+    if (now < this.#recheckAt) return;
+    this.#recheckAt = now + RECHECK_MS;
+    this.recheck();
+  }
+
+  /** Call it when this node has lost slots, or has got further with taking some over. */
+  recheck(): void {
+    this.#hasChanged = true;
+    if (this.#busy.size > 0) this.#releaseFirst(STREAMS_AT_ONCE * COST.send);
+    if (this.#waiting.size > 0) this.#release(STREAMS_AT_ONCE * COST.send);
+  }
+
+  *#releaseAll(): Generator<number, void> {
+    while (this.#hasChanged) {
+      this.#hasChanged = false;
+      for (const [slot, ofSlot] of this.#waiting) {
+        yield* this.#releaseSlot(slot);
+        if (ofSlot.size === 0) this.#waiting.delete(slot);
+        // a request may have come before the table that gave this node the slot
+        else this.#parts.channels.hurry(slot, this.#parts.slices.now);
+      }
+    }
+  }
+
+  *#releaseBusy(): Generator<number, void> {
+    for (const slot of this.#busy) {
+      yield* this.#releaseSlot(slot);
+      if (!this.#mayHaveWaiting(slot)) this.#busy.delete(slot);
+    }
+  }
+
+  /** Requests wait in the slot, or would if they came now. */
+  #mayHaveWaiting(slot: Slot): boolean {
+    return this.#isTakingOver(slot) || (this.#waiting.get(slot)?.size ?? 0) > 0;
+  }
+
+  *#releaseSlot(slot: Slot): Generator<number, void> {
+    for (const waiting of this.#waiting.get(slot)?.values() ?? []) {
+      if (this.#isTakingOver(slot)) break;
+      yield this.#releaseIfDue(slot, waiting, this.#parts.slices.now);
+    }
+    yield COST.glance;
+  }
+
+  /** Returns the cost. */
+  #releaseIfDue(slot: Slot, { from, interest, since }: Waiting, now: number): number {
+    if (this.#isEarly(slot, interest, now - since)) return COST.glance;
+    this.onDrop(from, interest.channel);
+    this.#handle(from, interest, now);
+    return COST.send;
+  }
+
+  #isEarly(slot: Slot, { channel }: Interest, waitedMs: number): boolean {
+    if (this.#isTakingOver(slot)) return true;
+    const { channels, placement, self } = this.#parts;
+    const isOwnerNowOrNext = channels.owns(slot) || placement.nextTable?.ownerOf(slot) === self;
+    return waitedMs < WAIT_MS && isOwnerNowOrNext && !channels.isReadable(channel);
+  }
+
+  #isTakingOver(slot: Slot): boolean {
+    return this.#parts.channels.owns(slot) && !this.#parts.channels.serves(slot);
+  }
+
+  /** Starts the stream, or refuses it. */
+  #handle(from: NodeId, interest: Interest, now: number): void {
+    this.#parts.peerReaders.onInterest(from, interest, now);
+    this.#parts.presence.onInterest(from, interest.channel, interest.after !== 'now', now);
+  }
+}
+
+function keyOf(peer: NodeId, channel: string): string {
+  return `${peer} ${channel}`;
+}

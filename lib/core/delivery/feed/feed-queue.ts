@@ -1,0 +1,94 @@
+/**
+ * Feeds whose channel has moved wait here for their turn to ask the new owner. If thousands asked at once, all messages to that node
+ * would wait behind their requests.
+ */
+import type { NodeId } from '../../../wire/ids.js';
+import type { Feed } from './feed.js';
+import { FEED_TIMES } from './times.js';
+
+/** Feeds ask as fast as the answers come. While this many requests are unanswered, a feed only asks if it would otherwise be late. */
+const UNANSWERED_MAX = 32;
+/** An owner that leaves a request unanswered for longer counts as busy. An answer may take two round trips, also between regions. */
+const BUSY_AFTER_MS = 200;
+/** Even a paused queue asks this often, which tells the owner that more will come (`onStreamResumed` in ../presence/rosters.ts). */
+const SILENCE_MAX_MS = 250;
+
+/** Feeds that become due one after the other, all within `queueMs`, not counting the time for which they are paused. */
+class PacedFeeds {
+  readonly waiting = new Set<Feed>();
+  /** The iterator is reused, because a new one would have to skip every deleted entry. */
+  readonly #next = this.waiting.values();
+  #beganAt = 0;
+  /** Feeds that were added since then. */
+  #added = 0;
+  #pausedMs = 0;
+  #takenAt = 0;
+
+  add(feed: Feed, now: number): void {
+    if (this.waiting.size === 0) [this.#beganAt, this.#takenAt, this.#added, this.#pausedMs] = [now, now, 0, 0];
+    this.waiting.add(feed);
+    this.#added++;
+  }
+
+  /** Stops the queue's clock from `from` to `to`, but for no more than `queuePauseMs` in all. */
+  pause(from: number, to: number): void {
+    const ms = Math.max(0, to - Math.max(from, this.#beganAt));
+    this.#pausedMs = Math.min(FEED_TIMES.queuePauseMs, this.#pausedMs + ms);
+  }
+
+  take(now: number, onlyIfDue: boolean): Feed | undefined {
+    // the queue must shrink at least evenly, to be empty after `queueMs`
+    const mayStay = this.#added * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
+    const isDue = this.waiting.size >= mayStay + 1 || now >= this.#takenAt + SILENCE_MAX_MS;
+    if (this.waiting.size === 0 || (onlyIfDue && !isDue)) return undefined;
+    const feed = this.#next.next().value!;
+    this.waiting.delete(feed);
+    this.#takenAt = now;
+    return feed;
+  }
+}
+
+export class FeedQueue {
+  /** Feeds that must ask within `queueMs`, however busy their owner is. */
+  readonly #punctual = new PacedFeeds();
+  /** These pause while their owner is busy. They all have the same owner, as after a join, so feeds of other owners never pause. */
+  readonly #patient = new PacedFeeds();
+  #patientOwner: NodeId | undefined;
+  /** Feeds from this queue that wait for their answer, in the order in which they have asked. */
+  readonly #unanswered = new Set<Feed>();
+  #checkedAt = 0;
+
+  get size(): number {
+    return this.#punctual.waiting.size + this.#patient.waiting.size;
+  }
+
+  /** `mayPause`: the feed may take longer than `queueMs` if the owner is busy. */
+  add(feed: Feed, owner: NodeId | undefined, mayPause: boolean, now: number): void {
+    if (this.#patient.waiting.size === 0) this.#patientOwner = owner;
+    (mayPause && owner === this.#patientOwner ? this.#patient : this.#punctual).add(feed, now);
+  }
+
+  /** Removes and returns the next feed, if its turn has come. */
+  take(now: number): Feed | undefined {
+    const [oldest] = this.#unanswered;
+    const request = oldest?.state;
+    if (request?.kind === 'requested' && request.tenure.owner === this.#patientOwner) {
+      const busySince = request.answerDueAt - FEED_TIMES.answerMs + BUSY_AFTER_MS;
+      this.#patient.pause(Math.max(this.#checkedAt, busySince), now);
+    }
+    this.#checkedAt = now;
+    const onlyIfDue = this.#unanswered.size >= UNANSWERED_MAX;
+    return this.#punctual.take(now, onlyIfDue) ?? this.#patient.take(now, onlyIfDue);
+  }
+
+  onAsked(feed: Feed): void {
+    this.#unanswered.add(feed);
+  }
+
+  /** The feed has its answer, or needs none. Returns whether that makes room for another. */
+  delete(feed: Feed): boolean {
+    this.#punctual.waiting.delete(feed);
+    this.#patient.waiting.delete(feed);
+    return this.#unanswered.delete(feed);
+  }
+}

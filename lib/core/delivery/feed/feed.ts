@@ -1,0 +1,336 @@
+/**
+ * One channel's stream of committed messages on this node: its source (this node, or the owner that streams it here), its
+ * position, and its readers. A feed exists while it has readers, and keeps no history. Most feeds are of users' own channels,
+ * with one reader and no messages yet. They create no map and no set, which saves half a kilobyte for each idle user.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { copyOf, type Entry, ephemeralEntry, idToDelete, positionAfter } from '../../../wire/entry/entry.js';
+import { lengthOf } from '../../../wire/entry/entry-head.js';
+import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
+import { isEnd } from '../../../wire/message-kind.js';
+import {
+  mergePositions,
+  type Position,
+  parsePosition,
+  shortened,
+  withoutLost,
+} from '../../../wire/position/position.js';
+import type { Tenure } from '../../cluster/ownership-epochs.js';
+import type { Gap } from '../../log/append.js';
+import { hashOfId } from '../../runtime/memory/known-ids.js';
+import { Audience, type FanOut } from '../audience.js';
+import type { DeliveredIds } from './delivered-ids.js';
+import type { FeedReader } from './reader.js';
+
+/** Where a feed gets its entries, or has asked for them. `streamId` distinguishes the owner's messages from those of earlier streams. */
+type Source = { readonly tenure: Tenure } & (
+  | { readonly kind: 'local' }
+  | { readonly kind: 'requested'; readonly streamId: number; readonly answerDueAt: number; readonly backoffMs: number }
+  | { readonly kind: 'remote'; readonly streamId: number }
+);
+
+/** `backoffMs` is the wait after the next failure. */
+export type FeedState =
+  | Source
+  /** `idle`: not opened yet, or closed. `orphaned`: the tenure of its source has ended. `queued`: see feed-queue.ts. */
+  | { readonly kind: 'idle' | 'orphaned' | 'queued' }
+  | { readonly kind: 'retrying'; readonly since: number; readonly retryAt: number; readonly backoffMs: number };
+
+const IDLE: FeedState = { kind: 'idle' };
+const ORPHANED: FeedState = { kind: 'orphaned' };
+/** Must never be changed: all feeds without a position share it. */
+const EMPTY_CURSOR = new Map<LogId, number>();
+const NO_READERS: ReadonlySet<FeedReader> = new Set();
+
+const VALUE_CHARS_HASHED = 64;
+
+export class Feed {
+  readonly channel: string;
+  readonly slot: Slot;
+  readonly liveReaders: Audience<FeedReader>;
+  readonly #deliveredIds: DeliveredIds;
+  #state = IDLE;
+  /** No integer at first, or V8 would rebuild all feeds at a join. */
+  #interruptedAt = Number.NEGATIVE_INFINITY;
+  /** The latest `attachedAt` among live readers that have never read from the owner. */
+  #newestAttachedAt = Number.NEGATIVE_INFINITY;
+  /** The last other node that streamed to this feed, and how many entries it has sent in that stream. */
+  #lastOwner: NodeId | null = null;
+  #streamedCount = 0;
+  /** The owner has changed. The new owner may send messages again that the previous one had in another log. */
+  #mayHaveDuplicates = false;
+  #hadEphemeral = false;
+  #idSeed = 0;
+  /** After a gap the owner may take the id of a keyed message as new, and dropping that would leave readers with the wrong value. */
+  #gapCount = 0;
+  /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
+  #endId: string | null = null;
+  #cursor = EMPTY_CURSOR;
+  #laggingReaders: Set<FeedReader> | null = null;
+  /** Live readers that have skipped values or deletions of a lost log that is back. */
+  #outdatedReaders: Set<FeedReader> | null = null;
+  #mayHaveOutdated = false;
+
+  constructor(channel: string, slot: Slot, fanOut: FanOut, deliveredIds: DeliveredIds) {
+    this.channel = channel;
+    this.slot = slot;
+    this.liveReaders = new Audience(fanOut);
+    this.#deliveredIds = deliveredIds;
+  }
+
+  /** A feed is orphaned as soon as the tenure of its source ends, so no entry passes while it waits to be opened again. */
+  get state(): FeedState {
+    const state = this.#state;
+    return 'tenure' in state && state.tenure.state !== 'current' ? ORPHANED : state;
+  }
+
+  /** The present source, or the former one of an orphaned feed. */
+  get source(): Source | undefined {
+    return 'tenure' in this.#state ? this.#state : undefined;
+  }
+
+  /** When the feed last lost its source, or failed to get one. */
+  get interruptedAt(): number {
+    return this.#interruptedAt;
+  }
+
+  enter(state: FeedState): void {
+    this.#state = state;
+    if (state.kind === 'retrying') this.#interruptedAt = state.since;
+  }
+
+  /** The position of the live readers, once they have the messages that wait for them. */
+  get cursor(): ReadonlyMap<LogId, number> {
+    return this.#cursor;
+  }
+
+  /** The channel has ended, and live readers have its last message. */
+  get hasEnded(): boolean {
+    return this.#endId !== null;
+  }
+
+  /** Readers in state `waiting` or `catching`. */
+  get laggingReaders(): ReadonlySet<FeedReader> {
+    return this.#laggingReaders ?? NO_READERS;
+  }
+
+  get isEmpty(): boolean {
+    return this.liveReaders.size === 0 && this.#laggingReaders === null;
+  }
+
+  get isEstablished(): boolean {
+    const { kind } = this.state;
+    return kind === 'local' || kind === 'remote';
+  }
+
+  /**
+   * Whether the feed may put off its request to this owner. Only after a move, and only if all its readers are clients that have
+   * started. Not if the channel has ephemeral messages, because these are lost while there is no stream.
+   */
+  mayWaitFor(owner: NodeId | undefined): boolean {
+    if (owner === this.#lastOwner || this.#hadEphemeral) return false;
+    const { first } = this.liveReaders;
+    return this.#laggingReaders === null && !this.isEmpty && first.every((reader) => reader.isClient);
+  }
+
+  addLagging(reader: FeedReader): void {
+    this.#laggingReaders ??= new Set();
+    this.#laggingReaders.add(reader);
+  }
+
+  /** `at`: the reader's own position. */
+  addLive(reader: FeedReader, at: Position): void {
+    if (!reader.hasCaughtUp) this.#newestAttachedAt = Math.max(this.#newestAttachedAt, reader.attachedAt);
+    reader.goLive(at, this.#cursor);
+    this.#removeLagging(reader);
+    // the answer to a peer's read must not overtake its entries, and the app expects its own message before the answer
+    this.liveReaders.add(reader, reader.isClient);
+  }
+
+  /** Live readers that have subscribed after this time, and have never asked the owner, catch up. False if there are none. */
+  holdBackSince(at: number): boolean {
+    if (this.#newestAttachedAt <= at) return false;
+    this.#newestAttachedAt = at;
+    const cursor = new Map(this.#cursor);
+    for (const reader of this.liveReaders.all().filter((one) => !one.hasCaughtUp && one.attachedAt > at)) {
+      this.liveReaders.deliverWaiting(reader);
+      if (reader.state !== 'live') continue;
+      this.liveReaders.delete(reader);
+      reader.catchUpFrom(reader.withOwn(cursor));
+      this.addLagging(reader);
+    }
+    return true;
+  }
+
+  /** This node serves the channel now. Live readers first catch up with `head`; `onLagging` is called for each, in a large room later. */
+  beginLocal(head: Position, hasEnded: boolean, onLagging: () => void): void {
+    const cursor = new Map(this.#cursor);
+    this.liveReaders.disband((reader) => {
+      reader.catchUpFrom(reader.withOwn(cursor));
+      this.addLagging(reader);
+      onLagging();
+    });
+    this.#restartFrom(head);
+    this.#endId = hasEnded ? '' : null;
+  }
+
+  /** The owner has begun a stream. Live readers continue from their own position, and without any the feed starts at `position`. */
+  beginStream(owner: NodeId, position: Position, hasEnded: boolean): void {
+    const isContinued = this.liveReaders.size > 0;
+    if (isContinued) this.#mayHaveDuplicates ||= this.#lastOwner !== owner;
+    else this.#restartFrom(position);
+    this.#lastOwner = owner;
+    this.#streamedCount = 0;
+    // for live readers, the entries that follow say whether a channel that has ended begins again
+    if (hasEnded || !isContinued) this.#endId = hasEnded ? '' : null;
+  }
+
+  /** Moves the feed back to an earlier position. Live readers will skip the entries that they already have. */
+  rewindTo(position: Position): void {
+    const cursor = new Map(this.#cursor);
+    this.liveReaders.send((reader) => reader.goLive(reader.withOwn(cursor), position));
+    this.#restartFrom(position);
+  }
+
+  /** New readers may start before messages that the feed has delivered, so these must not count as duplicates any more. */
+  #restartFrom(position: Position): void {
+    this.#setCursor(position);
+    this.#idSeed = this.#deliveredIds.newSeed();
+    this.#mayHaveDuplicates = false;
+  }
+
+  #setCursor(position: Position): void {
+    this.#cursor = position.size === 0 ? EMPTY_CURSOR : new Map(position);
+  }
+
+  remove(reader: FeedReader): void {
+    reader.onDetached();
+    this.#outdatedReaders?.delete(reader);
+    if (!this.#removeLagging(reader)) this.liveReaders.delete(reader);
+  }
+
+  #removeLagging(reader: FeedReader): boolean {
+    if (this.#laggingReaders === null || !this.#laggingReaders.delete(reader)) return false;
+    if (this.#laggingReaders.size === 0) this.#laggingReaders = null;
+    return true;
+  }
+
+  /**
+   * Delivers entries of the owner's stream. `sentBefore`: how many it has sent before these. Returns false if some of those are
+   * missing. Only that count shows it, because a log has entries of many channels, so the numbers of one channel have holes anyway.
+   */
+  deliverStreamed(sentBefore: number, entries: readonly Entry[]): boolean {
+    if (sentBefore !== this.#streamedCount) return false;
+    this.#streamedCount += entries.length;
+    for (let i = 0; i < entries.length; i++) this.#deliverUnlessDuplicate(entries[i]!);
+    this.endBatch();
+    return true;
+  }
+
+  #deliverUnlessDuplicate(entry: Entry): void {
+    if (entry.kind === 'ephemeral') return this.deliverEphemeral(entry);
+    // an ephemeral message whose data was not valid
+    if (entry.s === 0) return;
+    if (this.#mayHaveDuplicates && this.#deliveredIds.has(this.#hashOf(entry), entry.time))
+      return this.deliverPosition(parsePosition(positionAfter(entry)));
+    // the channel was cleared, so its ids are free again
+    if (idToDelete(entry) === null) this.#idSeed = this.#deliveredIds.newSeed();
+    // an erased message may be so because of a clearing, which has already freed its id
+    if (entry.kind !== 'erased') this.#deliveredIds.add(this.#hashOf(entry), entry.time);
+    this.deliver(entry);
+  }
+
+  /** The hot path: one message to all live readers. Few are ever ahead of the feed: see `FeedReader.isAhead`. */
+  deliver(stored: Entry): void {
+    if (this.#cursor === EMPTY_CURSOR) this.#cursor = new Map();
+    this.#advance(stored);
+    this.#endId = endIdAfter(stored, this.#endId);
+    const entry = this.#lasting(stored);
+    // which of the waiting readers skip the value is not known yet
+    if (this.liveReaders.isLarge && (entry.key !== undefined || entry.kind === 'deletion'))
+      this.#mayHaveOutdated = true;
+    this.liveReaders.send((reader) => {
+      if (!reader.isAhead) reader.onEntry(entry);
+      else this.#deliverWhileAhead(reader, entry);
+    }, lengthOf(entry));
+  }
+
+  /** An entry that has to wait must not change when its message is erased, nor keep a whole frame in memory. */
+  #lasting(entry: Entry): Entry {
+    return this.liveReaders.isLarge ? copyOf(entry) : entry;
+  }
+
+  #deliverWhileAhead(reader: FeedReader, entry: Entry): void {
+    if (reader.skipsLostChange(entry)) {
+      this.#mayHaveOutdated = true;
+      this.#outdatedReaders ??= new Set();
+      this.#outdatedReaders.add(reader);
+    }
+    reader.onEntryWhileAhead(entry);
+  }
+
+  /** Call it after a batch of entries. Readers that have skipped values get one gap, so that they load the state again. */
+  endBatch(): void {
+    if (!this.#mayHaveOutdated) return;
+    this.#mayHaveOutdated = false;
+    const cursor = new Map(this.#cursor);
+    this.liveReaders.send((reader) => {
+      if (this.#outdatedReaders?.delete(reader)) reader.onGap({ reason: 'lost', position: reader.withOwn(cursor) });
+    });
+  }
+
+  /**
+   * Only live readers get the message, because the others may still lack older ones. Positions do not change. `isHereOnly`:
+   * readers on other nodes do not get it.
+   */
+  deliverEphemeral(message: Entry, isHereOnly = false): void {
+    this.#hadEphemeral = true;
+    const cursor = this.liveReaders.isLarge ? new Map(this.#cursor) : this.#cursor;
+    const entry = ephemeralEntry(this.#lasting(message), cursor);
+    this.liveReaders.send((reader) => {
+      if (isHereOnly && reader.isPeer) return;
+      reader.onEntry(reader.isAhead ? ephemeralEntry(entry, reader.withOwn(cursor)) : entry);
+    }, lengthOf(entry));
+  }
+
+  #advance({ logId, s }: Entry): void {
+    const cursor = this.#cursor;
+    cursor.set(logId, s);
+    if (cursor.size > LIMITS.positionLogsMax) this.#cursor = new Map(shortened(cursor));
+  }
+
+  /** The hash by which the feed recognises a message that it has delivered. */
+  #hashOf({ channel, user, id, key, data }: Entry): number {
+    if (key === undefined) return hashOfId(channel, user, id, this.#idSeed);
+    // an owner that has forgotten an id may store another value under it, which the readers' state needs
+    const value = `${id}\n${key}\n${data.slice(0, VALUE_CHARS_HASHED)}`;
+    return hashOfId(channel, user, value, ~this.#idSeed ^ (this.#gapCount << 20));
+  }
+
+  deliverGap(gap: Gap): void {
+    this.#gapCount++;
+    // a clearing may be among the missed entries, and it frees the ids of the channel
+    if (gap.reason !== 'size') this.#idSeed = this.#deliveredIds.newSeed();
+    this.#setCursor(mergePositions(withoutLost(this.#cursor, gap.position), gap.position));
+    const position = new Map(gap.position);
+    this.liveReaders.send((reader) => reader.onGap({ ...gap, position: reader.withOwn(position) }));
+  }
+
+  /** Advances the position without a message. */
+  deliverPosition(position: Position): void {
+    this.#setCursor(mergePositions(this.#cursor, position));
+    const copy = new Map(position);
+    this.liveReaders.send((reader) => reader.onPosition(reader.withOwn(copy)));
+  }
+}
+
+/** A feed on another node than the owner's has no `Channel` to ask, so it follows the end by the entries that it delivers. */
+function endIdAfter(entry: Entry, endId: string | null): string | null {
+  if (isEnd(entry.kind)) return entry.id;
+  // the owner removes keys of a channel that has ended too
+  if (endId === null || entry.version !== undefined) return endId;
+  // the channel is open again if its end or all is deleted, or if a new message follows
+  const deleted = idToDelete(entry);
+  return typeof deleted === 'string' && deleted !== endId ? endId : null;
+}

@@ -1,0 +1,23 @@
+/** The parts of the core that feeds call. */
+import type { Entry } from '../../../wire/entry/entry.js';
+import type { ClusterClock } from '../../cluster/clock.js';
+import type { PeerNetwork } from '../../cluster/peer-network.js';
+import type { Placement } from '../../cluster/placement.js';
+import type { Basics } from '../../host/base-parts.js';
+import type { Channels } from '../../log/channels.js';
+import type { LocalReads } from '../history/local-reads.js';
+import type { RemoteReads } from '../history/remote-reads.js';
+
+export interface FeedParts extends Pick<Basics, 'self' | 'slices'> {
+  readonly clock: Pick<ClusterClock, 'atPeer'>;
+  readonly network: Pick<PeerNetwork, 'sendRouting'>;
+  readonly placement: Pick<Placement, 'slotOf' | 'ownerOf' | 'isHolder'>;
+  readonly channels: Pick<Channels, 'serves' | 'hurry' | 'isReadable'>;
+  readonly localReads: Pick<LocalReads, 'read' | 'head' | 'hasNews' | 'hasEnded'>;
+  readonly remoteReads: RemoteReads;
+  readonly heavyKeyUsers: { take(message: Entry): boolean };
+  readonly presence: {
+    isTracked(channel: string): boolean;
+    onFeedMovedHere(channel: string): void;
+  };
+}

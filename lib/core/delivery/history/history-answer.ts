@@ -1,0 +1,48 @@
+/** The result of a query for history, and the form in which apps and clients receive it. */
+import { type Entry, positionAfter } from '../../../wire/entry/entry.js';
+import type { GapReason } from '../../../wire/messages.js';
+import type { Position } from '../../../wire/position/position.js';
+import { formatPosition } from '../../../wire/position/position.js';
+import type { History } from '../../../wire/queries.js';
+
+type Answer<Message> = Omit<History, 'messages' | 'edited'> & { messages: Message[]; edited?: Message[] };
+
+/** `render` gives a message the form that the transport needs. Lists other than `messages` are left out if they are empty. */
+export function historyAnswer<Message>(result: HistoryResult, render: (entry: Entry) => Message): Answer<Message> {
+  const { entries, position, gap, isState, hasMore } = result;
+  const shown = entries.filter(({ kind }) => kind !== 'deletion' && (kind !== 'erased' || isState));
+  const edited = shown.filter(({ replaces }) => replaces !== undefined).map(render);
+  const deleted = entries
+    .filter(({ kind }) => kind === 'deletion')
+    .map((entry) => ({ id: JSON.parse(entry.data as string) as string | null, position: positionAfter(entry) }));
+  return {
+    messages: shown.filter(({ replaces }) => replaces === undefined).map(render),
+    position: formatPosition(position),
+    gap,
+    ...(deleted.length > 0 && { deleted }),
+    ...(edited.length > 0 && { edited }),
+    ...(hasMore && { more: true }),
+  };
+}
+
+export interface QueryOptions {
+  /** Called before each step. If it returns false, because the reader has used up its quota or left, the answer is `too-many`. */
+  readonly mayContinue?: () => boolean;
+  /**
+   * The caller subscribes next. So it gets messages as they were published, with their edits after them, and it learns only there
+   * whether entries that the owner still searches for are lost.
+   */
+  readonly isCatchingUp?: boolean;
+}
+
+export interface HistoryResult {
+  readonly entries: readonly Entry[];
+  /** From where the next call continues. */
+  readonly position: Position;
+  /** Messages may be missing that no node can deliver any more. */
+  readonly gap: boolean;
+  readonly gapReason?: GapReason | undefined;
+  /** The entries are a page of the channel's state, and `hasMore` says whether another follows. */
+  readonly isState?: boolean;
+  readonly hasMore?: boolean;
+}

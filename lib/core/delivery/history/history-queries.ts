@@ -1,0 +1,298 @@
+/** Answers queries for the history of channels, here or through the owner. A query without an answer fails at its deadline. */
+
+import { ERROR_MEANINGS } from '../../../base/error-meanings.js';
+import { type ErrorBody, type ErrorCode, HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import { type Entry, positionAfter } from '../../../wire/entry/entry.js';
+import type { NodeId } from '../../../wire/ids.js';
+import type { GapReason } from '../../../wire/messages.js';
+import type { RoutingMessage } from '../../../wire/peer/routing.js';
+import { parseAfter, parseBefore, parseState } from '../../../wire/position/after.js';
+import { formatPosition, parsePosition } from '../../../wire/position/position.js';
+import type { ResultCallback } from '../../runtime/result.js';
+import type { ClusterParts } from '../parts.js';
+import type { HistoryResult, QueryOptions } from './history-answer.js';
+import { type ReadResult, UNREADABLE } from './read-result.js';
+import { answerTo } from './remote-reads.js';
+
+export const QUERY_TIMES = {
+  /** How long a read waits for subscribers to get the messages published before it. Then it is tried again. */
+  deliveryWaitMs: 500,
+  /** How long a query waits for entries that its position names, but the owner lacks. Then its answer has a gap. */
+  searchWaitMs: 1_500,
+  /** The pause before a read is tried again doubles up to this, because a new owner is usually ready after a round trip. */
+  retryMs: 50,
+} as const;
+
+const NO_ANSWER = failure('timeout', 'the owner of the channel does not answer, or cannot confirm yet what it holds');
+const TOO_FEW_NODES = failure(
+  'copies',
+  'fewer than `acks` nodes are up, so this node cannot confirm what the channel holds; ' +
+    'start another node, or restart this one with --when-short accept',
+);
+
+/** After answers with this many bytes, other reads wait for the next tick, to avoid blocking the node. */
+const ANSWER_BATCH_BYTES = 256 * 1024;
+
+interface HistoryQuery extends Required<QueryOptions> {
+  readonly channel: string;
+  /** Where the next read begins, as in wire/position/after.ts; '' for the latest messages. After the first read it is a position. */
+  cursor: string;
+  readonly limit: number;
+  /** Entries so far, because one answer may need several reads. */
+  readonly entries: Entry[];
+  bytes: number;
+  gap: GapReason | null;
+  readonly answer: ResultCallback<HistoryResult>;
+  /** When the owner first said that it searches. */
+  searchingSince: number | null;
+  readonly deadlineAt: number;
+  /** Infinity while a read is in flight. */
+  retryAt: number;
+  pauseMs: number;
+}
+
+/** A read that waits until subscribers have the messages published before it. */
+interface DelayedRead {
+  /** Null if this node itself asks. */
+  readonly from: NodeId | null;
+  readonly isDelivered: () => boolean;
+  readonly deadlineAt: number;
+  /** `isBehind`: the wait has ended without the delivery. Returns the number of bytes read. */
+  readonly answer: (now: number, isBehind: boolean) => number;
+}
+
+type Read = Extract<RoutingMessage, { type: 'read' }>;
+type WireRequest = Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>;
+
+export class HistoryQueries {
+  readonly #parts: ClusterParts;
+  readonly #queries = new Set<HistoryQuery>();
+  #delayed: DelayedRead[] = [];
+  /** When to answer reads that `ANSWER_BATCH_BYTES` delayed. */
+  #continueAt = Number.POSITIVE_INFINITY;
+
+  constructor(parts: ClusterParts) {
+    this.#parts = parts;
+  }
+
+  /** `after`: where to read, as in wire/position/after.ts; '' for the latest messages. */
+  history(
+    channel: string,
+    after: string,
+    limit: number,
+    answer: ResultCallback<HistoryResult>,
+    now: number,
+    { mayContinue = () => true, isCatchingUp = false }: QueryOptions = {},
+  ): void {
+    // the limit for publishes also serves for queries
+    if (this.#queries.size >= LIMITS.publishesInFlightMax) return answer(failure('overloaded'));
+    // throws if `after` is malformed
+    if (after !== '' && parseState(after) === null) parseAfter(parseBefore(after) ?? after);
+    const query: HistoryQuery = {
+      channel,
+      cursor: after,
+      limit,
+      entries: [],
+      bytes: 0,
+      gap: null,
+      answer,
+      mayContinue,
+      isCatchingUp,
+      searchingSince: null,
+      deadlineAt: now + TIMEOUTS.readMs,
+      retryAt: 0,
+      pauseMs: 1,
+    };
+    this.#queries.add(query);
+    this.#readNext(query, now);
+  }
+
+  // another node asks this one
+
+  onRead(from: NodeId, m: Read, now: number): void {
+    this.#parts.channels.hurry(this.#parts.placement.slotOf(m.channel), now);
+    this.#whenDelivered(from, m.channel, (readAt, isBehind) => this.#answerRead(from, m, readAt, isBehind), now);
+  }
+
+  /** Delays a read if needed: a client that reads history after its publish was answered must find the message there. */
+  #whenDelivered(from: NodeId | null, channel: string, answer: DelayedRead['answer'], now: number): void {
+    const isDelivered = this.#parts.localReads.deliveryCheck(channel);
+    if (isDelivered === null) answer(now, false);
+    else this.#delayed.push({ from, isDelivered, deadlineAt: now + QUERY_TIMES.deliveryWaitMs, answer });
+  }
+
+  /** A peer that has restarted numbers its reads from 1 again, so it must not get answers to reads of its previous process. */
+  onPeerReset(peer: NodeId): void {
+    if (this.#delayed.length > 0) this.#delayed = this.#delayed.filter(({ from }) => from !== peer);
+  }
+
+  /** Call it after a delivery. Answers the reads that waited for that. */
+  onDelivered(now: number): void {
+    this.#continueAt = Number.POSITIVE_INFINITY;
+    if (this.#delayed.length === 0) return;
+    const delayed = this.#delayed;
+    this.#delayed = [];
+    let bytes = 0;
+    for (const read of delayed) {
+      const isDue = bytes <= ANSWER_BATCH_BYTES && (now >= read.deadlineAt || read.isDelivered());
+      if (isDue) bytes += read.answer(now, !read.isDelivered());
+      else this.#delayed.push(read);
+    }
+    if (bytes > ANSWER_BATCH_BYTES && this.#delayed.length > 0) this.#continueAt = now;
+  }
+
+  #answerRead(from: NodeId, m: Read, now: number, isBehind: boolean): number {
+    const result = this.#read(m.channel, m, now, isBehind);
+    this.#parts.network.sendRouting(from, answerTo(m, result));
+    return result.entries.reduce((bytes, { data }) => bytes + data.length, 0);
+  }
+
+  nextWakeAt(): number {
+    let at = this.#continueAt;
+    for (const query of this.#queries) at = Math.min(at, Math.min(query.retryAt, query.deadlineAt));
+    for (const { deadlineAt } of this.#delayed) at = Math.min(at, deadlineAt);
+    return at;
+  }
+
+  tick(now: number): void {
+    this.onDelivered(now);
+    for (const query of [...this.#queries]) {
+      if (now >= query.deadlineAt) {
+        this.#end(query, NO_ANSWER);
+      } else if (now >= query.retryAt) {
+        this.#readNext(query, now);
+      }
+    }
+  }
+
+  /** Does the next read, here or at the owner. */
+  #readNext(query: HistoryQuery, now: number): void {
+    if (!this.#mayContinue(query)) return;
+    const slot = this.#parts.placement.slotOf(query.channel);
+    if (this.#parts.channels.serves(slot)) {
+      query.retryAt = Number.POSITIVE_INFINITY;
+      return this.#whenDelivered(
+        null,
+        query.channel,
+        (readAt, isBehind) => this.#readHere(query, readAt, isBehind),
+        now,
+      );
+    }
+    this.#parts.channels.hurry(slot, now);
+    const owner = this.#parts.placement.ownerOf(slot);
+    // no owner, or this node is still taking over the slot
+    if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);
+    query.retryAt = Number.POSITIVE_INFINITY;
+    const onEnd = (result: ReadResult, endedAt: number): void => {
+      if (this.#queries.has(query) && this.#addResult(query, result, endedAt)) this.#readNext(query, endedAt);
+    };
+    this.#parts.remoteReads.read(owner, query.channel, nextRead(query), onEnd, now);
+  }
+
+  #readHere(query: HistoryQuery, now: number, isBehind: boolean): number {
+    const bytesBefore = query.bytes;
+    for (let readsOn = this.#queries.has(query) && this.#mayContinue(query); readsOn; ) {
+      const result = this.#read(query.channel, nextRead(query), now, isBehind);
+      if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
+        readsOn = this.#end(query, TOO_FEW_NODES);
+      else readsOn = this.#addResult(query, result, now);
+      // a read that only skipped deleted messages may have many more ahead, so other channels are served first
+      if (readsOn && result.entries.length === 0 && result.gap === null) {
+        query.retryAt = now;
+        break;
+      }
+    }
+    return query.bytes - bytesBefore;
+  }
+
+  #mayContinue(query: HistoryQuery): boolean {
+    return query.mayContinue() || this.#end(query, failure('too-many'));
+  }
+
+  #end(query: HistoryQuery, result: Parameters<HistoryQuery['answer']>[0]): false {
+    this.#queries.delete(query);
+    query.answer(result);
+    return false;
+  }
+
+  /** Whether the query ignores this result and asks again. It waits for the owner's search only for a while, and a catch-up not at all. */
+  #mustWait(query: HistoryQuery, { notYet }: ReadResult, now: number): boolean {
+    if (notYet === 'unreadable') return true;
+    if (notYet === null || query.isCatchingUp) return false;
+    query.pauseMs = QUERY_TIMES.retryMs;
+    query.searchingSince ??= now;
+    return now - query.searchingSince < QUERY_TIMES.searchWaitMs;
+  }
+
+  /** Adds the result of one read. Returns true if the next read can follow at once. */
+  #addResult(query: HistoryQuery, read: ReadResult, now: number): boolean {
+    if (this.#mustWait(query, read, now)) {
+      retryLater(query, now);
+      return false;
+    }
+    const { entries } = query;
+    const { position } = read;
+    for (const entry of read.entries) {
+      entries.push(entry);
+      query.bytes += entry.data.length;
+    }
+    query.gap ??= read.gap?.reason ?? (read.notYet !== null && !query.isCatchingUp ? 'unknown' : null);
+    const previous = query.cursor;
+    if (parseState(previous) !== null) {
+      const value = { entries, position, gap: query.gap !== null, isState: true, hasMore: !read.complete };
+      return this.#end(query, { ok: true, value });
+    }
+    query.cursor = formatPosition(position);
+    const isStuck = read.entries.length === 0 && read.gap === null && query.cursor === previous;
+    const isFull = entries.length >= query.limit || query.bytes >= LIMITS.historyAnswerBytes;
+    const hasMore = !read.complete && read.notYet === null;
+    if (hasMore && !isStuck && !isFull) return true;
+    return this.#end(query, {
+      ok: true,
+      value: { entries, position, gap: query.gap !== null, gapReason: query.gap ?? undefined },
+    });
+  }
+
+  /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
+  #read(
+    channel: string,
+    { after, limit, waitedMs, isEdited }: WireRequest,
+    now: number,
+    isBehind: boolean,
+  ): ReadResult {
+    const { localReads, channels } = this.#parts;
+    // a subscriber that catches up gets the rest later, and without enough nodes there is nothing to wait for
+    const mayLackAcknowledged = isBehind && isEdited && !channels.copies.refusesPublishes;
+    if (!localReads.hasLease(now) || mayLackAcknowledged) return UNREADABLE;
+    const messagesMax = Math.min(limit, LIMITS.historyMessagesMax);
+    if (after === '') return localReads.latest(channel, messagesMax);
+    const version = parseState(after);
+    if (version !== null) return localReads.state(channel, version);
+    const before = parseBefore(after);
+    if (before !== null) return this.#readBefore(channel, before, messagesMax);
+    const request = { after: parseAfter(after), limit: Math.min(limit, LIMITS.catchUpReadMax), waitedMs, isEdited };
+    return localReads.read(channel, request, now);
+  }
+
+  /** The result's position is that of its oldest message, because the next page comes before that one. */
+  #readBefore(channel: string, before: string, limit: number): ReadResult {
+    const result = this.#parts.localReads.latest(channel, limit, parsePosition(before));
+    const [oldest] = result.entries;
+    return { ...result, position: parsePosition(oldest === undefined ? before : positionAfter(oldest)) };
+  }
+}
+
+function retryLater(query: HistoryQuery, now: number): void {
+  query.pauseMs = Math.min(2 * query.pauseMs, QUERY_TIMES.retryMs);
+  query.retryAt = now + query.pauseMs;
+}
+
+function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): WireRequest {
+  return { after: cursor, limit: limit - entries.length, isEdited: !isCatchingUp };
+}
+
+function failure(code: ErrorCode, message: string = ERROR_MEANINGS[code]): { ok: false; error: ErrorBody } {
+  return { ok: false, error: new HalodError(code, message).toBody() };
+}

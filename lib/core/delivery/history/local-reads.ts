@@ -1,0 +1,496 @@
+/**
+ * Reads a channel that this node serves: what follows a position, or the newest messages. If the reader has missed messages that are
+ * gone, it gets a gap notice first (gaps.ts).
+ *
+ * A channel's entries may come from several logs, one for each owner; a `part` is what it has of one log. A position names the last
+ * entry, by its number `s`, that a reader has of each log. An `index` counts a channel's entries in their order, by `stamp`, over all
+ * logs. An `address` is an entry's place in this node's memory.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import { messageIdOf } from '../../../wire/entry/entry.js';
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import { lengthOf } from '../../../wire/entry/entry-head.js';
+import type { LogId, Slot } from '../../../wire/ids.js';
+import type { GapReason } from '../../../wire/messages.js';
+import { countOfLast, type StartWord } from '../../../wire/position/after.js';
+import {
+  EMPTY_POSITION,
+  lastEntryOf,
+  lostName,
+  NEWEST_LOGS,
+  othersIn,
+  type Position,
+  readUpTo,
+  shortened,
+} from '../../../wire/position/position.js';
+import type { ClusterClock } from '../../cluster/clock.js';
+import type { Gap } from '../../log/append.js';
+import type { Channels } from '../../log/channels.js';
+import { lostUpTo } from '../../log/journal/damage.js';
+import type { Copies } from '../../log/replication/copies.js';
+import type { Channel } from '../../log/storage/channel.js';
+import type { ChannelPart } from '../../log/storage/channel-part.js';
+import { newestEdit, withNewestEdit } from '../../log/storage/edits.js';
+import type { ChannelStore } from '../../log/storage/store.js';
+import { type GapEvidence, gapReasonOf } from './gaps.js';
+import type { LostLogs } from './lost-logs.js';
+import { type ReadRequest, type ReadResult, UNREADABLE } from './read-result.js';
+import { statePage } from './state-pages.js';
+
+/** Clocks of nodes differ by up to this much (../clock.ts). Stamps that are further ahead say nothing about time. */
+const CLOCK_SPREAD_MS = 1_000;
+
+/** A read ends after this many entries that only move the position, such as deleted messages. */
+const SKIPPED_ENTRIES_MAX = 2_048;
+
+/** After the gap for an evicted channel, a position that would be empty names this log instead, or it would bring the gap again. */
+const EVICTED_LOG = lostName('evicted_' as LogId);
+
+/** A position names this log once its reader has had the gap for a damaged journal, with the second of the loss as its number. */
+const DAMAGED_LOG = lostName('damaged_' as LogId);
+
+export class LocalReads {
+  readonly #channels: Pick<Channels, 'isReadable' | 'lease'>;
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  readonly #lostLogs: LostLogs;
+  readonly #clock: Pick<ClusterClock, 'at'>;
+
+  constructor(
+    channels: Pick<Channels, 'store' | 'copies' | 'isReadable' | 'lease'>,
+    lostLogs: LostLogs,
+    clock: Pick<ClusterClock, 'at'>,
+  ) {
+    this.#channels = channels;
+    this.#store = channels.store;
+    this.#copies = channels.copies;
+    this.#clock = clock;
+    this.#lostLogs = lostLogs;
+  }
+
+  /**
+   * Returns a function that tells whether all entries that are held now have been delivered; null if they already are. History waits
+   * for that, because a publisher may already have its answer from another node, and then expects to find its message.
+   */
+  deliveryCheck(name: string): (() => boolean) | null {
+    const behind = (this.#store.channel(name)?.parts ?? []).filter(({ deliveredUpTo, last }) => deliveredUpTo < last);
+    if (behind.length === 0) return null;
+    const heldUpTo = behind.map(({ last }) => last);
+    return () => behind.every(({ deliveredUpTo }, i) => deliveredUpTo >= heldUpTo[i]!);
+  }
+
+  /** Whether this node holds entries of the channel after the position, committed or not. */
+  hasNews(name: string, after: Position): boolean {
+    return this.#store.channel(name)?.parts.some(({ log, last }) => last > lastEntryOf(after, log.id)) ?? false;
+  }
+
+  /** False if other nodes may have replaced this one, which it may not have noticed yet after a stall. */
+  hasLease(now: number): boolean {
+    return this.#channels.lease.isValid(now);
+  }
+
+  hasEnded(name: string): boolean {
+    return this.#store.channel(name)?.hasDeliveredEnd ?? false;
+  }
+
+  /** The position after all delivered messages of the channel. */
+  head(name: string): Position {
+    return this.#store.channel(name)?.head() ?? EMPTY_POSITION;
+  }
+
+  /** The newest messages, in the channel's order. With `before`, only those before the message at that position. */
+  latest(name: string, limit: number, before?: Position): ReadResult {
+    if (!this.#channels.isReadable(name)) return UNREADABLE;
+    const channel = this.#store.channel(name);
+    const position = new Map(this.head(name));
+    let entries: Entry[] = [];
+    let start = 0;
+    if (channel !== undefined) {
+      const end = before === undefined ? channel.length : this.#indexOf(channel, before);
+      start = this.#startOfLast(channel, end, limit);
+      const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), true);
+      for (let i = start; i < end; i++) reading.add(i);
+      // an edit is shown as part of the message it changes, and a republished value is not a new message
+      entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
+    }
+    const wantsBeginning = start === 0 && entries.length < limit;
+    const wasEvicted = wantsBeginning && this.#wasEvicted(name);
+    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, channel && this.#positionBefore(channel, start));
+    const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted, wasDamaged });
+    return { gap, entries, position, complete: true, notYet: null };
+  }
+
+  /** The page of the channel's state after this version. */
+  state(name: string, after: string): ReadResult {
+    const page = this.#channels.isReadable(name) ? statePage(this.#store, name, after) : null;
+    if (page === null) return UNREADABLE;
+    const position = new Map(this.head(name));
+    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, EMPTY_POSITION);
+    return { ...page, gap: this.#gapAt(name, position, { wantsBeginning: true, wasDamaged }), position, notYet: null };
+  }
+
+  /** Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. */
+  read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult {
+    if (!this.#channels.isReadable(name) || !this.hasLease(now)) return UNREADABLE;
+    if (typeof after === 'string' && after !== 'start') return this.#readStart(name, after, waitedMs, now);
+    const [channel, slot] = [this.#store.channel(name), this.#slotOf(name)];
+    const from = after === 'start' ? EMPTY_POSITION : after;
+    const { position, unavailable, search } = this.#lostLogs.check(name, slot, from, now);
+    const notYet = search === 'over' ? null : 'searching';
+    const nothingYet: ReadResult = { gap: null, entries: [], position: from, complete: true, notYet };
+    if (search === 'blocking') return nothingYet;
+    const removed = this.#skipRemoved(channel, slot, position);
+    const hasKeys = this.#store.keys.of(name) !== undefined;
+    // a channel that was forgotten may have set or removed keys, so a reader that may have missed that has to load the state again
+    const mayMissKeys = (hasKeys || channel === undefined || this.#store.valuesGoneAt.has(channel)) && from.size > 0;
+    const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
+    const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
+    const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
+    const wasDamaged = this.#skipDamage(slot, position);
+    const reading = channel && new Reading(this.#store, channel, position, isEdited);
+    const added = reading?.addFrom(this.#startAfter(channel!, position), limit);
+    const gap = this.#gapAt(name, added?.afterGap ?? position, {
+      ...evidence,
+      wasDamaged,
+      interruption: added?.interruption ?? null,
+    });
+    // after a gap the reader loads the state, which would lack what is still being searched for, and no later gap would tell it
+    if (gap !== null && hasKeys && notYet !== null) return nothingYet;
+    const complete = added?.complete ?? true;
+    return { gap, entries: reading?.entries ?? [], position: shortened(position), complete, notYet };
+  }
+
+  /** Finds the position that `now` or `last-50` stands for. */
+  #readStart(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
+    const channel = this.#store.channel(name);
+    const position = new Map(channel && this.#startPosition(channel, after, waitedMs, now));
+    if (after === 'now') {
+      this.#skipDamage(this.#slotOf(name), position);
+      return { gap: null, entries: [], position, complete: true, notYet: null };
+    }
+    const wantsBeginning = position.size === 0;
+    const wasEvicted = (channel?.messages ?? 0) < countOfLast(after) && this.#wasEvicted(name);
+    if (wasEvicted) this.#skipEvicted(channel, this.#slotOf(name), position);
+    const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted });
+    return { gap, entries: [], position, complete: false, notYet: null };
+  }
+
+  // what is missing
+
+  /** Adds what this node knows of the channel and its slot to the evidence of a read. `position`: where the reader is after the gap. */
+  #gapAt(name: string, position: Position, evidence: GapEvidence): Gap | null {
+    const mayHaveLostHistory = evidence.wantsBeginning === true && this.#mayHaveLostHistory(this.#slotOf(name));
+    const reason = gapReasonOf({ ...evidence, hasFirstMessage: this.#hasFirstMessage(name), mayHaveLostHistory });
+    if (reason === null) return null;
+    return { reason, position: shortened(evidence.wasDamaged ? this.#withAllLogs(name, position) : position) };
+  }
+
+  /**
+   * A client forgets the logs that the gap `lost` does not name. But if it is moving, it may have read further on its old connection,
+   * and would then get those messages twice.
+   */
+  #withAllLogs(name: string, position: Position): Position {
+    const logs = (this.#store.channel(name)?.parts ?? []).map(({ log }) => log.id);
+    const unread = logs.filter((id) => lastEntryOf(position, id) === 0).map((id) => [id, 0] as const);
+    // with that many names, older logs would count as read
+    return position.size + unread.length < NEWEST_LOGS ? new Map([...position, ...unread]) : position;
+  }
+
+  #slotOf(name: string): Slot {
+    // a node that serves a channel has a table
+    return this.#copies.table!.slotOf(name);
+  }
+
+  #mayHaveLostHistory(slot: Slot): boolean {
+    const { logs = [], longerLog = null } = this.#store.findSlot(slot) ?? {};
+    // if a peer has more of a log than this node, this copy is incomplete, and does not prove that the slot's history has survived
+    const isIncomplete = longerLog !== null && this.#store.lacks(longerLog);
+    return this.#copies.hasLostHolders(slot, isIncomplete ? [] : logs);
+  }
+
+  /** Whether a node that was short of memory may have evicted the channel, and with it its first messages. */
+  #wasEvicted(name: string): boolean {
+    return this.#store.evictedNames.has(this.#slotOf(name), name) && !this.#hasFirstMessage(name);
+  }
+
+  #hasFirstMessage(name: string): boolean {
+    const channel = this.#store.channel(name);
+    const first = channel?.at(0);
+    return first !== undefined && channel!.removedStamp === 0 && this.#store.entries.at(first).isFirst;
+  }
+
+  /** Moves the position past removed entries. Returns why they were removed; null if the reader misses none. */
+  #skipRemoved(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): GapReason | null {
+    let reason: GapReason | null = null;
+    for (const [id, s] of position) {
+      const log = this.#store.log(slot, id);
+      if (log === undefined || s >= log.forgottenUpTo || channel?.findPart(log) !== undefined) continue;
+      // channels were forgotten up to this point of the log, and this one may be among them, with messages that the reader lacks
+      position.set(id, log.forgottenUpTo);
+      reason = 'size';
+    }
+    for (const { log, removedUpTo, deliveredUpTo } of channel?.parts ?? []) {
+      const skipTo = Math.min(removedUpTo, deliveredUpTo);
+      if (lastEntryOf(position, log.id) >= skipTo) continue;
+      position.set(log.id, skipTo);
+      reason ??= channel!.removalReason;
+    }
+    return reason;
+  }
+
+  /** Moves the position past the logs in which an evicted channel may have had unread entries. Returns whether there are any. */
+  #skipEvicted(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
+    const logs = this.#store.findSlot(slot)?.logs ?? [];
+    const named = logs.filter(({ id }) => position.has(id));
+    // the channel still has a part of a log that the reader names, so it was not evicted after the reader's last read
+    const wasKept = channel !== undefined && !this.#store.valuesGoneAt.has(channel);
+    if (wasKept && named.some((log) => channel.findPart(log) !== undefined)) return false;
+    const { size } = position;
+    // logs that had ended before the reader's newest one began cannot hold anything new for it
+    const since = Math.max(0, ...named.map(({ firstStamp }) => firstStamp));
+    for (const { id, forgottenUpTo, lastStamp } of logs) {
+      // a log of which this node has never held an entry has no stamps
+      const mayBeNewer = lastStamp === 0 || lastStamp >= since;
+      if (forgottenUpTo > 0 && mayBeNewer && readUpTo(position, id) === 0) position.set(id, forgottenUpTo);
+    }
+    if (position.size === 0) position.set(EVICTED_LOG, 1);
+    return position.size > size;
+  }
+
+  /**
+   * Whether a reader that continues `from` there may miss entries that a damaged journal has lost (../channel/damage.ts). If so,
+   * `position` is changed so that it does not bring the same gap again.
+   */
+  #skipDamage(slot: Slot, position: Map<LogId, number>, from: Position = position): boolean {
+    const lost = lostUpTo(this.#store);
+    const second = Math.ceil(lost / STAMPS_PER_MS / 1_000);
+    if (second <= (from.get(DAMAGED_LOG) ?? 0)) return false;
+    const logs = [...from.keys()].flatMap((id) => this.#store.log(slot, id) ?? []);
+    if (logs.some(({ firstStamp, lastStamp }) => lastStamp > 0 && firstStamp > lost)) return false;
+    position.set(DAMAGED_LOG, second);
+    return true;
+  }
+
+  // where a read begins
+
+  /** The index of the first of the newest `limit` messages before `end`, or of fewer if they would not fit into an answer. */
+  #startOfLast(channel: Channel, end: number, limit: number): number {
+    const oldest = this.#indexOfClearing(channel);
+    let start = end;
+    for (let bytes = 0, count = 0; start > oldest && count < limit; start--) {
+      const address = channel.at(start - 1)!;
+      if (!this.#isVisible(channel, address)) continue;
+      bytes += this.#lengthInHistory(channel, address);
+      if (bytes > LIMITS.historyAnswerBytes) break;
+      count++;
+    }
+    return start;
+  }
+
+  /** All messages before this index are deleted. */
+  #indexOfClearing(channel: Channel): number {
+    return this.#store.entries.indexOfStamp(channel, channel.clearedStamp);
+  }
+
+  /** History shows a message with the data of its newest edit, so that is the length that counts. */
+  #lengthInHistory(channel: Channel, address: number): number {
+    const entry = this.#store.entries.at(address);
+    const { length } = entry;
+    if (!channel.hasEdits) return length;
+    const edit = newestEdit(this.#store, channel, entry.user, messageIdOf(entry));
+    return edit === undefined ? length : lengthOf(edit);
+  }
+
+  /** The index of the first entry that the reader may not have. */
+  #startAfter(channel: Channel, position: Position): number {
+    let index = channel.length;
+    for (const { log, deliveredUpTo } of channel.parts) {
+      const s = lastEntryOf(position, log.id);
+      if (s < deliveredUpTo) index = Math.min(index, this.#store.entries.around(channel, log, s).after);
+    }
+    return index;
+  }
+
+  #startPosition(channel: Channel, after: StartWord, waitedMs: number, now: number): Position {
+    const index =
+      after === 'now' ? this.#indexSince(channel, waitedMs, now) : this.#indexOfLast(channel, countOfLast(after));
+    return shortened(this.#positionBefore(channel, index));
+  }
+
+  /** The index of the first of the newest `count` messages that an app would show. */
+  #indexOfLast(channel: Channel, count: number): number {
+    const { entries } = this.#store;
+    const oldest = this.#indexOfClearing(channel);
+    let index = channel.length;
+    for (let left = count; index > oldest && left > 0; ) {
+      const address = channel.at(--index)!;
+      const { isEndWithoutContent, isMessage, stamp } = entries.at(address);
+      const isAfterEnd = channel.hasEnded && stamp > channel.endStamp;
+      if (!isMessage || isEndWithoutContent || isAfterEnd) continue;
+      // messages that are about to be delivered count too, since their publishers may have been answered
+      if (!entries.isDelivered(channel, address) || this.#isVisible(channel, address)) left--;
+    }
+    return index;
+  }
+
+  /** The index of the first entry that this process appended in the last `waitedMs`. Only its own log has times by its own clock. */
+  #indexSince(channel: Channel, waitedMs: number, now: number): number {
+    const { own, lastStamp } = this.#store.slot(channel.slot.number);
+    const time = this.#clock.at(now);
+    let index = channel.length;
+    const areStampsAhead = lastStamp > (time + CLOCK_SPREAD_MS) * STAMPS_PER_MS;
+    if (own === null || waitedMs === 0 || areStampsAhead) return index;
+    for (; index > 0; index--) {
+      const entry = this.#store.entries.at(channel.at(index - 1)!);
+      if (!entry.isOfLog(own.id) || entry.time < Math.floor(time - waitedMs)) break;
+    }
+    return index;
+  }
+
+  /**
+   * The index of the message that has this position: the entry that the position names first. If it was removed, the index
+   * after the last entry that the position covers.
+   */
+  #indexOf(channel: Channel, position: Position): number {
+    const [message] = position;
+    const { entries } = this.#store;
+    let covered = 0;
+    for (const { log } of channel.parts) {
+      const isNamedFirst = log.id === message?.[0];
+      const s = isNamedFirst ? message[1] : lastEntryOf(position, log.id);
+      const { upTo } = entries.around(channel, log, s);
+      if (isNamedFirst && upTo >= 0 && entries.sOf(channel.at(upTo)!) === s) return upTo;
+      covered = Math.max(covered, upTo + 1);
+    }
+    return covered;
+  }
+
+  /** The position of a reader that has everything before this index. */
+  #positionBefore(channel: Channel, index: number): Map<LogId, number> {
+    const { entries } = this.#store;
+    const position = new Map<LogId, number>();
+    for (const { log, deliveredUpTo } of channel.parts) {
+      const next = entries.firstOf(channel, log, index);
+      const s = next === undefined ? deliveredUpTo : Math.min(entries.at(next).previous, deliveredUpTo);
+      if (s > 0) position.set(log.id, s);
+    }
+    return position;
+  }
+
+  /** Whether history shows this entry. */
+  #isVisible(channel: Channel, address: number): boolean {
+    const { entries } = this.#store;
+    const { isDuplicate, isMessage } = entries.at(address);
+    if (!isMessage || !entries.isDelivered(channel, address)) return false;
+    if (!isDuplicate) return true;
+    // of a message that two owners have stored, history shows the earliest entry that is delivered
+    const isShownInstead = (other: number) =>
+      entries.isDelivered(channel, other) && entries.stampOf(other) < entries.stampOf(address);
+    return !this.#store.deduplicator.isRepeat(channel, address, isShownInstead);
+  }
+}
+
+/** Collects the entries for one reader. It advances the `position` that it is given. */
+class Reading {
+  readonly entries: Entry[] = [];
+  #bytes = 0;
+  #skipped = 0;
+  readonly #store: ChannelStore;
+  readonly #channel: Channel;
+  readonly #position: Map<LogId, number>;
+  readonly #isEdited: boolean;
+  #othersOf: LogId | null = null;
+  /** The position without the log `#othersOf`, as text. It only changes when an entry of another log follows. */
+  #others = '';
+
+  constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>, isEdited: boolean) {
+    this.#isEdited = isEdited && channel.hasEdits;
+    this.#store = store;
+    this.#channel = channel;
+    this.#position = position;
+  }
+
+  /**
+   * Adds up to `limit` entries from this index on. `interruption`: why the first of them does not directly follow the reader's last one.
+   * `afterGap`: the position just before that entry.
+   */
+  addFrom(index: number, limit: number): { interruption: GapReason | null; afterGap: Position; complete: boolean } {
+    let interruption: GapReason | null = null;
+    let afterGap = new Map(this.#position);
+    for (; index < this.#channel.length && this.entries.length < limit && !this.#isFull; index++) {
+      const isAfterHole = this.#isAfterHole(index);
+      if (isAfterHole || this.#isLateDeletion(index)) {
+        // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
+        if (this.entries.length > 0) break;
+        interruption ??= isAfterHole ? this.#channel.removalReason : 'reset';
+        this.#position.set(this.#partOf(index).log.id, this.#store.entries.at(this.#channel.at(index)!).previous);
+        afterGap = new Map(this.#position);
+      }
+      this.add(index);
+    }
+    const complete = index >= this.#channel.length;
+    if (complete) this.#skipToEnd();
+    return { interruption, afterGap, complete };
+  }
+
+  get #isFull(): boolean {
+    return this.#bytes >= LIMITS.catchUpReadBytes || this.#skipped >= SKIPPED_ENTRIES_MAX;
+  }
+
+  /** Entries between the last one that the reader has and the one at this index were removed. */
+  #isAfterHole(index: number): boolean {
+    const entry = this.#store.entries.at(this.#channel.at(index)!);
+    const { log, deliveredUpTo } = this.#partOf(index);
+    const had = lastEntryOf(this.#position, log.id);
+    return entry.s > had && entry.s <= deliveredUpTo && entry.previous > had;
+  }
+
+  /** A deletion that belongs before messages which the reader already has. The reader needs a gap, or it would delete those too. */
+  #isLateDeletion(index: number): boolean {
+    const [channel, { entries, deletions }] = [this.#channel, this.#store];
+    const address = channel.at(index)!;
+    if (!channel.hasDeletions || this.#has(address)) return false;
+    return entries.isDelivered(channel, address) && deletions.isLate(channel, index, (one) => this.#has(one));
+  }
+
+  /** Whether the reader's position covers this entry. */
+  #has(address: number): boolean {
+    const { entries } = this.#store;
+    return entries.sOf(address) <= lastEntryOf(this.#position, entries.partAt(this.#channel, address).log.id);
+  }
+
+  /** Adds the entry, unless the reader already has its message, or readers may not get it yet. */
+  add(index: number): void {
+    const address = this.#channel.at(index)!;
+    const { log, deliveredUpTo } = this.#partOf(index);
+    const { s, isVoid } = this.#store.entryAt(this.#channel, address);
+    if (s > deliveredUpTo || s <= lastEntryOf(this.#position, log.id)) return;
+    const isDuplicate = this.#channel.hasDuplicates && this.#hasOtherCopyOf(address);
+    this.#position.set(log.id, s);
+    if (isDuplicate || isVoid) return void this.#skipped++;
+    if (this.#othersOf !== log.id) this.#others = othersIn(this.#position, log.id);
+    this.#othersOf = log.id;
+    const stored = this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others);
+    const entry = this.#isEdited ? withNewestEdit(this.#store, this.#channel, stored) : stored;
+    this.#bytes += lengthOf(entry);
+    this.entries.push(entry);
+  }
+
+  /** At the end of the channel, moves the position past entries that no reader gets. */
+  #skipToEnd(): void {
+    for (const { log, deliveredUpTo } of this.#channel.parts) {
+      if (deliveredUpTo > lastEntryOf(this.#position, log.id)) this.#position.set(log.id, deliveredUpTo);
+    }
+  }
+
+  /** Whether the reader has the same message from another log. */
+  #hasOtherCopyOf(address: number): boolean {
+    return this.#store.deduplicator.isRepeat(this.#channel, address, (other) => this.#has(other));
+  }
+
+  #partOf(index: number): ChannelPart {
+    return this.#store.entries.partAt(this.#channel, this.#channel.at(index)!);
+  }
+}

@@ -1,0 +1,188 @@
+/**
+ * Finds out whether a reader's position names entries that are lost. If this node does not know a log, or has less of
+ * it than the reader, it first asks every live node and gives them time to send it. A log that was reported as lost stays in the
+ * reader's position, under another name. So if it turns up again, the reader does not get its messages twice. In a channel
+ * with keys or deletions it gets another gap then, because what it loaded after the first one lacks those in that log.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
+import type { GapReason } from '../../../wire/messages.js';
+import type { HeldLog } from '../../../wire/peer/replication.js';
+import { isLostName, lostName, originalName, type Position, readUpTo } from '../../../wire/position/position.js';
+import type { Copies } from '../../log/replication/copies.js';
+import type { Channel } from '../../log/storage/channel.js';
+import type { ChannelStore } from '../../log/storage/store.js';
+
+/**
+ * After a change of members, this node may still lack entries that the reader has. Without them it does not recognise duplicates
+ * in other logs, so the reader gets nothing for this long. Then it gets what there is.
+ */
+const MEMBER_CHANGE_WAIT_MS = 1_000;
+/** The result of a search is valid for this many times `lostLogSearchMs`. */
+const SEARCH_VALID_FACTOR = 6;
+/** A search ends after this many times `lostLogSearchMs` even if some nodes have not answered. */
+const SEARCH_MAX_FACTOR = 3;
+
+interface Search {
+  readonly since: number;
+  readonly slot: Slot;
+  /** Nodes that have said since the search began what they hold of the slot. */
+  readonly answered: Set<NodeId>;
+  /** When to ask again, because questions and answers may be lost. */
+  askAt: number;
+}
+
+export interface PositionCheck {
+  /** Where the reader continues. */
+  readonly position: Map<LogId, number>;
+  /** Why entries that the position names are no longer available; null if none are missing. */
+  readonly unavailable: GapReason | null;
+  /**
+   * Whether such entries may still arrive. While the search is `running`, the reader gets what there is. While it is `blocking`, the
+   * reader gets nothing, because entries that look new may be duplicates of those that are missing here.
+   */
+  readonly search: 'over' | 'running' | 'blocking';
+}
+
+export class LostLogs {
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  /** By log. A client can make up any number of logs, so beyond `logSearchesMax` the logs of a slot share one search. */
+  readonly #searches = new Map<LogId | Slot, Search>();
+  /** This node was started without seeds or stored members. */
+  readonly #isFounder: boolean;
+
+  constructor(store: ChannelStore, copies: Copies, isFounder: boolean) {
+    this.#store = store;
+    this.#copies = copies;
+    this.#isFounder = isFounder;
+  }
+
+  /** `from`: the reader's position. */
+  check(name: string, slot: Slot, from: Position, now: number): PositionCheck {
+    const channel = this.#store.channel(name);
+    const mayBeOutdated = this.#store.keys.of(name) !== undefined || channel?.hasDeletions === true;
+    const position = new Map<LogId, number>();
+    // old logs that the position does not name, because the reader has read them
+    for (const { log, deliveredUpTo } of channel?.parts ?? [])
+      if (!from.has(log.id) && readUpTo(from, log.id) > 0) position.set(log.id, deliveredUpTo);
+    let reason: GapReason | null = null;
+    let search: PositionCheck['search'] = 'over';
+    const searchOn = (blocks: boolean): void => {
+      search = blocks || search === 'blocking' ? 'blocking' : 'running';
+    };
+    for (const [id, s] of from) {
+      if (isLostName(id)) {
+        const log = this.#store.log(slot, originalName(id));
+        const isBack = !mayBeOutdated && log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
+        const named = isBack ? originalName(id) : id;
+        position.set(named, Math.max(s, from.get(named) ?? 0));
+        continue;
+      }
+      position.set(id, Math.max(s, position.get(id) ?? 0));
+      const log = this.#store.log(slot, id);
+      const part = log === undefined ? undefined : channel?.findPart(log);
+      if (part !== undefined && s <= part.deliveredUpTo) continue;
+      // not lost: this node has forgotten the empty channel
+      if (log !== undefined && part === undefined && s <= log.forgottenUpTo) continue;
+      // −1 if this node has never known the log
+      const end = this.#store.findSlot(slot)?.seenUpTo(id) ?? -1;
+      if (s <= end) {
+        if (part !== undefined && s <= part.last) {
+          // the entry is held here, but not committed
+          searchOn(now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS);
+          continue;
+        }
+        // `#addReturned` has named the log again, with a gap
+        if (mayBeOutdated && part === undefined && from.has(lostName(id))) continue;
+        // the log reaches this far, so retention has removed the entry
+        reason = 'age';
+      } else {
+        const since = this.#searches.get(this.#keyOf(id, slot))?.since ?? now;
+        if (!this.#isSearchOver(id, slot, now)) {
+          const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
+          // what is here may be older than a deletion that the reader has got from the nodes that are away
+          const mayBeDeleted = mayBeOutdated && this.#copies.mayLackEntries;
+          searchOn((isRecent || mayBeDeleted) && !this.#copies.hasLostOnlyHolder(slot));
+          continue;
+        }
+        reason = end < 0 ? 'unknown' : 'lost';
+      }
+      position.delete(id);
+      position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
+    }
+    if (mayBeOutdated && this.#addReturned(channel, slot, position)) reason ??= 'lost';
+    return { position, unavailable: reason, search };
+  }
+
+  /**
+   * Adds to the position, under its original name, as much of each lost log as is back. That may be only a part, as from a
+   * backup. Returns whether it is more than the position named.
+   */
+  #addReturned(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
+    let hasAdded = false;
+    for (const [id, s] of [...position]) {
+      const log = isLostName(id) ? this.#store.log(slot, originalName(id)) : undefined;
+      if (log === undefined) continue;
+      // if the channel has no entries in the log any more, its values are kept ones
+      const backUpTo = Math.min(s, channel?.findPart(log)?.deliveredUpTo ?? log.end);
+      if (backUpTo <= readUpTo(position, log.id)) continue;
+      position.set(log.id, backUpTo);
+      hasAdded = true;
+    }
+    return hasAdded;
+  }
+
+  /** True once every live node has said what it holds and had time to send it, or took too long. Starts the search if needed. */
+  #isSearchOver(id: LogId, slot: Slot, now: number): boolean {
+    const { lostLogSearchMs } = this.#store.options;
+    const others = this.#copies.livePeers();
+    if (others.length === 0 && this.#isAlone()) return true;
+    const key = this.#keyOf(id, slot);
+    let search = this.#searches.get(key);
+    if (search === undefined || now - search.since > SEARCH_VALID_FACTOR * lostLogSearchMs) {
+      this.#forgetOldSearches(now);
+      search = { since: now, slot, answered: new Set(), askAt: now };
+      this.#searches.set(key, search);
+    }
+    if (now >= search.askAt) {
+      search.askAt = now + lostLogSearchMs / 2;
+      const held = this.#store.heldOf([slot]);
+      for (const peer of others) {
+        // request 0: no takeover waits for the answer
+        if (peer.isUp && !search.answered.has(peer.id))
+          peer.queueMessage({ type: 'ask', request: 0, slots: [slot], held });
+      }
+    }
+    if (now - Math.max(search.since, this.#copies.changedAt) < lostLogSearchMs) return false;
+    const hasTimedOut = now - search.since >= SEARCH_MAX_FACTOR * lostLogSearchMs;
+    return hasTimedOut || others.every((peer) => search.answered.has(peer.id));
+  }
+
+  #keyOf(id: LogId, slot: Slot): LogId | Slot {
+    return this.#searches.has(id) || this.#searches.size < LIMITS.logSearchesMax ? id : slot;
+  }
+
+  /** Whether this node seems to have always been alone, so that no other can hold anything. */
+  #isAlone(): boolean {
+    const { self, table } = this.#copies;
+    if (!this.#isFounder || (table?.members.length ?? 0) > 1) return false;
+    return [...this.#store.logs()].every(({ writer }) => writer?.node === self.id);
+  }
+
+  /** A node has said what it holds of these slots. */
+  onInventory(from: NodeId, slots: readonly Slot[], held: readonly HeldLog[]): void {
+    if (this.#searches.size === 0) return;
+    const listed = new Set([...slots, ...held.map(({ slot }) => slot)]);
+    for (const search of this.#searches.values()) if (listed.has(search.slot)) search.answered.add(from);
+  }
+
+  #forgetOldSearches(now: number): void {
+    for (const [id, { since }] of this.#searches) {
+      // the oldest come first
+      if (now - since <= SEARCH_VALID_FACTOR * this.#store.options.lostLogSearchMs) return;
+      this.#searches.delete(id);
+    }
+  }
+}

@@ -1,0 +1,38 @@
+/** What a read of a channel asks for and returns, on the owner and on other nodes. */
+
+import type { Entry } from '../../../wire/entry/entry.js';
+import type { StartWord } from '../../../wire/position/after.js';
+import { EMPTY_POSITION, type Position } from '../../../wire/position/position.js';
+import type { Gap } from '../../log/append.js';
+
+/** What a reader asks for. With `now`, `waitedMs` is how long ago it asked: it gets what was published since. */
+export interface ReadRequest {
+  readonly after: StartWord | Position;
+  readonly limit: number;
+  readonly waitedMs?: number | undefined;
+  /** For history: each message has the data of its newest edit. */
+  readonly isEdited?: boolean | undefined;
+}
+
+export interface ReadResult {
+  /** Sent before the entries; null if nothing is missing. */
+  readonly gap: Gap | null;
+  readonly entries: readonly Entry[];
+  /** Where the reader is after the entries. */
+  readonly position: Position;
+  /** False if there is more to read from `position`. */
+  readonly complete: boolean;
+  /**
+   * Why the reader has to ask again in a moment; null if the result is final. `unreadable`: no node can answer for the channel now,
+   * and the other fields mean nothing. `searching`: the owner has answered with what it holds, but may still lack entries.
+   */
+  readonly notYet: 'unreadable' | 'searching' | null;
+}
+
+export const UNREADABLE: ReadResult = {
+  gap: null,
+  entries: [],
+  position: EMPTY_POSITION,
+  complete: false,
+  notYet: 'unreadable',
+};

@@ -1,0 +1,472 @@
+/**
+ * Sends a publish to the owner of its channel, which takes one array look-up and one hop. If the answer is `moved`, or
+ * the link breaks, the publish is retried until its deadline, always with the same id, so it is never stored twice. If
+ * there is no link to the owner, another node relays the publish. Only the node that received it from the publisher
+ * retries it.
+ *
+ * The publishes to a channel keep their order when its slot moves: the new owner gets only the first, and the others
+ * wait for its answer. Otherwise the new owner might refuse the first, then learn that it is the owner, and accept the
+ * second.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
+import { newEntry, withTime } from '../../../wire/entry/entry-bytes.js';
+import type { EntryBytes } from '../../../wire/entry/entry-head.js';
+import { readAgain, readForwarded } from '../../../wire/entry/entry-reader.js';
+import type { NodeId, Slot } from '../../../wire/ids.js';
+import { AnswersReader } from '../../../wire/peer/answers.js';
+import { type Forward, ForwardsReader } from '../../../wire/peer/forwards.js';
+import { entryOfPosition } from '../../../wire/position/position.js';
+import type { ClusterClock } from '../../cluster/clock.js';
+import type { PeerNetwork } from '../../cluster/peer-network.js';
+import type { Placement } from '../../cluster/placement.js';
+import {
+  type AckDelegate,
+  type AppendRequest,
+  type EntryRequest,
+  OVERLOADED,
+  refusal,
+  SLOT_MOVED,
+  TIMED_OUT,
+} from '../../log/append.js';
+import type { Channels } from '../../log/channels.js';
+import type { Lease } from '../../log/replication/lease.js';
+import { QueueShares } from '../../runtime/memory/fair-shares.js';
+import { NumberedList } from '../../runtime/memory/numbered-list.js';
+import type { EarlyInterests } from '../feed/early-interests.js';
+import type { Feeds } from '../feed/feeds.js';
+
+export const ROUTING_LIMITS = {
+  /**
+   * The delay before a retry. A new table triggers a retry at once. Other nodes may adopt that table a moment later, so
+   * just after a change the delay is shorter: the time since the change, plus 1 ms.
+   */
+  retryMs: 40,
+  /** At most this many nodes forward a publish: the one that received it, and one that has a link to the owner. */
+  hopsMax: 2,
+} as const;
+
+const NOT_UPGRADED = refusal('not-upgraded');
+const OUT_OF_TOUCH = refusal(
+  'copies',
+  'this node was stalled, or reaches fewer than `acks` nodes; the message was rejected',
+);
+const INVALID_DATA = refusal(
+  'bad-request',
+  `data is not valid JSON, or is nested deeper than ${LIMITS.jsonDepthMax} levels`,
+);
+
+export interface RouterParts {
+  readonly self: NodeId;
+  readonly clock: Pick<ClusterClock, 'at'>;
+  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'hasOldPeer' | 'wasAway'>;
+  readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
+  readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'> & { readonly lease: Pick<Lease, 'isLost'> };
+  readonly feeds: Pick<Feeds, 'onEphemeral'>;
+  readonly patterns: {
+    readonly sources: { onEntries(channel: { readonly name: string }, entries: readonly Entry[]): void };
+  };
+  readonly earlyInterests: Pick<EarlyInterests, 'onPublish'>;
+}
+
+/**
+ * Who gets the answer: a client or app of this node, or the peer that forwarded the publish. A peer's request number is
+ * only valid on the link over which it came, because a restarted peer counts from 1 again. It would match an old answer
+ * to a new publish, and wrongly consider that publish stored.
+ */
+type Origin = AppendRequest['done'] | PeerOrigin;
+
+interface PeerOrigin {
+  readonly from: NodeId;
+  readonly req: number;
+  readonly linkNumber: number;
+}
+
+/** A publish from a client of this node, or from a peer, until it is answered. */
+class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
+  readonly id: string;
+  readonly channel: string;
+  readonly buffer: Buffer;
+  readonly start: number;
+  readonly firstTriedAt: number;
+  readonly slot: Slot;
+  /** Number of nodes that have forwarded it, plus one if the next node must not forward it again. */
+  hops: number;
+  readonly deadlineAt: number;
+  /** The node to which it was last sent. */
+  sentTo: NodeId | null = null;
+  /** The owner of its slot when it was last sent. Differs from `sentTo` if another node relays it. */
+  owner: NodeId | null = null;
+  attempts = 0;
+  /** It was sent to a node that may not own the slot. Later publishes to its channel wait for its answer. */
+  isOwnerUncertain = false;
+  readonly #router: PublishRouter;
+  readonly #origin: Origin;
+  /**
+   * Null once forwarded, because thousands of publishes may be in flight, and the garbage collector copies all that they retain.
+   */
+  #entry: Entry | null;
+  #isAnswered = false;
+  /** The acknowledgement is delegated: the forwarding node answers the publisher once it has stored its own copy of the entry. */
+  #isDelegated = false;
+  /** A successful result that is held back, and sent only if the delegation is revoked. */
+  #delayedResult: AppendResult | null = null;
+
+  constructor(
+    router: PublishRouter,
+    entry: Entry,
+    origin: Origin,
+    slot: Slot,
+    hops: number,
+    firstTriedAt: number,
+    deadlineAt: number,
+  ) {
+    this.#entry = entry;
+    this.id = entry.id;
+    this.channel = entry.channel;
+    this.buffer = entry.buffer;
+    this.start = entry.start;
+    this.firstTriedAt = firstTriedAt;
+    this.slot = slot;
+    this.hops = hops;
+    this.deadlineAt = deadlineAt;
+    this.#router = router;
+    this.#origin = origin;
+  }
+
+  get entry(): Entry {
+    this.#entry ??= readAgain(this, this.channel);
+    return this.#entry;
+  }
+
+  onForwarded(to: NodeId, owner: NodeId): void {
+    this.sentTo = to;
+    this.owner = owner;
+    this.#entry = null;
+  }
+
+  /** Whether a client or app of this node sent it. */
+  get isFromHere(): boolean {
+    return typeof this.#origin === 'function';
+  }
+
+  get ackDelegate(): AckDelegate | undefined {
+    return this.isFromHere ? undefined : this;
+  }
+
+  /** As `AckDelegate`: the node that forwarded the publish. */
+  get node(): NodeId {
+    return (this.#origin as PeerOrigin).from;
+  }
+
+  delegate(result: AppendResult): void {
+    const origin = this.#origin;
+    if (this.#isAnswered || typeof origin === 'function') return;
+    this.#isDelegated = true;
+    this.#router.answer(origin, result, true);
+  }
+
+  revoke(): void {
+    this.#isDelegated = false;
+    if (this.#delayedResult !== null) this.finish(this.#delayedResult);
+  }
+
+  done(result: AppendResult): void {
+    if (this.#isAnswered) return;
+    // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it rejected
+    const mayBeStored = !result.ok && result.code === 'overloaded' && this.attempts > 1;
+    const isRetryable = mayBeStored || (!result.ok && mayRetry(result.code));
+    this.#router.onAttemptEnded(this, !isRetryable);
+    if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
+    this.finish(result);
+  }
+
+  /** Gives the final result to the publisher, or to the node that forwarded the publish. */
+  finish(result: AppendResult): void {
+    if (this.#isAnswered) return;
+    if (this.#isDelegated && result.ok) {
+      this.#delayedResult = result;
+      return;
+    }
+    this.#isAnswered = true;
+    const origin = this.#origin;
+    if (typeof origin === 'function') origin(result);
+    else this.#router.answer(origin, result, false);
+  }
+}
+
+/** Whether the node refused the publish only because it does not own the slot, or does not own it yet. */
+function mayRetry(code: string): boolean {
+  return code === 'moved' || code === 'draining' || code === 'starting';
+}
+
+export class PublishRouter {
+  readonly #parts: RouterParts;
+  /** Publishes in flight to other nodes, by request number. They are in the order of their deadlines, except for retried ones. */
+  readonly #forwarded = new NumberedList<RoutedPublish>();
+  /** The earliest deadline among the retried publishes. */
+  #retriedDueAt = Number.POSITIVE_INFINITY;
+  /** Publishes that wait for a retry, or for the answer to an earlier publish to the same channel. */
+  #waiting: RoutedPublish[] = [];
+  /** When to send the waiting publishes. Infinity if there are none; −1 if `tick` has yet to set the time. */
+  #retryAt = Number.POSITIVE_INFINITY;
+  #tableChangedAt = Number.NEGATIVE_INFINITY;
+  /** By channel, the number of publishes that later ones have to wait for. */
+  readonly #blocked = new Map<string, number>();
+  /**
+   * For each slot, the node that last answered a publish as its owner. The entry is removed when the link to that node changes.
+   */
+  readonly #confirmedOwners = new Map<Slot, NodeId>();
+  /** For each recent peer, a number that identifies its current link. It changes when the link breaks or a new one opens. */
+  readonly #linkNumbers = new Map<NodeId, number>();
+  #linkCount = 0;
+  readonly #shares = new QueueShares(LIMITS.publishesInFlightMax);
+
+  constructor(parts: RouterParts) {
+    this.#parts = parts;
+  }
+
+  get inFlight(): number {
+    return this.#forwarded.size + this.#waiting.length;
+  }
+
+  /** A publish from a client or app of this node. */
+  publish(request: AppendRequest, now: number): void {
+    if ((request.key ?? request.replaces) !== undefined && this.#parts.network.hasOldPeer)
+      return request.done(NOT_UPGRADED);
+    if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
+    if (this.#parts.channels.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
+    if (!this.#shares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
+    const slot = this.#parts.placement.slotOf(request.channel);
+    const { firstTriedAt } = request;
+    const publish = new RoutedPublish(
+      this,
+      newEntry(request),
+      request.done,
+      slot,
+      0,
+      firstTriedAt,
+      now + TIMEOUTS.routeMs,
+    );
+    if (this.#blocked.size > 0 && this.#blocked.has(request.channel)) this.retryLater(publish);
+    else this.#route(publish, now);
+  }
+
+  /** An ephemeral publish is answered at once and never retried, so it is lost if a link breaks or the slot moves. */
+  #publishEphemeral(request: AppendRequest, now: number): void {
+    const entry = newEntry(request);
+    this.#routeEphemeral(entry, request.toNode ?? null, 0, now);
+    request.done({ ok: true, id: entry.id, position: '', copies: 0 });
+  }
+
+  #routeEphemeral(entry: Entry, toNode: NodeId | null, hops: number, now: number): void {
+    const slot = this.#parts.placement.slotOf(entry.channel);
+    const isDeliveredHere = toNode === null ? this.#parts.channels.owns(slot) : toNode === this.#parts.self;
+    if (isDeliveredHere) {
+      const message = withTime(entry, Math.floor(this.#parts.clock.at(now)));
+      if (toNode === null) this.#parts.patterns.sources.onEntries({ name: entry.channel }, [message]);
+      return this.#parts.feeds.onEphemeral(message, toNode !== null);
+    }
+    const to = toNode ?? this.#parts.placement.ownerOf(slot);
+    if (to === undefined || to === this.#parts.self || hops >= ROUTING_LIMITS.hopsMax) return;
+    const nextHop = hops === 0 ? this.#parts.network.nextHopTo(to) : to;
+    this.#parts.network.forward(nextHop, { req: 0, hops: hops + 1, ageMs: 0, toNode, entry });
+  }
+
+  /** @throws Error if the bytes are malformed: the link is then closed */
+  onForwards(from: NodeId, bytes: Uint8Array, now: number): void {
+    const forwards = new ForwardsReader(bytes);
+    const isStale = this.#parts.channels.lease.isLost(now) || this.#parts.network.wasAway(from, now);
+    for (let next = forwards.next(); next !== null; next = forwards.next()) this.#onForward(from, next, isStale, now);
+  }
+
+  #onForward(from: NodeId, forward: Forward, isStale: boolean, now: number): void {
+    const { req, hops, ageMs, toNode } = forward;
+    const entry = readForwarded(forward.entry);
+    // a stale publish may have been stored elsewhere meanwhile; if its sender is still waiting, `moved` makes it retry
+    if (entry === null || isStale) {
+      if (req > 0) this.#parts.network.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
+      return;
+    }
+    if (entry.kind === 'ephemeral') return this.#routeEphemeral(entry, toNode, hops, now);
+    const origin = { from, req, linkNumber: this.#linkNumberOf(from) };
+    const slot = this.#parts.placement.slotOf(entry.channel);
+    this.#route(new RoutedPublish(this, entry, origin, slot, hops, now - ageMs, now + TIMEOUTS.routeMs), now);
+  }
+
+  /** @throws Error if the bytes are malformed: the link is then closed */
+  onAnswers(from: NodeId, bytes: Uint8Array): void {
+    const answers = new AnswersReader(bytes);
+    while (answers.next()) {
+      const publish = this.#forwarded.get(answers.req);
+      if (publish?.sentTo !== from) continue;
+      // the acknowledgement was delegated to this node, but it has refused its copy of the entry, so the owner will answer again
+      if (answers.isDelegated && !this.#isStored(publish.slot, answers.position)) continue;
+      this.#forwarded.delete(answers.req);
+      publish.done(answers.resultFor(publish.id));
+    }
+  }
+
+  /** The table changed, so waiting publishes are sent now. */
+  onTable(now: number): void {
+    this.#tableChangedAt = now;
+    if (this.#waiting.length > 0) this.#retryAt = now;
+    for (const [slot, owner] of this.#confirmedOwners)
+      if (this.#parts.placement.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
+    for (const [, publish] of this.#forwarded)
+      if (this.#parts.placement.ownerOf(publish.slot) !== publish.owner) this.#markUncertain(publish);
+  }
+
+  #markUncertain(publish: RoutedPublish): void {
+    if (!publish.isFromHere || publish.isOwnerUncertain) return;
+    publish.isOwnerUncertain = true;
+    this.#block(publish.channel, 1);
+  }
+
+  /** An attempt has ended, with or without an answer. `isByOwner`: the answer came from the slot's owner. */
+  onAttemptEnded(publish: RoutedPublish, isByOwner: boolean): void {
+    if (!isByOwner) this.#confirmedOwners.delete(publish.slot);
+    if (!publish.isOwnerUncertain) return;
+    publish.isOwnerUncertain = false;
+    const owner = this.#parts.placement.ownerOf(publish.slot);
+    if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
+    this.#block(publish.channel, -1);
+    const shouldRetryNow = isByOwner ? this.#waiting.length > 0 : owner !== publish.owner;
+    if (shouldRetryNow) this.#retryAt = 0;
+  }
+
+  /** Adds `change` to the number of publishes that later ones to the channel have to wait for. */
+  #block(channel: string, change: number): void {
+    const count = (this.#blocked.get(channel) ?? 0) + change;
+    if (count > 0) this.#blocked.set(channel, count);
+    else this.#blocked.delete(channel);
+  }
+
+  /** The link broke, or a new one opened. The peer has given up the publishes that it sent over the old one. */
+  onPeerReset(peer: NodeId): void {
+    this.#linkNumbers.delete(peer);
+    this.#linkNumbers.set(peer, ++this.#linkCount);
+    if (this.#linkNumbers.size > LIMITS.membersMax) this.#linkNumbers.delete(this.#linkNumbers.keys().next().value!);
+    this.onPeerGone(peer);
+  }
+
+  /** The peer will not answer. Publishes in flight to it may or may not be stored, and are retried with the same id. */
+  onPeerGone(peer: NodeId): void {
+    for (const [slot, owner] of this.#confirmedOwners) if (owner === peer) this.#confirmedOwners.delete(slot);
+    for (const [req, publish] of this.#forwarded) {
+      if (publish.sentTo === peer) {
+        this.#forwarded.delete(req);
+        publish.done(SLOT_MOVED);
+      } else if (publish.owner === peer) {
+        // this one is being relayed, and later ones could overtake it by going straight to the owner
+        this.#markUncertain(publish);
+      }
+    }
+  }
+
+  /** Sends nothing if the link has changed, because the peer has given up the request. */
+  answer(to: PeerOrigin, result: AppendResult, isDelegated: boolean): void {
+    if (to.linkNumber === this.#linkNumberOf(to.from)) this.#parts.network.answer(to.from, to.req, result, isDelegated);
+  }
+
+  /** Times out all publishes that are waiting or in flight. */
+  expireAll(): void {
+    this.tick(Number.POSITIVE_INFINITY);
+    this.#retriedDueAt = Number.POSITIVE_INFINITY;
+  }
+
+  /** For a node that has never known an owner, and so has sent none of these publishes anywhere. */
+  refuseWaiting(result: AppendResult): void {
+    this.#blocked.clear();
+    for (const publish of this.#waiting.splice(0)) publish.finish(result);
+  }
+
+  retryLater(publish: RoutedPublish): void {
+    this.#waiting.push(publish);
+    this.#block(publish.channel, 1);
+    if (this.#retryAt === Number.POSITIVE_INFINITY) this.#retryAt = -1;
+  }
+
+  nextWakeAt(now: number): number {
+    if (this.#waiting.length > 0) return Math.max(now, this.#retryAt);
+    const { first } = this.#forwarded;
+    return first === undefined ? Number.POSITIVE_INFINITY : Math.min(first.deadlineAt, this.#retriedDueAt);
+  }
+
+  tick(now: number): void {
+    for (const [req, publish] of this.#forwarded) {
+      if (publish.deadlineAt > now) break;
+      this.#forwarded.delete(req);
+      this.onAttemptEnded(publish, false);
+      publish.finish(TIMED_OUT);
+    }
+    if (now >= this.#retriedDueAt) this.#expireRetried(now);
+    if (this.#waiting.length === 0) this.#retryAt = Number.POSITIVE_INFINITY;
+    if (this.#retryAt < 0) this.#retryAt = now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableChangedAt);
+    if (now < this.#retryAt) return;
+    // oldest first; at equal deadlines, a refused publish goes before those that have waited for its answer
+    const waiting = this.#waiting.sort((a, b) => a.deadlineAt - b.deadlineAt || b.attempts - a.attempts);
+    this.#waiting = [];
+    this.#retryAt = Number.POSITIVE_INFINITY;
+    const uncertainChannels = new Set<string>();
+    for (const [, { isOwnerUncertain, channel }] of this.#forwarded)
+      if (isOwnerUncertain) uncertainChannels.add(channel);
+    for (const publish of waiting) {
+      this.#block(publish.channel, -1);
+      if (publish.deadlineAt <= now) publish.finish(TIMED_OUT);
+      else if (uncertainChannels.has(publish.channel)) this.retryLater(publish);
+      else {
+        this.#route(publish, now);
+        if (publish.isOwnerUncertain) uncertainChannels.add(publish.channel);
+        this.#retriedDueAt = Math.min(this.#retriedDueAt, publish.deadlineAt);
+      }
+    }
+  }
+
+  /** Retried publishes are not in the order of their deadlines, so this scans all publishes in flight. */
+  #expireRetried(now: number): void {
+    let dueAt = Number.POSITIVE_INFINITY;
+    for (const [req, publish] of this.#forwarded) {
+      if (publish.deadlineAt > now) {
+        dueAt = Math.min(dueAt, publish.deadlineAt);
+        continue;
+      }
+      this.#forwarded.delete(req);
+      this.onAttemptEnded(publish, false);
+      publish.finish(TIMED_OUT);
+    }
+    // scan at most once per `retryMs`
+    this.#retriedDueAt = Math.max(dueAt, now + ROUTING_LIMITS.retryMs);
+  }
+
+  #isStored(slot: Slot, position: string): boolean {
+    const { log, s } = entryOfPosition(position);
+    return this.#parts.channels.isStored(slot, log, s);
+  }
+
+  #linkNumberOf(peer: NodeId): number {
+    return this.#linkNumbers.get(peer) ?? 0;
+  }
+
+  #route(publish: RoutedPublish, now: number): void {
+    publish.attempts++;
+    if (this.#parts.channels.owns(publish.slot)) {
+      this.#parts.earlyInterests.onPublish(publish.slot);
+      return this.#parts.channels.append(publish, now);
+    }
+    const owner = this.#parts.placement.ownerOf(publish.slot);
+    if (owner === undefined || owner === this.#parts.self || publish.hops >= ROUTING_LIMITS.hopsMax) {
+      return publish.done(SLOT_MOVED);
+    }
+    const to = publish.isFromHere ? this.#parts.network.nextHopTo(owner) : owner;
+    if (publish.isFromHere) publish.hops = to === owner ? 1 : 0;
+    publish.onForwarded(to, owner);
+    if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
+    const req = this.#forwarded.add(publish);
+    // the age comes from the publisher and may be any number, but the peer closes the link unless it is a safe integer
+    const ageMs = Math.min(Math.max(0, Math.round(now - publish.firstTriedAt)), Number.MAX_SAFE_INTEGER);
+    this.#parts.network.forward(to, { req, hops: publish.hops + 1, ageMs, toNode: null, entry: publish });
+  }
+}

@@ -1,0 +1,287 @@
+/**
+ * A group at the node that owns it. It reads its channels like any reader of a pattern, and hands the messages out to the workers
+ * that wait. A worker gets its answer only after the ledger is stored, so the next owner knows each lease and acknowledgement.
+ */
+
+import { type ErrorBody, HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import { entryJson, wireMessageOf } from '../../../wire/client/codec-json.js';
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { NodeId } from '../../../wire/ids.js';
+import { isData } from '../../../wire/json.js';
+import type { PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
+import type { ClusterClock } from '../../cluster/clock.js';
+import type { PeerNetwork } from '../../cluster/peer-network.js';
+import type { PublishRouter } from '../../delivery/routing/publish-router.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import { entryOf, fieldsOf } from '../patterns/items.js';
+import type { PatternPage, PatternReads } from '../patterns/reads.js';
+import { ASK_AGAIN, type PatternRequests } from '../patterns/requests.js';
+import { GroupLedger, REACH, type SavedLedger, type Task } from './ledger.js';
+import { setAsideChannelOf } from './names.js';
+import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
+
+/** Without messages, the ledger is stored when its position has moved this far, so that it never gets too old. */
+const IDLE_SAVE_MS = 60_000;
+
+/** Before the group passes a message on, it must have read the deletions that are older than this. */
+const STALE_MS = 1_000;
+
+/** Counting visits all open messages, so only the answer to `group-status` has figures. */
+export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
+
+export interface GroupParts extends StorageParts {
+  readonly clock: ClusterClock;
+  readonly publishRouter: PublishRouter;
+  readonly network: Pick<PeerNetwork, 'wasAway'>;
+}
+
+export interface GroupPorts {
+  readonly parts: GroupParts;
+  readonly requests: PatternRequests;
+  readonly reads: PatternReads;
+}
+
+export type WorkerRequest = PatternMessageOf<'group-next' | 'group-ack' | 'group-status'>;
+
+interface Call {
+  readonly from: NodeId;
+  readonly request: WorkerRequest;
+  readonly at: number;
+  /** The number of reads that had begun before it came. */
+  readonly readsBefore: number;
+}
+
+export class Group {
+  readonly #ports: GroupPorts;
+  readonly #setAsideChannel: string;
+  readonly #storage: GroupStorage;
+  readonly #settings: GroupSettings;
+  readonly #ledger: GroupLedger;
+  /** Calls that wait for messages, or until the ledger is loaded. */
+  #waiting: Call[] = [];
+  /** Calls whose answers wait for the next write, and for the write that is under way. */
+  #unsaved: Call[] = [];
+  #saving: Call[] | null = null;
+  #needsSave = false;
+  #savedStamp: number;
+  #version: string;
+  /** The read that is under way. */
+  #reading: { readonly waits: boolean; readonly cancel: () => void } | null = null;
+  #readsBegun = 0;
+  /** The last read that has reached the present or filled the ledger. */
+  #lastLook = { number: 0, beganAt: Number.NEGATIVE_INFINITY };
+  /** Since when messages wait to be set aside; null if none do. */
+  #exhaustedAt: number | null = null;
+  readonly #beingSetAside = new Set<Task>();
+  #usedAt: number;
+  #isScheduled = false;
+  #hasEnded = false;
+
+  constructor(ports: GroupPorts, name: string, storage: GroupStorage, settings: GroupSettings, saved: SavedLedger) {
+    this.#ports = ports;
+    this.#setAsideChannel = setAsideChannelOf(name);
+    this.#storage = storage;
+    this.#settings = settings;
+    this.#ledger = new GroupLedger(saved);
+    this.#savedStamp = saved.upTo.stamp;
+    this.#version = storage.version;
+    this.#usedAt = this.#now;
+  }
+
+  get #now(): number {
+    return this.#ports.parts.slices.now;
+  }
+
+  get #time(): number {
+    return Math.floor(this.#ports.parts.clock.at(this.#now));
+  }
+
+  /** False once another node may have run the group, or a write has failed. It must then be read from its storage again. */
+  get isCurrent(): boolean {
+    return !this.#hasEnded && this.#storage.isOwned && this.#storage.version === this.#version;
+  }
+
+  isIdleFor(ms: number): boolean {
+    return this.#waiting.length === 0 && this.#saving === null && this.#now - this.#usedAt >= ms;
+  }
+
+  onRequest(from: NodeId, request: WorkerRequest): void {
+    const call = { from, request, at: this.#now, readsBefore: this.#readsBegun };
+    if (request.type === 'group-status') return this.#answer(call);
+    this.#usedAt = this.#now;
+    this.#waiting.push(call);
+    this.schedule();
+  }
+
+  /** The peer has given up its requests. */
+  onPeerReset(peer: NodeId): void {
+    const isOfOthers = ({ from }: Call): boolean => from !== peer;
+    this.#waiting = this.#waiting.filter(isOfOthers);
+    this.#unsaved = this.#unsaved.filter(isOfOthers);
+    this.#saving &&= this.#saving.filter(isOfOthers);
+  }
+
+  /** Refuses all calls. By default their nodes ask again. */
+  end(error: ErrorBody = ASK_AGAIN): void {
+    this.#hasEnded = true;
+    this.#reading?.cancel();
+    for (const calls of [this.#waiting, this.#unsaved, this.#saving ?? []])
+      for (const { from, request } of calls.splice(0)) this.#ports.requests.refuse(from, request.req, error);
+  }
+
+  /** Does what is due at the end of this turn. */
+  schedule(): void {
+    if (!this.#isScheduled) this.#ports.parts.slices.add(this.#advance());
+    this.#isScheduled = true;
+  }
+
+  *#advance(): Work {
+    this.#isScheduled = false;
+    if (!this.isCurrent) return this.end();
+    if (this.#ledger.isLoaded) {
+      this.#serveCalls();
+      this.#setAsideExhausted();
+      this.#save();
+    }
+    try {
+      this.#read();
+    } catch (error) {
+      // a wrong clock may have put the ledger's position into the future
+      if (!(error instanceof HalodError)) throw error;
+      this.end(error.toBody());
+    }
+    yield COST.send * (1 + this.#waiting.length);
+  }
+
+  #serveCalls(): void {
+    const ledger = this.#ledger;
+    const time = this.#time;
+    const calls = this.#waiting;
+    this.#waiting = [];
+    for (const call of calls) {
+      const { request } = call;
+      if (request.type !== 'group-ack') continue;
+      ledger.acknowledge(request.receipt, request.done, request.failed, time);
+      this.#unsaved.push(call);
+    }
+    const workers = calls.filter(({ request }) => request.type === 'group-next');
+    // as long as no other worker wants its messages, a worker may acknowledge them late
+    if (workers.length > 0) ledger.expireLeases(time);
+    let hasFreeWork = true;
+    for (const [i, call] of workers.entries()) {
+      const { receipt, limit, waitMs } = call.request as PatternMessageOf<'group-next'>;
+      const until = time + this.#settings.leaseMs;
+      const isRepeated = ledger.itemsOf(receipt) !== undefined;
+      if (!isRepeated && this.#isStaleAt(call.at)) {
+        this.#waiting.push(call);
+        continue;
+      }
+      if (!isRepeated) hasFreeWork &&= ledger.lease(receipt, limit, workers.length - i, until, time);
+      const isOver = this.#now >= call.at + waitMs && (this.#hasLooked(call) || !ledger.hasRoom);
+      if (isRepeated || hasFreeWork) this.#unsaved.push(call);
+      else if (isOver) this.#answer(call);
+      else this.#waiting.push(call);
+    }
+  }
+
+  /** A full ledger takes no more items, so it never counts as stale. */
+  #isStaleAt(time: number): boolean {
+    return this.#ledger.hasRoom && time - this.#lastLook.beganAt > STALE_MS;
+  }
+
+  /** The ledger has all that was published before the call. */
+  #hasLooked({ readsBefore }: Call): boolean {
+    return this.#lastLook.number > readsBefore;
+  }
+
+  #answer({ from, request }: Call): void {
+    const items = request.type === 'group-next' ? (this.#ledger.itemsOf(request.receipt) ?? []) : [];
+    const status = request.type === 'group-status' ? this.#ledger.statusAt(this.#time) : NO_STATUS;
+    const answer = { req: request.req, ...this.#settings, ...status, items };
+    this.#ports.requests.send(from, { type: 'group-answer', ...answer });
+  }
+
+  /** One write is under way at a time, and serves all calls that have come before it. */
+  #save(): void {
+    if (this.#saving !== null || (this.#unsaved.length === 0 && !this.#needsSave)) return;
+    const ledger = this.#ledger.toSaved();
+    this.#saving = this.#unsaved.splice(0);
+    this.#needsSave = false;
+    this.#savedStamp = ledger.upTo.stamp;
+    this.#storage.write({ ledger }, ({ ok }) => {
+      if (!ok) return this.end();
+      for (const call of this.#saving!) this.#answer(call);
+      this.#saving = null;
+      this.schedule();
+    });
+    this.#version = this.#storage.version;
+  }
+
+  #read(): void {
+    const mustLook = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
+    const isWanted = this.#exhaustedAt !== null || this.#waiting.length > 0 || this.#saving !== null;
+    if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
+    const mustNotWait = mustLook || this.#waiting.some((call) => !this.#hasLooked(call));
+    if (this.#reading?.waits && mustNotWait) this.#reading.cancel();
+    else if (this.#reading !== null) return;
+    const look = { number: ++this.#readsBegun, beganAt: this.#now };
+    const after = formatPlace(this.#ledger.readUpTo);
+    const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
+    const query = { choice: this.#settings.choice, after, limit: REACH, waitMs, isAlone: true };
+    const cancel = this.#ports.reads.read(query, (result) => {
+      this.#reading = null;
+      if (!result.ok) return this.end(result.error);
+      this.#onPage(result.value);
+      if (!result.value.hasMore || !this.#ledger.hasRoom) this.#lastLook = look;
+    });
+    this.#reading = { waits: !mustNotWait, cancel };
+  }
+
+  #onPage({ items, position }: PatternPage): void {
+    const end = parsePlace(position);
+    this.#ledger.add(items, end, (item) => this.#isWork(item));
+    const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
+    if (hasMoved && this.#ledger.isEmpty) this.#needsSave = true;
+    this.schedule();
+  }
+
+  /** Workers get gaps, and the stored messages that users and apps have published. */
+  #isWork(item: PatternItem): boolean {
+    if (item.channel === this.#setAsideChannel) return false;
+    const entry = fieldsOf(item);
+    if (entry === undefined) return true;
+    return !entry.isRepeat && (entry.kind === undefined || (entry.kind === 'end' && !entry.isNull));
+  }
+
+  #setAsideExhausted(): void {
+    const { exhausted } = this.#ledger;
+    this.#exhaustedAt ??= this.#now;
+    if (exhausted.length > 0 && this.#isStaleAt(this.#exhaustedAt)) return;
+    this.#exhaustedAt = null;
+    for (const task of exhausted) this.#setAside(task);
+  }
+
+  #setAside(task: Task): void {
+    if (this.#beingSetAside.has(task)) return;
+    this.#beingSetAside.add(task);
+    const { stamp, rank, channel, gap } = task.item;
+    const entry = entryOf(task.item);
+    const whole = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
+    const fits = Buffer.byteLength(whole) <= LIMITS.dataBytesMax && isData(whole);
+    const data = fits ? whole : JSON.stringify({ ...wireMessageOf(entry!), data: undefined });
+    const message = { channel: this.#setAsideChannel, user: '', publisher: '', seq: 0, data };
+    const done = ({ ok }: { readonly ok: boolean }): void => {
+      this.#beingSetAside.delete(task);
+      if (!ok) return;
+      this.#ledger.onSetAside(task);
+      this.#needsSave = true;
+      this.schedule();
+    };
+    const request = { ...message, explicitId: formatPlace({ stamp, rank }), firstTriedAt: this.#now, done };
+    this.#ports.parts.publishRouter.publish(request, this.#now);
+  }
+}

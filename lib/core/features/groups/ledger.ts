@@ -1,0 +1,300 @@
+/**
+ * The messages of a group that are not acknowledged, and which worker has which. A channel is with one worker at a time, who gets
+ * its oldest messages. The ledger has no I/O: group.ts fills it, and stores what `toSaved` returns. Its times are the cluster's.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { idToDelete } from '../../../wire/entry/entry.js';
+import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
+import { RecordsWriter, readRecords } from './open-records.js';
+
+/** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
+export const REACH = 4_000;
+const BYTES_MAX = 32 * 1024 * 1024;
+const ANSWER_BYTES = 2 * 1024 * 1024;
+/** After this many tries a message is handed out alone, so that one which crashes its worker takes no others with it. */
+const ALONE_FROM_TRIES = 2;
+/** The wait after a worker has reported a failure. It doubles with each try. */
+const BACKOFF_MS = 1_000;
+
+export interface Task {
+  readonly item: PatternItem;
+  /** The tasks of its channel, in the order of their places. */
+  readonly queue: Task[];
+  tries: number;
+  /** It is not handed out before this time. */
+  dueAt: number;
+  lease: WorkerLease | null;
+  /** It is about to leave the list of all tasks. */
+  hasEnded: boolean;
+  /** A worker has the message, but its channel no longer does. The task only keeps its index in the lease, and ends with that. */
+  isGone: boolean;
+}
+
+interface WorkerLease {
+  readonly receipt: string;
+  readonly until: number;
+  /** In the order of their places. */
+  readonly tasks: Task[];
+}
+
+/** What is stored of a ledger. */
+export interface SavedLedger {
+  /** All up to this place is acknowledged, except `open`. */
+  readonly upTo: PatternPlace;
+  /** See open-records.ts. */
+  readonly open: string;
+  readonly leases: readonly (readonly [receipt: string, until: number])[];
+  readonly setAside: number;
+}
+
+type OpenRecord = PatternPlace & Pick<Task, 'tries' | 'lease'>;
+
+const UNTRIED = { tries: 0, lease: null } as const;
+const recordsWriter = new RecordsWriter(1_024);
+
+export class GroupLedger {
+  /** In the order of their places. */
+  #tasks: Task[] = [];
+  readonly #queues = new Map<string, Task[]>();
+  #bytes = 0;
+  readonly #leases = new Map<string, WorkerLease>();
+  /** The place of the last message that was handed out, or up to which there is nothing to hand out. */
+  #upTo: PatternPlace;
+  /** The place up to which messages have been added. */
+  #readUpTo: PatternPlace;
+  /** Open messages of the saved ledger that have not been read again yet. */
+  #toFind: OpenRecord[] = [];
+  #setAside: number;
+
+  constructor({ upTo, open, leases, setAside }: SavedLedger) {
+    this.#upTo = upTo;
+    this.#setAside = setAside;
+    for (const [receipt, until] of leases) this.#leases.set(receipt, { receipt, until, tasks: [] });
+    const byIndex = [null, ...this.#leases.values()];
+    for (const record of readRecords(open)) this.#toFind.push({ ...record, lease: byIndex[record.lease] ?? null });
+    const [first] = this.#toFind;
+    // no stream has this name, so the history is read anew, with the gaps that the last owner may still have had to get
+    this.#readUpTo = { ...(first === undefined ? upTo : placeAfter(first.stamp - 1)), via: 'saved' };
+  }
+
+  get readUpTo(): PatternPlace {
+    return this.#readUpTo;
+  }
+
+  /** The open messages of the saved ledger have been read again, so messages can be handed out and acknowledged. */
+  get isLoaded(): boolean {
+    return comparePlaces(this.#readUpTo, this.#upTo) >= 0;
+  }
+
+  get hasRoom(): boolean {
+    return !this.isLoaded || (this.#tasks.length < REACH && this.#bytes < BYTES_MAX);
+  }
+
+  get isEmpty(): boolean {
+    return this.#tasks.length === 0;
+  }
+
+  statusAt(time: number): { upTo: PatternPlace; open: number; leased: number; setAside: number } {
+    const open = [...this.#handedOut(), ...this.#toFind];
+    const leased = open.filter(({ lease }) => lease !== null && lease.until > time).length;
+    return { upTo: this.#upTo, open: open.length, leased, setAside: this.#setAside };
+  }
+
+  #handedOut(): Task[] {
+    return this.#tasks.slice(0, 1 + this.#tasks.findLastIndex(({ item }) => comparePlaces(item, this.#upTo) <= 0));
+  }
+
+  /** The ledger must be loaded. */
+  toSaved(): SavedLedger {
+    const leases = [...this.#leases.values()];
+    const indexes = new Map(leases.map((lease, i) => [lease, i + 1]));
+    for (const { item, tries, lease } of this.#handedOut())
+      recordsWriter.add(item, tries, lease === null ? 0 : indexes.get(lease)!);
+    const open = recordsWriter.take();
+    const upTo = { stamp: this.#upTo.stamp, rank: this.#upTo.rank };
+    return { upTo, open, leases: leases.map(({ receipt, until }) => [receipt, until]), setAside: this.#setAside };
+  }
+
+  // reading
+
+  /** `items`: all that follow `readUpTo`, up to the place `end`. `isWork` says which of them workers get. */
+  add(items: readonly PatternItem[], end: PatternPlace, isWork: (item: PatternItem) => boolean): void {
+    const { isLoaded } = this;
+    for (const item of items) {
+      if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
+      const record = isLoaded || comparePlaces(item, this.#upTo) > 0 ? UNTRIED : this.#takeRecordOf(item);
+      if (record === undefined) continue;
+      if (isWork(item)) this.#addTask(item, record, false);
+      // a deleted value is still an item, because it removes its key
+      else if (record.lease !== null) this.#addTask(gapItem(item.stamp, item.rank, item.channel, 'size'), record, true);
+    }
+    this.#readUpTo = end;
+    if (this.isLoaded && this.#toFind.length > 0) this.#keepGoneInLeases();
+    this.#skipIfEmpty();
+  }
+
+  #addTask(item: PatternItem, { tries, lease }: Pick<Task, 'tries' | 'lease'>, isGone: boolean): void {
+    const queue = this.#queues.get(item.channel) ?? [];
+    if (queue.length === 0) this.#queues.set(item.channel, queue);
+    const task = { item, queue, tries, dueAt: 0, lease, isGone, hasEnded: false };
+    queue.push(task);
+    lease?.tasks.push(task);
+    this.#tasks.push(task);
+    this.#bytes += bytesOfItem(item);
+  }
+
+  /** The open messages that were not found again were deleted, or a gap stands for them. */
+  #keepGoneInLeases(): void {
+    const gaps = this.#tasks.filter(({ item }) => item.gap !== undefined);
+    const channelsBySlot = new Map(gaps.map(({ item }) => [slotOfPlace(item), item.channel]));
+    for (const { stamp, rank, tries, lease } of this.#toFind.splice(0)) {
+      if (lease === null) continue;
+      const item = gapItem(stamp, rank, channelsBySlot.get(slotOfPlace({ stamp, rank })) ?? '', 'size');
+      this.#addTask(item, { tries, lease }, true);
+    }
+    const ofLeases = [...this.#leases.values()].map((lease) => lease.tasks);
+    for (const tasks of [this.#tasks, ...this.#queues.values(), ...ofLeases]) tasks.sort(byPlace);
+  }
+
+  /** The saved record of an item that was handed out before; undefined if it was acknowledged. */
+  #takeRecordOf(item: PatternItem): Pick<Task, 'tries' | 'lease'> | undefined {
+    const records = this.#toFind;
+    const index = records.findIndex((record) => comparePlaces(record, item) >= 0);
+    if (index >= 0 && comparePlaces(records[index]!, item) === 0) return records.splice(index, 1)[0];
+    if (item.gap === undefined) return undefined;
+    // a gap only matters if a message that it stands for is open
+    const isMissing = (record: PatternPlace): boolean =>
+      record.stamp <= item.stamp && (item.channel === '' || slotOfPlace(record) === slotOfPlace(item));
+    return records.some(isMissing) ? UNTRIED : undefined;
+  }
+
+  #dropDeleted(deletion: PatternItem): void {
+    const id = idToDelete(fieldsOf(deletion)!);
+    const isDeleted = ({ item }: Task): boolean =>
+      item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
+    const deleted = this.#queues.get(deletion.channel)?.filter(isDeleted) ?? [];
+    for (const task of deleted) task.isGone = true;
+    this.#remove(deleted.filter(({ lease }) => lease === null));
+  }
+
+  #remove(tasks: readonly Task[]): void {
+    if (tasks.length === 0) return;
+    for (const task of tasks) {
+      const { item, queue } = task;
+      task.hasEnded = true;
+      this.#bytes -= bytesOfItem(item);
+      if (queue[0] === task) queue.shift();
+      else queue.splice(queue.indexOf(task), 1);
+      if (queue.length === 0) this.#queues.delete(item.channel);
+    }
+    this.#tasks = this.#tasks.filter(({ hasEnded }) => !hasEnded);
+    this.#skipIfEmpty();
+  }
+
+  #skipIfEmpty(): void {
+    if (this.isEmpty && this.isLoaded) this.#upTo = this.#readUpTo;
+  }
+
+  // handing out
+
+  /** The messages of this receipt; undefined if it has none, or its lease has ended. */
+  itemsOf(receipt: string): PatternItem[] | undefined {
+    return this.#leases.get(receipt)?.tasks.map(({ item }) => item);
+  }
+
+  /** Leases up to `limit` messages to one of this many waiting `workers`. Returns whether there were any. */
+  lease(receipt: string, limit: number, workers: number, until: number, time: number): boolean {
+    if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
+    const reached = this.#tasks.slice(0, REACH);
+    const queues = freeQueuesOf(reached, time);
+    const lease = { receipt, until, tasks: [] as Task[] };
+    let count = 0;
+    let bytes = 0;
+    for (const queue of queues.slice(0, Math.ceil(queues.length / workers))) {
+      const mustBeAlone = queue[0]!.tries >= ALONE_FROM_TRIES;
+      if (mustBeAlone && count > 0) continue;
+      for (const task of queue) {
+        const isFull = count >= (mustBeAlone ? 1 : limit) || bytes >= ANSWER_BYTES;
+        if (isFull || (task.tries >= ALONE_FROM_TRIES && !mustBeAlone) || byPlace(task, reached.at(-1)!) > 0) break;
+        task.lease = lease;
+        count++;
+        bytes += bytesOfItem(task.item);
+      }
+      if (mustBeAlone || count >= limit) break;
+    }
+    if (count === 0) return false;
+    lease.tasks = this.#tasks.filter((task) => task.lease === lease);
+    this.#leases.set(receipt, lease);
+    const last = lease.tasks.at(-1)!.item;
+    if (comparePlaces(last, this.#upTo) > 0) this.#upTo = last;
+    return true;
+  }
+
+  /**
+   * Ends a lease. `done` and `failed` are indexes of its messages, and a `done` of null means all. A channel's messages count as done
+   * only up to the first that is not, because the others must follow that one again.
+   */
+  acknowledge(receipt: string, done: readonly number[] | null, failed: readonly number[], time: number): void {
+    const lease = this.#leases.get(receipt);
+    if (lease === undefined) return;
+    this.#leases.delete(receipt);
+    const [isDone, hasFailed] = [done && new Set(done), new Set(failed)];
+    const stopped = new Set<Task[]>();
+    const finished: Task[] = [];
+    for (let i = 0; i < lease.tasks.length; i++) {
+      const task = lease.tasks[i]!;
+      task.lease = null;
+      if (hasFailed.has(i)) task.dueAt = time + BACKOFF_MS * 2 ** task.tries++;
+      if (hasFailed.has(i) || isDone?.has(i) === false) stopped.add(task.queue);
+      if (task.isGone || stopped.size === 0 || !stopped.has(task.queue)) finished.push(task);
+    }
+    this.#remove(finished);
+  }
+
+  /** Ends the leases whose time is over. Each of their messages has had one more try. */
+  expireLeases(time: number): void {
+    for (const { receipt, until, tasks } of this.#leases.values()) {
+      if (until > time) continue;
+      this.#leases.delete(receipt);
+      for (const task of tasks) {
+        task.lease = null;
+        task.tries++;
+      }
+      this.#remove(tasks.filter(({ isGone }) => isGone));
+    }
+  }
+
+  // setting aside
+
+  /** The messages that have had their last try. */
+  get exhausted(): Task[] {
+    return this.#tasks.filter(({ tries, lease }) => tries >= LIMITS.groupTriesMax && lease === null);
+  }
+
+  onSetAside(task: Task): void {
+    if (task.hasEnded) return;
+    this.#setAside++;
+    this.#remove([task]);
+  }
+}
+
+/** The queues of the channels that no worker has and that do not wait, beginning with that of the oldest of these tasks. */
+function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
+  const isHeld = ({ lease, dueAt, tries }: Task): boolean =>
+    lease !== null || dueAt > time || tries >= LIMITS.groupTriesMax;
+  // a new owner knows only the slot of a message that is gone, so its worker may have any channel of that slot
+  const busySlots = new Set(
+    tasks.filter(({ isGone, item }) => isGone && item.gap !== undefined).map(({ item }) => slotOfPlace(item)),
+  );
+  const isInBusySlot = ({ item }: Task): boolean => busySlots.size > 0 && busySlots.has(slotOfPlace(item));
+  return tasks
+    .filter((task) => task === task.queue[0] && !task.queue.some(isHeld) && !isInBusySlot(task))
+    .map(({ queue }) => queue);
+}
+
+function byPlace(a: Task, b: Task): number {
+  return compareItems(a.item, b.item);
+}

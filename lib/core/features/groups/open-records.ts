@@ -1,0 +1,52 @@
+/**
+ * The open messages of a saved ledger, as base64 of these numbers (../../wire/bytes.ts). A busy group stores thousands of them with
+ * each batch, and a list for JSON would make a tenth of its owner's garbage.
+ *
+ *   (stamp minus that of the one before  rank  tries  lease)*
+ */
+import { ByteReader, ByteWriter } from '../../../wire/bytes.js';
+import type { PatternPlace } from '../../../wire/position/pattern-position.js';
+
+/** The maximum size of four numbers. */
+const RECORD_BYTES_MAX = 4 * 8;
+
+export interface SavedRecord extends PatternPlace {
+  readonly tries: number;
+  /** The index of its lease + 1, or 0. */
+  readonly lease: number;
+}
+
+export class RecordsWriter extends ByteWriter {
+  #stamp = 0;
+
+  /** Call it in the order of the places. */
+  add({ stamp, rank }: PatternPlace, tries: number, lease: number): void {
+    this.reserve(RECORD_BYTES_MAX);
+    this.uint(stamp - this.#stamp);
+    this.uint(rank);
+    this.uint(tries);
+    this.uint(lease);
+    this.#stamp = stamp;
+  }
+
+  /** Removes and returns all records. */
+  take(): string {
+    const text = this.buffer.toString('base64', 0, this.length);
+    this.clear();
+    this.#stamp = 0;
+    return text;
+  }
+}
+
+class RecordsReader extends ByteReader {
+  *all(): Generator<SavedRecord> {
+    for (let stamp = 0; !this.atEnd; ) {
+      stamp += this.uint();
+      yield { stamp, rank: this.uint(), tries: this.uint(), lease: this.uint() };
+    }
+  }
+}
+
+export function readRecords(text: string): Iterable<SavedRecord> {
+  return new RecordsReader(Buffer.from(text, 'base64')).all();
+}

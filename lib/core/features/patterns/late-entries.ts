@@ -1,0 +1,97 @@
+/**
+ * Entries that have reached this node after it had closed their stamps, from a node that was away. Readers may be past those stamps,
+ * so each such entry gets a new place, after all that is closed. Every node is asked for each page, so this node need not be the owner.
+ */
+
+import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { PatternPlace } from '../../../wire/position/pattern-position.js';
+import type { Copies } from '../../log/replication/copies.js';
+import type { Channel } from '../../log/storage/channel.js';
+import type { ChannelStore } from '../../log/storage/store.js';
+import { fieldsOf, RANKS, slotOfPlace, storedItem } from './items.js';
+import type { PatternNotes } from './notes.js';
+import type { Selection } from './selection.js';
+
+/** Beyond this number, the oldest become one gap for all channels. */
+const RECORDS_MAX = 10_000;
+
+interface LateRecord {
+  /** The place at which readers get it. */
+  readonly place: PatternPlace;
+  /** '' for all channels. */
+  readonly channel: string;
+  /** The place that the entry's own stamp gives it; null if entries are missing, so that readers get a gap. */
+  readonly ghost: PatternPlace | null;
+}
+
+export class LateEntries {
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  readonly #notes: PatternNotes;
+  #records: LateRecord[] = [];
+
+  constructor(store: ChannelStore, copies: Copies, notes: PatternNotes) {
+    this.#notes = notes;
+    this.#store = store;
+    this.#copies = copies;
+  }
+
+  /** `address`: of the late entry; undefined if entries have come that retention had already removed. */
+  add(channel: Channel, address: number | undefined, now: number): void {
+    const { entries, closed } = this.#store;
+    const rank = channel.slot.number;
+    const ghost = address === undefined ? null : { stamp: entries.stampOf(address), rank };
+    // only a reader that has changed sides in a split can lack the earlier entry of a duplicate, and it gets a gap
+    if (address !== undefined && entries.at(address).isDuplicate) return;
+    // readers have had the message at the place of its retry, if its publisher has sent it again to this node
+    const others = address === undefined ? [] : channel.otherEntriesOf(address);
+    const retry = others.find((other) => entries.stampOf(other) > ghost!.stamp);
+    if (ghost !== null && retry === undefined && ghost.stamp > closed.of(rank)) return;
+    const place =
+      retry === undefined
+        ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + RANKS.late }
+        : { stamp: entries.stampOf(retry), rank };
+    this.#records.push({ place, channel: channel.name, ghost });
+    this.#notes.onLate(place.stamp);
+    if (this.#records.length < RECORDS_MAX) return;
+    const dropped = this.#records.splice(0, RECORDS_MAX / 2);
+    const stamp = Math.max(...dropped.map((record) => record.place.stamp));
+    this.#records.unshift({ place: { stamp, rank: RANKS.ofAll }, channel: '', ghost: null });
+  }
+
+  /** The items with stamps above `after` and up to `upTo`, and the ghosts of all that follow `after`. */
+  between(selection: Selection, after: number, upTo: number): { items: PatternItem[]; ghosts: PatternPlace[] } {
+    const records = this.#records
+      .filter(({ place, channel }) => place.stamp > after && (channel === '' || selection.includes(channel)))
+      // a node that no longer holds the slot hears of no deletions, so it can only report a gap
+      .map((record) => (this.#holds(record) ? record : { ...record, ghost: null }));
+    return {
+      items: records.filter(({ place }) => place.stamp <= upTo).flatMap((record) => this.#itemsOf(record)),
+      ghosts: records.flatMap(({ ghost }) => ghost ?? []),
+    };
+  }
+
+  #holds({ place }: LateRecord): boolean {
+    return this.#copies.isHolder(this.#copies.self.id, slotOfPlace(place));
+  }
+
+  #itemsOf({ place, channel: name, ghost }: LateRecord): PatternItem[] {
+    const store = this.#store;
+    const channel = store.channel(name);
+    const isRetry = place.rank < RANKS.late;
+    const [address] = channel && ghost ? store.entries.between(channel, ghost.stamp, ghost.stamp) : [];
+    // of a retry that is gone, its owner reports the gap
+    if (address === undefined)
+      return isRetry ? [] : [gapItem(place.stamp, place.rank, name, channel?.removalReason ?? 'size')];
+    const item = storedItem(store, channel!, address, place);
+    if (item === null) return [];
+    if (isRetry || !fieldsOf(item)!.isDeletion) return [item];
+    // a reader would apply a late deletion to the newer messages that it has
+    return [gapItem(place.stamp, slotOfPlace(place) + RANKS.notStored, name, 'reset'), item];
+  }
+
+  forgetBefore(oldest: number): void {
+    if ((this.#records[0]?.place.stamp ?? oldest) < oldest)
+      this.#records = this.#records.filter(({ place }) => place.stamp >= oldest);
+  }
+}

@@ -1,0 +1,136 @@
+/** Questions about all channels of a pattern: how many messages follow a position, and which values their keys have. */
+
+import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import { copyOf, shownFieldsOf } from '../../../wire/entry/entry.js';
+import { lengthOf } from '../../../wire/entry/entry-head.js';
+import type { ChannelChoice } from '../../../wire/peer/patterns.js';
+import type { PatternPlace } from '../../../wire/position/pattern-position.js';
+import type { HistoryResult } from '../../delivery/history/history-answer.js';
+import type { HistoryQueries } from '../../delivery/history/history-queries.js';
+import type { ResultCallback } from '../../runtime/result.js';
+import { COST } from '../../runtime/slices.js';
+import type { PatternRequests, RequestParts } from './requests.js';
+
+/** The states of this many channels are read at a time. */
+const CHANNELS_AT_ONCE = 16;
+const CURSOR = /^(\d{1,6})(?: (state(?:-[\x21-\x7e]{19})?) (.+))?$/s;
+
+export interface PatternStatePage {
+  /** Values and removals, as in the state of one channel. */
+  readonly entries: readonly Entry[];
+  /** The cursor of the next page; undefined after the last. */
+  readonly next?: string | undefined;
+}
+
+export interface QuestionParts extends RequestParts {
+  readonly queries: HistoryQueries;
+}
+
+/** A page of the state that is being collected. */
+interface Collected {
+  readonly entries: Entry[];
+  bytes: number;
+  /** The channels that are left, each with the place from which it is read. */
+  readonly left: (readonly [channel: string, after: string])[];
+  readonly toSlot: number;
+}
+
+export class PatternQuestions {
+  readonly #parts: QuestionParts;
+  readonly #requests: PatternRequests;
+
+  constructor(parts: QuestionParts, requests: PatternRequests) {
+    this.#parts = parts;
+    this.#requests = requests;
+  }
+
+  count(choice: ChannelChoice, after: PatternPlace, answer: ResultCallback<number>): void {
+    const requests = this.#requests;
+    requests.retry<{ count: number }[]>(
+      (iteration, done) =>
+        requests.askAll(requests.owners(), () => ({ type: 'pattern-count', iteration, choice, after }) as const, done),
+      (result) =>
+        answer(result.ok ? { ok: true, value: result.value.reduce((sum, { count }) => sum + count, 0) } : result),
+    );
+  }
+
+  /** The next channels that have keys, by slot and name. They are all in the slots from `fromSlot` and before `toSlot`. */
+  list(choice: ChannelChoice, fromSlot: number, answer: ResultCallback<{ names: string[]; toSlot: number }>): void {
+    const requests = this.#requests;
+    const slotOf = (name: string): number => this.#parts.placement.slotOf(name);
+    requests.retry<{ names: readonly string[]; toSlot: number }[]>(
+      (iteration, done) =>
+        requests.askAll(
+          requests.owners(),
+          () => ({ type: 'pattern-list', iteration, choice, fromSlot }) as const,
+          done,
+        ),
+      (result) => {
+        if (!result.ok) return answer(result);
+        const toSlot = Math.max(fromSlot + 1, Math.min(...result.value.map((part) => part.toSlot)));
+        const names = result.value.flatMap((part) => part.names).filter((name) => slotOf(name) < toSlot);
+        answer({ ok: true, value: { names: names.sort((a, b) => slotOf(a) - slotOf(b) || (a < b ? -1 : 1)), toSlot } });
+      },
+    );
+  }
+
+  /** A page of the keys of all chosen channels. `cursor` is '' for the first. @throws HalodError `bad-position` */
+  state(choice: ChannelChoice, cursor: string, answer: ResultCallback<PatternStatePage>): void {
+    const [, slot, place = 'state', first = ''] = CURSOR.exec(cursor || '0') ?? [];
+    if (slot === undefined)
+      throw new HalodError('bad-position', 'this is not a cursor from a page of the state of a pattern');
+    this.list(choice, Number(slot), (result) => {
+      if (!result.ok) return answer(result);
+      const { names, toSlot } = result.value;
+      const isLeft = (name: string): boolean => name >= first || this.#parts.placement.slotOf(name) > Number(slot);
+      const left = names.filter(isLeft).map((name) => [name, name === first ? place : 'state'] as const);
+      this.#collect({ entries: [], bytes: 0, left, toSlot }, answer);
+    });
+  }
+
+  #collect(page: Collected, answer: ResultCallback<PatternStatePage>): void {
+    const { queries, slices, placement, options } = this.#parts;
+    const { entries, left, toSlot } = page;
+    if (left.length === 0 || page.bytes >= LIMITS.statePageBytes) {
+      const [channel, after] = left[0] ?? [];
+      const rest = toSlot < options.table.slots ? String(toSlot) : undefined;
+      const next = channel === undefined ? rest : `${placement.slotOf(channel)} ${after} ${channel}`;
+      return answer({ ok: true, value: { entries, next } });
+    }
+    const batch = left.slice(0, CHANNELS_AT_ONCE);
+    const states: HistoryResult[] = [];
+    let unanswered = batch.length;
+    for (const [i, [channel, after]] of batch.entries()) {
+      const done: ResultCallback<HistoryResult> = (result) => {
+        if (unanswered === 0) return;
+        unanswered = result.ok ? unanswered - 1 : 0;
+        if (!result.ok) return answer(result);
+        states[i] = result.value;
+        if (unanswered > 0) return;
+        addStates(page, states);
+        slices.add(this.#collectNext(page, answer));
+      };
+      queries.history(channel, after, LIMITS.statePageKeys, done, slices.now);
+    }
+  }
+
+  *#collectNext(page: Collected, answer: ResultCallback<PatternStatePage>): Generator<number, void> {
+    this.#collect(page, answer);
+    yield CHANNELS_AT_ONCE * COST.send;
+  }
+}
+
+/** Adds the states of the first channels that are left, until the page is full or one of them has more. */
+function addStates(page: Collected, states: readonly HistoryResult[]): void {
+  for (const { entries, hasMore } of states) {
+    if (page.bytes >= LIMITS.statePageBytes) return;
+    for (const entry of entries) {
+      page.entries.push(copyOf(entry));
+      page.bytes += lengthOf(entry);
+    }
+    const [channel] = page.left.shift()!;
+    if (hasMore) return void page.left.unshift([channel, `state-${shownFieldsOf(entries.at(-1)!)!.version}`]);
+  }
+}

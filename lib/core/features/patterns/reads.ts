@@ -1,0 +1,430 @@
+/**
+ * Answers the readers of patterns on this node. A reader has nothing but its position, and asks for the page that follows it.
+ * Readers of one pattern whose positions are close together share a stream, so the owners do their work once.
+ */
+
+import { plainError } from '../../../base/error-meanings.js';
+import { type ErrorBody, HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { ChannelChoice } from '../../../wire/peer/patterns.js';
+import {
+  comparePlaces,
+  formatPlace,
+  type PatternPlace,
+  parsePlace,
+  placeAfter,
+} from '../../../wire/position/pattern-position.js';
+import type { ClusterClock } from '../../cluster/clock.js';
+import { FairShares } from '../../runtime/memory/fair-shares.js';
+import type { ResultCallback } from '../../runtime/result.js';
+import { COST } from '../../runtime/slices.js';
+import { ASK_AGAIN, NO_ANSWER, type PatternRequests, RETRY_MS, type RequestParts } from './requests.js';
+import type { PatternSources } from './scans.js';
+import { Selection } from './selection.js';
+import { PatternStream } from './stream.js';
+
+/** Further readers of a pattern wait until one of these streams reaches their position, or is no longer used. */
+const STREAMS_PER_PATTERN = 4;
+/** A stream without readers is closed after `always`, or after `ifNeeded` if another one should take its place. */
+const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
+/** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
+const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
+const CHECK_MS = 100;
+/** A round costs a frame to and from every node. So a stream with this many readers makes one in this time, after a burst. */
+const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
+/** A position further in the future than this cannot come from this cluster. */
+const CLOCKS_DIFFER_MS = 60_000;
+const START = placeAfter(1);
+const SHARE_USED = new HalodError(
+  'too-many',
+  'the cluster reads nearly as many patterns as it can, and this user may add no more',
+).toBody();
+
+export interface PatternQuery {
+  readonly choice: ChannelChoice;
+  /** `now`, `start` or a position. With `now` the answer comes at once, and has only a position. */
+  readonly after: string;
+  readonly limit: number;
+  /** How long to wait while there is no item. */
+  readonly waitMs: number;
+  /** Other readers are not likely to want the same items, so none are kept for them. */
+  readonly isAlone?: boolean;
+  /** A stream that is opened for this read counts for this user. Absent for the app. */
+  readonly user?: string;
+}
+
+export interface PatternPage {
+  /** Readers share them, so an encoding of an item can be cached. `formatPlace(item)` is the position after one. */
+  readonly items: readonly PatternItem[];
+  readonly position: string;
+  /** The page ends before the stamp that the owners have closed for it. */
+  readonly hasMore: boolean;
+}
+
+export interface ReadParts extends RequestParts {
+  readonly clock: ClusterClock;
+}
+
+interface Read {
+  /** Null for `now`, until a round has found out when that is. */
+  after: PatternPlace | null;
+  readonly isNow: boolean;
+  readonly isStart: boolean;
+  readonly isAlone: boolean;
+  readonly user: string;
+  /** The number of the last stream that was opened before it came. */
+  lastStreamId: number;
+  readonly limit: number;
+  readonly waitsUntil: number;
+  readonly failsAt: number;
+  /** The round that must succeed before it is answered, so that it gets nothing which was deleted before it asked. */
+  round: number;
+  readonly answer: ResultCallback<PatternPage>;
+}
+
+/** A stream and the reads that wait for it. */
+interface Served {
+  readonly stream: PatternStream;
+  readonly readers: Readers;
+  readonly reads: Set<Read>;
+  readonly openedBy: string;
+  usedAt: number;
+  /** It has had a read that is not `isAlone`. */
+  isShared: boolean;
+  /** When its rounds so far would have ended at the pace of `ROUNDS`; null until it has had enough readers at once. */
+  pacedUntil: number | null;
+  isResting: boolean;
+}
+
+/** All that reads one selection. */
+interface Readers {
+  readonly selection: Selection;
+  readonly served: Set<Served>;
+  /** Reads that no stream reaches yet. */
+  readonly parked: Set<Read>;
+  /** When their deadlines are checked next. */
+  checkAt: number;
+}
+
+export class PatternReads {
+  readonly #parts: ReadParts;
+  readonly #requests: PatternRequests;
+  readonly #sources: Pick<PatternSources, 'streamCount'>;
+  readonly #shares = new FairShares(LIMITS.patternStreamsMax);
+  /** By the key of their selection. */
+  readonly #readers = new Map<string, Readers>();
+  /** By the number of their stream. */
+  readonly #served = new Map<number, Served>();
+  /** Those with new reads or a new round. */
+  readonly #due = new Set<Readers>();
+  readonly #serveDue: (budget?: number) => void;
+  #lastStreamId = 0;
+  /** The readers to check for deadlines, by the time of the check. These times are multiples of `CHECK_MS`. */
+  readonly #checks = new Map<number, Set<Readers>>();
+  #checkAt = Number.POSITIVE_INFINITY;
+
+  constructor(parts: ReadParts, requests: PatternRequests, sources: Pick<PatternSources, 'streamCount'>) {
+    this.#sources = sources;
+    this.#parts = parts;
+    this.#requests = requests;
+    this.#serveDue = parts.slices.job(() => this.#serveAll());
+  }
+
+  /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
+  read(
+    { choice, after, limit, waitMs, isAlone = false, user = '' }: PatternQuery,
+    answer: ResultCallback<PatternPage>,
+  ): () => void {
+    const { now } = this.#parts.slices;
+    const place = after === 'now' ? null : after === 'start' ? START : parsePlace(after);
+    if (place !== null && place.stamp / STAMPS_PER_MS > this.#parts.clock.at(now) + CLOCKS_DIFFER_MS)
+      throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
+    const selection = new Selection(choice);
+    if (!this.#readers.has(selection.key))
+      this.#readers.set(selection.key, { selection, served: new Set(), parked: new Set(), checkAt: Infinity });
+    const readers = this.#readers.get(selection.key)!;
+    const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
+    const failsAt = Math.max(waitsUntil + 2 * CHECK_MS, now + TIMEOUTS.readMs);
+    const read = {
+      after: place,
+      isNow: place === null,
+      isStart: place === START,
+      isAlone,
+      user,
+      lastStreamId: this.#lastStreamId,
+      limit,
+      waitsUntil,
+      failsAt,
+      round: 0,
+      answer,
+    };
+    readers.parked.add(read);
+    this.#checkLater(readers, waitMs > 0 ? waitsUntil : now + CHECK_MS);
+    this.#schedule(readers);
+    return () => {
+      readers.parked.delete(read);
+      for (const { reads } of readers.served) reads.delete(read);
+    };
+  }
+
+  onWake(id: number): void {
+    const served = this.#served.get(id);
+    served?.stream.onWake();
+    if (served !== undefined) this.#schedule(served.readers);
+  }
+
+  /** A table or a link has changed, so the owners have ended the streams. Their reads get new ones. */
+  closeStreams(): void {
+    for (const served of this.#served.values()) {
+      this.#close(served);
+      this.#schedule(served.readers);
+    }
+  }
+
+  #onRoundEnded(served: Served, error: ErrorBody | null): void {
+    const { readers } = served;
+    if (error === null) return this.#schedule(readers);
+    if (error.code !== ASK_AGAIN.code) failAll(served.reads, error);
+    this.#close(served);
+    this.#requests.later(() => this.#schedule(readers));
+  }
+
+  /** The work waits for the end of the turn, so that readers which come together begin one stream. */
+  #schedule(readers: Readers): void {
+    this.#due.add(readers);
+    this.#serveDue(0);
+  }
+
+  *#serveAll(): Generator<number, void> {
+    for (const readers of this.#due) {
+      this.#due.delete(readers);
+      const refusal = this.#requests.refusal();
+      if (refusal !== null) failAll(readers.parked, refusal);
+      this.#placeParked(readers);
+      if (readers.parked.size > 0) this.#checkLater(readers, this.#parts.slices.now + CHECK_MS);
+      for (const served of [...readers.served]) {
+        if (refusal === null) yield* this.#serve(served);
+        else failAll(served.reads, refusal);
+      }
+      yield COST.channel;
+    }
+  }
+
+  #placeParked(readers: Readers): void {
+    const { parked, served } = readers;
+    const place = (read: Read, at: Served): void => {
+      read.round = at.stream.roundsBegun + 1;
+      parked.delete(read);
+      at.reads.add(read);
+      at.isShared ||= !read.isAlone && !read.isNow;
+      if (at.isShared && at.reads.size >= ROUNDS.readers) at.pacedUntil ??= 0;
+    };
+    // the stream that is furthest on comes first, so that those behind it lose their readers
+    const streams = [...served].sort((a, b) => (b.stream.window?.upTo ?? 0) - (a.stream.window?.upTo ?? 0));
+    for (const read of parked) {
+      const found = streams.find(({ stream }) => isFor(stream, read));
+      if (found !== undefined) place(read, found);
+    }
+    // a stream that has just begun may reach the others with its first round
+    const isOpening = streams.some(({ stream, reads }) => stream.roundsDone === 0 && reads.size > 0);
+    if (parked.size === 0 || isOpening || !this.#makeRoom(readers)) return;
+    this.#refuseHeavyUsers(parked);
+    if (parked.size === 0) return;
+    const first = [...parked].reduce((a, b) => (isEarlier(b.after, a.after) ? b : a));
+    place(first, this.#open(readers, first.after === null ? 0 : stampBefore(first.after), first.user));
+  }
+
+  /** Owners do not know the users, so the reader's node decides who may open a stream. The app is only limited by the owners. */
+  #refuseHeavyUsers(parked: Set<Read>): void {
+    const streams = Math.max(this.#served.size, this.#sources.streamCount);
+    for (const read of [...parked]) {
+      if (read.user === '' || this.#shares.admits(read.user, 1, streams)) continue;
+      if (parked.delete(read)) read.answer({ ok: false, error: SHARE_USED });
+    }
+  }
+
+  #open(readers: Readers, after: number, openedBy: string): Served {
+    const { placement, clock, slices } = this.#parts;
+    const stream = new PatternStream(this.#requests, {
+      id: ++this.#lastStreamId,
+      name: this.#parts.core.newId(),
+      iteration: placement.table.iteration,
+      choice: readers.selection.choice,
+      after,
+      clusterBeganAt: clock.beganAt * STAMPS_PER_MS,
+      onRoundEnded: (error) => this.#onRoundEnded(served, error),
+    });
+    const served: Served = {
+      stream,
+      readers,
+      reads: new Set(),
+      openedBy,
+      usedAt: slices.now,
+      isShared: false,
+      pacedUntil: null,
+      isResting: false,
+    };
+    readers.served.add(served);
+    this.#served.set(stream.id, served);
+    this.#shares.add(openedBy, 1);
+    return served;
+  }
+
+  #makeRoom({ served }: Readers): boolean {
+    if (served.size < STREAMS_PER_PATTERN) return true;
+    const idle = [...served].find((one) => this.#isIdle(one, IDLE_MS.ifNeeded));
+    if (idle !== undefined) this.#close(idle);
+    return idle !== undefined;
+  }
+
+  #isIdle({ reads, usedAt }: Served, ms: number): boolean {
+    return reads.size === 0 && this.#parts.slices.now - usedAt >= ms;
+  }
+
+  #close(served: Served): void {
+    const { stream, readers, reads } = served;
+    stream.close();
+    readers.served.delete(served);
+    if (this.#served.delete(stream.id)) this.#shares.add(served.openedBy, -1);
+    for (const read of reads) {
+      if (read.isNow) read.after = null;
+      read.lastStreamId = this.#lastStreamId;
+      readers.parked.add(read);
+    }
+    reads.clear();
+  }
+
+  /** Answers the reads that can be answered, and begins a round if the others need one. */
+  *#serve(served: Served): Generator<number, void> {
+    const { stream, reads } = served;
+    for (const read of [...reads]) {
+      const page = reads.has(read) && stream.roundsDone >= read.round ? this.#pageFor(read, stream) : null;
+      if (page === null) continue;
+      reads.delete(read);
+      served.usedAt = this.#parts.slices.now;
+      read.answer({ ok: true, value: page });
+      yield COST.send + page.items.length * COST.glance;
+    }
+    if (reads.size === 0 || stream.roundsBegun > stream.roundsDone) return;
+    const { window } = stream;
+    const places = [...reads].flatMap(({ after }) => after ?? []);
+    const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
+    if (!needsRound && !stream.hasNews) return;
+    const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
+    if (!(wantsItems && stream.isCatchingUp) && this.#mustRest(served)) return;
+    const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
+    window?.trim(
+      bytesMax,
+      places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window.upTo)),
+    );
+    stream.pull(wantsItems);
+  }
+
+  /** Counts the next round, or returns true and serves the stream again later. */
+  #mustRest(served: Served): boolean {
+    const { now } = this.#parts.slices;
+    if (served.pacedUntil === null) return false;
+    if (served.pacedUntil < now + ROUNDS.burst * ROUNDS.everyMs) {
+      served.pacedUntil = Math.max(served.pacedUntil, now) + ROUNDS.everyMs;
+      return false;
+    }
+    if (!served.isResting)
+      this.#requests.later(() => {
+        served.isResting = false;
+        this.#schedule(served.readers);
+      });
+    served.isResting = true;
+    return true;
+  }
+
+  /** Null if the read has to wait. */
+  #pageFor(read: Read, stream: PatternStream): PatternPage | null {
+    const window = stream.window!;
+    if (read.isNow) {
+      // the position is later than all entries so far, and all owners must have closed it
+      if (!stream.isCatchingUp) read.after ??= placeAfter(stream.closedUpTo);
+      return read.after !== null && read.after.stamp <= stream.agreedUpTo
+        ? { items: [], position: formatPlace(read.after), hasMore: false }
+        : null;
+    }
+    const page = window.page(read.after!, read.limit);
+    // a reader from the start expects nothing of channels that are forgotten
+    const items = read.isStart ? page.items.filter(({ channel }) => channel !== '') : page.items;
+    const end = stream.positionAt(page.end);
+    if (items.length === 0) read.after = end;
+    const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
+    const hasMore = stream.isCatchingUp || window.hasAfter(end);
+    return items.length > 0 || mayBeEmpty ? { items, position: formatPlace(end), hasMore } : null;
+  }
+
+  nextWakeAt(): number {
+    return this.#checkAt;
+  }
+
+  #checkLater(readers: Readers, at: number): void {
+    const checkAt = Math.ceil(at / CHECK_MS) * CHECK_MS;
+    if (checkAt >= readers.checkAt) return;
+    this.#checks.get(readers.checkAt)?.delete(readers);
+    this.#checks.set(checkAt, (this.#checks.get(checkAt) ?? new Set<Readers>()).add(readers));
+    readers.checkAt = checkAt;
+    this.#checkAt = Math.min(this.#checkAt, checkAt);
+  }
+
+  tick(now: number): void {
+    if (now < this.#checkAt) return;
+    const due = [...this.#checks].filter(([at]) => at <= now);
+    for (const [at] of due) this.#checks.delete(at);
+    this.#checkAt = Math.min(...this.#checks.keys());
+    for (const [, all] of due) for (const readers of all) this.#check(readers, now);
+  }
+
+  /** Ends the reads and streams whose time is over. */
+  #check(readers: Readers, now: number): void {
+    readers.checkAt = Number.POSITIVE_INFINITY;
+    let nextAt = now + IDLE_MS.always;
+    for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
+      for (const read of reads) {
+        if (now < read.failsAt) nextAt = Math.min(nextAt, now < read.waitsUntil ? read.waitsUntil : read.failsAt);
+        else if (reads.delete(read)) read.answer({ ok: false, error: NO_ANSWER });
+      }
+    }
+    for (const served of readers.served) if (this.#isIdle(served, IDLE_MS.always)) this.#close(served);
+    if (readers.parked.size + readers.served.size === 0) return void this.#readers.delete(readers.selection.key);
+    this.#checkLater(readers, nextAt);
+    this.#schedule(readers);
+  }
+
+  /** This node has stopped. */
+  failAll(): void {
+    const error = plainError('draining').toBody();
+    for (const { parked } of this.#readers.values()) failAll(parked, error);
+    for (const { reads } of this.#served.values()) failAll(reads, error);
+  }
+}
+
+function failAll(reads: Set<Read>, error: ErrorBody): void {
+  for (const read of [...reads]) if (reads.delete(read)) read.answer({ ok: false, error });
+}
+
+/** Whether the stream has what follows the read's place, or will have it next. */
+function isFor(stream: PatternStream, { after: place, lastStreamId }: Read): boolean {
+  const { window, isCatchingUp, roundsDone } = stream;
+  // only its own stream, or one that reads the history anew, has the gaps that the reader is still to get
+  if (place?.via !== undefined && place.via !== stream.name && stream.id <= lastStreamId) return false;
+  if (window === null) return place === null;
+  if (place === null) return !isCatchingUp;
+  return window.reaches(place) && (place.stamp <= window.upTo + 1 || (!isCatchingUp && roundsDone > 0));
+}
+
+/** Null is now, and so later than any place. */
+function isEarlier(place: PatternPlace | null, than: PatternPlace | null): boolean {
+  return place !== null && (than === null || comparePlaces(place, than) < 0);
+}
+
+/** The stamp after which a stream must begin to have all that follows the place. */
+function stampBefore(place: PatternPlace): number {
+  return comparePlaces(place, placeAfter(place.stamp)) === 0 ? place.stamp : Math.max(1, place.stamp - 1);
+}

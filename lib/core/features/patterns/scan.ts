@@ -1,0 +1,106 @@
+/**
+ * One stream as the owner of slots sees it. It answers each pull with the next items: first from the history, and then those that
+ * it has noted as they were delivered. If the reader's node lets too many of those wait, they are read from the history too.
+ */
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { Channels } from '../../log/channels.js';
+import { PatternBacklog } from './backlog.js';
+import { bytesOfItem, fieldsOf, RANKS } from './items.js';
+import type { LateEntries } from './late-entries.js';
+import type { Selection } from './selection.js';
+
+const RECENT_BYTES_MAX = 2 * 1024 * 1024;
+const DELETIONS_MAX = 10_000;
+
+export type SourcePage = Omit<PatternMessageOf<'pattern-page'>, 'type' | 'req' | 'missedUpTo'>;
+
+export class PatternSource {
+  readonly selection: Selection;
+  readonly #channels: Channels;
+  readonly #late: LateEntries;
+  /** All items up to this stamp were sent. 0 for a stream that begins now, until its first page. */
+  #sentUpTo: number;
+  #backlog: PatternBacklog | null = null;
+  /** `#recent` has all items above this stamp. It is infinite while none are noted. */
+  #recentAfter = Number.POSITIVE_INFINITY;
+  #recent: PatternItem[] = [];
+  #recentBytes = 0;
+  #gapsUpTo = 0;
+  /** The deletions since the last page. The reader's node may hold what they delete. */
+  #deletions: PatternItem[] = [];
+
+  constructor(channels: Channels, late: LateEntries, selection: Selection, after: number) {
+    this.#channels = channels;
+    this.#late = late;
+    this.selection = selection;
+    this.#sentUpTo = after;
+  }
+
+  /** So many deletions wait that the stream has to begin again. */
+  get isOverrun(): boolean {
+    return this.#deletions.length > DELETIONS_MAX;
+  }
+
+  /** Call it with each closed stamp, before `read`. */
+  onClosed(stamp: number): void {
+    if (this.#sentUpTo === 0) this.#sentUpTo = stamp;
+    if (this.#backlog === null) this.#recentAfter = Math.min(this.#recentAfter, stamp);
+  }
+
+  /** Notes an item that was just delivered. `isLate`: it comes at another place (late-entries.ts). */
+  add(item: PatternItem, isLate: boolean): void {
+    if (fieldsOf(item)?.isDeletion && !this.isOverrun) this.#deletions.push(item);
+    if (isLate || item.stamp <= this.#recentAfter) return;
+    this.#recent.push(item);
+    this.#recentBytes += bytesOfItem(item);
+    if (this.#recentBytes <= RECENT_BYTES_MAX) return;
+    this.#recentAfter = Number.POSITIVE_INFINITY;
+    this.#recent = [];
+    this.#recentBytes = 0;
+  }
+
+  /** The next page. `closed`: a closed stamp up to which all entries are delivered. With a `limit` of 0 it has no items. */
+  *read(closed: number, limit: number, now: number): Generator<number, SourcePage> {
+    const after = this.#sentUpTo;
+    let next = { items: [] as PatternItem[], upTo: after };
+    if (limit > 0 && this.#backlog === null && this.#recentAfter > after) {
+      this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#recentAfter));
+      yield* this.#backlog.find(this.selection, after);
+    }
+    if (limit > 0) next = this.#backlog === null ? this.#takeRecent(closed) : yield* this.#readBacklog(limit, now);
+    this.#sentUpTo = Math.max(after, next.upTo);
+    // a stream may begin at a stamp that this node has not closed yet
+    const upTo = Math.min(this.#sentUpTo, closed);
+    const late = this.#late.between(this.selection, after, upTo);
+    const items = next.items.concat(late.items);
+    const deletions = this.#deletions.splice(0);
+    return { upTo, hasMore: upTo < closed, gapsUpTo: this.#gapsUpTo, items, deletions, ghosts: late.ghosts };
+  }
+
+  #takeRecent(upTo: number): { items: PatternItem[]; upTo: number } {
+    const items = this.#recent.filter(({ stamp }) => stamp <= upTo);
+    this.#recent = this.#recent.filter(({ stamp }) => stamp > upTo);
+    this.#recentBytes = this.#recent.reduce((sum, item) => sum + bytesOfItem(item), 0);
+    return { items, upTo };
+  }
+
+  *#readBacklog(limit: number, now: number): Generator<number, { items: PatternItem[]; upTo: number }> {
+    const backlog = this.#backlog!;
+    const { items, upTo } = yield* backlog.read(limit);
+    if (upTo === backlog.upTo) this.#backlog = null;
+    const forgotten = Math.min(this.#forgottenUpTo(now), backlog.upTo);
+    this.#gapsUpTo = Math.max(this.#gapsUpTo, backlog.gapsUpTo, forgotten);
+    if (forgotten > this.#sentUpTo && forgotten <= upTo) items.push(gapItem(forgotten, RANKS.ofAll, '', 'size'));
+    return { items, upTo };
+  }
+
+  /** Selected channels with entries up to this stamp may have been forgotten, here or on an earlier owner, and so report no gap. */
+  #forgottenUpTo(now: number): number {
+    const { store } = this.#channels;
+    const { messages, ageMs } = store.limits.knownOf(this.selection.pattern);
+    const keptMs = Math.max(store.options.emptyChannelTtlMs, messages === 0 ? 0 : ageMs);
+    return Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
+  }
+}

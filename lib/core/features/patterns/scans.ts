@@ -1,0 +1,244 @@
+/** The owner's side of patterns: it answers the requests of the nodes that have readers, and wakes them when there is news. */
+
+import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import { stampOf } from '../../../wire/entry/entry-head.js';
+import type { NodeId } from '../../../wire/ids.js';
+import { entryItem } from '../../../wire/peer/pattern-items.js';
+import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { PatternPlace } from '../../../wire/position/pattern-position.js';
+import type { Channels } from '../../log/channels.js';
+import type { Channel } from '../../log/storage/channel.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import { visitChannels } from './backlog.js';
+import { RANKS } from './items.js';
+import { LateEntries } from './late-entries.js';
+import type { PatternNotes } from './notes.js';
+import type { PatternRequests, RequestParts } from './requests.js';
+import { PatternSource } from './scan.js';
+import { type SearchedChannel, Selection, SelectionIndex } from './selection.js';
+
+/** A stream that is not pulled for this long is dropped. Readers cause a pull more often, even if they only wait. */
+const IDLE_MS = 90_000;
+const NAMES_PER_ANSWER = 100;
+const TOO_MANY = new HalodError('too-many', `at most ${LIMITS.patternStreamsMax} patterns can be read at once`);
+
+export interface SourceParts extends RequestParts {
+  readonly channels: Channels;
+}
+
+interface Stream {
+  readonly from: NodeId;
+  readonly id: number;
+  readonly selection: Selection;
+  readonly source: PatternSource;
+  readonly openedAt: number;
+  pulledAt: number;
+  /** The reader's node knows that there is news. */
+  isAwake: boolean;
+}
+
+/** A pull that waits until this node can close a stamp, and then until all up to that stamp is delivered. */
+interface WaitingPull {
+  readonly request: PatternMessageOf<'pattern-pull'>;
+  closed: number | null;
+}
+
+export class PatternSources {
+  readonly #parts: SourceParts;
+  readonly #requests: PatternRequests;
+  readonly #notes: PatternNotes;
+  readonly #late: LateEntries;
+  /** By node and number. */
+  readonly #streams = new Map<string, Stream>();
+  readonly #index = new SelectionIndex<Stream>();
+  readonly #waiting = new Map<Stream, WaitingPull>();
+  #sweepAt = 0;
+
+  constructor(parts: SourceParts, requests: PatternRequests, notes: PatternNotes) {
+    this.#parts = parts;
+    this.#requests = requests;
+    this.#notes = notes;
+    this.#late = new LateEntries(parts.channels.store, parts.channels.copies, notes);
+  }
+
+  get size(): number {
+    return this.#streams.size;
+  }
+
+  // what the channels report
+
+  isRead(channel: string): boolean {
+    return this.#streams.size > 0 && this.#index.find({ name: channel }) !== null;
+  }
+
+  onEntries(channel: SearchedChannel, entries: readonly Entry[]): void {
+    const streams = this.#streams.size === 0 ? null : this.#index.find(channel);
+    if (streams === null) return;
+    const { store } = this.#parts.channels;
+    const slot = this.#parts.placement.slotOf(channel.name);
+    for (const entry of entries) {
+      const isStored = entry.kind !== 'ephemeral';
+      const stamp = isStored ? stampOf(entry) : store.closed.take(stampOf(entry));
+      const isLate = stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn;
+      const item = entryItem(stamp, isStored ? slot : slot + RANKS.notStored, channel.name, entry);
+      for (const stream of streams) stream.source.add(item, isLate);
+    }
+    this.#wake(streams);
+  }
+
+  /** `address`: of an entry whose stamp this node has closed; undefined if such entries were removed before they came here. */
+  onLate(channel: Channel, address: number | undefined): void {
+    this.#late.add(channel, address, this.#parts.slices.now);
+    this.#wake(this.#index.find(channel) ?? []);
+  }
+
+  #wake(streams: Iterable<Stream>): void {
+    for (const stream of streams) {
+      if (!stream.isAwake) this.#requests.send(stream.from, { type: 'pattern-wake', stream: stream.id });
+      stream.isAwake = true;
+    }
+  }
+
+  // streams
+
+  /** Every stream is open at all owners, so this is their number in the cluster. */
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
+  onPull(from: NodeId, request: PatternMessageOf<'pattern-pull'>): void {
+    const { req, stream: id, iteration, opening } = request;
+    if (iteration !== this.#parts.placement.table.iteration) return this.#requests.refuse(from, req);
+    if (opening !== null && this.#streams.size >= LIMITS.patternStreamsMax)
+      return this.#requests.refuse(from, req, TOO_MANY);
+    if (opening !== null) this.#open(from, id, new Selection(opening.choice), opening.after);
+    const stream = this.#streams.get(`${from} ${id}`);
+    if (stream === undefined || this.#waiting.has(stream)) return this.#requests.refuse(from, req);
+    stream.pulledAt = this.#parts.slices.now;
+    this.#waiting.set(stream, { request, closed: null });
+    this.#parts.core.requestFlush();
+  }
+
+  #open(from: NodeId, id: number, selection: Selection, after: number): void {
+    this.onClose(from, id);
+    const { channels, slices } = this.#parts;
+    const source = new PatternSource(channels, this.#late, selection, after);
+    const stream = { from, id, selection, source, openedAt: slices.now, pulledAt: slices.now, isAwake: true };
+    this.#streams.set(`${from} ${id}`, stream);
+    this.#index.add(stream);
+  }
+
+  onClose(from: NodeId, id: number): void {
+    const stream = this.#streams.get(`${from} ${id}`);
+    if (stream !== undefined) this.#drop(stream);
+  }
+
+  /** The reader's node learns of it from the refusal of its waiting or next pull. */
+  #drop(stream: Stream): void {
+    const pull = this.#waiting.get(stream);
+    if (pull !== undefined) this.#requests.refuse(stream.from, pull.request.req);
+    this.#waiting.delete(stream);
+    this.#streams.delete(`${stream.from} ${stream.id}`);
+    this.#index.delete(stream);
+  }
+
+  /** Ends the streams of this peer, or all streams because this node has a new table. */
+  endStreams(peer?: NodeId): void {
+    const ended = [...this.#streams.values()].filter(({ from }) => peer === undefined || from === peer);
+    // a peer whose link is reset has given up its requests, and a new process of it numbers them from 1 again
+    if (peer !== undefined) for (const stream of ended) this.#waiting.delete(stream);
+    else this.#wake(ended);
+    for (const stream of ended) this.#drop(stream);
+  }
+
+  /** Answers the pulls that can be answered. Call it after the channels have delivered what is committed. */
+  flush(now: number): void {
+    this.#notes.closeIfNewTable(now);
+    if (this.#waiting.size > 0 && this.#parts.channels.areAllReadable(now)) this.#answerPulls(now);
+    this.#notes.flush();
+  }
+
+  #answerPulls(now: number): void {
+    const { channels, slices } = this.#parts;
+    const uncommittedFrom = channels.oldestUncommittedStamp;
+    for (const [stream, pull] of this.#waiting) {
+      // another node may have owned the slots meanwhile
+      if (channels.lease.lapsedAt >= stream.openedAt || stream.source.isOverrun) {
+        this.#drop(stream);
+        continue;
+      }
+      if (pull.closed === null) {
+        this.#notes.onRead(now);
+        pull.closed = channels.closeStamps(pull.request.closeAt, now);
+        stream.source.onClosed(pull.closed);
+        stream.isAwake = false;
+      }
+      if (uncommittedFrom <= pull.closed) continue;
+      this.#waiting.delete(stream);
+      slices.start(this.#answerPull(stream, pull.request, pull.closed), this.#waiting.size === 0 ? undefined : 0);
+    }
+  }
+
+  *#answerPull(stream: Stream, { req, limit }: PatternMessageOf<'pattern-pull'>, closed: number): Work {
+    const { from, id, source } = stream;
+    const page = yield* source.read(closed, Math.min(limit, LIMITS.patternPageMax), this.#parts.slices.now);
+    const hasEnded = this.#streams.get(`${from} ${id}`) !== stream;
+    if (hasEnded) this.#requests.refuse(from, req);
+    else this.#requests.send(from, { type: 'pattern-page', req, ...page, missedUpTo: this.#notes.missedUpTo });
+    yield COST.send;
+  }
+
+  tick(now: number): void {
+    if (now < this.#sweepAt) return;
+    this.#sweepAt = now + IDLE_MS / 3;
+    const { store } = this.#parts.channels;
+    // a reader before this stamp gets a gap for all channels anyway
+    const oldest = store.stampAt(now - Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs));
+    this.#late.forgetBefore(oldest);
+    this.#notes.forgetBefore(oldest);
+    for (const stream of this.#streams.values()) if (now - stream.pulledAt > IDLE_MS) this.#drop(stream);
+  }
+
+  // questions about the selected channels
+
+  onQuestion(from: NodeId, question: PatternMessageOf<'pattern-count' | 'pattern-list'>): void {
+    this.#parts.slices.start(this.#answerQuestion(from, question));
+  }
+
+  *#answerQuestion(from: NodeId, question: PatternMessageOf<'pattern-count' | 'pattern-list'>): Work {
+    const { channels, placement, slices } = this.#parts;
+    const { req, iteration } = question;
+    const canAnswer = (): boolean => iteration === placement.table.iteration && channels.areAllReadable(slices.now);
+    if (!canAnswer()) return this.#requests.refuse(from, req);
+    const selection = new Selection(question.choice);
+    const answer =
+      question.type === 'pattern-count'
+        ? ({ type: 'pattern-number', count: yield* this.#count(selection, question.after) } as const)
+        : ({ type: 'pattern-names', ...(yield* this.#listWithKeys(selection, question.fromSlot)) } as const);
+    if (canAnswer()) this.#requests.send(from, { ...answer, req });
+    else this.#requests.refuse(from, req);
+  }
+
+  *#count(selection: Selection, { stamp, rank }: PatternPlace): Generator<number, number> {
+    const { store } = this.#parts.channels;
+    let count = 0;
+    yield* visitChannels(store, selection, stamp - 1, (channel) => {
+      count += channel.length - store.entries.indexOfStamp(channel, channel.slot.number > rank ? stamp : stamp + 1);
+    });
+    return count;
+  }
+
+  *#listWithKeys(selection: Selection, fromSlot: number): Generator<number, { names: string[]; toSlot: number }> {
+    const { channels } = this.#parts;
+    const names: string[] = [];
+    let slot = fromSlot;
+    for (; slot < channels.store.options.slots && names.length < NAMES_PER_ANSWER; slot++) {
+      const ofSlot = channels.serves(slot) ? [...channels.store.keys.inSlot(slot)] : [];
+      for (const { channel, count } of ofSlot) if (count > 0 && selection.includes(channel)) names.push(channel);
+      yield COST.glance + ofSlot.length * COST.check;
+    }
+    return { names, toSlot: slot };
+  }
+}

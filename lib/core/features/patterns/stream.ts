@@ -1,0 +1,184 @@
+/**
+ * One stream as the node of its readers sees it. In each round it pulls a page from every owner, and merges their items up to the
+ * stamp that all of them have reached. It lasts as long as the table and the links with those owners.
+ */
+import type { ErrorBody } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { NodeId } from '../../../wire/ids.js';
+import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { entryOf, RANKS } from './items.js';
+import type { PatternRequests } from './requests.js';
+import { ItemWindow } from './window.js';
+
+/** What the owners together send in one round, and the least that each does. */
+const ROUND_ITEMS = 2_000;
+const OWNER_ITEMS_MIN = 50;
+
+export interface StreamSettings {
+  readonly id: number;
+  /** Unique in the cluster. */
+  readonly name: string;
+  readonly iteration: string;
+  readonly choice: ChannelChoice;
+  /** The stamp after which it begins; 0 for now. */
+  readonly after: number;
+  /** The stamp at which the cluster began with an empty history. */
+  readonly clusterBeganAt: number;
+  /** After an error the stream is of no more use. */
+  onRoundEnded(error: ErrorBody | null): void;
+}
+
+interface Owner {
+  /** Items beyond the stamp that the slowest owner has reached. */
+  pending: PatternItem[];
+  upTo: number;
+  hasMore: boolean;
+}
+
+export class PatternStream {
+  readonly #requests: PatternRequests;
+  readonly #settings: StreamSettings;
+  readonly #owners: ReadonlyMap<NodeId, Owner>;
+  /** The places of entries that are left out, because they come again at a later place. */
+  readonly #ghosts = new Set<string>();
+  /** Null for a stream that begins now, until its first round has found out when that is. */
+  #window: ItemWindow | null;
+  #gapsUpTo = 0;
+  /** Readers get a gap for all channels at this stamp. */
+  #missedUpTo: number;
+  #isWoken = false;
+  #isClosed = false;
+  #roundsBegun = 0;
+  #roundsDone = 0;
+
+  constructor(requests: PatternRequests, settings: StreamSettings) {
+    this.#requests = requests;
+    this.#settings = settings;
+    this.#missedUpTo = settings.clusterBeganAt;
+    this.#owners = new Map(requests.owners().map((id) => [id, { pending: [], upTo: 0, hasMore: true }]));
+    this.#window = settings.after === 0 ? null : new ItemWindow(settings.after);
+  }
+
+  get id(): number {
+    return this.#settings.id;
+  }
+
+  get name(): string {
+    return this.#settings.name;
+  }
+
+  /** The place as a position. Another stream may have messages where this one has a gap, so a reader stays here until it has the gaps. */
+  positionAt<P extends PatternPlace>(place: P): P {
+    const isPastGaps = comparePlaces(place, placeAfter(this.#gapsUpTo)) >= 0;
+    return isPastGaps && place.via === undefined ? place : { ...place, via: isPastGaps ? undefined : this.name };
+  }
+
+  get window(): ItemWindow | null {
+    return this.#window;
+  }
+
+  get roundsBegun(): number {
+    return this.#roundsBegun;
+  }
+
+  get roundsDone(): number {
+    return this.#roundsDone;
+  }
+
+  /** The highest stamp that any owner has closed. */
+  get closedUpTo(): number {
+    return Math.max(...this.#progress.map(({ upTo }) => upTo));
+  }
+
+  /** The highest stamp that all owners have closed, and up to which they have sent their items. */
+  get agreedUpTo(): number {
+    return Math.min(...this.#progress.map(({ upTo }) => upTo));
+  }
+
+  /** An owner has not yet sent all that it had at the last round. */
+  get isCatchingUp(): boolean {
+    return this.#progress.some(({ hasMore }) => hasMore);
+  }
+
+  /** The window has all that the owners had at the last round. */
+  get isComplete(): boolean {
+    return this.#progress.every(({ hasMore, pending }) => !hasMore && pending.length === 0);
+  }
+
+  get hasNews(): boolean {
+    return this.#isWoken || !this.isComplete;
+  }
+
+  get #progress(): Owner[] {
+    return [...this.#owners.values()];
+  }
+
+  onWake(): void {
+    this.#isWoken = true;
+  }
+
+  /** Begins a round, unless one is under way. Without `wantsItems` it only learns of deletions. */
+  pull(wantsItems: boolean): void {
+    if (this.#roundsBegun > this.#roundsDone || this.#isClosed) return;
+    const { id: stream, iteration, choice, after, onRoundEnded } = this.#settings;
+    const opening = this.#roundsBegun++ === 0 ? { choice, after } : null;
+    const share = Math.min(
+      LIMITS.patternPageMax,
+      Math.max(OWNER_ITEMS_MIN, Math.ceil(ROUND_ITEMS / this.#owners.size)),
+    );
+    const limitFor = (node: NodeId): number =>
+      wantsItems && this.#owners.get(node)!.pending.length < share ? share : 0;
+    const closeAt = this.closedUpTo;
+    this.#isWoken = false;
+    this.#requests.askAll(
+      [...this.#owners.keys()],
+      (node) => ({ type: 'pattern-pull', stream, iteration, opening, closeAt, limit: limitFor(node) }) as const,
+      (result) => {
+        if (this.#isClosed) return;
+        if (result.ok) this.#onPages(result.value);
+        onRoundEnded(result.ok ? null : result.error);
+      },
+    );
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const node of this.#owners.keys()) this.#requests.send(node, { type: 'pattern-close', stream: this.id });
+  }
+
+  #onPages(pages: readonly PatternMessageOf<'pattern-page'>[]): void {
+    this.#roundsDone++;
+    this.#window ??= new ItemWindow(Math.max(...pages.map(({ upTo }) => upTo)));
+    for (const [i, owner] of this.#progress.entries()) {
+      const page = pages[i]!;
+      owner.pending = owner.pending.concat(page.items);
+      owner.upTo = page.upTo;
+      owner.hasMore = page.hasMore;
+      this.#gapsUpTo = Math.max(this.#gapsUpTo, page.gapsUpTo);
+      this.#missedUpTo = Math.max(this.#missedUpTo, page.missedUpTo);
+      for (const deletion of page.deletions) this.#window.addDeletion(deletion);
+      for (const ghost of page.ghosts) this.#ghosts.add(formatPlace(ghost));
+    }
+    if (this.agreedUpTo > this.#window.upTo) this.#merge(this.#window, this.agreedUpTo);
+  }
+
+  #merge(window: ItemWindow, upTo: number): void {
+    const after = window.upTo;
+    const items: PatternItem[] = [];
+    for (const owner of this.#progress) {
+      for (const item of owner.pending) if (item.stamp > after && item.stamp <= upTo) items.push(item);
+      owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
+    }
+    const stamp = this.#missedUpTo;
+    if (stamp > after && stamp <= upTo) items.push(gapItem(stamp, RANKS.ofAll, '', 'unknown'));
+    items.sort(compareItems);
+    // several nodes may report the same gap, or the same retry of a late entry
+    const isRepeat = (item: PatternItem, i: number): boolean =>
+      i > 0 && compareItems(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
+    const isGhost = (item: PatternItem): boolean => this.#ghosts.size > 0 && this.#ghosts.has(formatPlace(item));
+    const merged = items.filter((item, i) => !isRepeat(item, i) && !isGhost(item));
+    window.append(this.#gapsUpTo < after ? merged : merged.map((item) => this.positionAt(item)), upTo);
+  }
+}

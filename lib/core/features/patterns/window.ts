@@ -1,0 +1,115 @@
+/** The items that a stream has merged lately, in their order. Its readers take their pages from here. */
+import { idToDelete } from '../../../wire/entry/entry.js';
+import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { Deque } from '../../runtime/memory/deque.js';
+import { bytesOfItem, fieldsOf } from './items.js';
+
+/** A page ends at this size, or at `each` for each item that it may have, if that is more. */
+const PAGE_BYTES = { all: 1024 * 1024, each: 1024 } as const;
+
+export class ItemWindow {
+  /** The window has all items after `#from`, and up to the stamp `#upTo`. */
+  #from: PatternPlace;
+  #upTo: number;
+  readonly #items = new Deque<PatternItem>();
+  #bytes = 0;
+  /** The stamps of deletions that may apply to items here, by channel and id; the id of a clearing is ''. */
+  readonly #deletions = new Map<string, number>();
+
+  constructor(after: number) {
+    this.#from = placeAfter(after);
+    this.#upTo = after;
+  }
+
+  get upTo(): number {
+    return this.#upTo;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** No item that follows the place has left the window. */
+  reaches(place: PatternPlace): boolean {
+    return comparePlaces(this.#from, place) <= 0;
+  }
+
+  /** Whether an item follows the place. */
+  hasAfter(place: PatternPlace): boolean {
+    const last = this.#items.at(this.#items.end - 1);
+    return last !== undefined && comparePlaces(last, place) > 0;
+  }
+
+  /** `items`: all that follow the window up to this stamp, sorted. */
+  append(items: readonly PatternItem[], upTo: number): void {
+    for (const item of items) {
+      this.#items.push(item);
+      this.#bytes += bytesOfItem(item);
+    }
+    this.#upTo = upTo;
+  }
+
+  /** Removes the oldest items until at most this many bytes are left, but none that follow `keptAfter`. */
+  trim(bytesMax: number, keptAfter: PatternPlace): void {
+    const end = this.#indexAfter(keptAfter);
+    let last: PatternItem | undefined;
+    while (this.#bytes > bytesMax && this.#items.first < end) {
+      last = this.#items.shift()!;
+      this.#bytes -= bytesOfItem(last);
+    }
+    if (last !== undefined) this.#from = { stamp: last.stamp, rank: last.rank };
+    for (const [name, stamp] of this.#deletions) {
+      if (stamp > this.#from.stamp) break;
+      this.#deletions.delete(name);
+    }
+  }
+
+  addDeletion(item: PatternItem): void {
+    const { channel, stamp } = item;
+    const entry = fieldsOf(item);
+    const id = entry && idToDelete(entry);
+    if (id === undefined) return;
+    const name = `${channel}\n${id ?? ''}`;
+    this.#deletions.delete(name);
+    this.#deletions.set(name, stamp);
+  }
+
+  /** Up to `limit` items that follow the place, and the place after them. */
+  page(after: PatternPlace, limit: number): { readonly items: PatternItem[]; readonly end: PatternPlace } {
+    const items: PatternItem[] = [];
+    const bytesMax = Math.max(PAGE_BYTES.all, limit * PAGE_BYTES.each);
+    let bytes = 0;
+    for (let i = this.#indexAfter(after); i < this.#items.end; i++) {
+      if (items.length >= limit || bytes >= bytesMax) return { items, end: items.at(-1)! };
+      const item = this.#deletions.size === 0 ? this.#items.at(i)! : this.#withoutDeleted(this.#items.at(i)!);
+      if (item === null) continue;
+      items.push(item);
+      bytes += bytesOfItem(item);
+    }
+    return { items, end: after.stamp > this.#upTo ? after : placeAfter(this.#upTo) };
+  }
+
+  #indexAfter(place: PatternPlace): number {
+    let low = this.#items.first;
+    for (let high = this.#items.end; low < high; ) {
+      const middle = Math.floor((low + high) / 2);
+      if (comparePlaces(this.#items.at(middle)!, place) <= 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Null if the item's message was deleted. A deleted value stays without its data, because it removes its key. */
+  #withoutDeleted(item: PatternItem): PatternItem | null {
+    const entry = fieldsOf(item);
+    if (entry === undefined || entry.isDeletion) return item;
+    const isDeletedBy = (id: string): boolean =>
+      entry.valueStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
+    if (!isDeletedBy('') && !isDeletedBy(entry.deletedAs)) return item;
+    if (entry.tagged?.key === undefined) return null;
+    const erased = { ...entryItem(item.stamp, item.rank, item.channel, entry), via: item.via };
+    fieldsOf(erased)!.erase();
+    return erased;
+  }
+}

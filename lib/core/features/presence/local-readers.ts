@@ -1,0 +1,255 @@
+/**
+ * The clients that read one channel through this node, and the reports about them to the channel's owner. A complete report is followed
+ * by reports of changes, each of which names the version of the one before.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import type { NodeId } from '../../../wire/ids.js';
+import type { PresenceMessage, PresentUser } from '../../../wire/peer/presence.js';
+import { Deque } from '../../runtime/memory/deque.js';
+import { isVisibleClient } from './count-readers.js';
+import type { EndedReader } from './ended-readers.js';
+import type { ReaderStates } from './reader-states.js';
+import type { ClientReader, ConnectionEnd } from './types.js';
+
+type Send = (to: NodeId, message: PresenceMessage) => void;
+
+/** A report of more users is sent in parts of this size, between which other channels are served. */
+const PART = LIMITS.presenceReportUsers;
+
+interface LocalUser {
+  /** The user's connections that read the channel. Empty while the user may still come back. */
+  readonly readers: ClientReader[];
+  /** The user as last reported. */
+  member: PresentUser;
+}
+
+export class LocalReaders {
+  readonly channel: string;
+  /** The owner that has asked for reports, and until when. */
+  #owner = '' as NodeId;
+  #trackedUntil = 0;
+  readonly #states: ReaderStates;
+  readonly #nextVersion: () => number;
+  /** Readers that were there when the owner first asked. They are added to `#users` a part at a time. */
+  readonly #uncounted: object[];
+  readonly #users = new Map<string, LocalUser>();
+  /** The users that a complete report has yet to name, including any that are added meanwhile; null if none is under way. */
+  #unsent: Iterator<string> | null = null;
+  /** Users without a connection, and the time at which each counts as gone, earliest first. */
+  readonly #leaving = new Map<string, number>();
+  /** Number of anonymous readers with a connection. */
+  #connectedAnonymous = 0;
+  /** When each anonymous reader without a connection counts as gone. A new anonymous reader is assumed to be the earliest of them. */
+  readonly #leavingAnonymous = new Deque<number>();
+  /** An anonymous reader has moved to another node. Until this time at least one is reported, so that the channel stays occupied. */
+  #movedUntil: number | null = null;
+  /** No reader without a connection counts as gone before this time. */
+  #keepsLeavingUntil = 0;
+  /** Version of the last report. Before the first one, a version that the owner cannot have. */
+  #version: number;
+  #completeVersion = Number.POSITIVE_INFINITY;
+  /** The version that the owner named in its last `track`. */
+  #namedVersion = 0;
+  /** Users who have come, changed or gone since the last report. */
+  readonly #changed = new Set<string>();
+  #reportedAnonymous = 0;
+
+  /** `readers`: all that the channel has now. This object empties the array. */
+  constructor(channel: string, readers: object[], states: ReaderStates, nextVersion: () => number) {
+    this.channel = channel;
+    this.#uncounted = readers;
+    this.#states = states;
+    this.#nextVersion = nextVersion;
+    this.#version = nextVersion();
+  }
+
+  get owner(): NodeId {
+    return this.#owner;
+  }
+
+  trackFor(owner: NodeId, until: number): void {
+    this.#owner = owner;
+    this.#trackedUntil = until;
+  }
+
+  isTrackedAt(now: number): boolean {
+    return now < this.#trackedUntil;
+  }
+
+  /** Number of anonymous readers, including those that may still come back. */
+  get #anonymousCount(): number {
+    return Math.max(this.#connectedAnonymous + this.#leavingAnonymous.length, this.#movedUntil === null ? 0 : 1);
+  }
+
+  add(reader: ClientReader): void {
+    const { user } = reader.session;
+    if (user === '') {
+      this.#connectedAnonymous++;
+      this.#leavingAnonymous.shift();
+      return;
+    }
+    this.#addReader(reader);
+    this.#changed.add(user);
+  }
+
+  #addReader(reader: ClientReader): void {
+    const { user } = reader.session;
+    const localUser = this.#users.get(user);
+    this.#leaving.delete(user);
+    if (localUser !== undefined) localUser.readers.push(reader);
+    else this.#users.set(user, { readers: [reader], member: this.#states.describe(user, [reader]) });
+  }
+
+  /** The client has unsubscribed. */
+  remove(reader: ClientReader): void {
+    const { user } = reader.session;
+    if (user === '') this.#connectedAnonymous--;
+    else if (this.#removeReader(reader)) this.#delete(user);
+  }
+
+  /** The connection has ended, but the reader may come back with another one. */
+  onDisconnect(reader: ClientReader, now: number, ending: ConnectionEnd): void {
+    const { user } = reader.session;
+    const goneAt = now + TIMEOUTS.goneMs;
+    if (user !== '') {
+      if (this.#removeReader(reader)) this.#leaving.set(user, goneAt);
+      return;
+    }
+    this.#connectedAnonymous--;
+    if (ending === 'moved') this.#movedUntil = goneAt;
+    else this.#leavingAnonymous.push(goneAt);
+  }
+
+  /** The connection ended before the owner asked for reports. Call it before any reader is counted or added. */
+  addEnded({ member, goneAt }: EndedReader): void {
+    if (member.user === '') return void this.#leavingAnonymous.push(goneAt);
+    this.#users.set(member.user, { readers: [], member });
+    this.#leaving.set(member.user, goneAt);
+  }
+
+  keepLeavingUntil(until: number): void {
+    this.#keepsLeavingUntil = Math.max(this.#keepsLeavingUntil, until);
+  }
+
+  /** Removes one connection of a user. Returns true if the user has no other. */
+  #removeReader(reader: ClientReader): boolean {
+    const { user } = reader.session;
+    const readers = this.#users.get(user)?.readers ?? [];
+    const at = readers.indexOf(reader);
+    if (at < 0) return false;
+    readers.splice(at, 1);
+    if (readers.length > 0) this.#changed.add(user);
+    return readers.length === 0;
+  }
+
+  /** The client has changed its state. */
+  update({ session: { user } }: ClientReader): void {
+    if (this.#users.has(user)) this.#changed.add(user);
+  }
+
+  /** Whether `report` has more to do at once. */
+  get hasWork(): boolean {
+    return this.#uncounted.length > 0 || this.#unsent !== null || this.#changed.size > 0;
+  }
+
+  /** Whether `report` must be called again later. */
+  get isPending(): boolean {
+    return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0 || this.#movedUntil !== null;
+  }
+
+  /** Sends the changes since the last report, or the next part of a complete one. Returns how many users it has handled. */
+  report(now: number, send: Send): number {
+    if (this.#uncounted.length > 0) return this.count(PART);
+    this.#removeExpired(now);
+    const wasSending = this.#unsent !== null;
+    const { users, left } = this.#takePart();
+    const count = users.length + left.length;
+    if (count === 0 && !wasSending && this.#anonymousCount === this.#reportedAnonymous) return 0;
+    const after = this.#version;
+    send(this.#owner, { type: 'readers-changed', after, users, left, ...this.#nextHead() });
+    return count;
+  }
+
+  /** `version`: of the last report that the owner has. If it lacks later ones, begins a complete new one. */
+  syncOwner(version: number, send: Send): void {
+    // The owner's request may have crossed the later reports on the link. If these are lost, it names the same version again.
+    const lacksOnlyChanges = version >= this.#completeVersion && version < this.#version;
+    const mayHaveCrossed = lacksOnlyChanges && version !== this.#namedVersion;
+    this.#namedVersion = version;
+    if (version === this.#version || mayHaveCrossed) return;
+    this.count(PART);
+    this.#changed.clear();
+    this.#unsent = this.#users.keys();
+    // until all readers are counted, the owner only learns that it has to wait
+    const users = this.#uncounted.length > 0 ? [] : this.#takePart().users;
+    const head = this.#nextHead();
+    this.#completeVersion = head.version;
+    send(this.#owner, { type: 'readers', users, ...head });
+  }
+
+  /** Counts up to this many of the readers that were there at the start. Returns how many. */
+  count(countMax: number): number {
+    const readers = this.#uncounted.splice(Math.max(0, this.#uncounted.length - countMax));
+    for (const reader of readers) {
+      if (!isVisibleClient(reader)) continue;
+      // an anonymous reader that has left meanwhile was subtracted then, so it is added all the same
+      if (reader.session.user === '') this.#connectedAnonymous++;
+      else if (reader.state !== 'gone') this.#addReader(reader);
+    }
+    return readers.length;
+  }
+
+  /** Takes the users for one message: first those of a complete report that is under way, then changed ones. */
+  #takePart(): { users: PresentUser[]; left: string[] } {
+    const users: PresentUser[] = [];
+    const left: string[] = [];
+    const take = (user: string): void => {
+      this.#changed.delete(user);
+      const localUser = this.#users.get(user);
+      if (localUser === undefined) left.push(user);
+      else users.push(this.#refresh(user, localUser));
+    };
+    while (this.#unsent !== null && users.length < PART) {
+      const { done, value } = this.#unsent.next();
+      if (done) this.#unsent = null;
+      else take(value);
+    }
+    for (const user of this.#changed) {
+      if (users.length + left.length >= PART) break;
+      take(user);
+    }
+    return { users, left };
+  }
+
+  /** Begins the next version, and returns the fields that both kinds of report have. */
+  #nextHead(): { channel: string; version: number; anonymous: number; hasMore?: true } {
+    this.#version = this.#nextVersion();
+    this.#reportedAnonymous = Math.max(0, this.#anonymousCount);
+    const head = { channel: this.channel, version: this.#version, anonymous: this.#reportedAnonymous };
+    return this.#unsent === null ? head : { ...head, hasMore: true };
+  }
+
+  #refresh(user: string, localUser: LocalUser): PresentUser {
+    // a user who may come back keeps the last state
+    if (localUser.readers.length > 0) localUser.member = this.#states.describe(user, localUser.readers);
+    return localUser.member;
+  }
+
+  #removeExpired(now: number): void {
+    if (now < this.#keepsLeavingUntil) return;
+    for (const [user, goneAt] of this.#leaving) {
+      if (now < goneAt || this.#changed.size > PART) break;
+      this.#leaving.delete(user);
+      this.#delete(user);
+    }
+    while (this.#leavingAnonymous.length > 0 && this.#leavingAnonymous.peek()! <= now) this.#leavingAnonymous.shift();
+    if (this.#movedUntil !== null && now >= this.#movedUntil) this.#movedUntil = null;
+  }
+
+  #delete(user: string): void {
+    this.#users.delete(user);
+    this.#changed.add(user);
+  }
+}

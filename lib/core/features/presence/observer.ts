@@ -1,0 +1,474 @@
+/**
+ * Tells the app who is online, only for channels that this node owns, so no two nodes emit the same event. docs/design/presence.md says
+ * how the app's picture becomes right after each kind of fault. It uses these words:
+ *
+ *   subject   what an event is about: a user in a channel, or whether the channel is occupied
+ *   follow    to keep the roster of a channel that this node may own next. The owner asks for that by announcing the channel
+ *   doubt     a subject about which the app may be wrong, for example because a former owner's event may not have reached it
+ *   repair    once the table is stable, the owner emits the present state of each doubt
+ */
+
+import type { NodeId, Slot } from '../../../wire/ids.js';
+import type { PresentMember } from '../../../wire/messages.js';
+import { OCCUPANCY, type PresenceMessage } from '../../../wire/peer/presence.js';
+import { COST } from '../../runtime/slices.js';
+import { EventQueue } from './event-queue.js';
+import { LostSlots, type Told } from './lost-slots.js';
+import { type ChannelListener, ObservedChannel } from './observed-channel.js';
+import type { PresenceParts } from './parts.js';
+import { ANY_LIST } from './roster-view.js';
+import type { RosterViews } from './roster-views.js';
+import type { Rosters } from './rosters.js';
+import { SlotAnnouncements } from './slot-announcements.js';
+import { PRESENCE_TIMES } from './times.js';
+import type { Snapshot } from './types.js';
+
+type Follow = Extract<PresenceMessage, { type: 'follow' }>;
+
+/** Further channels are announced in the next tick. */
+const CHANNELS_PER_TICK = 200;
+
+export interface ObserverParts extends PresenceParts {
+  readonly views: RosterViews;
+  readonly rosters: Rosters;
+}
+
+export class PresenceObserver {
+  readonly #parts: ObserverParts;
+  readonly #queues: EventQueue[] = [];
+  readonly #slots = new Map<Slot, Map<string, ObservedChannel>>();
+  /** By channel and subject, the doubts for which no queue has an event, each with the member as it was last seen. */
+  readonly #doubts = new Map<ObservedChannel, Map<string, PresentMember>>();
+  /** Channels about which the next owners need a new `follow`. */
+  readonly #toAnnounce = new Set<ObservedChannel>();
+  readonly #announcements = new SlotAnnouncements({
+    channelCount: (slot) => this.#slots.get(slot)?.size ?? 0,
+    announce: (slots) => void this.#announce(slots.flatMap((slot) => [...this.#channelsOf(slot)])),
+    sendRostersToNextOwner: (slot) => this.#sendRostersToNextOwner(slot),
+  });
+  #served = new Set<Slot>();
+  /** Slots with followed channels that this node owns, but does not serve yet. */
+  #takingOver = new Set<Slot>();
+  /** Slots of which another node may have emitted events since the last repair. The app gets a snapshot of each. */
+  readonly #toRepair = new Set<Slot>();
+  readonly #lost: LostSlots;
+  /** Nodes that were live or joining since the table last changed. A new owner that is not among them must have been cut off from this node. */
+  #expectedOwners = new Set<NodeId>();
+  /** The next table whose owners are being prepared; undefined if no node is joining or leaving. */
+  #preparedIteration: string | undefined;
+  /** How many batches of rosters for next owners wait in the backlog. */
+  #unsentRosters = 0;
+  #announceAt = 0;
+  #repairAt = Number.POSITIVE_INFINITY;
+  /** If the repair is due but waits for the backlog, when to look again. */
+  #repairCheckAt = 0;
+  #snapshotAt: number;
+
+  constructor(parts: ObserverParts, now: number) {
+    this.#parts = parts;
+    this.#lost = new LostSlots(parts, (...loss) => this.#giveUp(...loss));
+    this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
+  }
+
+  /** The next owners of this node's slots have yet to get their rosters. */
+  get isPreparing(): boolean {
+    return this.#hasNewPlan || this.#announcements.isPreparing || this.#unsentRosters > 0;
+  }
+
+  get #hasNewPlan(): boolean {
+    return this.#parts.placement.nextTable?.iteration !== this.#preparedIteration;
+  }
+
+  oldestEventTime(includesFailing: boolean): number {
+    const queues = this.#queues.filter((queue) => includesFailing || !queue.isFailing);
+    return Math.min(...queues.map((queue) => queue.oldestTime));
+  }
+
+  /** Whether this node has seen a table, present or next, that has the node. */
+  expects(node: NodeId): boolean {
+    return this.#expectedOwners.has(node);
+  }
+
+  addReceiver(onWaiting: () => void): EventQueue {
+    const queue = new EventQueue({
+      serves: (slot) => this.#served.has(slot),
+      snapshotOf: (slot) => this.#snapshotOf(slot),
+      onConfirmed: (channel) => this.#toAnnounce.add(this.#find(channel)!),
+      onWaiting,
+    });
+    this.#queues.push(queue);
+    return queue;
+  }
+
+  /** Observes a channel that this node owns. `emitsPresent`: also emits events for users who are already there. */
+  observe(channel: string, emitsPresent: boolean): void {
+    const known = this.#find(channel);
+    if (known === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent));
+    else known.unneededSince = Number.POSITIVE_INFINITY;
+  }
+
+  // other nodes
+
+  /** The owner of these channels asks this node, a possible next owner, to follow them. */
+  onFollow({ channels, unconfirmed = [] }: Follow, now: number): void {
+    const subjectsByChannel = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects]));
+    for (const channel of channels) {
+      const slot = this.#parts.placement.slotOf(channel);
+      const known = this.#channelsIn(slot)?.get(channel);
+      if (known !== undefined) this.#parts.views.askIfMoved(channel);
+      const observed = known ?? this.#follow(channel, true);
+      observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      const earlier = this.#doubts.get(observed);
+      // The owner's list replaces this node's doubts. But a former owner cannot know what the app has accepted from this node.
+      if (this.#served.has(slot)) this.#repairSoon(now);
+      else this.#doubts.delete(observed);
+      for (const user of subjectsByChannel.get(channel) ?? []) this.#doubt(observed, earlier?.get(user) ?? { user });
+    }
+  }
+
+  /** A former owner that this node did not follow says what it has told the app. Each difference from this node's list is a doubt. */
+  onTold({ slot, channels }: Told, now: number): void {
+    for (const { channel, unconfirmed } of channels) {
+      const observed = this.#find(channel) ?? this.#follow(channel, true);
+      observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      for (const user of unconfirmed) this.#doubt(observed, { user });
+    }
+    const told = new Map(channels.map(({ channel, subjects }) => [channel, subjects]));
+    for (const observed of this.#channelsOf(slot)) {
+      const differing = new Set(told.get(observed.channel));
+      for (const subject of observed.subjects) if (!differing.delete(subject)) differing.add(subject);
+      for (const user of differing) this.#doubt(observed, { user });
+    }
+    if (this.#served.has(slot)) this.#toRepair.add(slot);
+    this.#repairSoon(now);
+  }
+
+  onPeerReset(peer: NodeId, now: number): void {
+    if (this.#lost.onPeerReset(peer)) this.#repairSoon(now);
+  }
+
+  /** This node has taken these slots over. */
+  onServed(slots: readonly Slot[], now: number): void {
+    for (const slot of slots) {
+      this.#onSlotGained(slot);
+      this.#served.add(slot);
+      this.#takingOver.delete(slot);
+    }
+    this.#announceLater(slots);
+    this.#repairAt = now + PRESENCE_TIMES.repairMs;
+    this.#parts.backlog.add(this.#askOwnRosters(slots));
+  }
+
+  *#askOwnRosters(slots: readonly Slot[]): Generator<number, void> {
+    for (const slot of slots) {
+      for (const { channel } of this.#channelsOf(slot)) {
+        this.#parts.views.askIfUnanswered(channel);
+        yield COST.channel;
+      }
+    }
+  }
+
+  onTable(now: number): void {
+    const before = this.#served;
+    this.#served = new Set(this.#parts.channels.copies.servedSlots());
+    for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
+    for (const slot of this.#served) if (!before.has(slot)) this.#onSlotGained(slot);
+    // if a slot moves on before this node has served it, no node has prepared its new owner
+    for (const slot of this.#takingOver) if (!this.#owns(slot)) this.#lose(slot, false, now);
+    // queued events of lost slots are dropped at once, because they must not reach the app after those of the new owner
+    for (const queue of this.#queues) for (const slot of queue.slots()) this.#lost.giveUpIfLost(slot);
+    this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
+    this.#expectedOwners = new Set(this.#parts.placement.presentAndNextOwners());
+    this.#repairAt = now + PRESENCE_TIMES.repairMs;
+    // the next owners may be other nodes now
+    this.#announceLater(this.#served);
+  }
+
+  #owns(slot: Slot): boolean {
+    return this.#parts.placement.ownerOf(slot) === this.#parts.self;
+  }
+
+  #isTakingOver(slot: Slot): boolean {
+    return this.#owns(slot) && !this.#served.has(slot);
+  }
+
+  /** A slot may come back before its loss has had its turn in `#lost`. Its old events must be dropped before new ones are queued. */
+  #onSlotGained(slot: Slot): void {
+    this.#lost.giveUpIfLost(slot);
+    this.#toRepair.add(slot);
+  }
+
+  #onSlotLost(slot: Slot, now: number): void {
+    const owner = this.#parts.placement.ownerOf(slot);
+    const lacksRosters = this.#announcements.delete(slot);
+    this.#lose(slot, !lacksRosters && this.#expectedOwners.has(owner!), now);
+  }
+
+  /** `isPrepared`: the new owner has followed the slot. */
+  #lose(slot: Slot, isPrepared: boolean, now: number): void {
+    this.#lost.add(slot, isPrepared, now);
+    // the doubts of a slot that awaits its repair depend on its rosters, which end with this table
+    if (this.#toRepair.has(slot)) this.#lost.giveUpIfLost(slot);
+  }
+
+  /** Drops the queued events of a lost slot, and returns what the app knows of it, for the new owner. */
+  #giveUp(slot: Slot, lostAt: number, prepared: NodeId | undefined): Told {
+    const channels = [...this.#channelsOf(slot)].map((observed) => {
+      const unconfirmed = this.#doubtsForNextOwner(observed);
+      // a channel may be so new that the follower has not got its roster, and would never notice that these users have left
+      if (prepared !== undefined && !this.#parts.rosters.wasWatchedBy(observed.channel, prepared))
+        unconfirmed.push(...observed.subjects);
+      for (const user of unconfirmed) this.#doubt(observed, { user });
+      for (const queue of this.#queues) queue.dropChannel(observed.channel);
+      observed.followedUntil = lostAt + PRESENCE_TIMES.leaseMs;
+      return { channel: observed.channel, subjects: observed.subjects, unconfirmed };
+    });
+    this.#toRepair.delete(slot);
+    return { type: 'told', slot, channels };
+  }
+
+  // time
+
+  nextWakeAt(): number {
+    if (this.#hasNewPlan) return 0;
+    const repairAt = Math.max(this.#repairAt, this.#repairCheckAt);
+    let at = Math.min(repairAt, this.#snapshotAt, this.#announcements.nextWakeAt());
+    for (const queue of this.#queues) at = Math.min(at, queue.nextWakeAt());
+    return this.#toAnnounce.size > 0 ? Math.min(at, this.#announceAt) : at;
+  }
+
+  tick(now: number): void {
+    if (this.#hasNewPlan) this.#prepareNextOwners();
+    if (this.#parts.backlog.handledUpTo >= this.#repairAt) this.#repair(now);
+    else if (now >= this.#repairAt) this.#repairCheckAt = now + PRESENCE_TIMES.batchMs;
+    if (now >= this.#snapshotAt) {
+      this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
+      for (const queue of this.#queues) queue.addSnapshots(this.#served);
+    }
+    for (const queue of this.#queues) queue.tick(now);
+    this.#announcements.tick(now);
+    if (now >= this.#announceAt && this.#toAnnounce.size > 0) this.#announceChanges(now);
+  }
+
+  /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
+  *renew(now: number): Generator<number, void> {
+    this.#lost.expire(now);
+    for (const [slot, channels] of this.#slots) {
+      for (const observed of this.#channelsOf(slot)) {
+        if (this.#hasExpired(observed)) {
+          channels.delete(observed.channel);
+          this.#doubts.delete(observed);
+          this.#parts.views.unwatch(observed);
+        }
+        yield COST.update;
+      }
+      if (channels.size === 0) this.#slots.delete(slot);
+      else if (this.#served.has(slot)) this.#announcements.add(slot);
+    }
+  }
+
+  /** A followed channel expires unless its `follow` is renewed, and an own one when it has no readers and no unconfirmed events. */
+  #hasExpired(observed: ObservedChannel): boolean {
+    const { feeds, slices, backlog } = this.#parts;
+    const isNeeded =
+      !observed.isEmpty || feeds.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
+    observed.unneededSince = isNeeded ? Number.POSITIVE_INFINITY : Math.min(observed.unneededSince, slices.now);
+    // not `now`: the next `follow`, or the report of a short visit, may still wait in the queue of presence work
+    return backlog.handledUpTo >= (this.#served.has(observed.slot) ? observed.unneededSince : observed.followedUntil);
+  }
+
+  /** When a node begins to join or leave, sends the next owners the rosters before they take over. */
+  #prepareNextOwners(): void {
+    const { self, placement } = this.#parts;
+    this.#preparedIteration = placement.nextTable?.iteration;
+    for (const node of placement.presentAndNextOwners()) this.#expectedOwners.add(node);
+    for (const slot of this.#served)
+      if (this.#slots.has(slot) && this.#nextOwnerOf(slot) !== self) this.#announcements.prepare(slot);
+  }
+
+  #nextOwnerOf(slot: Slot): NodeId {
+    return this.#parts.placement.nextTable?.ownerOf(slot) ?? this.#parts.self;
+  }
+
+  /** Acts as if the next owner had sent `watch` for the channels of the slot. */
+  #sendRostersToNextOwner(slot: Slot): void {
+    const { self, rosters, backlog, slices } = this.#parts;
+    const owner = this.#nextOwnerOf(slot);
+    if (owner === self) return;
+    const channels = [...this.#channelsOf(slot)];
+    const watchAll = (): void => {
+      for (const { channel } of channels) rosters.onWatch(owner, { channel, version: '' }, slices.now);
+      this.#unsentRosters--;
+    };
+    this.#unsentRosters++;
+    // through the backlog, because the end of an earlier link with that node may still wait there, and would end this watch
+    backlog.addStep(watchAll, COST.channel * channels.length);
+  }
+
+  #announceLater(slots: Iterable<Slot>): void {
+    for (const slot of slots) if (this.#slots.has(slot)) this.#announcements.add(slot);
+  }
+
+  #announceChanges(now: number): void {
+    const channels: ObservedChannel[] = [];
+    for (const observed of this.#toAnnounce) {
+      this.#toAnnounce.delete(observed);
+      if (channels.push(observed) === CHANNELS_PER_TICK) break;
+    }
+    this.#announceAt = now + this.#announce(channels) * PRESENCE_TIMES.announcePerUserMs;
+  }
+
+  /** Sends `follow` to the possible next owners. Returns how many subjects it names. */
+  #announce(channels: readonly ObservedChannel[]): number {
+    type Items = { channel: string; subjects: string[] }[];
+    const messages = new Map<NodeId, { type: 'follow'; channels: string[]; unconfirmed: Items }>();
+    let subjectCount = 0;
+    for (const observed of channels) {
+      if (!this.#served.has(observed.slot)) continue;
+      const { channel } = observed;
+      const subjects = this.#doubtsForNextOwner(observed);
+      subjectCount += subjects.length;
+      for (const node of this.#parts.directory.successorsOf(channel)) {
+        const message = messages.get(node) ?? { type: 'follow', channels: [], unconfirmed: [] };
+        message.channels.push(channel);
+        if (subjects.length > 0) message.unconfirmed.push({ channel, subjects });
+        messages.set(node, message);
+      }
+    }
+    for (const [node, message] of messages) for (const part of inParts(message)) this.#parts.send(node, part);
+    return subjectCount;
+  }
+
+  #repairSoon(now: number): void {
+    if (this.#repairAt === Number.POSITIVE_INFINITY) this.#repairAt = now + PRESENCE_TIMES.retryMs;
+  }
+
+  /** The table is stable and the rosters have settled. Tells the app again whatever it may have missed. */
+  #repair(now: number): void {
+    this.#repairAt = Number.POSITIVE_INFINITY;
+    this.#lost.handOver(now);
+    for (const [observed, doubts] of this.#doubts) {
+      if (!this.#served.has(observed.slot)) continue;
+      // a room that is too large to list only shows whether it is occupied. The doubts about its users wait for a list
+      if (observed.isUnlisted && doubts.has(OCCUPANCY)) this.#tell(observed, { user: OCCUPANCY });
+      if (observed.hasCompleteList)
+        for (const member of inOrderOfEvents(observed, doubts)) this.#tell(observed, member);
+      else this.#repairSoon(now);
+    }
+    for (const queue of this.#queues) queue.addSnapshots(this.#toRepair);
+    this.#announceLater(this.#toRepair);
+    this.#toRepair.clear();
+  }
+
+  // events
+
+  readonly #listener: ChannelListener = {
+    beforeChange: ({ slot }) => void this.#lost.giveUpIfLost(slot),
+    onChange: (observed, member, isInFirstList) => {
+      if (this.#served.has(observed.slot)) this.#tell(observed, member);
+      // a follower doubts each change until the owner's next `follow` shows that the app has accepted its event
+      else if (!isInFirstList) this.#doubt(observed, member);
+    },
+  };
+
+  /** Queues the event that gives the app the present state of this subject. */
+  #tell(observed: ObservedChannel, member: PresentMember): void {
+    const { channel, slot } = observed;
+    const doubts = this.#doubts.get(observed);
+    const isCorrection = doubts?.delete(member.user) ?? false;
+    if (doubts?.size === 0) this.#doubts.delete(observed);
+    this.#toAnnounce.add(observed);
+    const event = observed.eventAbout(member);
+    if (event === null) return;
+    const told = { event, slot, time: this.#parts.ports.wallNow(), channel, subject: member.user };
+    for (const queue of this.#queues) queue.add(told, isCorrection);
+  }
+
+  #doubt(observed: ObservedChannel, member: PresentMember): void {
+    const doubts = this.#doubts.get(observed) ?? new Map<string, PresentMember>();
+    if (!doubts.has(member.user)) this.#doubts.set(observed, doubts.set(member.user, member));
+  }
+
+  /** The doubts, and the subjects of events that a receiver has not accepted yet. */
+  #unconfirmedIn(observed: ObservedChannel): string[] {
+    if (!this.#doubts.has(observed) && !this.#queues.some((queue) => queue.hasEventsOf(observed.channel))) return [];
+    const queued = this.#queues.flatMap((queue) => [...queue.unconfirmedIn(observed.channel)]);
+    return [...new Set([...(this.#doubts.get(observed)?.keys() ?? []), ...queued])];
+  }
+
+  #doubtsForNextOwner(observed: ObservedChannel): string[] {
+    const unconfirmed = this.#unconfirmedIn(observed);
+    // A new follower of a room that is too large to list cannot see whom the app knows there, so it gets all those users as doubts.
+    // But a node with wire version 1 would take them all for gone.
+    if (observed.isUnlisted && !this.#parts.network.hasOldPeer)
+      return [...new Set([...unconfirmed, ...observed.users])];
+    if (!this.#toRepair.has(observed.slot)) return unconfirmed;
+    // users whom this node only knows from the last owner may be gone, and a new follower would never see them
+    const inherited = observed.subjects.filter((subject) => !this.#parts.rosters.isReported(observed.channel, subject));
+    return [...unconfirmed, ...inherited];
+  }
+
+  #snapshotOf(slot: Slot): Snapshot {
+    const [connected, occupied, joined]: [string[], string[], { channel: string; user: string }[]] = [[], [], []];
+    for (const observed of this.#channelsOf(slot)) {
+      const { channel } = observed;
+      // until the room is listed again, the app keeps the users that earlier owners have named
+      const inherited = observed.isUnlisted ? (this.#doubts.get(observed)?.keys() ?? []) : [];
+      for (const user of inherited) if (user !== OCCUPANCY && !observed.has(user)) joined.push({ channel, user });
+      for (const user of observed.subjects) {
+        const event = observed.eventAbout({ user });
+        if (event?.type === 'connect') connected.push(user);
+        else if (event?.type === 'occupied') occupied.push(event.channel);
+        else if (event?.type === 'join') joined.push({ channel: event.channel, user });
+      }
+    }
+    return { slot, connected, occupied, joined };
+  }
+
+  // channels
+
+  #find(channel: string): ObservedChannel | undefined {
+    return this.#channelsIn(this.#parts.placement.slotOf(channel))?.get(channel);
+  }
+
+  /** The slot may be lost between two steps of the caller, so each channel is looked up when its turn comes. */
+  *#channelsOf(slot: Slot): Generator<ObservedChannel> {
+    for (const channel of this.#slots.get(slot)?.keys() ?? []) yield this.#channelsIn(slot)!.get(channel)!;
+  }
+
+  /** All access to channels goes through here. A lost slot is given up first, so that no caller changes what the app knew at its loss. */
+  #channelsIn(slot: Slot): Map<string, ObservedChannel> | undefined {
+    this.#lost.giveUpIfLost(slot);
+    return this.#slots.get(slot);
+  }
+
+  #follow(channel: string, emitsPresent: boolean): ObservedChannel {
+    const slot = this.#parts.placement.slotOf(channel);
+    const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#listener);
+    this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
+    if (this.#isTakingOver(slot)) this.#takingOver.add(slot);
+    this.#parts.views.watch(observed, ANY_LIST);
+    return observed;
+  }
+}
+
+/** `occupied` comes before the joins, and `vacated` after the leaves. */
+function inOrderOfEvents(observed: ObservedChannel, doubts: ReadonlyMap<string, PresentMember>): PresentMember[] {
+  const users = [...doubts.values()].filter(({ user }) => user !== OCCUPANCY);
+  if (!doubts.has(OCCUPANCY)) return users;
+  return observed.isEmpty ? [...users, { user: OCCUPANCY }] : [{ user: OCCUPANCY }, ...users];
+}
+
+/** A message names about this many channels and subjects at most, so that it fits into a frame. */
+const FOLLOW_NAMES_MAX = 5_000;
+
+/** Divides a long message into several. A channel stays together with its subjects. */
+function* inParts({ channels, unconfirmed = [] }: Follow): Generator<Follow> {
+  const subjectsOf = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects.length]));
+  for (let from = 0, to = 0; from < channels.length; from = to) {
+    for (let names = 0; to < channels.length && names < FOLLOW_NAMES_MAX; to++)
+      names += 1 + (subjectsOf.get(channels[to]!) ?? 0);
+    const part = new Set(channels.slice(from, to));
+    yield { type: 'follow', channels: [...part], unconfirmed: unconfirmed.filter(({ channel }) => part.has(channel)) };
+  }
+}

@@ -1,0 +1,347 @@
+/**
+ * Presence on this node: passes each input to the part that handles it. docs/design/presence.md describes the protocol.
+ *
+ *   reports.ts        tells the owner of a channel who reads it on this node
+ *   rosters.ts        on the owner, merges the reports of all nodes into the channel's user list, its roster
+ *   roster-views.ts   gets rosters from their owners, for the clients of this node and for the observer
+ *   observer.ts       turns the changes of rosters into events for the app
+ */
+import { HalodError } from '../../../base/errors.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import type { NodeId, Slot } from '../../../wire/ids.js';
+import { encodePresence, type PresenceMessage } from '../../../wire/peer/presence.js';
+import { ruleOf } from '../../log/options.js';
+import type { UserPresence } from '../../log/ports.js';
+import { Deque } from '../../runtime/memory/deque.js';
+import type { ResultCallback } from '../../runtime/result.js';
+import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
+import { visitInSteps } from '../../runtime/visit-in-steps.js';
+import { EndedReaders } from './ended-readers.js';
+import type { EventQueue } from './event-queue.js';
+import { PresenceObserver } from './observer.js';
+import type { CoreParts, PresenceParts } from './parts.js';
+import { PresenceBacklog } from './presence-backlog.js';
+import { PresenceQueries } from './presence-queries.js';
+import { ReaderStates } from './reader-states.js';
+import { Reports } from './reports.js';
+import { RosterViews } from './roster-views.js';
+import { Rosters } from './rosters.js';
+import { PRESENCE_TIMES } from './times.js';
+import type { ClientReader, ConnectionEnd, PresenceEvent, PresenceResult, Snapshot } from './types.js';
+
+export class ChannelPresence {
+  readonly #parts: PresenceParts;
+  readonly #backlog: PresenceBacklog;
+  readonly #reports: Reports;
+  readonly #rosters: Rosters;
+  readonly #views: RosterViews;
+  readonly #queries: PresenceQueries;
+  /** Null while the app does not listen to events. */
+  #observer: PresenceObserver | null = null;
+  /** Users whose long-poll was just answered. A query counts them, because their next poll is about to come. */
+  readonly #betweenPolls = new EndedReaders();
+  /** Messages from this node to itself wait until their sender has returned, so that no part is called while it runs. */
+  readonly #ownMessages = new Deque<PresenceMessage>();
+  /** The backlog holds a round of `#sendDue` that has not ended. */
+  #isSendingDue = false;
+  readonly #renew: (budget: number) => void;
+  #nextBatchAt = 0;
+  #renewAt = 0;
+  #tableChangedAt = Number.NEGATIVE_INFINITY;
+
+  constructor(coreParts: CoreParts) {
+    const { self, network, ports, slices } = coreParts;
+    const send = (to: NodeId, message: PresenceMessage): void => {
+      if (to === self) this.#ownMessages.push(message);
+      else network.send(to, encodePresence(message));
+    };
+    const handleOwnMessages = (): void => this.#handleOwnMessages();
+    this.#backlog = new PresenceBacklog(slices, handleOwnMessages);
+    const states = new ReaderStates(() => ports.wallNow());
+    this.#parts = { ...coreParts, backlog: this.#backlog, states, send, handleOwnMessages };
+    this.#reports = new Reports(this.#parts);
+    this.#rosters = new Rosters(this.#parts);
+    this.#queries = new PresenceQueries(this.#parts, this.#betweenPolls);
+    this.#views = new RosterViews(this.#parts, this.#queries);
+    this.#renew = slices.job(() => this.#renewAll(slices.now));
+  }
+
+  // the app
+
+  /** Like `openFeed`, for listeners in this process, which accept every event at once. */
+  observe(emit: (event: PresenceEvent, slot: number) => void, now: number, onSnapshot?: (one: Snapshot) => void): void {
+    const takeAll = this.#parts.slices.job(function* () {
+      for (let batch = feed.next(); batch !== null; batch = feed.next()) {
+        for (const { event, slot } of batch.events) emit(event, slot);
+        for (const snapshot of batch.snapshots) onSnapshot?.(snapshot);
+        feed.settle('accepted', now);
+        yield batch.snapshots.length > 0 ? COST_PER_SHARE : batch.events.length * COST.check;
+      }
+    });
+    const feed: EventQueue = this.openFeed(() => takeAll(COST_PER_SHARE), now);
+  }
+
+  /** Adds a receiver for the events of the channels that this node owns. Users who are already there cause no `join`. */
+  openFeed(onWaiting: () => void, now: number): EventQueue {
+    if (this.#observer !== null) return this.#observer.addReceiver(onWaiting);
+    this.#observer = new PresenceObserver({ ...this.#parts, views: this.#views, rosters: this.#rosters }, now);
+    const feed = this.#observer.addReceiver(onWaiting);
+    this.#observer.onTable(now);
+    for (const channel of this.#parts.feeds.channels()) this.#observeIfServed(channel, { emitsPresent: false });
+    this.#handleOwnMessages();
+    return feed;
+  }
+
+  /** The time of the oldest event that waits for the app; Infinity if there is none. `includesFailing`: also if the app is down. */
+  oldestEventTime(includesFailing: boolean): number {
+    return this.#observer?.oldestEventTime(includesFailing) ?? Number.POSITIVE_INFINITY;
+  }
+
+  #observeIfServed(channel: string, { emitsPresent } = { emitsPresent: true }): void {
+    const { channels, placement } = this.#parts;
+    if (this.#observer !== null && channels.serves(placement.slotOf(channel)))
+      this.#observer.observe(channel, emitsPresent);
+  }
+
+  // the clients of this node. Hidden ones are never present: the app itself, and polls that do not wait
+
+  /** A client has subscribed to the channel. */
+  attach(reader: ClientReader): void {
+    if (reader.session.isHidden) return;
+    this.#observeIfServed(reader.channel);
+    this.#betweenPolls.delete(reader.channel, reader.session.user);
+    this.#reports.onSubscribe(reader);
+  }
+
+  /** The client has unsubscribed. */
+  detach(reader: ClientReader): void {
+    this.#views.unwatch(reader);
+    if (reader.session.isHidden) this.#parts.states.delete(reader);
+    else this.#reports.onUnsubscribe(reader);
+  }
+
+  /** The client's connection has ended, and another may replace it. */
+  onDisconnect(reader: ClientReader, now: number, end: ConnectionEnd): void {
+    const { states } = this.#parts;
+    const { user, isHidden } = reader.session;
+    this.#views.unwatch(reader);
+    if (!isHidden) {
+      if (end === 'answered' && user !== '')
+        this.#betweenPolls.add(reader.channel, states.describe(user, [reader]), now);
+      this.#reports.onDisconnect(reader, end, now);
+    }
+    states.delete(reader);
+  }
+
+  /** Sets the client's state in the channel, as JSON. `ageMs`: how long ago the client set it. */
+  setState(reader: ClientReader, state: string, ageMs = 0): void {
+    this.#parts.states.set(reader, state, ageMs);
+    this.#reports.onStateChange(reader);
+  }
+
+  /** From now on the client gets the members of the channel. `knownVersion`: the version of the list that it has; '' for none. */
+  watch(reader: ClientReader, knownVersion: string): void {
+    if (!ruleOf(this.#parts.options.channels, reader.channel).hasPresence) return;
+    this.#views.watch(reader, knownVersion);
+    this.#handleOwnMessages();
+  }
+
+  /** Finds out who reads the channel now, on all nodes. */
+  ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
+    if (ruleOf(this.#parts.options.channels, channel).hasPresence) return this.#queries.ask(channel, answer, now);
+    const error = new HalodError('forbidden', 'presence is off for this channel, see --channels');
+    answer({ ok: false, error: error.toBody() });
+  }
+
+  expireQueries(): void {
+    this.#queries.expireAll();
+  }
+
+  // the channels and feeds of this node
+
+  /**
+   * Whether the user reads a channel that this node serves. The user only counts as absent once all reports that arrived before
+   * `reportsUntil` are handled. The first call for a channel begins to collect reports, and returns `unknown`.
+   */
+  presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence {
+    const presence = this.#rosters.presenceOf(channel, user, now);
+    this.#handleOwnMessages();
+    return presence === 'present' || this.#backlog.handledUpTo >= reportsUntil ? presence : 'unknown';
+  }
+
+  wasTroubledWithin(ms: number): boolean {
+    return this.#rosters.wasTroubledWithin(ms);
+  }
+
+  /** Whether the channel's feed must find a new owner soon, because the owner only asks nodes with a stream who reads there. */
+  isTracked(channel: string): boolean {
+    // an owner of an earlier release does not wait for late streams
+    return this.#observer !== null || this.#reports.isTracked(channel) || this.#parts.network.hasOldPeer;
+  }
+
+  /** This node now serves a channel that had readers here before. */
+  onFeedMovedHere(channel: string): void {
+    this.#views.askIfUnanswered(channel);
+    this.#observer?.observe(channel, true);
+  }
+
+  // other nodes
+
+  onMessage(from: NodeId, m: PresenceMessage): void {
+    // these skip the backlog, because their senders or askers give up after a fixed time
+    if (m.type === 'track' || m.type === 'readers-ask' || m.type === 'readers-answer') return this.#handle(from, m);
+    const cost = costOf(m);
+    // a backlog that is far behind must shrink, so each new message has twice its own cost of old work done at once
+    this.#backlog.addStep(() => this.#handle(from, m), cost, this.#backlog.isOverdue ? 2 * cost : 0);
+  }
+
+  /** Another node has begun to read the channel from this one. `isResumed`: it had a stream of the channel before. */
+  onInterest(from: NodeId, channel: string, isResumed: boolean, now: number): void {
+    if (isResumed) this.#rosters.onStreamResumed(now);
+    this.#rosters.onInterest(from, channel);
+    this.#observeIfServed(channel);
+    this.#handleOwnMessages();
+  }
+
+  /** The link broke, or a new one opened. */
+  onPeerReset(peer: NodeId, now: number): void {
+    // the backlog puts the reset after the messages that came over the old link, and before those of the next
+    this.#backlog.add(this.#rosters.onPeerReset(peer, now));
+    this.#queries.onPeerReset(peer, now);
+    this.#observer?.onPeerReset(peer, now);
+  }
+
+  /** Messages from other nodes wait to be handled. */
+  get hasBacklog(): boolean {
+    return !this.#backlog.isEmpty;
+  }
+
+  #handle(from: NodeId, m: PresenceMessage): void {
+    const { now } = this.#parts.slices;
+    switch (m.type) {
+      case 'watch':
+        for (const item of m.items) this.#rosters.onWatch(from, item, now);
+        return;
+      case 'unwatch':
+        return this.#rosters.onUnwatch(from, m.channel);
+      case 'track':
+        for (const item of m.items) this.#reports.onTrack(from, item, this.#tableChangedAt);
+        return;
+      case 'readers':
+      case 'readers-changed':
+        return this.#rosters.onReport(from, m, now);
+      case 'roster':
+      case 'roster-changed':
+        return this.#views.onMessage(from, m);
+      case 'follow':
+        return this.#observer?.onFollow(m, now);
+      case 'told':
+        return this.#observer?.onTold(m, now);
+      case 'readers-ask':
+        this.#parts.feeds.hurry(m.channel);
+        return this.#queries.onAsk(from, m.req, m.channel, now);
+      case 'readers-answer':
+        return this.#queries.onAnswer(from, m);
+      default:
+        m satisfies never;
+    }
+  }
+
+  #handleOwnMessages(): void {
+    while (this.#ownMessages.length > 0) this.#handle(this.#parts.self, this.#ownMessages.shift()!);
+  }
+
+  // slots that move
+
+  /** The next owners of this node's slots have yet to get their rosters. */
+  get isPreparingNextOwners(): boolean {
+    return this.#observer?.isPreparing ?? false;
+  }
+
+  /** Whether a joining node has been sent the rosters of the slots that it will get from this one. */
+  hasPrepared(joiner: NodeId): boolean {
+    return !this.isPreparingNextOwners && (this.#observer?.expects(joiner) ?? true);
+  }
+
+  /** This node has taken these slots over. */
+  onServed(slots: readonly Slot[], now: number): void {
+    this.#rosters.onServed(now);
+    this.#observer?.onServed(slots, now);
+  }
+
+  onTable(now: number): void {
+    this.#tableChangedAt = now;
+    // the observer comes first, because it needs the rosters of the slots that were lost
+    this.#observer?.onTable(now);
+    this.#rosters.onTable(now);
+    this.#backlog.add(this.#followTable());
+  }
+
+  *#followTable(): Generator<number, void> {
+    yield* this.#views.askNewOwners();
+    if (this.#observer === null) return;
+    const { feeds } = this.#parts;
+    yield* visitInSteps({ size: feeds.size, values: () => feeds.channels() }, (channel) => {
+      // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
+      this.#observeIfServed(channel);
+      return COST.check;
+    });
+  }
+
+  // time
+
+  nextWakeAt(): number {
+    const hasChanges = this.#reports.isPending || this.#rosters.isPending || this.#views.isPending;
+    const channelCount = this.#reports.size + this.#betweenPolls.size + this.#rosters.size + this.#views.size;
+    const renewAt = this.#observer !== null || channelCount > 0 ? this.#renewAt : Number.POSITIVE_INFINITY;
+    const at = hasChanges ? this.#nextBatchAt : renewAt;
+    return Math.min(at, this.#queries.nextWakeAt(), this.#observer?.nextWakeAt() ?? at);
+  }
+
+  tick(now: number): void {
+    this.#queries.tick(now);
+    if (now >= this.#renewAt) {
+      this.#renewAt = now + PRESENCE_TIMES.renewMs;
+      this.#renew(COST_PER_SHARE);
+    }
+    // timers run before sockets are read, so after a stall a user's next poll may be waiting in one
+    if (now >= this.#nextBatchAt + PRESENCE_TIMES.stallMs) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
+    if (now >= this.#nextBatchAt) {
+      this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;
+      this.#reports.sendChanges();
+      if (!this.#isSendingDue) {
+        this.#isSendingDue = true;
+        this.#backlog.add(this.#sendDue(now));
+      }
+    }
+    this.#handleOwnMessages();
+    this.#observer?.tick(now);
+    this.#handleOwnMessages();
+  }
+
+  /** Sends the changes of rosters, and repeats the requests for rosters that were unanswered at `dueAt`. */
+  *#sendDue(dueAt: number): Generator<number, void> {
+    yield* this.#rosters.sendDue(dueAt);
+    yield* this.#views.askAgain(dueAt);
+    this.#isSendingDue = false;
+  }
+
+  /** Repeats all requests to other nodes, and deletes the state whose lease had run out at `beganAt`. */
+  *#renewAll(beganAt: number): Generator<number, void> {
+    for (const steps of [this.#observer?.renew(beganAt) ?? [], this.#views.renew(), this.#rosters.renew(beganAt)]) {
+      for (const cost of steps) {
+        this.#handleOwnMessages();
+        yield cost;
+      }
+    }
+    this.#handleOwnMessages();
+    yield* this.#reports.expire(beganAt);
+    yield* this.#betweenPolls.expire(beganAt);
+  }
+}
+
+function costOf(m: PresenceMessage): number {
+  const users = 'users' in m ? (m.users?.length ?? 0) : 0;
+  if ('items' in m) return COST.channel * Math.max(1, m.items.length);
+  return 'channels' in m ? COST.channel * Math.max(1, m.channels.length) : COST.channel + COST.item * users;
+}

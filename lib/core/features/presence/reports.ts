@@ -1,0 +1,146 @@
+/** Tells the owners of channels which clients read them on this node. A channel is reported only while its owner asks with `track`. */
+import type { NodeId } from '../../../wire/ids.js';
+import type { TrackedChannel } from '../../../wire/peer/presence.js';
+import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
+import { visitInSteps } from '../../runtime/visit-in-steps.js';
+import { EndedReaders } from './ended-readers.js';
+import { LocalReaders } from './local-readers.js';
+import type { PresenceParts } from './parts.js';
+import { PRESENCE_TIMES } from './times.js';
+import type { ClientReader, ConnectionEnd } from './types.js';
+
+export class Reports {
+  readonly #parts: PresenceParts;
+  readonly #tracked = new Map<string, LocalReaders>();
+  /** Connections that have just ended in the other channels, in case an owner's `track` is on its way. */
+  readonly #ended = new EndedReaders();
+  /** Channels whose readers have changed since their last report. */
+  readonly #changed = new Set<LocalReaders>();
+  /** Channels whose report has further parts. They have a job of their own, so that small channels do not wait for them. */
+  readonly #unfinished = new Set<LocalReaders>();
+  readonly #sendChanged: (budget: number) => void;
+  readonly #sendUnfinished: () => void;
+  #lastVersion = 0;
+  readonly #nextVersion = (): number => ++this.#lastVersion;
+
+  constructor(parts: PresenceParts) {
+    this.#parts = parts;
+    this.#sendChanged = parts.slices.job(() => visitInSteps(this.#changed, (local) => this.#sendPart(local)));
+    this.#sendUnfinished = parts.slices.job(() => this.#finishAll());
+  }
+
+  get size(): number {
+    return this.#tracked.size + this.#ended.size;
+  }
+
+  get isPending(): boolean {
+    return this.#changed.size > 0;
+  }
+
+  isTracked(channel: string): boolean {
+    return this.#tracked.has(channel);
+  }
+
+  onSubscribe(reader: ClientReader): void {
+    const local = this.#tracked.get(reader.channel);
+    if (local === undefined) return this.#ended.delete(reader.channel, reader.session.user);
+    local.add(reader);
+    this.#changed.add(local);
+  }
+
+  onUnsubscribe(reader: ClientReader): void {
+    const { self, backlog, states } = this.#parts;
+    const local = this.#tracked.get(reader.channel);
+    const remove = (): void => {
+      local?.remove(reader);
+      if (local !== undefined) this.#changed.add(local);
+      states.delete(reader);
+    };
+    // If this node keeps the roster, a report that the user is on another node may wait in the backlog. It must come first.
+    if (local?.owner === self && !backlog.isEmpty) backlog.addStep(remove, COST.item, 0);
+    else remove();
+  }
+
+  onDisconnect(reader: ClientReader, end: ConnectionEnd, now: number): void {
+    const local = this.#tracked.get(reader.channel);
+    if (local === undefined)
+      return this.#ended.add(reader.channel, this.#parts.states.describe(reader.session.user, [reader]), now);
+    local.onDisconnect(reader, now, end);
+    this.#changed.add(local);
+  }
+
+  onStateChange(reader: ClientReader): void {
+    const local = this.#tracked.get(reader.channel);
+    local?.update(reader);
+    if (local !== undefined) this.#changed.add(local);
+  }
+
+  /** The owner of the channel asks who reads it here. `version`: of the last report that it has. */
+  onTrack(from: NodeId, { channel, version }: TrackedChannel, tableChangedAt: number): void {
+    const { self, placement, feeds, network, states, send, slices } = this.#parts;
+    // a former owner that still asks must not divert the reports from the new one
+    if (placement.ownerOf(placement.slotOf(channel)) !== from) return;
+    let local = this.#tracked.get(channel);
+    if (local === undefined) {
+      local = new LocalReaders(channel, feeds.readersOf(channel), states, this.#nextVersion);
+      this.#tracked.set(channel, local);
+      for (const ended of this.#ended.take(channel, slices.now)) local.addEnded(ended);
+      if (local.isPending) this.#changed.add(local);
+    }
+    // A user between two long-polls may send the next one to another node, which a new owner only hears of with that poll.
+    // So this node goes on reporting such users until the new owner's roster has settled.
+    if (version === 0) local.keepLeavingUntil(tableChangedAt + PRESENCE_TIMES.settleMs);
+    local.trackFor(from, slices.now + PRESENCE_TIMES.leaseMs);
+    // an owner with wire version 1 takes the first part for the whole report, so the others must come with it
+    const isAtOnce = from !== self && network.hasOldPeer;
+    if (isAtOnce) local.count(Number.POSITIVE_INFINITY);
+    local.syncOwner(version, send);
+    while (isAtOnce && local.hasWork) local.report(slices.now, send);
+    this.#finishLater(local);
+  }
+
+  keepLeavingUntil(until: number): void {
+    for (const local of this.#changed) local.keepLeavingUntil(until);
+  }
+
+  /** Reports do not wait in the backlog, because the owner would meanwhile take a user who has moved here for gone. */
+  sendChanges(): void {
+    this.#sendChanged(COST_PER_SHARE);
+  }
+
+  /** Stops the reports that no owner has asked for again, and forgets ended connections. */
+  expire(now: number): Iterable<number, void> {
+    for (const [channel, local] of this.#tracked) {
+      if (local.isTrackedAt(now)) continue;
+      this.#tracked.delete(channel);
+      this.#changed.delete(local);
+      this.#unfinished.delete(local);
+    }
+    return this.#ended.expire(now);
+  }
+
+  /** Returns the cost. */
+  #sendPart(local: LocalReaders): number {
+    const { self, slices, backlog, send, handleOwnMessages } = this.#parts;
+    // as in `onUnsubscribe`, a user's departure from the owner's own node must not overtake the reports in its backlog
+    const now = local.owner === self ? backlog.handledUpTo : slices.now;
+    const users = local.report(now, send);
+    if (!local.isPending) this.#changed.delete(local);
+    this.#finishLater(local);
+    handleOwnMessages();
+    return (local.isPending ? COST.check : COST.channel) + COST.item * users;
+  }
+
+  #finishLater(local: LocalReaders): void {
+    if (!local.hasWork) return;
+    this.#unfinished.add(local);
+    this.#sendUnfinished();
+  }
+
+  *#finishAll(): Generator<number, void> {
+    for (const local of this.#unfinished) {
+      this.#unfinished.delete(local);
+      yield this.#sendPart(local);
+    }
+  }
+}

@@ -1,0 +1,155 @@
+/** The rosters (user lists) that the clients and the observer of this node see. Asks their owners for them with `watch`. */
+import type { NodeId } from '../../../wire/ids.js';
+import type { PresenceMessage, WatchedChannel } from '../../../wire/peer/presence.js';
+import type { FanOut } from '../../delivery/audience.js';
+import { renewInSteps } from '../../runtime/renewals.js';
+import { COST } from '../../runtime/slices.js';
+import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
+import type { PresenceParts } from './parts.js';
+import type { PresenceQueries } from './presence-queries.js';
+import { type RosterReader, RosterView } from './roster-view.js';
+import { PRESENCE_TIMES } from './times.js';
+
+type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>;
+
+export class RosterViews {
+  readonly #parts: PresenceParts;
+  readonly #queries: PresenceQueries;
+  readonly #fanOut: FanOut;
+  readonly #views = new Map<string, RosterView>();
+  /** Views whose owner has not answered, when to ask the owner again, and how long the wait until then is. */
+  readonly #unanswered = new Map<RosterView, { readonly askAgainAt: number; readonly waitMs: number }>();
+  /** Views without a client. They are kept for a while, because a long-polling client comes back soon. */
+  readonly #unused = new Set<RosterView>();
+
+  constructor(parts: PresenceParts, queries: PresenceQueries) {
+    this.#parts = parts;
+    this.#queries = queries;
+    this.#fanOut = { slices: parts.slices, waitingBytes: 0 };
+  }
+
+  get size(): number {
+    return this.#views.size;
+  }
+
+  get isPending(): boolean {
+    return this.#unanswered.size > 0;
+  }
+
+  /** `knownVersion`: of the list that the client already has; '' for none. */
+  watch(reader: RosterReader, knownVersion: string): void {
+    const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel, this.#fanOut);
+    this.#views.set(reader.channel, view);
+    this.#unused.delete(view);
+    view.add(reader, knownVersion);
+    if (!this.#unanswered.has(view) && (view.owner === undefined || this.#hasMoved(view))) this.#ask(view);
+    this.#askNodesIfNeeded(view);
+  }
+
+  /** Checks a roster that has not settled against a query to all nodes. If that fails, new clients wait until the roster has settled. */
+  #askNodesIfNeeded(view: RosterView): void {
+    if (!view.takeNeedToAsk()) return;
+    this.#queries.ask(
+      view.channel,
+      (result) => void (result.ok && view.onNodesAnswered(result.value)),
+      this.#parts.slices.now,
+    );
+  }
+
+  unwatch(reader: RosterReader): void {
+    if (this.#views.size > 0) this.#views.get(reader.channel)?.remove(reader);
+  }
+
+  onMessage(from: NodeId, m: FromOwner): void {
+    const view = this.#views.get(m.channel);
+    if (view === undefined) return;
+    const isFromOwner = this.#ownerOf(view) === from;
+    // The first roster may come from any node: if this node will soon own the channel, it may not know the current owner yet.
+    // A former owner is heard until the new one has sent its roster, because it may still tell the app of changes.
+    if (!isFromOwner && view.version !== '' && view.owner !== from) return;
+    if (m.type === 'roster') {
+      view.owner = from;
+      view.onRoster(m);
+      if (isFromOwner) {
+        view.hasMoved = false;
+        this.#unanswered.delete(view);
+      }
+      this.#askNodesIfNeeded(view);
+    } else if (!view.onChanges(m)) this.#ask(view);
+  }
+
+  /** Asks the new owners for the rosters of channels that have moved. Views that nobody waits for ask with `follow` or a renewal. */
+  askNewOwners(): Iterable<number, void> {
+    return visitInSteps(this.#views, (view) => {
+      view.hasMoved = this.#hasMoved(view);
+      if (!view.hasMoved || this.#onlyFollows(view)) return COST.check;
+      this.#ask(view);
+      return COST.channel;
+    });
+  }
+
+  askIfMoved(channel: string): void {
+    const view = this.#views.get(channel);
+    if (view === undefined || this.#unanswered.has(view) || !this.#hasMoved(view)) return;
+    if (this.#parts.slices.now >= view.askedAt + PRESENCE_TIMES.retryMs) this.#ask(view);
+  }
+
+  /** Call it when this node begins to serve the channel, because it has ignored its own requests until then. */
+  askIfUnanswered(channel: string): void {
+    const view = this.#views.get(channel);
+    if (view !== undefined && this.#unanswered.has(view)) this.#ask(view);
+  }
+
+  /** Repeats the requests that were unanswered for too long at `dueAt`. The waits double, because the owner may just be busy. */
+  askAgain(dueAt: number): Iterable<number, void> {
+    return visitInSteps(entriesOf(this.#unanswered), ([view, request]) => {
+      if (dueAt < request.askAgainAt) return COST.check;
+      this.#ask(view, Math.min(2 * request.waitMs, PRESENCE_TIMES.renewMs));
+      return COST.channel;
+    });
+  }
+
+  /** Repeats the requests to the owners, and deletes views that have been unused since the last call. */
+  renew(): Generator<number, void> {
+    return renewInSteps<RosterView, WatchedChannel>(this.#views.values(), {
+      cost: COST.update,
+      visit: (view, add) => {
+        const owner = this.#ownerOf(view);
+        if (this.#unused.delete(view)) {
+          this.#views.delete(view.channel);
+          this.#unanswered.delete(view);
+          if (owner !== undefined) this.#parts.send(owner, { type: 'unwatch', channel: view.channel });
+          return;
+        }
+        if (view.isUnused) this.#unused.add(view);
+        if (owner !== undefined) add(owner, view);
+      },
+      send: (owner, items) => this.#parts.send(owner, { type: 'watch', items }),
+    });
+  }
+
+  #ownerOf(view: RosterView): NodeId | undefined {
+    return this.#parts.placement.ownerOf(this.#parts.placement.slotOf(view.channel));
+  }
+
+  #hasMoved(view: RosterView): boolean {
+    return view.hasMoved || this.#ownerOf(view) !== view.owner;
+  }
+
+  /** This node only keeps the roster in case it becomes the owner, so neither a client nor the app waits for it. */
+  #onlyFollows(view: RosterView): boolean {
+    return this.#ownerOf(view) !== this.#parts.self && !view.hasClients;
+  }
+
+  #ask(view: RosterView, waitMs: number = PRESENCE_TIMES.retryMs): void {
+    const owner = this.#ownerOf(view);
+    const { now } = this.#parts.slices;
+    view.askedAt = now;
+    // a follower waits for the next `follow` or renewal, because the repeats of all followers would flood a busy new owner
+    if (this.#onlyFollows(view)) this.#unanswered.delete(view);
+    else this.#unanswered.set(view, { askAgainAt: now + waitMs, waitMs });
+    const { channel } = view;
+    // without a version the owner sends the whole roster
+    if (owner !== undefined) this.#parts.send(owner, { type: 'watch', items: [{ channel, version: '' }] });
+  }
+}

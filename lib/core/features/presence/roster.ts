@@ -1,0 +1,379 @@
+/**
+ * The users in one channel, which its owner collects from the reports of all nodes. A roster exists while a node watches the
+ * channel. A user is listed while at least one node reports the user. If the last such node is lost, the user stays listed for
+ * some seconds, to find another node.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { NodeId } from '../../../wire/ids.js';
+import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../../wire/peer/presence.js';
+import type { Tenure } from '../../cluster/ownership-epochs.js';
+import type { UserPresence } from '../../log/ports.js';
+import { COST, type Work } from '../../runtime/slices.js';
+import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
+import type { PresenceParts } from './parts.js';
+import { PRESENCE_TIMES } from './times.js';
+
+export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
+
+/** A user as one node last reported it. */
+interface UserReport {
+  readonly node: NodeId;
+  /** The roster's `#epoch` when the report came. */
+  readonly epoch: number;
+  readonly member: PresentUser;
+}
+
+interface RosterUser {
+  reports: readonly UserReport[];
+  /** The user as last sent to watchers; null if not sent yet. */
+  shown: PresentUser | null;
+}
+
+/** The last report of a node, without its users. */
+interface NodeReport {
+  readonly version: number;
+  readonly anonymous: number;
+  /** Its complete report has further parts. */
+  readonly hasMore: boolean;
+  /** Once the last part has come, this node's reports of users from before this epoch are outdated. 0 if it has none. */
+  readonly replacesBefore: number;
+}
+
+/** A room that was too large to list is listed again below this share of the limit. */
+const LIST_AGAIN_BELOW = 0.9;
+/** Beyond this many changes, watchers get the whole list or only numbers, so the changes themselves are dropped. */
+const CHANGES_MAX = 2 * LIMITS.presenceListedMax;
+
+export interface RosterParts extends Pick<PresenceParts, 'slices' | 'backlog' | 'send'> {
+  newVersion(): string;
+  /** Until this time, nodes with readers of moved channels may still be on their way to this owner. */
+  streamsComeUntil(): number;
+  /** A user whose connection ends now may be looking for another node, and be held up by a fault. */
+  isTroubled(): boolean;
+}
+
+export class Roster {
+  readonly channel: string;
+  /** Nodes whose clients want to see the roster, and until when. */
+  readonly #watchers = new Map<NodeId, number>();
+  /** Nodes that were asked for their readers and have not answered. */
+  readonly #asked = new Set<NodeId>();
+  /** Keys that last while their user is there need the roster until then, even if no node watches it. */
+  #neededUntil = 0;
+  readonly #tenure: Tenure;
+  readonly #parts: RosterParts;
+  readonly #sources = new Map<NodeId, NodeReport>();
+  readonly #users = new Map<string, RosterUser>();
+  /** Users with reports that watchers may not know yet. */
+  readonly #changed = new Set<string>();
+  /** Some changes were applied without being sent. */
+  #hasSkippedChanges = false;
+  /** Rises whenever all earlier reports of a node become outdated. They are then removed in slices, and told from new ones by this number. */
+  #epoch = 0;
+  /** How many searches for outdated reports are under way. */
+  #sweeps = 0;
+  /** Users of a lost node, and until when watchers go on seeing them unchanged, earliest first. */
+  readonly #lost = new Map<string, number>();
+  /** Users whose nodes have recently reported that they left. It is only kept for keys that last while their user is there. */
+  #left: Set<string> | null = null;
+  /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
+  #anonymousMin = { count: 0, until: 0 };
+  /** The numbers of anonymous readers and of users last sent to watchers. */
+  #shownAnonymous = 0;
+  #shownUsers = 0;
+  /** Watchers get the users, and not only their number. */
+  #isListed = true;
+  /** '' until the roster was first sent. */
+  #version = '';
+  #nextChangesAt = 0;
+  /** The first roster waits until then for the nodes in `#asked`. */
+  readonly #gatherUntil: number;
+  readonly #settledAt: number;
+  /** A node that has not answered by this time counts as having no readers. */
+  readonly #settledAtLatest: number;
+  /** All nodes with readers have reported, or had time to. Until then, missing users may still be there. */
+  #isSettled = false;
+
+  /** `settledAt`: before this time, nodes with readers may not have found this owner yet. */
+  constructor(channel: string, tenure: Tenure, parts: RosterParts, now: number, settledAt: number) {
+    this.channel = channel;
+    this.#tenure = tenure;
+    this.#parts = parts;
+    this.#gatherUntil = now + PRESENCE_TIMES.gatherMs;
+    this.#settledAt = settledAt;
+    this.#settledAtLatest = Math.max(settledAt, now + PRESENCE_TIMES.settleMs);
+  }
+
+  /** This node has lost the slot. The roster sends nothing more, even if the slot comes back. */
+  get hasEnded(): boolean {
+    return this.#tenure.state !== 'current';
+  }
+
+  isNeeded(now: number): boolean {
+    return !this.hasEnded && (this.#watchers.size > 0 || now < this.#neededUntil);
+  }
+
+  keepUntil(until: number): void {
+    this.#neededUntil = until;
+  }
+
+  expireWatchers(now: number): void {
+    for (const [node, until] of this.#watchers) if (now >= until) this.#watchers.delete(node);
+  }
+
+  hasWatcher(node: NodeId): boolean {
+    return this.#watchers.has(node);
+  }
+
+  onUnwatch(node: NodeId): void {
+    this.#watchers.delete(node);
+  }
+
+  awaitReport(node: NodeId): void {
+    this.#asked.add(node);
+  }
+
+  /** Nodes that report readers. */
+  get reporting(): Iterable<NodeId> {
+    return this.#sources.keys();
+  }
+
+  /** The version of a node's last report; 0 if there is none. */
+  reportVersionOf(node: NodeId): number {
+    return this.#sources.get(node)?.version ?? 0;
+  }
+
+  /** Whether a node has reported this user, or with `OCCUPANCY` any reader. */
+  isReported(subject: string): boolean {
+    return subject === OCCUPANCY ? this.#shownUsers + this.#shownAnonymous > 0 : this.#users.has(subject);
+  }
+
+  presenceOf(user: string): UserPresence {
+    if ((this.#users.get(user)?.reports.length ?? 0) > 0) return 'present';
+    if (!this.#isSettled || this.#users.has(user) || this.#awaitsParts) return 'unknown';
+    return this.#left?.has(user) ? 'left' : 'missing';
+  }
+
+  get #awaitsParts(): boolean {
+    for (const { hasMore } of this.#sources.values()) if (hasMore) return true;
+    return false;
+  }
+
+  /** Returns false if an earlier report is missing. */
+  onReport(from: NodeId, m: RosterReport, now: number): boolean {
+    const source = this.#sources.get(from);
+    if (m.type === 'readers-changed' && source?.version !== m.after) return false;
+    // a complete report replaces all that the node has reported before
+    const isReplacement = m.type === 'readers' && source !== undefined;
+    const replacesBefore = isReplacement ? ++this.#epoch : (source?.replacesBefore ?? 0);
+    if (m.type === 'readers-changed') for (const user of m.left) this.#remove(from, user);
+    for (const member of m.users) this.#add(from, member);
+    if (m.hasMore) {
+      this.#sources.set(from, { version: m.version, anonymous: source?.anonymous ?? 0, hasMore: true, replacesBefore });
+    } else {
+      this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: 0 });
+      this.#asked.delete(from);
+      if (replacesBefore > 0) this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#onLeft(user)));
+    }
+    if (this.#version === '') this.sendDue(now);
+    return true;
+  }
+
+  /** The link with the node was lost or replaced, so its users may be gone. Returns whether `sendDue` must be called. */
+  onNodeLost(node: NodeId, now: number): boolean {
+    this.#watchers.delete(node);
+    const wasAsked = this.#asked.delete(node);
+    if (!this.#sources.has(node)) return wasAsked;
+    const until = now + PRESENCE_TIMES.lostMs;
+    this.#anonymousMin = { count: this.#anonymous(now), until };
+    this.#sources.delete(node);
+    const onRemoved = (user: string): void => {
+      if (this.#users.get(user)!.shown === null) return;
+      this.#lost.delete(user);
+      this.#lost.set(user, until);
+    };
+    this.#parts.slices.start(this.#sweep(node, ++this.#epoch, onRemoved));
+    return true;
+  }
+
+  /** Removes the node's reports from before this epoch. */
+  *#sweep(node: NodeId, epoch: number, onRemoved: (user: string) => void): Work {
+    const isOutdated = (report: UserReport): boolean => report.node === node && report.epoch < epoch;
+    this.#sweeps++;
+    yield* visitInSteps(entriesOf(this.#users), ([user, rosterUser]) => {
+      if (!rosterUser.reports.some(isOutdated)) return COST.check;
+      rosterUser.reports = withoutNode(rosterUser.reports, node);
+      onRemoved(user);
+      return COST.check;
+    });
+    this.#sweeps--;
+  }
+
+  /** Returns true if `sendDue` must be called later. */
+  onWatch(node: NodeId, version: string, now: number): boolean {
+    // send pending changes to the other watchers first; the new one gets them with the roster
+    const isPending = this.sendDue(now);
+    this.#watchers.set(node, now + PRESENCE_TIMES.leaseMs);
+    if (this.#version !== '' && version !== this.#version) this.#sendRoster([node]);
+    return isPending;
+  }
+
+  /** Sends changes that are due. Returns true if it must be called again later. */
+  sendDue(calledAt: number): boolean {
+    if (this.hasEnded) return false;
+    const now = Math.min(calledAt, this.#parts.backlog.handledUpTo);
+    this.#endLost(now);
+    const isFirst = this.#version === '';
+    if (isFirst && this.#asked.size > 0 && now < this.#gatherUntil) return true;
+    const wasSettled = this.#isSettled;
+    this.#isSettled = this.#isSettledAt(now);
+    const needsWholeList = isFirst || this.#isSettled !== wasSettled || (this.#hasSkippedChanges && this.#isListed);
+    if (needsWholeList) this.#sendAll(now);
+    else if (now >= this.#nextChangesAt) this.#sendChanges(now);
+    const hasChanges =
+      this.#changed.size > 0 || this.#hasSkippedChanges || this.#anonymous(now) !== this.#shownAnonymous;
+    const expectsChanges = this.#sweeps > 0 || this.#lost.size > 0 || now < this.#anonymousMin.until;
+    return !this.#isSettled || hasChanges || expectsChanges;
+  }
+
+  #isSettledAt(now: number): boolean {
+    if (now < (this.#asked.size === 0 ? this.#settledAt : this.#settledAtLatest)) return false;
+    return this.#isSettled || (!this.#awaitsParts && now >= this.#parts.streamsComeUntil());
+  }
+
+  #add(from: NodeId, member: PresentUser): void {
+    const { user } = member;
+    const report = { node: from, epoch: this.#epoch, member };
+    const rosterUser = this.#users.get(user);
+    if (rosterUser === undefined) this.#users.set(user, { reports: [report], shown: null });
+    else if (!rosterUser.reports.some(({ node }) => node === from))
+      rosterUser.reports = [...rosterUser.reports, report];
+    else rosterUser.reports = rosterUser.reports.map((other) => (other.node === from ? report : other));
+    this.#lost.delete(user);
+    this.#left?.delete(user);
+    this.#change(user);
+  }
+
+  #remove(from: NodeId, user: string): void {
+    const rosterUser = this.#users.get(user);
+    if (!rosterUser?.reports.some(({ node }) => node === from)) return;
+    rosterUser.reports = withoutNode(rosterUser.reports, from);
+    this.#onLeft(user);
+  }
+
+  /** One of the user's nodes no longer reports the user. */
+  #onLeft(user: string): void {
+    const isElsewhere = this.#users.get(user)!.reports.length > 0;
+    this.#change(user);
+    if (this.#neededUntil === 0 || isElsewhere || this.#parts.isTroubled()) return;
+    this.#left = (this.#left ?? new Set<string>()).add(user);
+    if (this.#left.size > CHANGES_MAX) this.#left.delete(this.#left.values().next().value!);
+  }
+
+  #change(user: string): void {
+    if (this.#changed.add(user).size <= CHANGES_MAX) return;
+    this.#takeChanges();
+    this.#hasSkippedChanges = true;
+  }
+
+  /** Ends the wait for users of lost nodes, a limited number at a time. Not while a report has further parts, which may name them. */
+  #endLost(now: number): void {
+    let allowed = this.#awaitsParts ? 0 : CHANGES_MAX;
+    for (const [user, goneAt] of this.#lost) {
+      if (now < goneAt || allowed-- === 0) break;
+      this.#lost.delete(user);
+      this.#change(user);
+    }
+  }
+
+  #anonymous(now: number): number {
+    let count = 0;
+    for (const { anonymous } of this.#sources.values()) count += anonymous;
+    const min = this.#anonymousMin;
+    return now < min.until ? Math.max(count, min.count) : count;
+  }
+
+  // updates for watchers
+
+  /** Returns the changes since the last call, and marks them as sent. */
+  #takeChanges(): { users: PresentUser[]; left: string[] } {
+    const users: PresentUser[] = [];
+    const left: string[] = [];
+    for (const user of this.#changed) {
+      const rosterUser = this.#users.get(user);
+      if (rosterUser === undefined || this.#lost.has(user)) continue;
+      const member = latestOf(rosterUser.reports);
+      if (member === null) {
+        this.#users.delete(user);
+        if (rosterUser.shown !== null) left.push(user);
+      } else if (rosterUser.shown === null || !isSame(member, rosterUser.shown)) {
+        if (rosterUser.shown === null) this.#shownUsers++;
+        rosterUser.shown = member;
+        users.push(member);
+      }
+    }
+    this.#shownUsers -= left.length;
+    this.#changed.clear();
+    return { users, left };
+  }
+
+  #sendChanges(now: number): void {
+    const anonymousBefore = this.#shownAnonymous;
+    this.#shownAnonymous = this.#anonymous(now);
+    const { users, left } = this.#takeChanges();
+    const hasOtherUsers = users.length > 0 || left.length > 0 || this.#hasSkippedChanges;
+    if (!hasOtherUsers && this.#shownAnonymous === anonymousBefore) return;
+    this.#hasSkippedChanges = false;
+    const { changesMs, changesPerUserMs } = PRESENCE_TIMES;
+    this.#nextChangesAt = now + Math.max(changesMs, changesPerUserMs * (this.#shownUsers + this.#shownAnonymous));
+    const max = LIMITS.presenceListedMax;
+    const isListed = this.#shownUsers <= (this.#isListed ? max : max * LIST_AGAIN_BELOW);
+    if (isListed !== this.#isListed) return this.#sendAll(now);
+    const after = this.#version;
+    this.#version = this.#parts.newVersion();
+    const changes = isListed ? { users, left } : { users: [], left: [] };
+    const counts = { count: this.#shownUsers, anonymous: this.#shownAnonymous };
+    const message = { type: 'roster-changed', channel: this.channel, after, version: this.#version } as const;
+    for (const node of this.#watchers.keys()) this.#parts.send(node, { ...message, ...changes, ...counts });
+  }
+
+  /** Sends the whole roster to all watchers. */
+  #sendAll(now: number): void {
+    this.#takeChanges();
+    this.#hasSkippedChanges = false;
+    this.#shownAnonymous = this.#anonymous(now);
+    this.#isListed = this.#shownUsers <= LIMITS.presenceListedMax;
+    this.#version = this.#parts.newVersion();
+    this.#sendRoster(this.#watchers.keys());
+  }
+
+  #sendRoster(nodes: Iterable<NodeId>): void {
+    const members = (): PresentUser[] => [...this.#users.values()].flatMap(({ shown }) => shown ?? []);
+    const message: PresenceMessage = {
+      type: 'roster',
+      channel: this.channel,
+      version: this.#version,
+      settled: this.#isSettled,
+      users: this.#isListed ? members() : null,
+      count: this.#shownUsers,
+      anonymous: this.#shownAnonymous,
+    };
+    for (const node of nodes) this.#parts.send(node, message);
+  }
+}
+
+function withoutNode(reports: readonly UserReport[], node: NodeId): UserReport[] {
+  return reports.filter((report) => report.node !== node);
+}
+
+/** Of a user on several nodes, the state that was set last counts. */
+function latestOf(reports: readonly UserReport[]): PresentUser | null {
+  let latest: PresentUser | null = null;
+  for (const { member } of reports) if (latest === null || member.stateAt > latest.stateAt) latest = member;
+  return latest;
+}
+
+function isSame(a: PresentUser, b: PresentUser): boolean {
+  return a.state === b.state && a.info === b.info;
+}

@@ -1,0 +1,189 @@
+/** A roster (user list) for each channel owned by this node and watched by any node's clients. */
+import type { NodeId } from '../../../wire/ids.js';
+import type { TrackedChannel, WatchedChannel } from '../../../wire/peer/presence.js';
+import type { Member } from '../../cluster/membership/types.js';
+import { Tenures } from '../../cluster/ownership-epochs.js';
+import { FEED_TIMES } from '../../delivery/feed/times.js';
+import type { UserPresence } from '../../log/ports.js';
+import { renewInSteps } from '../../runtime/renewals.js';
+import { COST } from '../../runtime/slices.js';
+import { visitInSteps } from '../../runtime/visit-in-steps.js';
+import type { PresenceParts } from './parts.js';
+import { Roster, type RosterParts, type RosterReport } from './roster.js';
+import { PRESENCE_TIMES } from './times.js';
+
+export class Rosters {
+  readonly #parts: PresenceParts;
+  readonly #rosters = new Map<string, Roster>();
+  /** Rosters with changes to send, or with something to do later. */
+  readonly #pending = new Set<Roster>();
+  /** Random, so that versions of different owners differ. */
+  readonly #versionPrefix: string;
+  #lastVersion = 0;
+  readonly #rosterParts: RosterParts;
+  /** When slots last moved. Nodes with readers then take a while to find the new owners. */
+  #movedAt = Number.NEGATIVE_INFINITY;
+  #tableAt = Number.NEGATIVE_INFINITY;
+  #streamsComeUntil = Number.NEGATIVE_INFINITY;
+  readonly #tenures = new Tenures();
+
+  constructor(parts: PresenceParts) {
+    this.#parts = parts;
+    this.#rosterParts = {
+      newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
+      streamsComeUntil: () => this.#streamsComeUntil,
+      isTroubled: () => this.wasTroubledWithin(PRESENCE_TIMES.troubledMs),
+      ...parts,
+    };
+    this.#versionPrefix = parts.ports.random.name(6);
+  }
+
+  get size(): number {
+    return this.#rosters.size;
+  }
+
+  get isPending(): boolean {
+    return this.#pending.size > 0;
+  }
+
+  onWatch(from: NodeId, { channel, version }: WatchedChannel, now: number): void {
+    // if this node does not own the channel, the sender will ask the owner later
+    if (!this.#parts.channels.serves(this.#parts.placement.slotOf(channel))) return;
+    const roster = this.#find(channel) ?? this.#create(channel, now);
+    if (roster.onWatch(from, version, now)) this.#pending.add(roster);
+  }
+
+  isReported(channel: string, subject: string): boolean {
+    return this.#find(channel)?.isReported(subject) ?? false;
+  }
+
+  /** Whether the node gets the channel's roster, or did until this node lost the slot. */
+  wasWatchedBy(channel: string, node: NodeId): boolean {
+    return this.#rosters.get(channel)?.hasWatcher(node) ?? false;
+  }
+
+  presenceOf(channel: string, user: string, now: number): UserPresence {
+    let roster = this.#find(channel);
+    if (roster === undefined) {
+      roster = this.#create(channel, now);
+      this.#pending.add(roster);
+    }
+    roster.keepUntil(now + PRESENCE_TIMES.leaseMs);
+    return roster.presenceOf(user);
+  }
+
+  /**
+   * A node is silent or out of reach, or one has stalled, failed or come back within this time. One that refuses connections holds
+   * no client up.
+   */
+  wasTroubledWithin(ms: number): boolean {
+    const { channels, membership, network, slices } = this.#parts;
+    const since = slices.now - ms;
+    const mayHoldUp = ({ id, state }: Member): boolean =>
+      (state === 'suspect' || state === 'failed' || (state !== 'left' && network.isUnreachable(id))) &&
+      !network.isRefusing(id);
+    return Math.max(channels.lease.lapsedAt, network.faultAt) > since || membership.members().some(mayHoldUp);
+  }
+
+  onUnwatch(from: NodeId, channel: string): void {
+    this.#find(channel)?.onUnwatch(from);
+  }
+
+  onReport(from: NodeId, m: RosterReport, now: number): void {
+    const roster = this.#find(m.channel);
+    if (roster === undefined) return;
+    // While the backlog is behind, changes are rarely sent. So earlier ones go first, or a user's join and leave would cancel out.
+    const isBehind = this.#parts.backlog.handledUpTo < now - PRESENCE_TIMES.changesMs;
+    if (isBehind && this.#pending.has(roster)) roster.sendDue(now);
+    if (!roster.onReport(from, m, now)) this.#ask(roster, [from], { wantsComplete: true });
+    this.#pending.add(roster);
+  }
+
+  /** The node now has readers of the channel. It is asked for a complete report, because the last one may be of a link that broke. */
+  onInterest(from: NodeId, channel: string): void {
+    const roster = this.#find(channel);
+    if (roster !== undefined) this.#ask(roster, [from], { wantsComplete: true });
+  }
+
+  /** Nodes ask a busy new owner for streams slowly (../feed/feed-queue.ts). While such requests come, no roster may settle. */
+  onStreamResumed(now: number): void {
+    const { queueMs, queuePauseMs } = FEED_TIMES;
+    if (now < this.#tableAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
+  }
+
+  onPeerReset(peer: NodeId, now: number): Iterable<number, void> {
+    return visitInSteps(this.#rosters, (roster) => {
+      if (roster.onNodeLost(peer, now)) this.#pending.add(roster);
+      return COST.check;
+    });
+  }
+
+  onServed(now: number): void {
+    this.#movedAt = now;
+  }
+
+  /** The rosters of lost slots end here, and `renew` frees their memory. */
+  onTable(now: number): void {
+    this.#tableAt = now;
+    this.#movedAt = now;
+    this.#tenures.end('moved', (slot) => !this.#parts.channels.serves(slot));
+  }
+
+  sendDue(now: number): Iterable<number, void> {
+    return visitInSteps(this.#pending, (roster) => {
+      if (roster.sendDue(now)) return COST.check;
+      this.#pending.delete(roster);
+      return COST.channel;
+    });
+  }
+
+  /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */
+  renew(now: number): Generator<number, void> {
+    // a lease must not expire while its renewal waits in the backlog
+    const handledAt = this.#parts.backlog.handledUpTo;
+    return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
+      cost: COST.update,
+      visit: (roster, add) => {
+        roster.expireWatchers(handledAt);
+        if (!roster.isNeeded(now)) return this.#delete(roster);
+        for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting]))
+          add(node, { channel: roster.channel, version: roster.reportVersionOf(node) });
+      },
+      send: (node, items) => this.#parts.send(node, { type: 'track', items }),
+    });
+  }
+
+  #find(channel: string): Roster | undefined {
+    const roster = this.#rosters.get(channel);
+    return roster?.hasEnded ? undefined : roster;
+  }
+
+  #create(channel: string, now: number): Roster {
+    const { placement, self } = this.#parts;
+    const tenure = this.#tenures.of(placement.slotOf(channel), self);
+    const roster = new Roster(channel, tenure, this.#rosterParts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
+    this.#rosters.set(channel, roster);
+    this.#ask(roster, this.#nodesReading(channel));
+    return roster;
+  }
+
+  #delete(roster: Roster): void {
+    this.#rosters.delete(roster.channel);
+    this.#pending.delete(roster);
+  }
+
+  #nodesReading(channel: string): NodeId[] {
+    return [this.#parts.self, ...this.#parts.peerReaders.peersOf(channel)];
+  }
+
+  #ask(roster: Roster, nodes: readonly NodeId[], { wantsComplete = false } = {}): void {
+    const { channel } = roster;
+    for (const node of nodes) {
+      roster.awaitReport(node);
+      this.#parts.send(node, {
+        type: 'track',
+        items: [{ channel, version: wantsComplete ? 0 : roster.reportVersionOf(node) }],
+      });
+    }
+  }
+}

@@ -1,0 +1,80 @@
+/** Results and events of presence. */
+import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
+import type { PresentUser } from '../../../wire/peer/presence.js';
+
+/** A client's subscription to a channel. */
+export interface ClientReader {
+  readonly channel: string;
+  /** `gone` once the subscription has ended. */
+  readonly state: string;
+  readonly session: {
+    readonly user: string;
+    readonly info: string;
+    readonly isHidden: boolean;
+    send(message: ServerMessage): void;
+  };
+}
+
+/** Why a connection has ended. `moved`: this node has sent the client to another. `answered`: its next long-poll will follow. */
+export type ConnectionEnd = 'closed' | 'moved' | 'answered';
+
+/** The readers of a channel on one node. */
+export interface NodeReaders {
+  readonly users: readonly PresentUser[];
+  /** Further users, by name only. */
+  readonly others: readonly string[];
+  /** Number of users beyond these. */
+  readonly unnamed: number;
+  readonly anonymous: number;
+}
+
+/** `members`: at most 1,000 users, in alphabetical order. `count`: all users, without anonymous readers. */
+export interface PresenceResult {
+  readonly members: readonly PresentMember[];
+  readonly count: number;
+  readonly anonymous: number;
+}
+
+export interface UserEvent {
+  /** The user's first connection to any node has opened, or the last one has ended. */
+  readonly type: 'connect' | 'disconnect';
+  readonly user: string;
+  readonly info?: unknown;
+}
+
+export interface MemberEvent extends PresentMember {
+  readonly type: 'join' | 'leave';
+  readonly channel: string;
+}
+
+export interface ChannelEvent {
+  /** The first reader of a channel has come, or the last one has left. Anonymous readers count too. */
+  readonly type: 'occupied' | 'vacated';
+  readonly channel: string;
+}
+
+export type PresenceEvent = UserEvent | MemberEvent | ChannelEvent;
+
+/** Everyone in the channels of one slot. It replaces what the app has learnt from earlier events of this slot. */
+export interface Snapshot {
+  readonly slot: number;
+  readonly connected: readonly string[];
+  readonly occupied: readonly string[];
+  readonly joined: readonly { readonly channel: string; readonly user: string }[];
+}
+
+/** `slot`: of the event's channel, which for `connect` and `disconnect` is `@user`. `time`: in milliseconds since 1970. */
+export interface SlotEvent {
+  readonly event: PresenceEvent;
+  readonly slot: number;
+  readonly time: number;
+}
+
+/** Has either events or snapshots. */
+export interface EventBatch {
+  readonly events: readonly SlotEvent[];
+  readonly snapshots: readonly Snapshot[];
+}
+
+/** `refused`: the app objects to something in the batch. `failed`: it did not answer, or may accept the same batch later. */
+export type BatchOutcome = 'accepted' | 'refused' | 'failed';

@@ -1,0 +1,84 @@
+/** What the core needs from its host, which is a real node or the simulator, and what it reports to that host. */
+import type { HalodError } from '../../base/errors.js';
+import type { Generation, NodeId } from '../../wire/ids.js';
+import type { ClusterEvent } from '../cluster/events.js';
+import type { SavedMembership } from '../cluster/membership/memory.js';
+import type { CommitWatcher, JournalPort } from '../log/ports.js';
+import type { Random } from '../runtime/random.js';
+
+export type NodeState = 'starting' | 'joining' | 'serving' | 'draining' | 'left';
+
+export interface DrainProgress {
+  readonly phase: 'copying' | 'moving' | 'leaving' | 'left';
+  /** Slots with entries that do not have enough copies on other nodes yet. */
+  readonly slotsLeft: number;
+  readonly sessionsLeft: number;
+  /** Entries that do not have enough copies on other nodes yet. */
+  readonly entriesLeft: number;
+}
+
+/** A client without a session, which uses a byte stream to a service. */
+export interface OpenSocket {
+  /** Closes it if its client has lost the right to use it. */
+  enforce(): void;
+}
+
+export interface NodePorts {
+  readonly random: Random;
+  /** Absent if history is in memory only. */
+  readonly journal?: JournalPort;
+  readonly commits?: CommitWatcher;
+  /** `revocations.all` has changed, and should be stored. */
+  revocationsChanged?(): void;
+  /** A client of this user, or an anonymous one, was refused a channel that it wanted to read. */
+  readonly onRefusal?: (user: string, error: HalodError) => void;
+  /** Answers a question of `Core.inspect`, as work for slices.ts. It may read the core, and must not throw. */
+  readonly inspect?: (question: string) => Generator<number, string>;
+  /** A socket leaves the set when it closes. */
+  openSockets?(): ReadonlySet<OpenSocket> | undefined;
+  /** Stores the members of the cluster, so that the node finds them again after a restart. */
+  readonly savedMembership?: { read(): SavedMembership | null; write(saved: SavedMembership): void };
+  /** Sends a frame over the link with `peer`, or opens one to its advertised URL. If that fails, the frame is lost. */
+  sendFrame(peer: NodeId, url: string, bytes: Uint8Array): void;
+  /**
+   * Closes the link with a peer that is gone or has restarted (`unneeded`), or that sent something invalid (`misbehaved`).
+   * `cause`: an unexpected error that was thrown while its frame was handled.
+   */
+  closeLink(peer: NodeId, why: 'unneeded' | 'misbehaved', reason: string, cause?: unknown): void;
+  /** Called when other nodes reach the peer. If its link is silent here, closes it, so that a new one is opened. */
+  closeSilentLink(peer: NodeId): void;
+  /** Other nodes reach this member, but this node has had no link with it for seconds. Repeated while that lasts. */
+  onUnreachable?(peer: NodeId, url: string): void;
+  /** Opens a link to whichever nodes answer at this seed. */
+  dial(url: string): void;
+  /** The core has something to send: call `flush` after this turn of the event loop. Called at most once before each `flush`. */
+  flushSoon(): void;
+  /** Called during `flush`, after the most urgent frames: sessions may now write their messages. */
+  flushSessions(): void;
+  /** Since the last call: share of a processor core used, and bytes sent per second. Absent if nothing is measured. */
+  usage?(): { readonly cpu: number; readonly traffic: number };
+  /** Since the last call: the share of the time in which the event loop was not idle. Absent if that is not measured. */
+  readonly busyShare?: () => number;
+  /** For how long the event loop has been idle, in all. Absent if that is not measured. */
+  readonly idleMs?: () => number;
+  sign(bytes: Uint8Array): Uint8Array;
+  verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
+  /** The node id that belongs to a public key. */
+  nodeIdOf(key: Uint8Array): NodeId;
+  /** Monotonic ms, which advance while the core works. Absent in a simulation, which must repeat exactly. */
+  readonly realNow?: () => number;
+  /** The wall clock of this machine, in milliseconds since 1970. It may be wrong, and may jump. */
+  wallNow(): number;
+  onStateChange(state: NodeState): void;
+  onDrainProgress(progress: DrainProgress): void;
+  /**
+   * Other nodes know a later `generation` of this node. If this process has just started, its own was too low, and it has to
+   * start again with one above `generation`. If not, a newer process has replaced it, and it has to stop.
+   */
+  onSuperseded(generation: Generation): void;
+  /** Changes of members and tables. `describeEvent` turns an event into a log line. */
+  onEvent(event: ClusterEvent): void;
+  log(topic: string, text: string): void;
+  /** Something needs the operator's attention. */
+  warn?(text: string): void;
+}

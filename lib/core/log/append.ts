@@ -1,0 +1,49 @@
+/** A publish on its way into the log, its refusals, and the gap that a reader gets where the log lacks entries. */
+
+import { ERROR_MEANINGS } from '../../base/error-meanings.js';
+import type { ErrorCode } from '../../base/errors.js';
+import type { AppendResult, Entry, NewMessage } from '../../wire/entry/entry.js';
+import type { NodeId } from '../../wire/ids.js';
+import type { GapReason } from '../../wire/messages.js';
+import type { Position } from '../../wire/position/position.js';
+
+/** Tells a reader that it missed messages which it can no longer get. */
+export interface Gap {
+  readonly reason: GapReason;
+  /** Where the reader continues: after the missing messages. */
+  readonly position: Position;
+}
+
+/** A publish from a client or an app of this node. */
+export interface AppendRequest extends NewMessage {
+  /** When the publisher first tried to send it, by this node's monotonic clock. */
+  readonly firstTriedAt: number;
+  /** Only for ephemeral messages: the one node whose readers get it. By default readers on all nodes do. */
+  readonly toNode?: NodeId | undefined;
+  /** Answers the publisher. Called once, synchronously or later. */
+  readonly done: (result: AppendResult) => void;
+}
+
+/** A publish that has reached the owner of its channel. */
+export interface EntryRequest extends Pick<AppendRequest, 'firstTriedAt' | 'done'> {
+  readonly entry: Entry;
+  /** Set if another node forwarded the publish. */
+  readonly ackDelegate?: AckDelegate | undefined;
+}
+
+/** Lets the node that forwarded a publish answer the publisher by itself, which saves a message. */
+export interface AckDelegate {
+  readonly node: NodeId;
+  /** That node gives this answer once it has stored the entry and all before it. A later `done` sends it nothing more. */
+  delegate(result: AppendResult): void;
+  /** That node has refused the entry, so the publisher gets the result of `done`: immediately, if that was called before. */
+  revoke(): void;
+}
+
+export function refusal(code: ErrorCode, message: string = ERROR_MEANINGS[code]): AppendResult {
+  return { ok: false, code, message };
+}
+
+export const SLOT_MOVED = refusal('moved');
+export const TIMED_OUT = refusal('timeout');
+export const OVERLOADED = refusal('overloaded', 'too many publishes are under way on this node');

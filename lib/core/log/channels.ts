@@ -1,0 +1,400 @@
+/**
+ * All channels that a node holds, as the owner of their slot or as a copy. The rules R1 to R4 (docs/design/channels.md) are enforced only in
+ * this folder. Each call stores entries immediately, and queues what peers and readers will get. At the end of a turn, or
+ * earlier in a flood, `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
+ */
+
+import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
+import { WIRE_VERSIONS } from '../../wire/peer/handshake.js';
+import type { ReplicationMessage } from '../../wire/peer/replication.js';
+import type { Table } from '../cluster/table/table.js';
+import { COST_PER_SHARE } from '../runtime/slices.js';
+import type { EntryRequest } from './append.js';
+import { forgetDamage, judgeDamage, noteDamage } from './journal/damage.js';
+import { Journal } from './journal/journal.js';
+import type { ChannelsOptions } from './options.js';
+import { KeyUpkeep } from './owner/key-upkeep.js';
+import { Owner } from './owner/owner.js';
+import { Takeover } from './owner/takeover.js';
+import type { ChannelsPorts, JournalDamage, LivePeer, Restored } from './ports.js';
+import { Delivery } from './replication/commits.js';
+import { Copies, ROLE } from './replication/copies.js';
+import { FormerSlots } from './replication/former-slots.js';
+import { Lease } from './replication/lease.js';
+import { Receiver } from './replication/receiver.js';
+import { Sender } from './replication/sender.js';
+import { copyStore } from './replication/slot-copy.js';
+import type { SyncBarrier } from './replication/sync-barrier.js';
+import { Eviction } from './retention/eviction.js';
+import { LimitChanges } from './retention/limit-changes.js';
+import { Retention } from './retention/retention.js';
+import { SlotRound } from './storage/slot-round.js';
+import { ChannelStore } from './storage/store.js';
+
+/** While publishes wait for their answers, they are checked for timeouts this often. */
+const TIMEOUT_CHECK_MS = 50;
+const RETENTION_INTERVAL_MS = 1_000;
+/**
+ * Publishes that need no other node are committed in groups of this size within a turn. If thousands waited for its end, the
+ * garbage collector would copy them all, which costs a tenth of the time.
+ */
+const APPENDS_PER_FLUSH = 64;
+
+/**
+ * A journal also has messages that were evicted. Which are the oldest is only known once it has been read, so until then history may
+ * take this share of its memory.
+ */
+const RESTORE_MEMORY_SHARE = 1.5;
+
+/** A wrong clock may have put stamps into the future, but only a faulty peer asks for one beyond ten years. */
+const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
+
+const OUT_OF_TOUCH =
+  'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
+  'check its load and the network, and use --preset wan for long round trips';
+
+export class Channels {
+  /** Everything that is held. Other parts of the core only read it. */
+  readonly store: ChannelStore;
+  readonly copies: Copies;
+  readonly lease: Lease;
+  readonly limitChanges: LimitChanges;
+  readonly #ports: ChannelsPorts;
+  readonly #delivery: Delivery;
+  readonly #owner: Owner;
+  readonly #receiver: Receiver;
+  readonly #sender: Sender;
+  readonly #takeover: Takeover;
+  readonly #retention: Retention;
+  readonly #eviction: Eviction;
+  readonly #keyUpkeep: KeyUpkeep;
+  readonly #formerSlots: FormerSlots;
+  readonly #journal: Journal | null;
+  readonly #barrier: SyncBarrier | null;
+  readonly #updateHolders: SlotRound;
+  readonly #syncSlots: SlotRound;
+  /** When `tick` does each of these next; 0 before it first runs. */
+  #timeoutCheckAt = 0;
+  #retentionAt = 0;
+  #syncAt = 0;
+  #appendsSinceFlush = 0;
+  /** A push has come since the last flush, so channels or memory may be over their limits. */
+  #hasReceived = false;
+  #failure: Error | null = null;
+
+  constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
+    this.#ports = ports;
+    this.copies = new Copies(options, self, ports);
+    this.lease = new Lease(this.copies, options.leaseMs, {
+      onLapsed: () => this.#delivery.onLeaseLapsed(),
+      onLost: () => {
+        this.#owner.expireQueued();
+        ports.onLeaseLost?.();
+        if (this.copies.isMember) ports.warn?.(OUT_OF_TOUCH);
+      },
+      onRegained: (now) => this.#takeover.askAgain(now),
+      idleMs: ports.idleMs,
+    });
+    const isReadable = (channel: string): boolean => this.isReadable(channel);
+    this.store = new ChannelStore(options, {
+      ...ports,
+      isReadable,
+      isServed: (slot) => this.serves(slot),
+      onGap: (channel, now) => this.#delivery.addGap(channel, now),
+    });
+    this.#updateHolders = new SlotRound(this.store.slots, ports.slices);
+    this.#syncSlots = new SlotRound(this.store.slots, ports.slices);
+    this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports);
+    this.#barrier = this.#journal?.barrier ?? null;
+    this.#retention = new Retention(this.store, ports);
+    this.limitChanges = new LimitChanges(this.store, ports);
+    this.#delivery = new Delivery(this.store, this.copies, this.#retention, this.#barrier, ports);
+    this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
+      random: ports.random,
+      lease: this.lease,
+      hurry: (slot, now) => this.hurry(slot, now),
+      awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
+    });
+    this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
+    this.#sender = new Sender(this.store, this.copies, this.#barrier, ports);
+    this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
+    this.#eviction = new Eviction(this.store, ports);
+    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });
+    this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices, () =>
+      this.#journal?.compaction.eraseSoon(),
+    );
+  }
+
+  /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
+  restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage): Restored {
+    this.lease.begin(now);
+    let damaged = 0;
+    for (const record of records) {
+      try {
+        this.#receiver.restore(record, damage?.acceptsHoles ?? false, now);
+      } catch {
+        damaged++;
+      }
+      this.#retention.trim(now);
+      this.limitChanges.makeRoom(Number.POSITIVE_INFINITY);
+      this.#eviction.evictAbove(RESTORE_MEMORY_SHARE);
+    }
+    this.#eviction.evictAbove(1);
+    this.limitChanges.onRestored(now);
+    // the time since the last sweep is so long that this one checks all channels
+    this.#retention.sweep(Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
+    for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
+    if (damaged > 0 || damage?.hasLostRecords) noteDamage(this.store, this.copies, now);
+    this.#journal?.compaction.onRestored(damaged + (damage?.damagedPlaces ?? 0) > 0, now);
+    const { entries: messages, channels, bytes } = this.store.sizes;
+    if (messages > 0) this.#ports.log('restored', `${messages} messages of ${channels} channels, ${damaged} damaged`);
+    return { messages, channels, bytes, damaged };
+  }
+
+  // the members
+
+  /** Adopts a table. `live`: the members that are alive. `machines`: the size of the cluster, in which earlier identities of a node do not count. */
+  setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
+    this.#formerSlots.finish();
+    const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
+    const { gained, lost } = this.copies.adopt(table, live, now, machines);
+    // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
+    if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
+    judgeDamage(this.store, this.copies, now);
+    this.#takeover.lose(lost, now);
+    this.#takeover.gain(gained, wasPlanned, now);
+    this.#takeover.onTable(now);
+    this.#onHoldersChange({ isUrgent: !wasPlanned }, now);
+    this.#receiver.answerAsks(() => true, now);
+  }
+
+  /** The peer uses the same table as this node. */
+  onSameTable(id: NodeId, now: number): void {
+    if (this.#receiver.answerAt < Number.POSITIVE_INFINITY) this.#receiver.answerAsks((peer) => peer.id === id, now);
+  }
+
+  /** The table that will follow when a node has finished joining or leaving; null if no node is. */
+  setNextTable(next: Table | null, now: number): void {
+    this.#formerSlots.finish();
+    if (this.copies.setNextTable(next)) this.#onHoldersChange({ isUrgent: false }, now);
+  }
+
+  onPeerUp(id: NodeId, generation: Generation, now: number, wire: number = WIRE_VERSIONS.wire): void {
+    this.#formerSlots.finish();
+    this.lease.onPeerUp(now);
+    const peer = this.copies.connect(id, generation, wire, now);
+    this.#takeover.onPeerUp(peer);
+    this.#onHoldersChange({ isUrgent: peer.isLive }, now);
+  }
+
+  onPeerDown(id: NodeId, now: number): void {
+    this.copies.disconnect(id, now);
+  }
+
+  /** Sends the holders what they lack, and checks again what is committed. */
+  #onHoldersChange({ isUrgent }: { readonly isUrgent: boolean }, now: number): void {
+    this.#updateHolders.start((slot) => {
+      this.copies.replicateSlot(slot, now);
+      for (const log of slot.logs) this.#delivery.recheckCommit(log);
+    }, isUrgent);
+  }
+
+  /**
+   * `hasSameTable`: the sender uses the same table.
+   * @throws InvariantBroken if this process must stop; any other error if the message is malformed or contradicts
+   * what is held, so that the link must be closed
+   */
+  onMessage(from: NodeId, m: ReplicationMessage, hasSameTable: boolean, now: number): void {
+    const peer = this.copies.peer(from);
+    if (!peer.isUp) return;
+    switch (m.type) {
+      case 'push':
+        this.#formerSlots.finish();
+        this.#hasReceived = true;
+        for (const stored of this.#receiver.push(peer, m.bytes, now)) this.#journal?.onReceived(stored);
+        return peer.queueConfirmation(m.batch, now + (m.slackMs ?? 0));
+      case 'confirm':
+        return this.#receiver.onConfirm(peer, m.batch, m.refused, now);
+      case 'offer':
+        this.#receiver.onHeld(peer, m.held, now);
+        // request 0, because this does not answer an `ask`
+        return peer.queueMessage({ type: 'inventory', request: 0, slots: [], held: this.#receiver.heldOf(m.held) });
+      case 'ask':
+        return this.#receiver.onAsk(peer, m, hasSameTable, now);
+      case 'inventory':
+        this.#receiver.onHeld(peer, m.held, now);
+        this.lease.onAnswer(peer, m.request, hasSameTable, now);
+        return this.#takeover.onInventory(peer, m.request, m.held, now);
+      default:
+        m satisfies never;
+    }
+  }
+
+  // publishers and readers
+
+  /** Publishes to a channel of this node. If another node owns the channel, the answer is `moved`. */
+  append(request: EntryRequest, now: number): void {
+    this.#owner.append(request, now);
+    if (++this.#appendsSinceFlush >= APPENDS_PER_FLUSH && this.copies.requiredHolders === 1) this.#flushEarly(now);
+  }
+
+  /** An error must stop the node. But the publisher's caller would take it for its own, so the next `flush` throws it. */
+  #flushEarly(now: number): void {
+    try {
+      this.flush(now);
+    } catch (error) {
+      this.#failure = error as Error;
+    }
+  }
+
+  /** Answers `timeout` to all publishes that wait here. */
+  expirePublishes(): void {
+    this.#owner.expireQueued();
+    this.#delivery.expire(Number.POSITIVE_INFINITY);
+  }
+
+  /** This node owns the slot according to its table. It may still be collecting what other nodes hold of the slot. */
+  owns(slot: Slot): boolean {
+    return this.copies.owns(slot);
+  }
+
+  /** This node owns the slot, accepts publishes to it, and delivers its messages. */
+  serves(slot: Slot): boolean {
+    return this.copies.role(slot) === ROLE.serving;
+  }
+
+  /** Moves the slot to the front of a takeover in progress, because a publisher or reader needs it. */
+  hurry(slot: Slot, now: number): void {
+    this.#takeover.hurry(slot, now);
+  }
+
+  /**
+   * Whether this node can tell readers what the channel holds and where it ends. A new owner cannot, until it has received and
+   * delivered what earlier owners stored: their publishers may have got an answer. Nor can one that may have been replaced.
+   */
+  isReadable(channel: string): boolean {
+    if (!this.lease.isHeld || this.#owner.isPaused) return false;
+    const slot = this.#ports.slotOf(channel);
+    return this.serves(slot) && this.store.channel(channel)?.isBehind !== true && !this.#takeover.awaitsEntries(slot);
+  }
+
+  /** Whether `isReadable` is true of every channel that this node owns. */
+  areAllReadable(now: number): boolean {
+    return this.lease.isValid(now) && !this.#owner.isPaused && this.#takeover.isDone && !this.#delivery.isBehind;
+  }
+
+  /** Closes a stamp (closed-stamps.ts) that is at least `stamp`, and at least the present, and returns it. */
+  closeStamps(stamp: number, now: number): number {
+    const { store, copies } = this;
+    const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
+    return store.closed.close(Math.max(wanted, store.stampAt(now)), copies.table!.iteration, () =>
+      copies.servedSlots(),
+    );
+  }
+
+  /** Call it when `store.closed.notes` have changed. */
+  writeNotes(): void {
+    judgeDamage(this.store, this.copies, this.#ports.slices.now);
+    this.#journal?.onNotesChanged();
+  }
+
+  /** The lowest stamp of a publish that waits for its commit; infinity if none does. */
+  get oldestUncommittedStamp(): number {
+    return this.#delivery.oldestUncommittedStamp;
+  }
+
+  /** Whether this node holds the log up to `s`, in its journal too. If so, it may answer the publisher. */
+  isStored(slot: Slot, id: LogId, s: number): boolean {
+    if ((this.store.log(slot, id)?.end ?? 0) < s) return false;
+    this.#journal?.flush();
+    return true;
+  }
+
+  tick(now: number): void {
+    this.lease.tick(now);
+    this.#takeover.tick(now);
+    if (now >= this.#receiver.answerAt) this.#receiver.answerOverdueAsks(now);
+    this.#journal?.compaction.tick(now);
+    if (now >= this.#timeoutCheckAt) {
+      this.#timeoutCheckAt = now + TIMEOUT_CHECK_MS;
+      if (this.copies.updateZones(now)) this.#onHoldersChange({ isUrgent: true }, now);
+      this.#delivery.expire(now);
+      this.#delivery.hedge(now);
+    }
+    if (now >= this.#retentionAt) {
+      this.#retentionAt = now + RETENTION_INTERVAL_MS;
+      if (this.copies.refusesPublishes) this.#retention.onRefusingPublishes(now);
+      this.#retention.sweep(RETENTION_INTERVAL_MS, COST_PER_SHARE);
+      this.#eviction.tick();
+      this.store.tick(now);
+      this.#keyUpkeep.tick(now);
+      this.#formerSlots.tick(now);
+      this.#takeover.forgetAwaited(now);
+      forgetDamage(this.store, now);
+      this.#journal?.compaction.check(now);
+      this.#barrier?.check(this.copies.livePeers().length >= this.copies.requiredHolders);
+    }
+    if (now >= this.#syncAt) {
+      if (this.#syncAt > 0) this.#sync(now);
+      this.#syncAt = now + this.store.options.syncIntervalMs * (0.5 + this.#ports.random.next());
+    }
+  }
+
+  #sync(now: number): void {
+    this.copies.expireExtraCopies(now);
+    this.#syncSlots.start((slot) => {
+      this.#sender.sync(slot, now);
+      this.#retention.forgetLogs(slot, now);
+    });
+    this.copies.removeFormerMembers(this.store.slots);
+  }
+
+  nextWakeAt(): number {
+    const timeoutCheckAt = this.#delivery.hasWaitingPublishes ? this.#timeoutCheckAt : Number.POSITIVE_INFINITY;
+    const journalAt = this.#journal?.compaction.nextWakeAt() ?? Number.POSITIVE_INFINITY;
+    const takeoverAt = Math.min(this.#takeover.nextWakeAt(), this.#receiver.answerAt, this.lease.renewAt);
+    return Math.min(timeoutCheckAt, journalAt, takeoverAt, this.#sender.nextWakeAt(), this.#retentionAt, this.#syncAt);
+  }
+
+  needsFlush(now: number): boolean {
+    if (this.#failure !== null || this.#hasReceived || this.#takeover.hasWork) return true;
+    return this.#delivery.hasWork || this.#sender.nextWakeAt() <= now || (this.#journal?.hasWork ?? false);
+  }
+
+  /** Call it at the end of each turn in which any of the above was called. */
+  flush(now: number): void {
+    if (this.#failure !== null) throw this.#failure;
+    this.#appendsSinceFlush = 0;
+    this.#hasReceived = false;
+    this.lease.update(now);
+    this.#journal?.flush();
+    this.#barrier?.release();
+    this.#takeover.flush(now);
+    this.#sender.flush(now);
+    if (this.#delivery.hasWork) this.#delivery.advance(now);
+    this.#retention.trim(now);
+    this.limitChanges.makeRoom();
+    this.#eviction.keepUp();
+    // the roster has to see the user before a short visit ends, or the user would only seem to be missing
+    for (const { channel, user } of this.#owner.takeBound()) this.#ports.presenceOf(channel, user, now, now);
+  }
+
+  /** All but former slots, which hear of no deletions, as journal records for `restore`. The caller may read them over several turns. */
+  backup(): Iterable<Uint8Array> {
+    return copyStore(this.store, (slot) => !this.copies.hasHandedOver(slot));
+  }
+
+  /** Publishes that this node has committed as an owner. */
+  get committed(): number {
+    return this.#delivery.counters.committed;
+  }
+
+  stats() {
+    return {
+      ...this.store.sizes,
+      ...this.#delivery.counters,
+      underReplicated: this.#sender.unconfirmed(),
+      twoOwners: this.#receiver.twoOwners,
+    };
+  }
+}

@@ -1,0 +1,288 @@
+/**
+ * Keeps the journal within its budget, by writing snapshots of one shard after the other (journal-layout.ts). Each snapshot is paid
+ * for by new records, so the work is spread evenly, and the disk needs room for only one snapshot beside what it replaces.
+ */
+import type { Slices } from '../../runtime/slices.js';
+import type { JournalPort } from '../ports.js';
+import { COPY_STEP_BYTES, COPY_STEP_COST, copyStore } from '../replication/slot-copy.js';
+import type { ChannelStore } from '../storage/store.js';
+import { type JournalFile, newestSnapshots, SHARDS, shardOf } from './journal-layout.js';
+
+/** The journal never needs more than this many times the memory for history. */
+export const DISK_BUDGET_FACTOR = 2.5;
+/** Of that, this share of the history is set aside for snapshots on a full disk. It is room for two of the usual size. */
+export const RESERVE_SHARE = 2 / SHARDS;
+
+/**
+ * All shards get a snapshot before the log files grow to this share of the memory. More would save writes, but a start has to
+ * read half of the log files, and that takes longer than reading snapshots.
+ */
+const LOGS_SHARE_MAX = 1 / 3;
+/** In all snapshots together, the ids of removed messages take at most this share of the memory. */
+const IDS_SHARE = 1 / 16;
+const ID_BYTES = 8;
+/** If the journal might grow beyond these shares of its budget, snapshots come early, or even block the node until they are on disk. */
+const EARLY_SHARE = 0.88;
+const BLOCKING_SHARE = 0.96;
+/** Even then a snapshot waits until this share of the budget has been written, in case the snapshots alone nearly fill it. */
+const EARLY_STEP_SHARE = 1 / 640;
+/** A snapshot that is late is written in the turns of new records: this many bytes for each of theirs. */
+const LATE_BYTES_PER_BYTE = 16;
+/** Otherwise it rests for this long after this many steps, which keeps it below 50 MB/s. The disk also has new entries to write. */
+const REST_MS = 10;
+const STEPS_AT_ONCE = 16;
+/** After a snapshot has failed, the next one waits this long. */
+const RETRY_MS = 10_000;
+/** Deleted messages begin to leave the files at most this long after the last time. */
+const DELETED_KEPT_MS = 10 * 60_000;
+/** Files that are too large are replaced at most this often, because snapshots may take more than the history in memory. */
+const SHRINK_INTERVAL_MS = 60_000;
+/** Even empty snapshots take a block each. */
+const FREE_BYTES_MIN = 128 * 1024;
+/** Each start adds a file. Above this number, snapshots replace them. */
+const FILES_MAX = 4 * SHARDS;
+
+const NEVER = Number.POSITIVE_INFINITY;
+
+export class Compaction {
+  readonly #store: ChannelStore;
+  readonly #port: JournalPort;
+  readonly #slices: Pick<Slices, 'now'>;
+  readonly #flushLog: () => void;
+  readonly #continueInSlices: () => void;
+  /** Yields what the snapshot still lacks; null if none is being written. */
+  #snapshot: Generator<Uint8Array> | null = null;
+  /** Bytes of new records for which no snapshot has been begun yet. */
+  #debt = 0;
+  /** The debt at which `onWritten` next checks whether a snapshot is due. */
+  #checkAtDebt = 0;
+  /** `ChannelStore.addedBytes` at the last record. */
+  #addedBytes = 0;
+  /** All files with lower numbers are to be replaced as soon as possible. */
+  #replaceBelow = 0;
+  #wakeAt = NEVER;
+  #retryAt = 0;
+  #shrinkAt = 0;
+  #hasStartedFull = false;
+  /** When all files were last to be replaced, and `Deletions.discarded` at that time. */
+  #replacedAt = 0;
+  #discarded = 0;
+
+  /** `flushLog` writes the records that wait, which must come before a snapshot that includes them. */
+  constructor(store: ChannelStore, port: JournalPort, slices: Slices, flushLog: () => void) {
+    this.#store = store;
+    this.#port = port;
+    this.#slices = slices;
+    this.#flushLog = flushLog;
+    this.#continueInSlices = slices.job(() => this.#writeSome());
+  }
+
+  nextWakeAt(): number {
+    return this.#wakeAt;
+  }
+
+  onRestored(isDamaged: boolean, now: number): void {
+    const { files } = this.#port;
+    const newest = Math.max(...newestSnapshots(files));
+    this.#debt = bytesOf(files.filter(({ kind, number }) => kind === 'log' && number > newest));
+    this.#addedBytes = this.#store.addedBytes;
+    this.#hasStartedFull = this.#lacksRoom;
+    // the first record may come before the first snapshot
+    this.#useReserve();
+    const hasDeleted = this.#store.deletions.discarded > 0;
+    if (isDamaged || hasDeleted || files.some(({ kind }) => kind === 'import')) return this.#replaceAll(now);
+    this.#replacedAt = now;
+    // the records that snapshots have replaced were not read, and may contain deleted messages
+    if (files.some(({ kind, number }) => kind === 'log' && number < newest)) this.#discarded = -1;
+  }
+
+  /** For text that may have been deleted minutes ago, on other nodes. */
+  eraseSoon(): void {
+    this.#replacedAt = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Call it about once a second. */
+  check(now: number): void {
+    const hasDeleted = this.#store.deletions.discarded > this.#discarded && now - this.#replacedAt >= DELETED_KEPT_MS;
+    if (hasDeleted || (!this.#isReplacing && this.#mustShrink(now))) this.#replaceAll(now);
+    this.#wakeAt = Math.min(this.#wakeAt, now);
+  }
+
+  /** Without new records nothing else would delete what has expired, or what exceeds a smaller memory. */
+  #mustShrink(now: number): boolean {
+    const { files, freeBytes } = this.#port;
+    if (files.length > FILES_MAX) return true;
+    const limit = Math.min(this.#budget, (bytesOf(files) + freeBytes) * EARLY_SHARE);
+    if (now < this.#shrinkAt || !this.#hasWaste || this.#peakOf(files) <= limit) return false;
+    this.#shrinkAt = now + SHRINK_INTERVAL_MS;
+    return true;
+  }
+
+  #replaceAll(now: number): void {
+    this.#flushLog();
+    this.#replacedAt = now;
+    this.#discarded = this.#store.deletions.discarded;
+    this.#replaceBelow = this.#port.lastNumber + 1;
+    this.#wakeAt = now;
+  }
+
+  get #isReplacing(): boolean {
+    return Math.min(...newestSnapshots(this.#port.files)) < this.#replaceBelow;
+  }
+
+  tick(now: number): void {
+    if (now < this.#wakeAt) return;
+    this.#wakeAt = NEVER;
+    if (this.#snapshot !== null) return this.#continueInSlices();
+    if (now < this.#retryAt || !this.#isDue()) return;
+    if (this.#port.isSavingSnapshot) this.#wakeAt = now + REST_MS;
+    else if (this.#begin()) this.#continueInSlices();
+  }
+
+  /** A record has been appended to the log file. */
+  onWritten(bytes: number): void {
+    // a new channel takes few bytes on disk, but long to restore
+    const added = Math.max(bytes, this.#store.addedBytes - this.#addedBytes);
+    this.#addedBytes = this.#store.addedBytes;
+    this.#debt += added;
+    if (this.#debt < this.#checkAtDebt) return;
+    const step = Math.min(this.#stepBytes, this.#budget * EARLY_STEP_SHARE);
+    if (this.#debt < step) this.#checkAtDebt = step;
+    else this.#keepUp(added);
+  }
+
+  #keepUp(added: number): void {
+    const { now } = this.#slices;
+    if (now >= this.#retryAt) {
+      const peak = this.#peakOf(this.#port.files.filter(({ kind }) => kind !== 'import'));
+      if (peak > this.#budget * BLOCKING_SHARE) this.#saveOneNow();
+      for (let i = 0; i < SHARDS && this.#mustMakeRoom && now >= this.#retryAt; i++) this.#saveOneNow();
+    }
+    if (!this.#isEarly && this.#debt < this.#stepBytes) {
+      // no check is needed until the journal has grown noticeably
+      this.#checkAtDebt = this.#debt + Math.min(this.#stepBytes, this.#usableBytes * EARLY_STEP_SHARE) / 4;
+    } else if (this.#snapshot === null) this.#wakeAt = Math.min(this.#wakeAt, now);
+    else this.#write(added * LATE_BYTES_PER_BYTE);
+  }
+
+  /** Blocks until the present snapshot, or a new one, is on the disk. */
+  #saveOneNow(): void {
+    if (this.#snapshot === null && !this.#port.isSavingSnapshot && !this.#begin()) return;
+    this.#write(NEVER);
+    this.#port.saveSnapshotNow();
+  }
+
+  // when a snapshot is due
+
+  get #budget(): number {
+    return this.#store.options.historyBytesPerNode * (DISK_BUDGET_FACTOR - RESERVE_SHARE);
+  }
+
+  /** The budget, or less if the disk is too small for it. */
+  get #usableBytes(): number {
+    return Math.min(this.#budget, bytesOf(this.#port.files) + this.#port.freeBytes);
+  }
+
+  /** The bytes of new records that pay for one snapshot. */
+  get #stepBytes(): number {
+    const { journalBytesMin, journalGrowth, historyBytesPerNode } = this.#store.options;
+    const logBytes = Math.max(journalBytesMin, this.#store.bytes * (journalGrowth - 1));
+    return Math.min(logBytes, historyBytesPerNode * LOGS_SHARE_MAX) / SHARDS;
+  }
+
+  /**
+   * The most that these files would take, if all shards got a snapshot now. A new snapshot lies beside the old one for a moment, and
+   * all of them together cannot have grown by more than the other files contain.
+   */
+  #peakOf(files: readonly JournalFile[]): number {
+    const snapshots = files.filter(({ kind }) => kind === 'snapshot');
+    const largest = Math.max(0, ...snapshots.map(({ bytes }) => bytes));
+    const total = bytesOf(files);
+    return total + Math.min(this.#store.bytes, largest + total - bytesOf(snapshots));
+  }
+
+  /** The room that snapshots take before they free any. Nothing can be deleted until every shard has one. */
+  get #neededBytes(): number {
+    const { files } = this.#port;
+    const shards = Math.max(1, newestSnapshots(files).filter((number) => number === 0).length);
+    return (Math.min(this.#store.bytes, bytesOf(files)) * shards) / SHARDS;
+  }
+
+  /** New records are about to take that room. */
+  get #lacksRoom(): boolean {
+    return this.#port.freeBytes < this.#neededBytes + Math.max(this.#store.bytes / SHARDS, FREE_BYTES_MIN);
+  }
+
+  /** The first round of snapshots frees little, but later there would be no room for it. */
+  get #mustMakeRoom(): boolean {
+    return this.#lacksRoom && (this.#hasWaste || newestSnapshots(this.#port.files).includes(0));
+  }
+
+  /** A node whose history outgrows its disk must stop with its reserve, so that it can start with less memory for history. */
+  #useReserve(): void {
+    if (this.#hasStartedFull && this.#lacksRoom && this.#hasWaste) this.#port.releaseReserve();
+  }
+
+  /** Snapshots of all shards would free more than the reserve. */
+  get #hasWaste(): boolean {
+    return this.#store.bytes < bytesOf(this.#port.files) * (1 - RESERVE_SHARE);
+  }
+
+  get #isEarly(): boolean {
+    const usable = this.#usableBytes;
+    return this.#debt >= usable * EARLY_STEP_SHARE && this.#peakOf(this.#port.files) > usable * EARLY_SHARE;
+  }
+
+  #isDue(): boolean {
+    return this.#isReplacing || this.#debt >= this.#stepBytes || this.#isEarly;
+  }
+
+  // writing a snapshot
+
+  /** Begins with the shard whose snapshot is oldest. Returns false if snapshots would only use up the room that new records need. */
+  #begin(): boolean {
+    this.#useReserve();
+    if (this.#port.freeBytes < this.#neededBytes) return this.#giveUp();
+    const snapshots = newestSnapshots(this.#port.files);
+    const shard = snapshots.indexOf(Math.min(...snapshots));
+    this.#flushLog();
+    if (!this.#port.beginSnapshot(shard)) return this.#giveUp();
+    const idsMax = Math.floor((this.#store.options.historyBytesPerNode * IDS_SHARE) / SHARDS / ID_BYTES);
+    this.#snapshot = copyStore(this.#store, (slot) => shardOf(slot.number) === shard, idsMax);
+    // after a long delay, one round of snapshots is enough to catch up
+    this.#debt = Math.max(0, Math.min(this.#debt, SHARDS * this.#stepBytes) - this.#stepBytes);
+    this.#checkAtDebt = 0;
+    return true;
+  }
+
+  *#writeSome(): Generator<number, void> {
+    for (let i = 0; i < STEPS_AT_ONCE && this.#snapshot !== null; i++) {
+      this.#write(COPY_STEP_BYTES);
+      yield COPY_STEP_COST;
+    }
+    this.#wakeAt = this.#slices.now + REST_MS;
+  }
+
+  /** Adds about this many bytes to the snapshot, and ends it if that is all. */
+  #write(bytes: number): void {
+    for (let left = bytes; left > 0 && this.#snapshot !== null; ) {
+      const step = this.#snapshot.next();
+      if (step.done === true) {
+        this.#snapshot = null;
+        if (!this.#port.endSnapshot()) this.#giveUp();
+      } else if (this.#port.addToSnapshot(step.value)) left -= step.value.length;
+      else this.#giveUp();
+    }
+  }
+
+  #giveUp(): false {
+    this.#snapshot?.return(undefined);
+    this.#snapshot = null;
+    this.#retryAt = this.#slices.now + RETRY_MS;
+    return false;
+  }
+}
+
+function bytesOf(files: readonly JournalFile[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+}

@@ -1,0 +1,39 @@
+/**
+ * A node whose journal was damaged cannot know which entries it has lost. Normally other nodes send them again. If too few of those
+ * are left, all readers from before the damage get a gap. Both facts are notes (closed-stamps.ts), so they reach disk and other owners.
+ */
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { Copies } from '../replication/copies.js';
+import type { ChannelStore } from '../storage/store.js';
+
+/** Followed by a node: it has found its journal damaged at this stamp. */
+const DAMAGED = 'damaged ';
+/** Acknowledged entries up to this stamp may be lost. */
+const LOST = 'lost';
+/** After this time the other nodes have repaired a damaged one. */
+const REPAIRED_MS = 60_000;
+
+export function noteDamage(store: ChannelStore, { self }: Copies, now: number): void {
+  store.closed.mergeNotes([[DAMAGED + self.id, store.closed.take(store.stampAt(now))]]);
+}
+
+/** Notes a loss if the damaged nodes and those that are away may have had all copies of an acknowledged entry. */
+export function judgeDamage(store: ChannelStore, copies: Copies, now: number): void {
+  const since = store.stampAt(now) - REPAIRED_MS * STAMPS_PER_MS;
+  const damaged = [...store.closed.notes].filter(([name, stamp]) => name.startsWith(DAMAGED) && stamp > since);
+  if (damaged.length === 0 || !copies.isMember) return;
+  const lacking = new Set([...damaged.map(([name]) => name.slice(DAMAGED.length)), ...copies.away]);
+  const isAlone = !copies.hasOtherMembers && ![...copies.peers].some(({ isUp }) => isUp);
+  const holders = isAlone || store.options.copies === 1 ? 1 : Math.max(2, store.options.acks);
+  if (lacking.size >= holders) store.closed.mergeNotes([[LOST, Math.max(...damaged.map(([, stamp]) => stamp))]]);
+}
+
+/** Forgets a loss once all entries from before it would have expired anyway. */
+export function forgetDamage(store: ChannelStore, now: number): void {
+  if (lostUpTo(store) < store.stampAt(now - store.limits.longestAgeMs)) store.closed.notes.delete(LOST);
+}
+
+/** Acknowledged entries up to this stamp may be lost; 0 if none are. */
+export function lostUpTo({ closed }: ChannelStore): number {
+  return closed.notes.get(LOST) ?? 0;
+}

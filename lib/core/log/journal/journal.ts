@@ -1,0 +1,71 @@
+/**
+ * Writes everything that this node holds to a journal on disk: each entry before it is confirmed, delivered or acknowledged.
+ * The records are the bytes that nodes push to each other, so after a restart `Receiver` reads them like messages from a peer.
+ */
+import { Pieces } from '../../runtime/memory/pieces.js';
+import type { ChannelsPorts, JournalPort } from '../ports.js';
+import { SyncBarrier } from '../replication/sync-barrier.js';
+import type { SlotLog } from '../storage/log.js';
+import type { ChannelStore } from '../storage/store.js';
+import { Compaction } from './compaction.js';
+
+/** With less free space, notes wait for their next change or a snapshot. They must not stop a node that starts on a full disk. */
+const NOTES_ROOM_BYTES = 256 * 1024;
+
+export class Journal {
+  readonly compaction: Compaction;
+  /** Null unless each entry has to wait for an fsync. */
+  readonly barrier: SyncBarrier | null;
+  readonly #store: ChannelStore;
+  readonly #port: JournalPort;
+  readonly #pieces = new Pieces();
+  #failure: Error | null = null;
+
+  constructor(store: ChannelStore, port: JournalPort, { slices, send }: Pick<ChannelsPorts, 'slices' | 'send'>) {
+    this.#store = store;
+    this.#port = port;
+    this.compaction = new Compaction(store, port, slices, () => this.#write());
+    this.barrier = store.options.fsync === 'always' ? new SyncBarrier(() => this.flush(), port, send) : null;
+  }
+
+  get hasWork(): boolean {
+    return this.#pieces.length > 0 || this.#failure !== null || this.barrier?.hasWork === true;
+  }
+
+  /** This process has begun a log. Records its writer first, or its entries could not be read back. */
+  onLogBegun(log: SlotLog): void {
+    this.#pieces.addRun({ slot: log.slot.number, log: log.id, from: 1, upto: 0, count: 0, writer: log.writer });
+  }
+
+  onAppended(address: number): void {
+    this.#pieces.addEntry(this.#store.entries, address);
+  }
+
+  onNotesChanged(): void {
+    if (this.#port.freeBytes >= NOTES_ROOM_BYTES) this.#pieces.addNotes(this.#store.closed.notes);
+  }
+
+  onReceived(pushed: Uint8Array): void {
+    this.#pieces.addBytes(Buffer.from(pushed.buffer, pushed.byteOffset, pushed.byteLength), 0, pushed.byteLength);
+  }
+
+  /** @throws JournalError if writing fails; then nothing that this turn or a later one produces may leave the node */
+  flush(): void {
+    const bytes = this.#write();
+    if (bytes > 0) this.compaction.onWritten(bytes);
+  }
+
+  /** Returns the number of bytes. */
+  #write(): number {
+    if (this.#failure !== null) throw this.#failure;
+    if (this.#pieces.length === 0) return 0;
+    const record = this.#pieces.take();
+    try {
+      this.#port.append(record);
+    } catch (error) {
+      this.#failure = error as Error;
+      throw error;
+    }
+    return record.length;
+  }
+}

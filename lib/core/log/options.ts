@@ -1,0 +1,126 @@
+/**
+ * Options of the channels, with their defaults. All times are in ms of the node's own monotonic clock, except for the age of
+ * messages, which is measured in the cluster's time (../clock.ts).
+ */
+import { TIMEOUTS } from '../../base/timeouts.js';
+import { matches } from '../../wire/wildcards.js';
+
+export interface HistoryLimits {
+  readonly messages: number;
+  readonly bytes: number;
+  readonly ageMs: number;
+}
+
+/** Settings of all channels whose name matches the pattern. */
+export interface ChannelRule {
+  readonly pattern: string;
+  readonly history: HistoryLimits;
+  /** Clients may ask who reads the channel. */
+  readonly hasPresence: boolean;
+}
+
+export interface KeyLimits {
+  readonly pattern: string;
+  /** How many keys may have a value. */
+  readonly keys: number;
+  /** A key is removed this many ms after it was last set. By default it stays. */
+  readonly keyAge?: number;
+}
+
+export interface ChannelsOptions {
+  /** Number of slots in the table. */
+  readonly slots: number;
+  /** Nodes that hold a slot, its owner included. */
+  readonly copies: number;
+  /** Nodes that must hold an entry, the owner included, before it is acknowledged and delivered. */
+  readonly acks: number;
+  /** Whether to accept publishes while fewer than `acks` nodes are live. auto: only in clusters of at most two members. */
+  readonly whenShort: 'accept' | 'refuse' | 'auto';
+  readonly history: HistoryLimits;
+  /** The first rule whose pattern matches a channel applies to it. Other channels use `history`. */
+  readonly rules: readonly ChannelRule[];
+  /** The first limit whose pattern matches a channel applies to it. Only the owner checks it, so nodes may have different ones. */
+  readonly keyLimits: readonly KeyLimits[];
+  /** While a node that has failed may return, a removed key is remembered for up to this long. */
+  readonly removedKeyTtlMs: number;
+  /** A node gives up a slot that it has not been a holder of for this long, because it hears of no deletions. */
+  readonly formerHolderMs: number;
+  /** Memory for all channels that this node holds. When it is full, the oldest messages are removed. */
+  readonly historyBytesPerNode: number;
+  /** The highest rate at which a joining node gets older entries. Each live node sends an equal part. */
+  readonly fillBytesPerSecond: number;
+  /**
+   * While history is far below its memory, the journal grows to this many times its size, with at least `journalBytesMin` of log
+   * files. Higher values lead to longer files, lower ones to more snapshots (compaction.ts).
+   */
+  readonly journalGrowth: number;
+  readonly journalBytesMin: number;
+  /** `always`: a node holds an entry only once it is on the disk itself (sync-barrier.ts). */
+  readonly fsync: 'second' | 'always';
+  /** A node may act as an owner for this long after enough others have answered it (lease.ts). It follows from the membership's timing. */
+  readonly leaseMs: number;
+  /** A new owner waits this long before it asks other nodes what they hold, because the table may change back. */
+  readonly takeoverDelayMs: number;
+  /** A new owner serves the slot after this long even if some nodes did not answer. takeover.ts explains why that is safe. */
+  readonly takeoverTimeoutMs: number;
+  /**
+   * An entry goes at once to as many copies as its commit needs. The others get it within this time, in batches:
+   * otherwise each message would wake every copy, and each confirmation would wake the owner. Higher values save CPU time.
+   * With lower ones, all copies have the entry sooner, and it is committed sooner if the first does not answer. 0: no delay.
+   */
+  readonly deferMs: number;
+  /** An entry that is not committed after this long is also sent to another node, if the slot's copies cannot confirm it. */
+  readonly hedgeMs: number;
+  /** A publisher waits at most this long for its answer. */
+  readonly ackTimeoutMs: number;
+  /** Nodes compare what they hold at this interval, varied by up to 50 % at random. */
+  readonly syncIntervalMs: number;
+  /** How long a slot is also copied to a non-holder that asked for it, acts as owner, or replaces a slow copy. */
+  readonly extraCopyMs: number;
+  /** A publisher session is remembered this long after its last message. */
+  readonly publisherTtlMs: number;
+  /** An id that an app chose for its message is remembered this long, and at least while the message is in history. */
+  readonly idTtlMs: number;
+  /** If a reader's position names a log that this node lacks, it searches at least this long before it reports a gap. */
+  readonly lostLogSearchMs: number;
+  /** An empty channel or log is remembered this long. */
+  readonly emptyChannelTtlMs: number;
+}
+
+export const CHANNELS_DEFAULTS: ChannelsOptions = {
+  slots: 16_384,
+  copies: 3,
+  acks: 2,
+  whenShort: 'auto',
+  history: { messages: 1_000, bytes: 1024 * 1024, ageMs: 3_600_000 },
+  rules: [],
+  keyLimits: [{ pattern: '*', keys: 10_000 }],
+  removedKeyTtlMs: 7 * 24 * 3_600_000,
+  formerHolderMs: 5 * 60_000,
+  historyBytesPerNode: 256 * 1024 * 1024,
+  fillBytesPerSecond: 16 * 1024 * 1024,
+  journalGrowth: 3,
+  journalBytesMin: 64 * 1024 * 1024,
+  fsync: 'second',
+  leaseMs: 2_250,
+  takeoverDelayMs: 50,
+  takeoverTimeoutMs: 800,
+  deferMs: 20,
+  hedgeMs: 150,
+  ackTimeoutMs: TIMEOUTS.commitMs,
+  syncIntervalMs: 10_000,
+  extraCopyMs: 10_000,
+  publisherTtlMs: TIMEOUTS.publisherTtlMs,
+  idTtlMs: TIMEOUTS.idTtlMs,
+  lostLogSearchMs: 10_000,
+  emptyChannelTtlMs: 24 * 3_600_000,
+};
+
+export function ruleOf({ rules, history }: ChannelsOptions, channel: string): ChannelRule {
+  return rules.find(({ pattern }) => matches(pattern, channel)) ?? { pattern: '*', history, hasPresence: true };
+}
+
+/** How long any channel keeps a message, at most. */
+export function longestAgeMs({ history, rules }: ChannelsOptions): number {
+  return Math.max(history.ageMs, ...rules.map((rule) => rule.history.ageMs));
+}

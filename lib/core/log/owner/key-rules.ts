@@ -1,0 +1,97 @@
+/** Decides at the owner whether a message may set a key, or edit or delete another message. */
+
+import { GROUP_PREFIX } from '../../../wire/client/groups.js';
+import { ANONYMOUS, type AppendResult, type Entry, idToDelete } from '../../../wire/entry/entry.js';
+import { lengthOf } from '../../../wire/entry/entry-head.js';
+import { refusal } from '../append.js';
+import type { Channel } from '../storage/channel.js';
+import { findMessage, idEditedBy } from '../storage/edits.js';
+import { growthOf, isShown } from '../storage/keys/keys.js';
+import { entryOfValue } from '../storage/keys/values.js';
+import type { ChannelStore } from '../storage/store.js';
+
+export const KEY_EXISTS = refusal('exists');
+const MAY_BE_BEATEN = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
+const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
+const SHARE_USED = refusal(
+  'keys-full',
+  'the memory for keys is nearly full, and this user may take no more of it; remove or shrink some, or raise --history-memory',
+);
+const NEEDS_USER = refusal(
+  'bad-request',
+  "`while: 'connected'` needs a user: a client must log in, and an app names one with `as`",
+);
+const NOT_OWN = refusal('forbidden', 'only its sender may edit a message; an app names the sender with `as`');
+const NO_MESSAGE = refusal('not-found', 'the history of the channel has no message with the id in `replaces`');
+const WAS_DELETED = refusal('deleted', 'the message to edit was deleted');
+const NOT_EDITABLE = refusal('bad-request', 'a message with a key is not edited; set the key again');
+
+/** Null if the message may be stored. */
+export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): AppendResult | null {
+  if (entry.while !== undefined && (entry.user === '' || entry.user === ANONYMOUS)) return NEEDS_USER;
+  const { keys } = store;
+  const ofChannel = keys.of(entry.channel);
+  const hasValue = isShown(ofChannel?.newestOf(key));
+  if (entry.ifAbsent && hasValue && !isValue(store, entry)) return KEY_EXISTS;
+  // a group that could not store its position would stop, although its workers may be the ones that remove keys
+  if (entry.data === 'null' || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
+  const limit = keys.limitsOf(entry.channel).keys;
+  if (!hasValue && (ofChannel?.count ?? 0) >= limit)
+    return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
+  const growth = growthOf(ofChannel, key, lengthOf(entry));
+  if (growth <= 0 || keys.budget.admits(entry.user, growth)) return null;
+  return entry.user === '' ? MEMORY_FULL : SHARE_USED;
+}
+
+/**
+ * For the repeat of a publish with `ifAbsent` that retention has removed; null if it is confirmed. In a channel that has had several
+ * owners, another claim may have beaten it, so while its key has another value it is confirmed only if it is known to have won.
+ * `isRetry`: the same call has tried it before.
+ */
+export function refusalOfRemovedClaim(
+  store: ChannelStore,
+  channel: Channel,
+  claim: Entry,
+  isRetry: boolean,
+): AppendResult | null {
+  if (channel.parts.length === 1 || store.deduplicator.isKnownWinner(channel, claim)) return null;
+  if (isValue(store, claim)) return null;
+  if (isRetry) return MAY_BE_BEATEN;
+  // an app may repeat an id long after it got the key and removed it again
+  return isShown(store.keys.of(channel.name)?.newestOf(claim.key!)) ? KEY_EXISTS : null;
+}
+
+/** Whether an earlier attempt of this claim is the newest entry of its key. */
+function isValue(store: ChannelStore, claim: Entry): boolean {
+  const keys = store.keys.of(claim.channel);
+  const newest = keys?.newestOf(claim.key!);
+  const value = newest && entryOfValue(store, keys!, newest);
+  return value?.deletedAs === claim.id && value.isOfUser(claim.user);
+}
+
+/** Null if the message may be stored. `id`: of the message to edit. */
+export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, user }: Entry): AppendResult | null {
+  // all anonymous clients count as one user
+  if (user === ANONYMOUS) return NOT_OWN;
+  const channel = store.channel(name);
+  if (channel === undefined) return NO_MESSAGE;
+  const address = findMessage(store, channel, id, user);
+  if (address === undefined) {
+    if (findMessage(store, channel, id) !== undefined) return NOT_OWN;
+    const edited = idEditedBy(store, channel, id) ?? id;
+    return edited === id ? NO_MESSAGE : refusal('not-found', `this is the id of an edit; edit its message, ${edited}`);
+  }
+  const message = store.entryAt(channel, address);
+  if (message.isErased) return WAS_DELETED;
+  return message.tagged?.key === undefined ? null : NOT_EDITABLE;
+}
+
+/** Null if the deletion may be stored. */
+export function refusalOfDeletion(store: ChannelStore, deletion: Entry): AppendResult | null {
+  const channel = store.channel(deletion.channel);
+  const id = idToDelete(deletion);
+  if (!channel?.hasEdits || typeof id !== 'string' || findMessage(store, channel, id) !== undefined) return null;
+  const edited = idEditedBy(store, channel, id);
+  if (edited === undefined || edited === id) return null;
+  return refusal('bad-request', `this is the id of an edit; delete its message, ${edited}, or edit that again`);
+}

@@ -1,0 +1,233 @@
+/**
+ * Periodic work on keys. The owner makes bound keys follow their users, removes keys that have expired, and publishes a value again
+ * if readers may disagree on it. Every node forgets old removals, and warns before keys are refused.
+ */
+
+import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
+import { newEntry, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import { laterVersion, stampOfVersion, versionAfter } from '../../../wire/entry/entry-head.js';
+import { COST } from '../../runtime/slices.js';
+import type { ChannelsPorts } from '../ports.js';
+import type { Copies } from '../replication/copies.js';
+import type { Lease } from '../replication/lease.js';
+import { newestEdit } from '../storage/edits.js';
+import { claimedValueOf } from '../storage/keys/claims.js';
+import type { Dispute } from '../storage/keys/key-store.js';
+import type { Keys, Newest } from '../storage/keys/keys.js';
+import { entryOfValue, findValues } from '../storage/keys/values.js';
+import type { ChannelStore } from '../storage/store.js';
+import type { Owner } from './owner.js';
+
+/** A value this young is not removed for its user, because the owner may not have heard yet that the user has joined. */
+const BOUND_GRACE_MS = 1_000;
+/** A user who is missing after the cluster has been whole for this long was not kept away by a fault. */
+const USERS_RETURN_MS = 30_000;
+/** A hidden value is removed after this time even if the cluster is not whole. */
+const HIDDEN_MS_MAX = 3_600_000;
+/** A dispute is settled when the entries that came with its cause have surely arrived too. */
+const DISPUTE_WAIT_MS = 1_000;
+const WARNING_INTERVAL_MS = 10 * 60_000;
+const REMOVALS_FORGOTTEN =
+  'removals fill their eighth of --history-memory while several nodes are away, so keys that only those nodes have may come back with them; bring them back soon, or raise it';
+
+type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
+
+export interface UpkeepPorts
+  extends Pick<
+    ChannelsPorts,
+    'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'wasTroubledWithin' | 'warn'
+  > {
+  readonly lease: Pick<Lease, 'isValid'>;
+  isReadable(channel: string): boolean;
+}
+
+export class KeyUpkeep {
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  readonly #owner: Owner;
+  readonly #ports: UpkeepPorts;
+  readonly #run: (budget: number) => void;
+  #warnAt = 0;
+  #lackedEntriesAt = Number.NEGATIVE_INFINITY;
+
+  constructor(store: ChannelStore, copies: Copies, owner: Owner, ports: UpkeepPorts) {
+    this.#store = store;
+    this.#copies = copies;
+    this.#owner = owner;
+    this.#ports = ports;
+    this.#run = ports.slices.job(() => this.#work());
+  }
+
+  /** Call it about once a second. */
+  tick(now: number): void {
+    const { wasUsed, oldestTombstone } = this.#store.keys;
+    if (!wasUsed && oldestTombstone === undefined) return;
+    this.#run(0);
+    this.#warnIfNearlyFull(now);
+    if (this.#store.keys.takeWasCrowded() && this.#copies.mayLackEntries) this.#ports.warn?.(REMOVALS_FORGOTTEN);
+  }
+
+  get #now(): number {
+    return this.#ports.slices.now;
+  }
+
+  *#work(): Generator<number, void> {
+    const { keys } = this.#store;
+    // absent nodes may have deleted a disputed value, and its repeat would come after that deletion
+    if (this.#copies.mayLackEntries) this.#lackedEntriesAt = this.#now;
+    // after a stall, no node may have had the time to settle a dispute
+    if (!this.#ports.lease.isValid(this.#now)) this.#lackedEntriesAt = this.#now;
+    for (const [name, dispute] of keys.disputes) {
+      const waitedMs = this.#now - Math.max(dispute.since, this.#lackedEntriesAt);
+      if (!this.#copies.table || waitedMs < DISPUTE_WAIT_MS) continue;
+      if (this.#ports.isReadable(dispute.channel)) this.#settle(name, dispute);
+      else if (waitedMs > this.#store.options.extraCopyMs) keys.disputes.delete(name);
+      yield COST.send;
+    }
+    for (const ofChannel of keys.withBound) {
+      for (const value of [...ofChannel.bound]) {
+        if (!this.#ports.isReadable(ofChannel.channel)) break;
+        yield this.#isNewest(ofChannel, value) && this.#followUser(ofChannel, value) ? COST.send : COST.check;
+      }
+    }
+    if (!this.#ports.isTimeKnown()) return;
+    for (const ofChannel of keys.withAge) yield* this.#removeExpired(ofChannel);
+    yield* this.#forgetTombstones();
+  }
+
+  #isNewest({ channel }: Keys, value: Newest): boolean {
+    return this.#store.keys.of(channel)?.newestOf(value.key) === value;
+  }
+
+  /** Publishes the right value or edit once more, with a higher version than any that readers have, so that all of them agree. */
+  #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
+    const store = this.#store;
+    const keys = store.keys.of(channel);
+    const newest = key === undefined ? undefined : keys?.newestOf(key);
+    if (newest?.isHidden) {
+      // the dispute waits until the value is shown again or removed, but all readers have to hide it meanwhile
+      if (newest.version < version) this.#repeat(keys!, newest, { hidden: true }, version);
+      return;
+    }
+    store.keys.disputes.delete(name);
+    if (key === undefined) {
+      const held = store.channel(channel);
+      const edit = held && newestEdit(store, held, user, replaces!);
+      if (edit !== undefined) this.#publish({ ...edit, kind: undefined });
+      return;
+    }
+    // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
+    const right = value ?? this.#heldValue(channel, key);
+    const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
+    const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
+    this.#publishAfter(laterVersion(version, newest?.version), { ...message, repeats });
+  }
+
+  #heldValue(channel: string, key: string): Entry | undefined {
+    const [found] = findValues(this.#store, channel, new Set([key]));
+    return (found?.ifAbsent ? claimedValueOf(this.#store, channel, key) : undefined) ?? found;
+  }
+
+  /**
+   * A user who has left takes the key along. One who is only missing may be behind a stall or a split, so the value is hidden, and
+   * shown again when the user is back. Returns whether it has published something.
+   */
+  #followUser(keys: Keys, value: Newest): boolean {
+    const { isHidden, boundTo, stamp } = value;
+    const graceEndsAt = this.#now - this.#ageOf(stamp) + BOUND_GRACE_MS;
+    const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
+    if (presence === 'unknown' || (presence === 'present' && !isHidden)) return false;
+    const isWhole =
+      this.#copies.isWholeFor(USERS_RETURN_MS, this.#now) && !this.#ports.wasTroubledWithin(USERS_RETURN_MS);
+    const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
+    if (presence === 'present') this.#repeat(keys, value, { hidden: false });
+    else if (presence === 'left' || isWhole || isOverdue) this.#remove(keys, value);
+    else if (isHidden) return false;
+    else this.#repeat(keys, value, { hidden: true });
+    return true;
+  }
+
+  #repeat(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }, after = value.version): void {
+    const entry = entryOfValue(this.#store, keys, value);
+    const { channel, user, data, tagged } = entry;
+    const repeats = tagged!.repeats ?? messageIdOf(entry);
+    this.#publishAfter(after, { channel, user, data, key: value.key, while: tagged!.while, repeats, hidden });
+  }
+
+  #remove({ channel }: Keys, value: Newest): void {
+    const { key, boundTo: user = '' } = value;
+    this.#publishAfter(value.version, { channel, user, key, data: 'null' });
+  }
+
+  #publishAfter(version: string, message: OwnMessage): void {
+    const change = message.hidden ? 'hide' : message.data === 'null' ? 'remove' : 'show';
+    this.#publish({ ...message, version: versionAfter(version, this.#ports.timeAt(this.#now), change) });
+  }
+
+  /** Nothing waits for the answer: if the publish fails, the next round or the next owner tries again. */
+  #publish(message: OwnMessage): void {
+    const stored = newEntry({ ...message, explicitId: this.#ports.random.name(8), publisher: '', seq: 0 });
+    // a hidden value stays in the stored bytes, but readers get `null`
+    const entry = message.hidden ? { ...stored, data: 'null' } : stored;
+    this.#owner.append({ entry, firstTriedAt: this.#now, done: () => undefined }, this.#now);
+  }
+
+  #ageOf(stamp: number): number {
+    return this.#ports.timeAt(this.#now) - stamp / STAMPS_PER_MS;
+  }
+
+  *#removeExpired(keys: Keys): Generator<number, void> {
+    yield COST.check;
+    const hasExpired = (version: string): boolean => {
+      const [ageMs, ownMs] = [this.#ageOf(stampOfVersion(version)), keys.limits.keyAge!];
+      return ageMs >= ownMs && ageMs >= this.#store.limits.keyAgeMsOf(keys.channel, ownMs);
+    };
+    const { oldestVersion, channel } = keys;
+    if (oldestVersion === null || !hasExpired(oldestVersion) || !this.#ports.isReadable(channel)) return;
+    keys.forgetOldestVersion();
+    for (const value of keys.newerThan('')) {
+      const { length, version } = value;
+      const isLast = !this.#ports.isReadable(channel) || (length > 0 && !hasExpired(version));
+      // an expired value counts too, because its removal may fail
+      if (length > 0 || isLast) keys.noteVersion(version);
+      if (isLast) return;
+      const isDue = length > 0 && this.#isNewest(keys, value);
+      if (isDue) this.#remove(keys, value);
+      yield isDue ? COST.send : COST.check;
+    }
+  }
+
+  /**
+   * A copy that has missed a removal learns of it from the census (census.ts). A tombstone only has to outrank values that this
+   * node has never seen, and there are none once the cluster has been whole for a while.
+   */
+  *#forgetTombstones(): Generator<number, void> {
+    const { keys, options } = this.#store;
+    const shortMs = 2 * options.formerHolderMs;
+    const isWhole = this.#copies.isWholeFor(shortMs, this.#now);
+    const keptMs = Math.min(options.removedKeyTtlMs, isWhole ? shortMs : Number.POSITIVE_INFINITY);
+    for (let oldest = keys.oldestTombstone; oldest !== undefined; oldest = keys.oldestTombstone) {
+      if (this.#ageOf(keys.read(oldest).stamp) < keptMs) return;
+      keys.forget(oldest);
+      yield COST.check;
+    }
+  }
+
+  #warnIfNearlyFull(now: number): void {
+    if (now < this.#warnAt) return;
+    const { keys } = this.#store;
+    const [fullest] = keys.nearlyFull;
+    const remedy = 'remove keys, let them expire with keyAge in --channels, or raise';
+    const percent = Math.round((100 * keys.reservedBytes) / keys.reservedBytesMax);
+    if (keys.isNearlyFull)
+      this.#ports.warn?.(
+        `keys take ${percent} % of their memory, which is half of --history-memory, and new ones are refused with keys-full: from 75 % those of the heaviest users, and at 100 % all; ${remedy} it`,
+      );
+    else if (fullest !== undefined)
+      this.#ports.warn?.(
+        `the channel ${JSON.stringify(fullest.channel)} has ${fullest.count} of its ${fullest.limits.keys} keys, and beyond that new ones are refused with keys-full; ${remedy} --keys`,
+      );
+    else return;
+    this.#warnAt = now + WARNING_INTERVAL_MS;
+  }
+}

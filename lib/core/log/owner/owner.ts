@@ -1,0 +1,311 @@
+/**
+ * Accepts publishes to the slots that this node owns. It appends each message to the log of this process, unless the channel
+ * already has it. Of a publisher's numbered messages (`seq` > 0), n is accepted only after n − 1 (R4 in docs/design/channels.md).
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { remember } from '../../../base/remember.js';
+import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
+import { S_MAX, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { LogId, Slot } from '../../../wire/ids.js';
+import { isEnd } from '../../../wire/message-kind.js';
+import { newLogName } from '../../../wire/position/log-name.js';
+import { formatPosition } from '../../../wire/position/position.js';
+import { QueueShares } from '../../runtime/memory/fair-shares.js';
+import type { Random } from '../../runtime/random.js';
+import { type EntryRequest, OVERLOADED, refusal, SLOT_MOVED, TIMED_OUT } from '../append.js';
+import type { Journal } from '../journal/journal.js';
+import type { Delivery } from '../replication/commits.js';
+import { type Copies, ROLE } from '../replication/copies.js';
+import type { Lease } from '../replication/lease.js';
+import { WaitingPublish } from '../replication/waiting-publish.js';
+import type { Channel } from '../storage/channel.js';
+import type { ChannelPart } from '../storage/channel-part.js';
+import type { OtherEntry } from '../storage/deduplicator.js';
+import { isBeatenClaim } from '../storage/keys/claims.js';
+import type { SlotLog } from '../storage/log.js';
+import type { SlotState } from '../storage/slot.js';
+import type { ChannelStore } from '../storage/store.js';
+import { KEY_EXISTS, refusalOfDeletion, refusalOfEdit, refusalOfKey, refusalOfRemovedClaim } from './key-rules.js';
+
+const TOO_FEW_NODES = refusal('copies');
+const CHANNEL_ENDED = refusal('ended');
+const MESSAGE_DELETED = refusal('deleted');
+const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended");
+const OUT_OF_ORDER = refusal('order');
+const UNKNOWN_PUBLISHER = refusal('publisher-unknown');
+const MAY_BE_FREED = refusal(
+  'copies',
+  'this id was used before, and nodes that are down may know that the channel was cleared since; try later, or use another id',
+);
+const REFUSED_CLAIMS_MAX = 4_096;
+const NONE_BOUND: readonly Entry[] = [];
+
+interface OwnerPorts {
+  readonly random: Random;
+  readonly lease: Pick<Lease, 'isValid'>;
+  /** This node has just taken over the slot, and other nodes are still sending what it lacks. */
+  awaitsEntries(slot: Slot): boolean;
+  /** A publish waits for the slot. */
+  hurry(slot: Slot, now: number): void;
+}
+
+export class Owner {
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  readonly #delivery: Delivery;
+  readonly #journal: Journal | null;
+  readonly #ports: OwnerPorts;
+  /** Publishes that wait until this node serves their slot. */
+  readonly #queues = new Map<Slot, { readonly requests: EntryRequest[]; readonly shares: QueueShares }>();
+  readonly #inFlightShares = new QueueShares(LIMITS.publishesInFlightMax);
+  #isPaused = false;
+  /** When this node last began to serve a slot, or lost one. */
+  #slotsChangedAt = Number.NEGATIVE_INFINITY;
+  /** The bound keys that were set since the last `takeBound`. */
+  #bound: Entry[] = [];
+  /** When each of the latest claims was refused, by `nameOfClaim`. */
+  readonly #refusedClaims = new Map<string, number>();
+
+  constructor(store: ChannelStore, copies: Copies, delivery: Delivery, journal: Journal | null, ports: OwnerPorts) {
+    this.#store = store;
+    this.#copies = copies;
+    this.#delivery = delivery;
+    this.#journal = journal;
+    this.#ports = ports;
+  }
+
+  append(request: EntryRequest, now: number): void {
+    const channel = this.#store.channel(request.entry.channel);
+    // without a table this node owns no slot, so any number will do
+    const slot = channel?.slot.number ?? this.#copies.table?.slotOf(request.entry.channel) ?? 0;
+    const role = this.#copies.role(slot);
+    if (role === ROLE.serving && !this.#isPaused && this.#ports.lease.isValid(now))
+      this.#accept(request, channel, slot, now);
+    else if (role === ROLE.none) request.done(SLOT_MOVED);
+    else this.#enqueue(request, slot, now);
+  }
+
+  #enqueue(request: EntryRequest, slot: Slot, now: number): void {
+    this.#ports.hurry(slot, now);
+    const queue = this.#queues.get(slot) ?? { requests: [], shares: new QueueShares(LIMITS.slotQueueMax) };
+    if (!queue.shares.tryAdd(request.entry, queue.requests.length)) return request.done(OVERLOADED);
+    queue.requests.push(request);
+    this.#queues.set(slot, queue);
+  }
+
+  /** Handles the waiting publishes. Call it when this node begins to serve the slot, or loses it. */
+  retryQueued(slot: Slot, now: number): void {
+    this.#slotsChangedAt = now;
+    const queue = this.#queues.get(slot)?.requests ?? [];
+    this.#queues.delete(slot);
+    for (const request of queue) this.append(request, now);
+  }
+
+  /** The slots for which publishes wait. */
+  get queuedSlots(): Iterable<Slot> {
+    return this.#queues.keys();
+  }
+
+  expireQueued(): void {
+    for (const { requests } of this.#queues.values()) for (const request of requests.splice(0)) request.done(TIMED_OUT);
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  takeBound(): readonly Entry[] {
+    return this.#bound.length === 0 ? NONE_BOUND : this.#bound.splice(0);
+  }
+
+  /** For a node that may have been replaced for a while: all publishes wait until `resume`. */
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(now: number): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    for (const slot of [...this.#queues.keys()]) this.retryQueued(slot, now);
+  }
+
+  #accept(request: EntryRequest, channel: Channel | undefined, slot: number, now: number): void {
+    if (this.#copies.refusesPublishes) return request.done(TOO_FEW_NODES);
+    const { seq, user, publisher, kind } = request.entry;
+    const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
+    const known = channel === undefined ? null : this.#store.deduplicator.findPublished(channel, request, producer);
+    if (known === 'deleted') return request.done(MESSAGE_DELETED);
+    if (known !== null) {
+      const verdict = this.#judgeRepeat(request, channel!, known);
+      if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
+      if (verdict !== 'store') return request.done(verdict);
+    }
+    // only deletions, and the values that this node itself removes or repeats, may follow the end
+    const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
+    // checked before the numbers, because the first such refusal leaves a hole in them
+    if (channel?.hasEnded && !mayFollowEnd) return this.#refuse(request, channel, CHANNEL_ENDED);
+    if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
+    const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
+    if (refused !== null) return request.done(refused);
+    if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
+    const refusedByState = this.#refusalByState(request.entry, slot);
+    if (refusedByState === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
+    if (refusedByState !== null) return this.#refuse(request, channel, refusedByState);
+    if (request.entry.ifAbsent && this.#wasRefused(request)) return request.done(KEY_EXISTS);
+    if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
+    this.#appendToLog(
+      request,
+      channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
+      now,
+    );
+  }
+
+  /** A refusal says that no attempt was stored. If that is not certain, and the channel may have been different then, it is `unknown`. */
+  #refuse(request: EntryRequest, channel: Channel | undefined, result: AppendResult): void {
+    const dependsOnState = !result.ok && ['ended', 'not-found', 'forbidden', 'keys-full'].includes(result.code);
+    if (!dependsOnState || !this.#mayMissAttempt(request, channel)) return request.done(result);
+    request.done(refusal('unknown', `it is now refused with ${result.code}, but an earlier attempt may be stored`));
+  }
+
+  /** Whether an earlier attempt may be with a previous owner, and turn up when that returns, or may have been cleared. */
+  #mayMissAttempt(request: EntryRequest, channel: Channel | undefined): boolean {
+    const { firstTriedAt } = request;
+    if (channel !== undefined && this.#store.deduplicator.mayHideEarlierAttempt(channel, request)) return true;
+    const wasTriedBeforeEnd = channel?.hasEnded === true && this.#store.stampAt(firstTriedAt) <= channel.endStamp;
+    return firstTriedAt < this.#slotsChangedAt && (wasTriedBeforeEnd || this.#copies.away.length > 0);
+  }
+
+  /** Another attempt of this claim was refused. Its caller may have that answer, so this one must not get a key that is free by now. */
+  #wasRefused({ entry, firstTriedAt }: EntryRequest): boolean {
+    // + 1, because the age of a request travels rounded to a millisecond
+    return firstTriedAt + 1 < (this.#refusedClaims.get(nameOfClaim(entry)) ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** The answer waits for the commit of the key's value, because until then that value may still lose to a later one. */
+  #refuseClaimAfterCommit(request: EntryRequest, channel: Channel | undefined, now: number): void {
+    remember(this.#refusedClaims, nameOfClaim(request.entry), now, REFUSED_CLAIMS_MAX);
+    const { entries, keys } = this.#store;
+    const { stamp } = keys.of(request.entry.channel)!.newestOf(request.entry.key!)!;
+    const [address] = channel === undefined ? [] : entries.between(channel, stamp, stamp);
+    if (address === undefined || entries.isDelivered(channel!, address)) return request.done(KEY_EXISTS);
+    const { entry, firstTriedAt } = request;
+    const done = (result: AppendResult): void => request.done(result.ok ? KEY_EXISTS : result);
+    // it waits like a repeat of that value
+    this.#answerDuplicate({ entry, firstTriedAt, done }, channel!, address, now);
+  }
+
+  /** Decides on a message whose number or id the channel has, or had. */
+  #judgeRepeat(
+    { entry, firstTriedAt }: EntryRequest,
+    channel: Channel,
+    known: OtherEntry,
+  ): 'duplicate' | 'store' | AppendResult {
+    const { seq, kind, key, replaces, ifAbsent } = entry;
+    const goesById = seq === 0 && kind !== 'deletion';
+    // the entries that are on their way may clear the channel, or give the key to another publisher
+    if ((goesById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
+    if (goesById && this.#mayBeFreed(channel, known, firstTriedAt)) {
+      // a plain message can be stored again, because history hides it unless such a clearing turns up
+      const isPlain = (kind ?? key ?? replaces) === undefined;
+      // a former holder has missed all that was committed since, so its readers may have the clearing already
+      const isFormerHolder = this.#copies.hasLostHolders(channel.slot.number, []);
+      return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_FREED;
+    }
+    if (!ifAbsent) return 'duplicate';
+    const isRetry = seq > 0 || firstTriedAt < this.#slotsChangedAt;
+    if (known === 'removed') return refusalOfRemovedClaim(this.#store, channel, entry, isRetry) ?? 'duplicate';
+    return isBeatenClaim(this.#store.entries, this.#store.keys, channel, known) ? KEY_EXISTS : 'duplicate';
+  }
+
+  /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
+  #mayBeFreed(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
+    const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#copies;
+    if ((!mayLackEntries && !mayBeSplitting) || this.#copies.expectsNoReturn) return false;
+    // while this node has been the owner, only the other side of a split can have cleared the channel unseen
+    const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
+    if (known === 'removed') return channel.parts.some(mayMissClearing);
+    const { stamp, isErased } = this.#store.entries.at(known);
+    const isEarlier = !isErased && stamp < this.#store.stampAt(firstTriedAt);
+    return isEarlier && mayMissClearing(this.#store.entries.partAt(channel, known));
+  }
+
+  /** A new owner has to know all values first: it cannot judge without them, and a new one must get a higher version. */
+  #refusalByState(entry: Entry, slot: Slot): AppendResult | null {
+    const { key, replaces, kind } = entry;
+    if (kind === 'deletion') return refusalOfDeletion(this.#store, entry);
+    // the limits do not apply when this node itself hides, restores or removes a value
+    if ((key === undefined && replaces === undefined) || entry.version !== undefined) return null;
+    if (this.#ports.awaitsEntries(slot)) return SLOT_MOVED;
+    return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
+  }
+
+  #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
+    const slot = this.#store.slot(channel.slot.number);
+    if (request.entry.while !== undefined) this.#bound.push(request.entry);
+    const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);
+    this.#store.append(log, channel, request.entry, now, request.firstTriedAt);
+    const address = log.recentAddress(log.end)!;
+    this.#journal?.onAppended(address);
+    const publish = new WaitingPublish(request, channel, log, this.#store.entries.at(address), now);
+    this.#delivery.onAppended(publish);
+    const forwarder = this.#copies.replicateNewEntry(log, request.ackDelegate?.node, now);
+    if (forwarder !== null && this.#mayDelegate(channel)) forwarder.delegate(publish);
+  }
+
+  /**
+   * Whether the node that forwarded the publish may answer it as soon as it holds the entry. Two nodes hold it then, in two zones if required.
+   * That must be enough for the commit, and nothing but earlier publishes in this log may still wait for delivery.
+   */
+  #mayDelegate(channel: Channel): boolean {
+    // that node would not wait for an fsync
+    if (this.#journal?.barrier) return false;
+    return this.#copies.requiredHolders === 2 && !channel.isBehind && !channel.hasDuplicates;
+  }
+
+  /** Whether this process may continue its log. If another owner began a newer one, this one ends once all is committed. */
+  #mayAppend(slot: SlotState, own: SlotLog): boolean {
+    return own.end < S_MAX && (!slot.isOwnOutdated || this.#delivery.hasUncommitted(own));
+  }
+
+  /** Begins a log to which only this process appends (R1). Its name is partly random, so nodes need not agree on it. */
+  #beginLog(slot: SlotState, now: number): SlotLog {
+    const { id, generation } = this.#copies.self;
+    const time = this.#store.nextStamp(slot, now) / STAMPS_PER_MS;
+    let name: LogId;
+    do name = newLogName(time, this.#ports.random.name(4));
+    while (slot.findLog(name) !== undefined);
+    const log = this.#store.addLog(name, slot, { node: id, generation }, now, true);
+    this.#journal?.onLogBegun(log);
+    return log;
+  }
+
+  #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, slot: Slot, now: number): AppendResult | null {
+    if (entry.seq > 1) {
+      const cannotCome = this.#copies.hasLostOnlyHolder(slot) || this.#copies.hasAllEntries(now);
+      // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
+      return cannotCome && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
+    }
+    // if the first try was this long ago, the message may have been stored, and its producer forgotten; half the TTL, to be safe
+    const { deduplicator, options } = this.#store;
+    return firstTriedAt < Math.max(deduplicator.forgottenSeenAt(entry.user), now - options.publisherTtlMs / 2)
+      ? UNKNOWN_PUBLISHER
+      : null;
+  }
+
+  #answerDuplicate(request: EntryRequest, channel: Channel, address: OtherEntry, now: number): void {
+    if (address === 'removed') {
+      // it was committed, or retention would not have removed it
+      const position = formatPosition(channel.head());
+      request.done({ ok: true, id: request.entry.id, position, copies: this.#copies.requiredHolders });
+    } else if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) request.done(OVERLOADED);
+    else {
+      const { log } = this.#store.entries.partAt(channel, address);
+      this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now));
+    }
+  }
+}
+
+function nameOfClaim({ channel, user, id, key }: Entry): string {
+  return JSON.stringify([channel, user, id, key]);
+}

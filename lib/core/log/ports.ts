@@ -1,0 +1,128 @@
+/** What the code in this folder needs from the rest of the node. */
+
+import type { Entry } from '../../wire/entry/entry.js';
+import type { Generation, NodeId, Slot } from '../../wire/ids.js';
+import type { ReplicationMessage } from '../../wire/peer/replication.js';
+import type { Position } from '../../wire/position/position.js';
+import type { Random } from '../runtime/random.js';
+import type { Slices } from '../runtime/slices.js';
+import type { Gap } from './append.js';
+import type { JournalFile } from './journal/journal-layout.js';
+import type { Channel } from './storage/channel.js';
+
+export interface ChannelsPorts {
+  /** Messages to a peer arrive in order. If the link breaks, the last ones may be lost; then `Channels.onPeerDown` is called. */
+  send(to: NodeId, message: ReplicationMessage): void;
+  readonly random: Random;
+  readonly slices: Slices;
+  /** Absent if the node keeps its history in memory only. */
+  readonly journal?: JournalPort | undefined;
+  readonly commits?: CommitWatcher | undefined;
+  /** The cluster's time, in ms since 1970 (../clock.ts). */
+  timeAt(now: number): number;
+  /** How far the clock of another node is ahead of that, at most. */
+  aheadMs?(): number;
+  /** For how long the process has had nothing to do, in all. */
+  readonly idleMs?: (() => number) | undefined;
+  /** False while only this machine's date is known, which may be wrong. */
+  isTimeKnown(): boolean;
+  slotOf(channel: string): Slot;
+  /** The channel has readers, on this node or on others. */
+  hasReaders(channel: string): boolean;
+  /**
+   * Whether the user reads this channel, which this node serves. An answer other than `present` takes all reports that came before
+   * `reportsUntil`. Asking makes the node find out.
+   */
+  presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
+  /** A node has stalled, failed or come back within this time, and so may have kept users away. */
+  wasTroubledWithin(ms: number): boolean;
+  /** The node's address refuses connections, so its process is not running. */
+  isRefusing(peer: NodeId): boolean;
+  /** The node does not answer, but is not declared failed yet. */
+  isSuspected(peer: NodeId): boolean;
+  /** The node has failed, and a later one with another identity has its address, as after the loss of its disk. */
+  isReplaced?(peer: NodeId): boolean;
+  /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */
+  onLeaseLost?(): void;
+  /** Readers of a channel that this node serves must get these committed messages, in this order. */
+  deliver(channel: Channel, entries: readonly Entry[], now: number): void;
+  /** Readers of the channel must get this gap notice before any later message. */
+  gapFound(channel: string, gap: Gap, now: number): void;
+  /** Readers of the channel move to this position without a message, because they skip an entry. */
+  positionMoved(channel: string, position: Position, now: number): void;
+  /** Another node has sent an entry of the channel. */
+  received?(channel: string, now: number): void;
+  /** An entry has arrived whose stamp is closed (closed-stamps.ts). Without an `address`, retention has removed it on the way. */
+  onLate?(channel: Channel, address: number | undefined): void;
+  /** This node has taken the slot over. */
+  onServed(slot: Slot): void;
+  /** `Channels.isReadable` may have become true for channels of slots that this node already serves. */
+  onReadable?(): void;
+  log(topic: string, text: string): void;
+  /** Tells the operator. */
+  warn?(text: string): void;
+}
+
+/** Learns of the entries that this node has appended to some channels, once they are committed. It must not call the core. */
+export interface CommitWatcher {
+  watches(channel: string): boolean;
+  onCommitted(entry: Entry): void;
+}
+
+/** Storage that outlives the process (journal-layout.ts). The next process passes `currentRecords` to `Channels.restore`. */
+export interface JournalPort {
+  /** Without a snapshot that is not saved yet. */
+  readonly files: readonly JournalFile[];
+  /** Files that are begun from now on get higher numbers. */
+  readonly lastNumber: number;
+  readonly freeBytes: number;
+  /**
+   * Returns once the operating system has the record, so that it outlives this process.
+   * @throws JournalError if that fails; then nothing that this turn has produced may leave the node
+   */
+  append(record: Uint8Array): void;
+  /** How many records this process has appended, and how many of them are on the disk itself. */
+  readonly appended: number;
+  readonly synced: number;
+  /** Asks for `synced` to reach the present `appended`. Each time it rises, `Channels.flush` is called. */
+  sync(): void;
+  /** Gives the journal up. @throws JournalError */
+  fail(why: string): never;
+  /** Adds to `freeBytes` the room that was set aside for snapshots. */
+  releaseReserve(): void;
+  /** Later records go to a new log file. This and the next two return false if they fail, which discards the snapshot. */
+  beginSnapshot(shard: number): boolean;
+  addToSnapshot(record: Uint8Array): boolean;
+  /** Saves the snapshot in the background, and then deletes the `obsoleteFiles`. */
+  endSnapshot(): boolean;
+  readonly isSavingSnapshot: boolean;
+  /** Blocks until that is done. */
+  saveSnapshotNow(): void;
+}
+
+/** What reading the journal's files has shown. It is final after the last record. */
+export interface JournalDamage {
+  readonly damagedPlaces: number;
+  /** Records are missing that may have been acknowledged. */
+  readonly hasLostRecords: boolean;
+  /** Records are missing before the one just read, and no other node can have them. */
+  readonly acceptsHoles: boolean;
+}
+
+/** What a node found when it read its journal. */
+export interface Restored {
+  readonly messages: number;
+  readonly channels: number;
+  readonly bytes: number;
+  /** Records that could not be read. */
+  readonly damaged: number;
+}
+
+/** A live node, and the generation of its process. */
+export interface LivePeer {
+  readonly id: NodeId;
+  readonly generation: Generation;
+}
+
+/** Whether a user reads a channel. `left`: the user's node has said so, in a calm time. `missing`: a fault may keep the user away. */
+export type UserPresence = 'present' | 'left' | 'missing' | 'unknown';

@@ -1,0 +1,378 @@
+/**
+ * Delivers committed entries to readers, and answers publishers. The entries of a channel are delivered in order ("One order" in
+ * docs/design/channels.md), so one that is not committed yet holds up those after it. An entry that arrives late, as after a partition, is
+ * delivered as soon as it is committed. A publisher gets its answer only after its message was delivered (R2).
+ */
+
+import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
+import { appended } from '../../runtime/memory/appended.js';
+import { Deque } from '../../runtime/memory/deque.js';
+import { NumberedList } from '../../runtime/memory/numbered-list.js';
+import { type Gap, SLOT_MOVED, TIMED_OUT } from '../append.js';
+import type { ChannelsPorts } from '../ports.js';
+import type { Retention } from '../retention/retention.js';
+import type { Channel } from '../storage/channel.js';
+import type { ChannelPart } from '../storage/channel-part.js';
+import type { ParentSlot, SlotLog } from '../storage/log.js';
+import type { ChannelStore } from '../storage/store.js';
+import type { Copies } from './copies.js';
+import type { SyncBarrier } from './sync-barrier.js';
+import type { WaitingPublish } from './waiting-publish.js';
+
+/** Shared, so it must not be changed. */
+const NO_ENTRIES: Entry[] = [];
+
+/** In a channel of up to this many entries, `#skipUnread` would save nothing. */
+const SHORT_CHANNEL = 8;
+
+export class Delivery {
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  readonly #retention: Retention;
+  readonly #barrier: SyncBarrier | null;
+  readonly #ports: ChannelsPorts;
+  /** Logs in which more entries may be committed by now. */
+  #toRecheck: SlotLog[] = [];
+  /** Channels to go through for entries that can be delivered: see `Channel.isBehind`. */
+  #behind = new Set<Channel>();
+  /** Channels that stay behind until more of their slot is committed. */
+  readonly #heldUp = new Map<ParentSlot, Set<Channel>>();
+  /** Publishes that this process has appended and not committed yet, by the `queueNumber` of their log. No queue is empty. */
+  readonly #uncommitted = new NumberedList<Deque<WaitingPublish>>();
+  /** Publishes to answer once readers have their messages. Readers are served first, because answers take longest to write. */
+  #toAnswer: WaitingPublish[] = [];
+  /** Gap notices that readers get before the next message. */
+  readonly #gaps = new Map<Channel, Gap>();
+  /** Messages of `#outgoingChannel` that readers get together. */
+  #outgoing = NO_ENTRIES;
+  #outgoingChannel: Channel | null = null;
+  #inFlight = 0;
+  #committed = 0;
+  #gapCount = 0;
+  #hedges = 0;
+
+  constructor(
+    store: ChannelStore,
+    copies: Copies,
+    retention: Retention,
+    barrier: SyncBarrier | null,
+    ports: ChannelsPorts,
+  ) {
+    this.#store = store;
+    this.#copies = copies;
+    this.#retention = retention;
+    this.#barrier = barrier;
+    this.#ports = ports;
+  }
+
+  /** Publishes that are not answered yet. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  get counters() {
+    return { committed: this.#committed, gaps: this.#gapCount, hedges: this.#hedges, inFlight: this.#inFlight };
+  }
+
+  get hasWork(): boolean {
+    return this.#toRecheck.length > 0 || this.#behind.size > 0 || this.#gaps.size > 0;
+  }
+
+  /** Some channel has entries from other nodes that are not delivered yet. */
+  get isBehind(): boolean {
+    if (this.#behind.size > 0) return true;
+    for (const channels of this.#heldUp.values()) for (const { isBehind } of channels) if (isBehind) return true;
+    return false;
+  }
+
+  get oldestUncommittedStamp(): number {
+    let stamp = Number.POSITIVE_INFINITY;
+    for (const [, pending] of this.#uncommitted) stamp = Math.min(stamp, pending.peek()!.stamp);
+    return stamp;
+  }
+
+  /** Call it when a peer has confirmed more of the log, or when its holders have changed. */
+  recheckCommit(log: SlotLog): void {
+    if (log.needsRecheck || !log.slot.isServed) return;
+    log.needsRecheck = true;
+    this.#toRecheck.push(log);
+  }
+
+  /** An entry came from another node. */
+  onEntryReceived(channel: Channel): void {
+    if (!channel.slot.isServed) return;
+    channel.setBehind(true);
+    this.#behind.add(channel);
+  }
+
+  /** This node serves the channel from now on. */
+  onServed(channel: Channel): void {
+    channel.resetDelivered();
+    if (channel.isBehind) this.#behind.add(channel);
+  }
+
+  onAppended(publish: WaitingPublish): void {
+    const { log } = publish;
+    log.queueNumber ||= this.#uncommitted.add(new Deque());
+    this.#uncommitted.get(log.queueNumber)!.push(publish);
+    this.#inFlight++;
+    this.recheckCommit(log);
+  }
+
+  hasUncommitted(log: SlotLog): boolean {
+    return log.queueNumber > 0;
+  }
+
+  #deleteQueue(log: SlotLog): void {
+    this.#uncommitted.delete(log.queueNumber);
+    log.queueNumber = 0;
+  }
+
+  /** A publisher has again sent a message that this node already holds, and may have delivered. */
+  onDuplicate(publish: WaitingPublish): void {
+    this.#inFlight++;
+    this.#answerOrWait(publish);
+  }
+
+  /** Readers of the channel miss entries that will not come. */
+  addGap(channel: Channel, now: number, reason = channel.removalReason): void {
+    if (channel === this.#outgoingChannel) this.#flushOutgoing(now);
+    // entries that are missing in several logs make one gap
+    if (!this.#gaps.has(channel)) this.#gapCount++;
+    this.#gaps.set(channel, { reason, position: channel.head() });
+  }
+
+  #reportGap(channel: Channel, now: number): void {
+    const gap = this.#gaps.get(channel);
+    if (gap === undefined) return;
+    this.#gaps.delete(channel);
+    // a clearing among the missed entries may have become known only after the gap
+    this.#ports.gapFound(channel.name, channel.removalReason === 'reset' ? { ...gap, reason: 'reset' } : gap, now);
+    this.#store.onMissed(channel, channel.removedStamp || channel.lastStamp);
+  }
+
+  /** Commits what enough nodes hold by now, and delivers it. */
+  advance(now: number): void {
+    const { requiredHolders, self } = this.#copies;
+    for (const log of this.#toRecheck) {
+      if (!log.slot.isServed || !log.commit(requiredHolders, self.id, this.#commitLimitOf(log))) continue;
+      this.#deliverPending(log, now);
+      if (this.#heldUp.size === 0) continue;
+      for (const channel of this.#heldUp.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
+      this.#heldUp.delete(log.slot);
+    }
+    for (const log of this.#toRecheck) log.needsRecheck = false;
+    this.#toRecheck = [];
+    for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
+    // a new set is cheaper for the garbage collector than an old one that is reused: see ../memory/numbered-list.ts
+    if (this.#behind.size > 0) this.#behind = new Set();
+    this.#flushOutgoing(now);
+    for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);
+    const publishes = this.#toAnswer;
+    this.#toAnswer = [];
+    for (const publish of publishes) this.#answerOrWait(publish);
+  }
+
+  /** Later entries are not in another zone yet, or not on this node's disk. */
+  #commitLimitOf(log: SlotLog): number {
+    const limit = this.#copies.otherZones.committableUpTo(log);
+    if (this.#barrier === null) return limit;
+    return Math.min(
+      limit,
+      this.#barrier.syncedEndOf(log, () => this.recheckCommit(log)),
+    );
+  }
+
+  /** The usual case: what this process appended is delivered in the order in which it was appended. */
+  #deliverPending(log: SlotLog, now: number): void {
+    const pending = this.#uncommitted.get(log.queueNumber);
+    if (pending === undefined) return;
+    for (let next = pending.peek(); next !== undefined && next.s <= log.committed; next = pending.peek()) {
+      pending.shift();
+      this.#committed++;
+      this.#toAnswer.push(next);
+      const { channel, s, stamp } = next;
+      const { commits } = this.#ports;
+      if (commits?.watches(channel.name)) commits.onCommitted(next.toEntry());
+      // it has waited through a cut, for so long that its deletion may be forgotten
+      if (next.isAnswered && stamp < this.#store.stampAt(now - channel.limits.ageMs)) this.onEntryReceived(channel);
+      // earlier entries wait for delivery, so `#catchUp` delivers this one after them
+      if (channel.isBehind) continue;
+      const part = channel.partOf(log);
+      if (channel.hasDuplicates && this.#mustSkip(channel, this.#store.entries.addressOf(channel, log, s))) {
+        this.#skip(channel, part, s, now);
+      } else if (channel.setDelivered(part, s, stamp)) this.#deliver(channel, next.toEntry(), now);
+    }
+    if (pending.length === 0) this.#deleteQueue(log);
+  }
+
+  /** Delivers everything that is committed and not held up, in the channel's order. */
+  #catchUp(channel: Channel, now: number): void {
+    const { entries } = this.#store;
+    const hasReaders = this.#ports.hasReaders(channel.name);
+    if (this.#retention.removeLongExpired(channel, now) && !channel.isBeingTakenOver) this.addGap(channel, now);
+    if (channel.length > SHORT_CHANNEL && (!hasReaders || channel.isBeingTakenOver))
+      this.#skipUnread(channel, hasReaders, now);
+    let isBehind = false;
+    let isHeldUp = false;
+    for (let i = entries.indexOfUndelivered(channel); i < channel.length; i++) {
+      const address = channel.at(i)!;
+      const part = entries.partAt(channel, address);
+      const { s, stamp, previous } = this.#store.entryAt(channel, address);
+      const { log } = part;
+      if (s <= part.deliveredUpTo) continue;
+      const isCommitted = s <= log.committed;
+      // an uncommitted entry holds up those after it, unless readers are already past its place
+      if (!isCommitted && stamp > channel.deliveredStamp) isHeldUp = true;
+      if (!isCommitted || isHeldUp) {
+        // publishes that wait for their commit do not count, because `#deliverPending` delivers them
+        isBehind ||= isCommitted || s < (this.#uncommitted.get(log.queueNumber)?.peek()?.s ?? Number.POSITIVE_INFINITY);
+        continue;
+      }
+      // if readers lack the channel's previous entry in this log, retention has removed it
+      if (channel.setDelivered(part, previous)) this.addGap(channel, now);
+      if (
+        channel.hasDeletions &&
+        this.#store.deletions.isLate(channel, i, (other) => entries.isDelivered(channel, other))
+      )
+        this.addGap(channel, now, 'reset');
+      if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
+      else {
+        channel.setDelivered(part, s, stamp);
+        if (hasReaders)
+          this.#deliver(channel, entries.at(address).toEntry(log.id, channel.name, channel.othersInHead(log)), now);
+      }
+    }
+    for (const part of isBehind ? [] : channel.parts) {
+      // other nodes have removed the last entries of this log before they came here
+      const endsWithHole =
+        part.last > part.deliveredUpTo && entries.addressOf(channel, part.log, part.last) === undefined;
+      if (endsWithHole && channel.setDelivered(part, part.last)) this.addGap(channel, now);
+    }
+    channel.setBehind(isBehind);
+    if (isBehind) this.#heldUp.set(channel.slot, (this.#heldUp.get(channel.slot) ?? new Set()).add(channel));
+    else this.#ports.onReadable?.();
+  }
+
+  /**
+   * Marks committed entries as delivered without looking at them, because no live reader would get them. A feed gets the new
+   * position, and still the last entry and the end of the channel, from which it knows whether the channel has ended.
+   */
+  #skipUnread(channel: Channel, hasFeed: boolean, now: number): void {
+    const { entries } = this.#store;
+    if (channel.parts.some(({ log, last, deliveredUpTo }) => last > deliveredUpTo && last > log.committed)) return;
+    let index = hasFeed ? channel.length - 1 : channel.length;
+    while (hasFeed && channel.hasEnded && index > 0 && !entries.at(channel.at(index)!).isEnd) index--;
+    if (index === 0) return;
+    const stamp = entries.stampOf(channel.at(index - 1)!);
+    for (const part of channel.parts) {
+      const next = entries.firstOf(channel, part.log, index);
+      channel.setDelivered(part, next === undefined ? part.last : entries.at(next).previous, stamp);
+    }
+    if (hasFeed) this.#ports.positionMoved(channel.name, channel.head(), now);
+  }
+
+  /** Readers have the message from another log, or need nothing of a deleted one. */
+  #mustSkip(channel: Channel, address: number | undefined): boolean {
+    if (address === undefined) return false;
+    const { entries } = this.#store;
+    if (entries.at(address).isVoid) return true;
+    return this.#store.deduplicator.isRepeat(channel, address, (other) => entries.isDelivered(channel, other));
+  }
+
+  /** Moves readers past an entry that they do not get. */
+  #skip(channel: Channel, part: ChannelPart, s: number, now: number): void {
+    channel.setDelivered(part, s);
+    this.#flushOutgoing(now);
+    this.#reportGap(channel, now);
+    this.#ports.positionMoved(channel.name, channel.head(), now);
+  }
+
+  #deliver(channel: Channel, entry: Entry, now: number): void {
+    if (channel !== this.#outgoingChannel) {
+      this.#flushOutgoing(now);
+      this.#outgoingChannel = channel;
+    }
+    if (this.#gaps.size > 0) this.#reportGap(channel, now);
+    this.#outgoing = appended(this.#outgoing, entry);
+  }
+
+  #flushOutgoing(now: number): void {
+    if (this.#outgoing.length === 0) return;
+    const entries = this.#outgoing;
+    this.#outgoing = NO_ENTRIES;
+    this.#ports.deliver(this.#outgoingChannel!, entries, now);
+  }
+
+  // answers
+
+  #answerOrWait(publish: WaitingPublish): void {
+    const { channel, log, s, isAnswered } = publish;
+    if (isAnswered) return;
+    const copies = log.copiesOf(s);
+    // if the publisher sent the message again, it may have been delivered long ago and have lost a copy since
+    const hasCopies = copies >= this.#copies.requiredHolders && this.#copies.otherZones.heldUpTo(log) >= s;
+    const isStored = hasCopies && (channel.findPart(log)?.deliveredUpTo ?? 0) >= s;
+    if (isStored) this.#answer(publish, publish.success(copies));
+    else this.#toAnswer.push(publish);
+  }
+
+  #answer(publish: WaitingPublish, result: AppendResult): void {
+    if (publish.isAnswered) return;
+    publish.isAnswered = true;
+    this.#inFlight--;
+    publish.request.done(result);
+  }
+
+  get hasWaitingPublishes(): boolean {
+    return this.#uncommitted.size > 0 || this.#toAnswer.length > 0;
+  }
+
+  /** If entries are not committed in time, one more node gets a copy of them. */
+  hedge(now: number): void {
+    for (const [, pending] of this.#uncommitted) {
+      const { since, log, s } = pending.peek()!;
+      if (!this.#copies.addNextCopy(log, s, now - since, now)) continue;
+      this.#hedges++;
+      this.#copies.replicateSlot(this.#store.slot(log.slot.number), now);
+    }
+  }
+
+  /** Answers `timeout` to publishes that have waited too long. Their messages may still be delivered. */
+  expire(now: number): void {
+    const oldest = now - this.#store.options.ackTimeoutMs;
+    for (const [, pending] of this.#uncommitted) {
+      for (let i = pending.first; i < pending.end && pending.at(i)!.since <= oldest; i++)
+        this.#answer(pending.at(i)!, TIMED_OUT);
+    }
+    this.#answerWaiting(({ since }) => since <= oldest, TIMED_OUT);
+  }
+
+  /** Other nodes may own this one's slots soon, so publishers have to ask again whether their messages count. */
+  onLeaseLapsed(): void {
+    for (const [, pending] of this.#uncommitted)
+      for (let i = pending.first; i < pending.end; i++) this.#answer(pending.at(i)!, SLOT_MOVED);
+    this.#answerWaiting(() => true, SLOT_MOVED);
+  }
+
+  /**
+   * Other nodes own some of this node's slots now. It cannot tell whether the waiting publishes will be committed, so their
+   * publishers have to send them again to the new owners.
+   */
+  onSlotsLost(): void {
+    const isLost = ({ number }: ParentSlot): boolean => !this.#copies.owns(number);
+    for (const slot of this.#heldUp.keys()) if (isLost(slot)) this.#heldUp.delete(slot);
+    for (const [, pending] of this.#uncommitted) {
+      const { log } = pending.peek()!;
+      if (!isLost(log.slot)) continue;
+      while (pending.length > 0) this.#answer(pending.shift()!, SLOT_MOVED);
+      this.#deleteQueue(log);
+    }
+    this.#answerWaiting(({ channel }) => isLost(channel.slot), SLOT_MOVED);
+  }
+
+  #answerWaiting(isDue: (publish: WaitingPublish) => boolean, result: AppendResult): void {
+    for (const publish of this.#toAnswer) if (isDue(publish)) this.#answer(publish, result);
+    this.#toAnswer = this.#toAnswer.filter(({ isAnswered }) => !isAnswered);
+  }
+}

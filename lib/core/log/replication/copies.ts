@@ -1,0 +1,473 @@
+/** Decides which nodes get a copy of a slot (R3 in docs/design/channels.md), from the table, the state of the peers, and their requests. */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { Generation, NodeId, Slot } from '../../../wire/ids.js';
+import type { Table } from '../../cluster/table/table.js';
+import type { ChannelsOptions } from '../options.js';
+import type { ChannelsPorts, LivePeer } from '../ports.js';
+import type { ParentSlot, Replica, SlotLog } from '../storage/log.js';
+import type { SlotState } from '../storage/slot.js';
+import { OtherZones } from './other-zones.js';
+import { Peer } from './peer.js';
+import { SendTimes } from './send-times.js';
+
+/** The role of this node for a slot. `takingOver`: it owns the slot, but does not serve it until it has what other nodes hold. */
+export const ROLE = { none: 0, takingOver: 1, serving: 2 } as const;
+
+/** A peer that confirms within this time is only slow. */
+const SLOW_PEER_MS = 1_000;
+
+const ONE_ZONE_LEFT =
+  'this node reaches no other zone, so it acknowledges messages that only its own zone holds; ' +
+  'check the nodes in the other zones, and the network between the zones';
+
+type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected' | 'isReplaced' | 'warn'>;
+
+export class Copies {
+  readonly self: LivePeer;
+  readonly sendTimes = new SendTimes<Peer>();
+  readonly otherZones: OtherZones;
+  readonly #options: ChannelsOptions;
+  readonly #peers = new Map<NodeId, Peer>();
+  #table: Table | null = null;
+  /** The table that will follow when a node has finished joining or leaving. */
+  #nextTable: Table | null = null;
+  /** The `ROLE` for each slot. */
+  #roles = new Uint8Array(0);
+  #changedAt = 0;
+  /** Number of nodes that must hold an entry before it is committed: `acks`, or fewer if `whenShort` allows it. */
+  #requiredHolders = 1;
+  #refusesPublishes = false;
+  #lastRequest = 0;
+  /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
+  readonly #missing = new Map<NodeId, number>();
+  readonly #ports: CopiesPorts;
+  /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
+  readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
+  /** Results of `targetsOf`, by slot. */
+  #targets: (readonly Peer[] | undefined)[] = [];
+  /** The same lists by the ids in them. Slots share them, so they take less memory and stay in the processor's cache. */
+  readonly #sharedTargets = new Map<string, readonly Peer[]>();
+
+  constructor(options: ChannelsOptions, self: LivePeer, ports: CopiesPorts) {
+    this.#ports = ports;
+    this.#options = options;
+    this.self = self;
+    this.otherZones = new OtherZones(options);
+  }
+
+  get table(): Table | null {
+    return this.#table;
+  }
+
+  get nextTable(): Table | null {
+    return this.#nextTable;
+  }
+
+  get peers(): Iterable<Peer> {
+    return this.#peers.values();
+  }
+
+  get requiredHolders(): number {
+    return this.#requiredHolders;
+  }
+
+  /** Fewer nodes are alive than `acks`, and `whenShort` does not allow publishes in that case. */
+  get refusesPublishes(): boolean {
+    return this.#refusesPublishes;
+  }
+
+  /** When the table or a link last changed. */
+  get changedAt(): number {
+    return this.#changedAt;
+  }
+
+  peer(id: NodeId): Peer {
+    return this.#peers.get(id) ?? this.#peers.set(id, new Peer(id, this.sendTimes)).get(id)!;
+  }
+
+  /** Live nodes other than this one. */
+  livePeers(): Peer[] {
+    return [...this.#peers.values()].filter((peer) => peer.isLive);
+  }
+
+  connect(id: NodeId, generation: Generation, wire: number, now: number): Peer {
+    const peer = this.peer(id);
+    peer.connect(generation, wire);
+    this.#changedAt = now;
+    this.updateZones(now);
+    return peer;
+  }
+
+  disconnect(id: NodeId, now: number): void {
+    const peer = this.peer(id);
+    // each failed attempt to reach a dead node is reported too, and must not prolong the waits that follow a change
+    if (peer.isUp) this.#changedAt = now;
+    peer.disconnect();
+  }
+
+  /** Finds the nodes in other zones that can be reached. If it returns true, commits and targets have to be checked again. */
+  updateZones(now: number): boolean {
+    const wereRequired = this.otherZones.areRequired;
+    if (!this.otherZones.update(this.#peers, now)) return false;
+    this.#targets.fill(undefined);
+    if (wereRequired && this.otherZones.areLost && !this.#refusesPublishes) this.#ports.warn?.(ONE_ZONE_LEFT);
+    return true;
+  }
+
+  /** A new number for an `ask` to other nodes. Their answers carry it. */
+  nextRequest(): number {
+    return ++this.#lastRequest;
+  }
+
+  /** Adopts a table; returns the slots that this node owns from now on, and those that it does not own any more. */
+  adopt(
+    table: Table,
+    live: readonly LivePeer[],
+    now: number,
+    machines: number,
+  ): { readonly gained: Slot[]; readonly lost: Slot[] } {
+    this.#noteMissing(table, now);
+    this.#table = table;
+    this.#targets = new Array(table.owners.length);
+    this.#sharedTargets.clear();
+    this.#changedAt = now;
+    for (const peer of this.#peers.values()) peer.setLive(false);
+    const others = live.filter(({ id }) => id !== this.self.id);
+    for (const { id, generation } of others) {
+      const peer = this.peer(id);
+      peer.setLive(true);
+      peer.setGeneration(generation);
+    }
+    const { acks, whenShort } = this.#options;
+    const acceptsFewer = whenShort === 'accept' || (whenShort === 'auto' && machines <= 2);
+    this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;
+    this.#refusesPublishes = others.length + 1 < this.#requiredHolders;
+    this.otherZones.adopt(table, this.self.id);
+    this.updateZones(now);
+    return this.#takeRoles(table);
+  }
+
+  #noteMissing({ members }: Table, now: number): void {
+    for (const id of this.away) this.#missing.set(id, now);
+    for (const { id } of members) this.#missing.delete(id);
+    for (const id of this.#missing.keys()) if (this.#missing.size > LIMITS.membersMax) this.#missing.delete(id);
+  }
+
+  #takeRoles(table: Table): { gained: Slot[]; lost: Slot[] } {
+    const gained: Slot[] = [];
+    const lost: Slot[] = [];
+    if (this.#roles.length !== table.owners.length) this.#roles = new Uint8Array(table.owners.length);
+    const selfIndex = table.members.findIndex(({ id }) => id === this.self.id);
+    for (let slot = 0; slot < table.owners.length; slot++) {
+      const isMine = selfIndex >= 0 && table.owners[slot] === selfIndex;
+      if (isMine === (this.#roles[slot] !== ROLE.none)) continue;
+      this.#roles[slot] = isMine ? ROLE.takingOver : ROLE.none;
+      (isMine ? gained : lost).push(slot);
+    }
+    return { gained, lost };
+  }
+
+  /** Returns false if it is the same table as before. */
+  setNextTable(next: Table | null): boolean {
+    if (this.#nextTable?.iteration === next?.iteration) return false;
+    this.#nextTable = next;
+    this.#targets.fill(undefined);
+    return true;
+  }
+
+  role(slot: Slot): number {
+    return this.#roles[slot] ?? ROLE.none;
+  }
+
+  /** The table names this node as the owner. It may still be taking the slot over. */
+  owns(slot: Slot): boolean {
+    return this.role(slot) !== ROLE.none;
+  }
+
+  serve(slot: Slot): void {
+    this.#roles[slot] = ROLE.serving;
+  }
+
+  servedSlots(): Slot[] {
+    return [...this.#roles.keys()].filter((slot) => this.#roles[slot] === ROLE.serving);
+  }
+
+  slotExists(slot: Slot): boolean {
+    return slot < this.#roles.length;
+  }
+
+  // what other nodes may hold or do
+
+  get hasOtherMembers(): boolean {
+    return this.#table?.members.some(({ id }) => id !== this.self.id) ?? false;
+  }
+
+  /** False while this node joins, and after it has left. */
+  get isMember(): boolean {
+    return this.#table?.members.some(({ id }) => id === this.self.id) ?? false;
+  }
+
+  /** No other node could serve in this one's place, not even a failed one that it has forgotten. */
+  get isAlone(): boolean {
+    return this.isMember && !this.hasOtherMembers && this.#missing.size === 0;
+  }
+
+  /** The members that are not live. */
+  get away(): NodeId[] {
+    return (this.#table?.members ?? []).filter(({ live }) => !live).map(({ id }) => id);
+  }
+
+  get #isLinkedWithAll(): boolean {
+    return this.livePeers().every(({ isUp }) => isUp);
+  }
+
+  /**
+   * How many peers have to confirm this node's lease. None if too few are running to commit without it. A joining node may not
+   * know all members yet, so it needs at least one if any is running.
+   */
+  get witnessesNeeded(): number {
+    const members = this.#table?.members ?? [];
+    const running = members.filter(({ id }) => id !== this.self.id && !this.#ports.isRefusing(id));
+    const needed = running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
+    return this.isMember || running.length === 0 ? needed : Math.max(1, needed);
+  }
+
+  /**
+   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are away to hold one alone, and neither table
+   * nor links have changed for a while. With `acks` 1, messages may be lost with their node anyway, so dead members do not matter,
+   * and a tenth of the wait is enough.
+   */
+  hasAllEntries(now: number): boolean {
+    const { acks, lostLogSearchMs } = this.#options;
+    const waitMs = acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs;
+    if (this.#table === null || now - this.#changedAt < waitMs || !this.#isLinkedWithAll) return false;
+    return acks === 1 || (this.away.length < acks && !this.mayBeSplit);
+  }
+
+  /** Enough nodes are away to commit entries, and they may still be running. */
+  get mayBeSplit(): boolean {
+    return this.#mayCommitAlone(this.away, this.#requiredHolders);
+  }
+
+  /** The same with those that are only suspected, because one side of a split gives up on the other first. */
+  get mayBeSplitting(): boolean {
+    const silent = (this.#table?.members ?? []).filter(({ id, live }) => !live || this.#ports.isSuspected(id));
+    const ids = silent.map(({ id }) => id);
+    return this.#mayCommitAlone(ids, Math.max(2, this.#options.acks));
+  }
+
+  #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {
+    return nodes.length >= needed && !nodes.every((id) => this.#ports.isRefusing(id));
+  }
+
+  /** No node is away, not even one that is no longer a member, and neither the table nor a link has changed for this long. */
+  isWholeFor(ms: number, now: number): boolean {
+    if (now - this.#changedAt < ms || this.away.length > 0 || !this.#isLinkedWithAll) return false;
+    return [...this.#missing.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
+  }
+
+  /** The node holds the slot by the table, or by the next one. */
+  isHolder(id: NodeId, slot: Slot): boolean {
+    return [this.#table, this.#nextTable].some((table) => table?.holdersOf(slot).includes(id));
+  }
+
+  /** This node is no longer a holder of the slot, and the owner has confirmed all that it has of it. */
+  hasHandedOver(slot: SlotState): boolean {
+    if (this.#table === null || this.#table.holdersOf(slot.number).includes(this.self.id)) return false;
+    const [owner] = this.targetsOf(slot);
+    if (owner === undefined) return false;
+    return slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end);
+  }
+
+  /** Forgets what former holders of the slot have confirmed, because they give it up, and their notice of that may be lost. */
+  forgetFormerHolders(slot: SlotState): void {
+    const targets: readonly Replica[] = this.targetsOf(slot);
+    for (const log of slot.logs) {
+      const others = log.replicas.filter((peer) => !targets.includes(peer) && this.#peers.has(peer.id));
+      const former = others.filter(({ id }) => !this.isHolder(id, slot.number));
+      if (former.length > 0) log.removePeers(new Set(former));
+    }
+  }
+
+  /** Whether all nodes that held the slot have failed, and this node has nothing that they wrote. Its history may be lost then. */
+  hasLostHolders(slot: Slot, logs: readonly SlotLog[]): boolean {
+    const { copies } = this.#options;
+    // not from the next table, in which a joining node is not live either until this node has met it
+    const failed = new Set(this.#table?.members.filter(({ live }) => !live).map(({ id }) => id));
+    if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
+    // while a whole cluster starts again, only the next table has all its members, and so names the former holders
+    const hasOnlyFailedHolders = (table: Table | null) =>
+      table
+        ?.orderOf(slot)
+        .slice(0, copies)
+        .every((id) => failed.has(id));
+    return [this.#table, this.#nextTable].some(hasOnlyFailedHolders);
+  }
+
+  /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
+  get mayLackEntries(): boolean {
+    const live = new Set(this.#table?.members.filter(({ live }) => live).map(({ id }) => id));
+    // the next table has the members that are coming back, but may be older than this one until it is computed again
+    const members = [...(this.#table?.members ?? []), ...(this.#nextTable?.members ?? [])];
+    const away = new Set(members.map(({ id }) => id).filter((id) => !live.has(id)));
+    return away.size >= Math.max(2, this.#options.acks);
+  }
+
+  /** Each member that is away has been replaced by a new node, so what only they held will not come back. */
+  get expectsNoReturn(): boolean {
+    const members = [...(this.#table?.members ?? []), ...(this.#nextTable?.members ?? [])];
+    const isHere = (id: NodeId): boolean =>
+      id === this.self.id || (this.#peers.get(id)?.isLive === true && !this.#ports.isSuspected(id));
+    return members.every(({ id }) => isHere(id) || this.#ports.isReplaced?.(id) === true);
+  }
+
+  /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
+  hasLostOnlyHolder(slot: Slot): boolean {
+    return this.#options.copies === 1 && this.hasLostHolders(slot, []);
+  }
+
+  /** Who gets what this node holds of the slot: the other holders if it is the owner, else the owner; and any extra copies. */
+  targetsOf(slot: ParentSlot): readonly Peer[] {
+    return this.#targets[slot.number] ?? this.#findTargets(slot);
+  }
+
+  #findTargets(slot: ParentSlot): readonly Peer[] {
+    const { number } = slot;
+    const ids =
+      this.role(number) === ROLE.none
+        ? [this.#table?.ownerOf(number)]
+        : this.#holdersInTwoZones(number).concat(this.#nextTable?.holdersOf(number) ?? []);
+    const extra = this.#extra.get(slot);
+    if (extra !== undefined) for (const { id } of extra.keys()) ids.push(id);
+    const others = ids.filter((id, i) => id !== undefined && id !== this.self.id && ids.indexOf(id) === i);
+    const name = others.join();
+    const targets = this.#sharedTargets.get(name) ?? others.map((id) => this.peer(id!));
+    this.#sharedTargets.set(name, targets);
+    this.#targets[number] = targets;
+    return targets;
+  }
+
+  /** The slot's holders. If none that can be reached is in another zone, as after a failure with two copies, also the next node that is. */
+  #holdersInTwoZones(slot: Slot): NodeId[] {
+    const holders = this.#table!.holdersOf(slot);
+    const isElsewhere = (id: NodeId): boolean => this.otherZones.reaches(id);
+    if (!this.otherZones.areRequired || holders.some(isElsewhere)) return holders;
+    return [...holders, this.#table!.orderOf(slot).find(isElsewhere)!];
+  }
+
+  /** Gives a node a copy of the slot for a while, even if the table does not name it. */
+  addExtraCopy(slot: ParentSlot, peer: Peer, now: number): void {
+    const extra = this.#extra.get(slot) ?? new Map<Peer, number>();
+    if (!extra.has(peer) && extra.size >= LIMITS.extraCopiesMax) return;
+    this.#extra.set(slot, extra.set(peer, now + this.#options.extraCopyMs));
+    this.#targets[slot.number] = undefined;
+  }
+
+  /** Ends the copies of `addExtraCopy` whose time is over. */
+  expireExtraCopies(now: number): void {
+    for (const [slot, extra] of this.#extra) {
+      for (const [peer, until] of extra) if (until <= now) extra.delete(peer);
+      if (extra.size === 0) this.#extra.delete(slot);
+      this.#targets[slot.number] = undefined;
+    }
+  }
+
+  /** Queues for each target what it lacks of the log. */
+  replicateLog(log: SlotLog, now: number): void {
+    for (const peer of this.targetsOf(log.slot)) {
+      if (!peer.isUp) continue;
+      const progress = log.progressOf(peer);
+      if (progress.match < log.end) peer.queueLog(progress, now);
+    }
+  }
+
+  replicateSlot(slot: SlotState, now: number): void {
+    for (const log of slot.logs) if (log.end > 0) this.replicateLog(log, now);
+  }
+
+  /**
+   * Queues an entry that was just appended: at once for as many copies as the commit needs, for the others up to `deferMs` later.
+   * Returns the node that forwarded the publish, if that is the first copy to get the entry.
+   */
+  replicateNewEntry(log: SlotLog, forwarder: NodeId | undefined, now: number): Peer | null {
+    const { deferMs } = this.#options;
+    const targets = this.targetsOf(log.slot);
+    // with `acks` 1 the commit needs no copy, but one should still have the entry soon
+    let needed = Math.max(1, this.#requiredHolders - 1);
+    // while a node joins or leaves, the new holders have to keep up, so nothing is deferred
+    if (this.#nextTable !== null || deferMs === 0) needed = targets.length;
+    const first = this.#firstCopy(targets, forwarder, now);
+    if (first !== null) needed--;
+    for (const peer of targets) {
+      if (!peer.isUp) continue;
+      const isDue = peer === first || (needed > 0 && peer.isPrompt(now, deferMs));
+      if (isDue && peer !== first) needed--;
+      peer.queueLog(log.progressOf(peer), isDue ? now : now + deferMs);
+    }
+    // too few peers are prompt: send to all, and the fastest will complete the commit
+    if (needed > 0 || (first === null && this.otherZones.areRequired)) this.replicateLog(log, now);
+    return first !== null && first.id === forwarder ? first : null;
+  }
+
+  /** The prompt copy that must get a new entry at once, if any: the forwarder, but one in another zone if the commit needs that. */
+  #firstCopy(targets: readonly Peer[], forwarder: NodeId | undefined, now: number): Peer | null {
+    const { otherZones } = this;
+    let first: Peer | null = null;
+    for (const peer of targets) {
+      const isCandidate = otherZones.areRequired ? otherZones.reaches(peer.id) : peer.id === forwarder;
+      if (!isCandidate || !peer.isPrompt(now, this.#options.deferMs)) continue;
+      if (first === null || peer.id === forwarder) first = peer;
+    }
+    return first;
+  }
+
+  /** Gives a copy to one more node if the commit of entry `s` is late, and returns whether it did. */
+  addNextCopy(log: SlotLog, s: number, waitedMs: number, now: number): boolean {
+    const { slot } = log;
+    if (waitedMs < this.#options.hedgeMs || (this.#extra.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax) return false;
+    if (this.otherZones.heldUpTo(log) < s) {
+      if (this.#addCopyAmong(({ id }) => this.otherZones.reaches(id), 1, slot, waitedMs, now)) return true;
+      // another copy in this zone would not help
+      if (log.copiesOf(s) >= this.#requiredHolders) return false;
+    }
+    return this.#addCopyAmong(() => true, this.#requiredHolders - 1, slot, waitedMs, now);
+  }
+
+  /**
+   * The commit waits for `needed` of the peers that `counts` accepts. A new copy needs the slot's whole history, which would make a
+   * busy cluster slower still. So it waits longer for each of the present copies that may yet confirm.
+   */
+  #addCopyAmong(
+    counts: (peer: Peer) => boolean,
+    needed: number,
+    slot: ParentSlot,
+    waitedMs: number,
+    now: number,
+  ): boolean {
+    const mayConfirm = (peer: Peer): boolean => counts(peer) && peer.isPrompt(now, SLOW_PEER_MS);
+    const targets = this.targetsOf(slot);
+    if (waitedMs < this.#options.hedgeMs + (targets.filter(mayConfirm).length + 1 - needed) * SLOW_PEER_MS)
+      return false;
+    for (const id of this.#table!.orderOf(slot.number)) {
+      const peer = id === this.self.id ? undefined : this.#peers.get(id);
+      if (peer === undefined || !mayConfirm(peer) || targets.includes(peer)) continue;
+      this.addExtraCopy(slot, peer, now);
+      return true;
+    }
+    return false;
+  }
+
+  /** Forgets peers that are no longer members, with their replication progress. Those that return are asked what they hold. */
+  removeFormerMembers(slots: Iterable<SlotState>): void {
+    const tables = [this.#table, this.#nextTable];
+    const members = new Set(tables.flatMap((table) => table?.members ?? []).map(({ id }) => id));
+    const gone = new Set([...this.#peers.values()].filter((peer) => !peer.seemsAlive && !members.has(peer.id)));
+    if (gone.size === 0) return;
+    for (const { id } of gone) this.#peers.delete(id);
+    for (const { logs } of slots) for (const log of logs) log.removePeers(gone);
+    for (const extra of this.#extra.values()) for (const peer of gone) extra.delete(peer);
+    this.#targets.fill(undefined);
+    this.#sharedTargets.clear();
+  }
+}

@@ -1,0 +1,94 @@
+/** A former holder of a slot hears of no deletions, so it gives the slot up, and must be sent all of it if it is a holder again. */
+import { COST, type Slices } from '../../runtime/slices.js';
+import type { SlotState } from '../storage/slot.js';
+import type { ChannelStore } from '../storage/store.js';
+import type { Copies } from './copies.js';
+
+/** All slots are checked this many times within `formerHolderMs`. */
+const CHECKS = 5;
+
+export class FormerSlots {
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  readonly #slices: Pick<Slices, 'now'>;
+  readonly #checkAll: (budget: number) => void;
+  #checkAt = 0;
+  /** Slots of which this node is not a holder, and since when they have had this last stamp. */
+  readonly #quiet = new Map<SlotState, { readonly since: number; readonly lastStamp: number }>();
+  /** The slot whose entries are being removed. */
+  #leaving: SlotState | null = null;
+
+  /** `onGivenUp` is called after each round of checks in which slots were given up. */
+  constructor(store: ChannelStore, copies: Copies, slices: Pick<Slices, 'now' | 'job'>, onGivenUp: () => void) {
+    this.#store = store;
+    this.#copies = copies;
+    this.#slices = slices;
+    this.#checkAll = slices.job(
+      () => this.#checkInSteps(onGivenUp),
+      () => true,
+    );
+  }
+
+  tick(now: number): void {
+    if (now < this.#checkAt || !this.#copies.hasOtherMembers) return;
+    this.#checkAt = now + this.#store.options.formerHolderMs / CHECKS;
+    this.#checkAll(0);
+  }
+
+  /**
+   * Gives up at once what is left of the slot that is half given up. Call it before a table changes, a peer connects or entries
+   * arrive, because no peer would send this node the removed entries again.
+   */
+  finish(): void {
+    const slot = this.#leaving;
+    this.#leaving = null;
+    if (slot === null || !this.#copies.hasHandedOver(slot)) return;
+    this.#quiet.delete(slot);
+    // a peer that still counted on this copy would never send it the slot again
+    const refused = slot.logs.map((log) => ({ ...log.held, heldUpTo: 0 }));
+    for (const peer of this.#copies.peers) if (peer.isUp) peer.queueMessage({ type: 'confirm', batch: 0, refused });
+    this.#store.giveUp(slot, this.#slices.now);
+  }
+
+  *#checkInSteps(onGivenUp: () => void): Generator<number, void> {
+    let hasGivenUp = false;
+    for (const slot of this.#store.slots) {
+      yield COST.item;
+      if (slot.logs.length === 0) continue;
+      this.#copies.forgetFormerHolders(slot);
+      if (!this.#isDue(slot)) continue;
+      yield* this.#giveUp(slot);
+      hasGivenUp = true;
+    }
+    if (hasGivenUp) onGivenUp();
+  }
+
+  /** Its entries go first, one by one, as retention would remove them. */
+  *#giveUp(slot: SlotState): Generator<number, void> {
+    this.#leaving = slot;
+    for (const channel of [...slot.channels]) {
+      while (this.#leaving === slot && channel.length > 0 && this.#copies.hasHandedOver(slot)) {
+        this.#store.removeFirst(channel, 'size', this.#slices.now);
+        yield COST.update;
+      }
+    }
+    this.finish();
+    yield 10 * COST.channel;
+  }
+
+  /** A slot that still gets entries is an extra copy, on which commits may depend. */
+  #isDue(slot: SlotState): boolean {
+    const { now } = this.#slices;
+    if (this.#copies.isHolder(this.#copies.self.id, slot.number)) {
+      this.#quiet.delete(slot);
+      return false;
+    }
+    const { lastStamp } = slot;
+    if (this.#quiet.get(slot)?.lastStamp !== lastStamp) this.#quiet.set(slot, { since: now, lastStamp });
+    const hasWaited = now - this.#quiet.get(slot)!.since >= this.#store.options.formerHolderMs;
+    if (!hasWaited) return false;
+    if (this.#copies.hasAllEntries(now) && this.#copies.hasHandedOver(slot)) return true;
+    this.#checkAt = Math.min(this.#checkAt, now + this.#store.options.syncIntervalMs);
+    return false;
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Passes on what is gone from a slot, and acts on what other nodes pass on. A node that has missed entries which are removed by now
+ * cannot know what they deleted, so it removes all that the sender has removed. docs/design/channels.md has the reasons.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { malformed } from '../../../wire/bytes.js';
+import type { NodeId } from '../../../wire/ids.js';
+import type { CensusPart, Removed, SeenLog, Survivor } from '../../../wire/peer/push.js';
+import { Contradiction } from '../../runtime/errors.js';
+import type { Pieces } from '../../runtime/memory/pieces.js';
+import type { Channel } from '../storage/channel.js';
+import { Census, censusName } from '../storage/keys/slot-summary.js';
+import type { SlotState } from '../storage/slot.js';
+import type { ChannelStore } from '../storage/store.js';
+
+/** The highest stamp that a peer may send. It leaves room for later entries, whose stamps must still be safe integers. */
+const STAMP_MAX = Number.MAX_SAFE_INTEGER - 2 ** 40;
+
+/** Writes what a copy cannot learn from the channel's entries, because retention has removed them. */
+export function writeRemoved(channel: Channel, pieces: Pieces): void {
+  const { name, slot, parts, producers, removedStamp, removedClearing } = channel;
+  const logs = parts
+    .filter(({ removedUpTo }) => removedUpTo > 0)
+    .map(({ log, removedUpTo }) => [log.id, removedUpTo] as const);
+  const removed = [...producers.values()].filter(({ removedSeq }) => removedSeq > 0);
+  if (logs.length === 0 && removed.length === 0) return;
+  const facts = removed.map(({ removedSeq: seq, removedStamp: stamp, ...producer }) => ({ ...producer, seq, stamp }));
+  const stamps = { removedStamp, clearedStamp: removedClearing };
+  pieces.addRemoved({ slot: slot.number, channel: name, logs, producers: facts, ...stamps });
+}
+
+export function learnRemoved(store: ChannelStore, removed: Removed, now: number): void {
+  const slot = store.slot(removed.slot);
+  if (Math.max(removed.clearedStamp, removed.removedStamp) > STAMP_MAX) malformed('stamp');
+  for (const [id, s] of removed.logs)
+    if (slot.findLog(id)?.isOwn && s > slot.seenUpTo(id)!)
+      throw new Contradiction(`log ${id} of this process is written by another one`);
+  const channel = store.channel(removed.channel) ?? store.addChannel(removed.channel, slot, now);
+  let hasMissed = false;
+  for (const [id, s] of removed.logs) {
+    const part = channel.partOf(slot.findLog(id) ?? store.addLog(id, slot, null, now));
+    if (s <= part.last) continue;
+    hasMissed = true;
+    store.skipUnseen(channel, part, s, now);
+  }
+  store.deletions.onRemovedClearing(channel, removed.clearedStamp, now);
+  if (hasMissed) {
+    store.removeUpTo(channel, removed.removedStamp, now);
+    store.onMissed(channel, removed.removedStamp);
+  }
+  store.deduplicator.learnRemoved(channel, removed.producers, now);
+}
+
+/** Writes a census of the slot (census.ts). `followsAllValues`: the peer has been sent all kept values of the slot. */
+export function writeCensus(store: ChannelStore, slot: SlotState, followsAllValues: boolean, pieces: Pieces): void {
+  const survivors: Survivor[] = [];
+  for (const channel of slot.channels)
+    if (channel.length > 0) survivors.push([censusName(channel.name), store.entries.stampOf(channel.at(0)!)]);
+  for (const kept of store.keys.keptIn(slot.number)) survivors.push([kept.censusName, 0]);
+  if (survivors.length > LIMITS.censusNamesMax) return;
+  const logs = new Map<string, SeenLog>();
+  for (const [id, { end, stamp }] of slot.forgottenLogs)
+    logs.set(id, { id, end, purgedUpTo: end, forgottenStamp: stamp });
+  for (const { id, end, purgedUpTo } of slot.logs) logs.set(id, { id, end, purgedUpTo, forgottenStamp: 0 });
+  const { number, unlistedUpTo } = slot;
+  pieces.addCensus({ slot: number, followsAllValues, unlistedUpTo, logs: [...logs.values()] }, survivors);
+}
+
+/** Applies the census if this node lacks an entry that the sender has forgotten. `from`: the sender; null for the journal. */
+export function learnCensus(
+  store: ChannelStore,
+  part: CensusPart,
+  survivors: readonly Survivor[],
+  from: NodeId | null,
+  now: number,
+): void {
+  const slot = store.slot(part.slot);
+  const missed = part.logs.filter(({ id, purgedUpTo }) => purgedUpTo > (slot.seenUpTo(id) ?? 0));
+  let hasLostValues = false;
+  if (missed.length > 0) {
+    const census = new Census(part, survivors, now);
+    for (const channel of [...slot.channels]) removeFromChannel(store, channel, census, now);
+    for (const channel of store.keys.forgetWhere(slot.number, (value) => census.isGone(value))) {
+      store.onValuesGone(channel, now);
+      hasLostValues = true;
+    }
+    slot.addCensus(from, census);
+  }
+  for (const { id, purgedUpTo } of missed.filter(({ forgottenStamp }) => forgottenStamp === 0)) {
+    const log = slot.findLog(id) ?? store.addLog(id, slot, null, now);
+    log.raisePurgedUpTo(purgedUpTo);
+    // the removals were in these entries, so readers that lack them need a gap, also when they come later
+    if (hasLostValues) log.raiseForgottenUpTo(purgedUpTo);
+  }
+  // without all the values, this node would take those that are still to come for removed ones
+  if (!part.followsAllValues) return;
+  for (const { id, end, forgottenStamp } of missed) if (forgottenStamp > 0) slot.onForgotten(id, end, forgottenStamp);
+  slot.raiseUnlistedUpTo(part.unlistedUpTo);
+}
+
+/** Retention removes only the beginning of a channel, so all entries before the last one that is gone go with it. */
+function removeFromChannel(store: ChannelStore, channel: Channel, census: Census, now: number): void {
+  const { entries } = store;
+  for (let i = entries.indexOfStamp(channel, census.heldFrom(channel.name)) - 1; i >= 0; i--) {
+    const entry = entries.at(channel.at(i)!);
+    if (census.isRemoved(entry)) return store.removeUpTo(channel, entry.stamp, now);
+  }
+}

@@ -1,0 +1,223 @@
+/**
+ * Moves data when a node joins or leaves. Before a joining node becomes alive, it fetches the slots that it will hold.
+ * Before a leaving node stops, it waits until others have confirmed what it holds.
+ */
+
+import type { NodeId, Slot } from '../../../wire/ids.js';
+import type { HeldLog } from '../../../wire/peer/replication.js';
+import type { Table } from '../../cluster/table/table.js';
+import { COST, COST_PER_SHARE, type Slices } from '../../runtime/slices.js';
+import type { SlotLog } from '../storage/log.js';
+import type { ChannelStore } from '../storage/store.js';
+import type { Copies } from './copies.js';
+import type { Peer } from './peer.js';
+
+/** How often a joining node repeats its requests, and a leaving node its offers. */
+const REPEAT_INTERVAL_MS = 300;
+/** A joining node asks about this many slots at a time, and about more while they have few logs, so that no answer takes long. */
+const SLOTS_PER_REQUEST = 128;
+/** A joining node does not wait for the last entries of each log, up to this many, because logs keep growing. */
+const MISSING_ENTRIES_MAX = 100;
+/** Assumed age of entries that are not among the recent ones of their log, so that a leaving node waits for them. */
+const OLD_ENTRY_MS = Number.POSITIVE_INFINITY;
+
+/** Entries of a leaving node that its successors have not confirmed yet. */
+export interface Unconfirmed {
+  readonly slotsLeft: number;
+  readonly entriesLeft: number;
+  /** Age of the oldest of these entries; 0 if there are none. Under load there are always some, but only new ones. */
+  readonly oldestMs: number;
+  /** When the count began. With many slots it takes several turns. */
+  readonly countedAt: number;
+}
+
+/** How far a joining node has got with one peer. */
+interface Fetch {
+  /** The peer's entries of the slots before this index have arrived, except perhaps the last few of each log. −1 at first. */
+  done: number;
+  /** The request is about the slots from `done` up to this index. Its answer repeats the number. */
+  end: number;
+  request: number;
+  repeatAt: number;
+  /** What the peer holds of these slots; null until it has answered. */
+  held: readonly HeldLog[] | null;
+  /** How many of these entries had not arrived at the last check. */
+  missing: number;
+}
+
+const NOT_COUNTED: Unconfirmed = { slotsLeft: 0, entriesLeft: 0, oldestMs: OLD_ENTRY_MS, countedAt: 0 };
+
+export class Handover {
+  readonly #store: ChannelStore;
+  readonly #copies: Copies;
+  /** The time in the cluster (clock.ts). */
+  readonly #timeAt: (now: number) => number;
+  /** Slots that this node will hold once it is alive. */
+  #slots: readonly Slot[] = [];
+  /** The nodes to fetch them from. The table in use may not list them yet, because it follows the members a moment later. */
+  #sources: readonly NodeId[] = [];
+  /** Null until `prepare` is called. */
+  #fetches: Map<NodeId, Fetch> | null = null;
+  /** When `prepare` was first called. */
+  #beganAt = Number.POSITIVE_INFINITY;
+  #progressAt = 0;
+  readonly #count: (budget: number) => void;
+  #unconfirmed = NOT_COUNTED;
+  #offersAt = 0;
+  readonly #slices: Slices;
+
+  constructor(store: ChannelStore, copies: Copies, slices: Slices, timeAt: (now: number) => number) {
+    this.#store = store;
+    this.#copies = copies;
+    this.#timeAt = timeAt;
+    this.#slices = slices;
+    this.#count = slices.job(
+      () => this.#countAndOffer(),
+      () => true,
+    );
+  }
+
+  // a node that joins
+
+  /** Starts to fetch the slots that this node will hold according to `next`. */
+  prepare(next: Table, now: number): void {
+    const { copies } = next.parameters;
+    const self = next.members.findIndex(({ id }) => id === this.#copies.self.id);
+    const slots: Slot[] = [];
+    for (let i = 0; i < next.holders.length; i++) if (next.holders[i] === self) slots.push(Math.floor(i / copies));
+    this.#slots = slots;
+    this.#sources = next.members.filter(({ live }, i) => live && i !== self).map(({ id }) => id);
+    this.#fetches = new Map();
+    this.#beganAt = Math.min(this.#beganAt, now);
+    this.tick(now);
+  }
+
+  get isPrepared(): boolean {
+    return this.#fetches !== null && this.#sources.every((id) => this.#isDone(this.#fetches!.get(id)));
+  }
+
+  /** When entries last arrived that this node has asked for, or that are older than its first request. */
+  get progressAt(): number {
+    return this.#progressAt;
+  }
+
+  /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
+  tick(now: number): void {
+    if (this.#fetches === null) return;
+    // peers send the slots in their own order, so those of the current request may be long in coming
+    if (this.#store.takeOldestReceivedTime() < this.#timeAt(this.#beganAt)) this.#progressAt = now;
+    for (const id of this.#sources) {
+      const peer = this.#copies.peer(id);
+      if (!peer.isUp) continue;
+      const end = Math.min(SLOTS_PER_REQUEST, this.#slots.length);
+      const fetch = this.#fetches.get(peer.id) ?? { done: -1, end, request: 0, repeatAt: 0, held: null, missing: 0 };
+      this.#fetches.set(peer.id, fetch);
+      this.#continue(peer, fetch);
+    }
+  }
+
+  /** Another node has answered the request: it sends what this node lacks, and lists what it holds. */
+  onInventory(from: NodeId, request: number, held: readonly HeldLog[]): void {
+    const fetch = this.#fetches?.get(from);
+    if (fetch?.request !== request) return;
+    fetch.held = held;
+    this.#continue(this.#copies.peer(from), fetch);
+  }
+
+  /** The link to the node broke, or is new. */
+  onPeerReset(peer: NodeId): void {
+    this.#fetches?.delete(peer);
+  }
+
+  #isDone(fetch: Fetch | undefined): boolean {
+    return fetch?.done === this.#slots.length;
+  }
+
+  #continue(peer: Peer, fetch: Fetch): void {
+    if (this.#isDone(fetch)) return;
+    if (fetch.held !== null) {
+      const missing = this.#missingOf(fetch.held);
+      if (missing < fetch.missing) this.#progressAt = this.#slices.now;
+      fetch.missing = missing;
+      if (missing === 0) {
+        const slots = fetch.held.length < SLOTS_PER_REQUEST / 4 ? 4 * SLOTS_PER_REQUEST : SLOTS_PER_REQUEST;
+        const end = Math.min(fetch.end + slots, this.#slots.length);
+        Object.assign(fetch, { done: fetch.end, end, repeatAt: 0, held: null });
+      }
+    }
+    if (this.#isDone(fetch) || this.#slices.now < fetch.repeatAt) return;
+    fetch.repeatAt = this.#slices.now + REPEAT_INTERVAL_MS;
+    fetch.request = this.#copies.nextRequest();
+    const slots = this.#slots.slice(Math.max(0, fetch.done), fetch.end);
+    peer.queueMessage({ type: 'ask', request: fetch.request, slots, held: this.#store.heldOf(slots) });
+  }
+
+  /** How many entries of these logs this node still has to wait for. */
+  #missingOf(held: readonly HeldLog[]): number {
+    let missing = 0;
+    for (const { slot, logId, heldUpTo } of held) {
+      const log = this.#store.log(slot, logId);
+      // 0 or −1: the peer has no entries. Any other log must have begun to arrive here, however short it is
+      missing += Math.max(0, log === undefined ? heldUpTo : heldUpTo - MISSING_ENTRIES_MAX - log.end);
+    }
+    return missing;
+  }
+
+  // a node that leaves
+
+  /** Returns the latest count of what other nodes must still confirm. Every `REPEAT_INTERVAL_MS` it offers them these logs again. */
+  offerUnconfirmed(now: number): Unconfirmed {
+    if (this.#unconfirmed.countedAt < now) this.#count(COST_PER_SHARE);
+    return this.#unconfirmed;
+  }
+
+  *#countAndOffer(): Generator<number, void> {
+    const countedAt = this.#slices.now;
+    const next = this.#copies.nextTable ?? this.#copies.table;
+    const areOffersDue = countedAt >= this.#offersAt;
+    if (areOffersDue) this.#offersAt = countedAt + REPEAT_INTERVAL_MS;
+    let [slotsLeft, entriesLeft, oldestMs] = [0, 0, 0];
+    // the last node has no successor. If successors exist but have failed, the entries count as unconfirmed
+    const isLastNode = !next?.members.some(({ id }) => id !== this.#copies.self.id);
+    const zones = new Map(next?.members.map(({ id, zone }) => [id, zone]));
+    for (const slot of isLastNode ? [] : this.#store.slots) {
+      const holders = next!.holdersOf(slot.number).filter((id) => id !== this.#copies.self.id);
+      const peers = holders.map((id) => this.#copies.peer(id));
+      const elsewhere = new Set(holders.filter((id) => zones.get(id) !== zones.get(holders[0]!)));
+      let left = 0;
+      for (const log of slot.logs) {
+        // if retention has removed all entries and no keys remain, none has to be confirmed
+        const isEmpty = log.count === 0 && !this.#store.keys.keepsIn(slot.number);
+        const confirmed = isEmpty ? log.end : this.#confirmedBy(log, peers, elsewhere);
+        if (confirmed >= log.end) continue;
+        left += log.end - confirmed;
+        const address = log.recentAddress(confirmed + 1);
+        oldestMs = Math.max(oldestMs, address === undefined ? OLD_ENTRY_MS : this.#ageOf(address, this.#slices.now));
+        if (areOffersDue)
+          for (const peer of peers) if (peer.isUp && log.progressOf(peer).match < log.end) peer.queueOffer(log);
+      }
+      if (left > 0) slotsLeft++;
+      entriesLeft += left;
+      yield COST.update;
+    }
+    this.#unconfirmed = { slotsLeft, entriesLeft, oldestMs, countedAt };
+  }
+
+  /**
+   * Up to which entry `acks` of these peers (or all, if there are fewer) hold the log. Among them must be `peers[0]`, the next owner,
+   * and one of those in other zones than the next owner (`elsewhere`), if there are any.
+   */
+  #confirmedBy(log: SlotLog, peers: readonly Peer[], elsewhere: ReadonlySet<NodeId>): number {
+    if (peers.length === 0) return 0;
+    const matches = peers.map((peer) => (peer.seemsAlive ? log.progressOf(peer).match : 0));
+    const needed = Math.min(this.#store.options.acks, peers.length);
+    const inTwoZones = needed > 1 && elsewhere.size > 0 ? log.heldByOneOf(elsewhere) : log.end;
+    return Math.min(inTwoZones, matches[0]!, [...matches].sort((a, b) => b - a)[needed - 1]!);
+  }
+
+  /** The age of the entry at this address in memory; 0 if it was removed meanwhile. */
+  #ageOf(address: number, now: number): number {
+    const { entries } = this.#store;
+    return entries.isHeld(address) ? this.#timeAt(now) - entries.at(address).time : 0;
+  }
+}

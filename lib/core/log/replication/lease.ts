@@ -1,0 +1,178 @@
+/**
+ * Tells whether other nodes may have replaced this one. They declare it failed only after it has been silent for a while, so
+ * for a little less than that after enough of them have answered it, it is still the owner of its slots. It asks them in the
+ * background, so no publish or read waits for a round trip. The time counts from the question, because an answer may have waited
+ * in a socket through a stall or a cut.
+ */
+import { WAITING_REQUESTS_MS } from '../../cluster/peer-network.js';
+import type { Copies } from './copies.js';
+import type { Peer } from './peer.js';
+
+/** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
+const RENEWALS = 6;
+/** Questions per lease period while the lease has lapsed and peers answer with a different table. */
+const RETRIES = 30;
+/** If a renewal is overdue, this many more peers are asked. */
+const SPARE_PEERS = 8;
+/** After a silence of this many leases, callers may have given up and sent their requests to another node. */
+export const LOST_FACTOR = 1.5;
+/** Node accepts one connection per turn, so refusals last until the process is idle. This limits them if it never is. */
+const WAITING_REQUESTS_MS_MAX = 10_000;
+
+export interface LeasePorts {
+  /** Another node may own this one's slots soon. */
+  onLapsed(): void;
+  /** The requests that wait on this node are too old to be applied. */
+  onLost(): void;
+  onRegained(now: number): void;
+  readonly idleMs: (() => number) | undefined;
+}
+
+export class Lease {
+  readonly #copies: Copies;
+  readonly #leaseMs: number;
+  readonly #ports: LeasePorts;
+  #state: 'held' | 'lapsed' | 'lost' = 'held';
+  /** When this node sent the last question that enough peers have answered. Infinity until `begin`. */
+  #confirmedAt = Number.POSITIVE_INFINITY;
+  #lapsedAt = Number.NEGATIVE_INFINITY;
+  #refusesUntil = 0;
+  /** Until this time, requests may be left from a stall unless the process has been idle for more than `idleMs`. */
+  #backlog = { until: 0, idleMs: 0 };
+  #renewAt = 0;
+  /** When each recent question was sent, by its number. */
+  readonly #askedAt = new Map<number, number>();
+  /** When the last question was sent that each peer has answered. */
+  readonly #answered = new WeakMap<Peer, number>();
+
+  constructor(copies: Copies, leaseMs: number, ports: LeasePorts) {
+    this.#copies = copies;
+    this.#leaseMs = leaseMs;
+    this.#ports = ports;
+  }
+
+  get renewAt(): number {
+    return this.#renewAt;
+  }
+
+  /** The last time at which the lease was not held. */
+  get lapsedAt(): number {
+    return this.#lapsedAt;
+  }
+
+  /** Whether the lease was held at the last `update`. */
+  get isHeld(): boolean {
+    return this.#state === 'held';
+  }
+
+  isValid(now: number): boolean {
+    return this.isHeld && !this.#isSilentFor(this.#leaseMs, now);
+  }
+
+  /** Whether requests may have waited for so long that their callers have stored them elsewhere, and have written more since. */
+  isLost(now: number): boolean {
+    return now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+  }
+
+  /** Whether a request that this node has read at `readAt` has waited through a stall or the beginning of a cut, here or in its socket. */
+  isStale(readAt: number, now: number): boolean {
+    return readAt < this.#refusalsEndAt(now) || this.#isNewlyLost(now);
+  }
+
+  #refusalsEndAt(now: number): number {
+    if (now < this.#backlog.until && this.#ports.idleMs!() === this.#backlog.idleMs)
+      this.#refusesUntil = now + WAITING_REQUESTS_MS;
+    return this.#refusesUntil;
+  }
+
+  /** A node that is cut off may stall too. */
+  #isNewlyLost(now: number): boolean {
+    const isKnown = this.#state === 'lost' && now - this.#lapsedAt < this.#leaseMs;
+    return !isKnown && this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+  }
+
+  #isSilentFor(ms: number, now: number): boolean {
+    return now - this.#confirmedAt >= ms && !this.#copies.isAlone;
+  }
+
+  update(now: number): void {
+    if (this.isHeld && !this.isValid(now)) {
+      this.#state = 'lapsed';
+      this.#renewAt = now;
+      this.#ports.onLapsed();
+    }
+    if (this.isHeld) return;
+    const isNewlyLost = this.#isNewlyLost(now);
+    this.#lapsedAt = now;
+    if (!isNewlyLost) return;
+    this.#state = 'lost';
+    this.#refusesUntil = now + WAITING_REQUESTS_MS;
+    // a runtime that does not measure this time has 0
+    const idleMs = this.#ports.idleMs?.();
+    if (idleMs) this.#backlog = { until: now + WAITING_REQUESTS_MS_MAX, idleMs };
+    this.#ports.onLost();
+  }
+
+  /** Requests may wait in sockets from now on. */
+  begin(now: number): void {
+    if (this.#confirmedAt > now) this.#confirmedAt = now;
+  }
+
+  tick(now: number): void {
+    this.begin(now);
+    this.update(now);
+    if (now < this.#renewAt) return;
+    const intervalMs = this.#leaseMs / RENEWALS;
+    this.#renewAt = now + intervalMs;
+    const needed = this.#copies.witnessesNeeded;
+    if (needed === 0) return this.#confirm(now, now);
+    const request = this.#copies.nextRequest();
+    this.#askedAt.set(request, now);
+    for (const [earlier, askedAt] of this.#askedAt) if (now - askedAt >= this.#leaseMs) this.#askedAt.delete(earlier);
+    const isOverdue = now - this.#confirmedAt > 1.5 * intervalMs;
+    const linked = this.#latestWitnesses();
+    // other spare peers each time, because the first ones may be out of reach together
+    const from = needed + ((request * SPARE_PEERS) % Math.max(1, linked.length - needed));
+    const spare = isOverdue ? [...linked.slice(from), ...linked.slice(needed, from)].slice(0, SPARE_PEERS) : [];
+    // a question about no slots, which nodes of all releases answer at once
+    for (const peer of [...linked.slice(0, needed), ...spare])
+      peer.queueMessage({ type: 'ask', request, slots: [], held: [] });
+  }
+
+  /** The peer has answered an `ask`, which may be one of other parts of the core. */
+  onAnswer(peer: Peer, request: number, hasSameTable: boolean, now: number): void {
+    const askedAt = this.#askedAt.get(request);
+    if (askedAt === undefined) return;
+    this.update(now);
+    // while this node was out of touch, nodes that it does not know yet may have got its slots
+    if (!this.isHeld && !hasSameTable) {
+      this.#renewAt = Math.min(this.#renewAt, now + this.#leaseMs / RETRIES);
+      return;
+    }
+    this.#answered.set(peer, askedAt);
+    const last = this.#latestWitnesses()[Math.max(1, this.#copies.witnessesNeeded) - 1];
+    this.#confirm(last === undefined ? Number.NEGATIVE_INFINITY : this.#answeredAt(last), now);
+  }
+
+  /** A node that is cut off asks as soon as it has a link again. */
+  onPeerUp(now: number): void {
+    if (!this.isHeld) this.#renewAt = now;
+  }
+
+  #confirm(askedAt: number, now: number): void {
+    if (askedAt > this.#confirmedAt) this.#confirmedAt = askedAt;
+    if (this.isHeld || now - this.#confirmedAt >= this.#leaseMs) return;
+    this.#state = 'held';
+    this.#ports.onRegained(now);
+  }
+
+  /** The linked peers, beginning with the one that has answered last. */
+  #latestWitnesses(): Peer[] {
+    const linked = this.#copies.livePeers().filter(({ isUp }) => isUp);
+    return linked.sort((a, b) => this.#answeredAt(b) - this.#answeredAt(a) || 0);
+  }
+
+  #answeredAt(peer: Peer): number {
+    return this.#answered.get(peer) ?? Number.NEGATIVE_INFINITY;
+  }
+}

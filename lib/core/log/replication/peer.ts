@@ -1,0 +1,313 @@
+/**
+ * Replication to one other node: whether it is linked, what waits to be sent, and what it has not confirmed yet. A confirmation
+ * only counts for the process that sent it, and only while that process lives.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { Generation, NodeId } from '../../../wire/ids.js';
+import { WIRE_VERSIONS } from '../../../wire/peer/handshake.js';
+import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
+import { Deque } from '../../runtime/memory/deque.js';
+import type { Replica, ReplicaProgress, SlotLog } from '../storage/log.js';
+import type { SlotState } from '../storage/slot.js';
+import type { SendTimes } from './send-times.js';
+import type { WaitingPublish } from './waiting-publish.js';
+
+/** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
+const BACKLOG_WINDOW_BYTES = 512 * 1024;
+/**
+ * If a joining peer confirms a step of the backlog more slowly than its fastest push, it is busy. The next step then waits for `factor`
+ * times that delay, but at most `msMax`. No step is sent while a confirmation is more than `overdueMs` late.
+ */
+const LATE_REST = { factor: 8, msMax: 25, overdueMs: 2 } as const;
+
+/** The number of a log's last entry in a push. */
+export interface LastEntry {
+  readonly progress: ReplicaProgress;
+  readonly s: number;
+}
+
+/** A push (one frame with entries) that the peer has not confirmed yet. */
+export interface Batch {
+  readonly number: number;
+  readonly bytes: number;
+  /** How many of the bytes are from the backlog. */
+  readonly backlogBytes: number;
+  readonly sentAt: number;
+  /** How long the peer may keep its confirmation back. */
+  readonly slackMs: number;
+  readonly lastEntries: readonly LastEntry[];
+  /** Publishes that the peer forwarded, and may answer itself once it holds their entries. */
+  readonly delegated: readonly WaitingPublish[];
+}
+
+export class Peer implements Replica {
+  readonly id: NodeId;
+  readonly #sendTimes: SendTimes<Peer> | undefined;
+  #generation: Generation = 0;
+  #wire: number = WIRE_VERSIONS.wire;
+  #isUp = false;
+  #isLive = false;
+  /** Rises when what was sent before may be lost: with each new or broken link, and each new process of the peer. */
+  #resetCount = 0;
+  #queuedLogs: ReplicaProgress[] = [];
+  /** When the queued logs have to be sent. */
+  #dueAt = Number.POSITIVE_INFINITY;
+  /** Slots of which the peer lacks older entries, for which no publisher or reader waits. They are sent in steps, the next at `#backlogAt`. */
+  readonly #backlog = new Set<SlotState>();
+  #backlogAt = 0;
+  #backlogInFlight = 0;
+  /** The shortest time from a push to its confirmation on this link. */
+  #fastestMs = Number.POSITIVE_INFINITY;
+  readonly #inFlight = new Deque<Batch>();
+  #bytesInFlight = 0;
+  /** When the peer should have sent the first confirmation that is missing. */
+  #expectedAt = Number.POSITIVE_INFINITY;
+  #delegated: WaitingPublish[] = [];
+  /** The last batch from the peer that this node has yet to confirm; 0 if there is none. */
+  #toConfirm = 0;
+  #confirmAt = Number.POSITIVE_INFINITY;
+  #refused: HeldLog[] = [];
+  #offers = new Set<SlotLog>();
+  #messages: ReplicationMessage[] = [];
+
+  constructor(id: NodeId, sendTimes?: SendTimes<Peer>) {
+    this.id = id;
+    this.#sendTimes = sendTimes;
+  }
+
+  get generation(): Generation {
+    return this.#generation;
+  }
+
+  /** The version of the protocol on its link. */
+  get wire(): number {
+    return this.#wire;
+  }
+
+  get resetCount(): number {
+    return this.#resetCount;
+  }
+
+  /** The node is a live member, according to this node's table. */
+  get isLive(): boolean {
+    return this.#isLive;
+  }
+
+  setLive(isLive: boolean): void {
+    this.#isLive = isLive;
+    this.schedule();
+  }
+
+  /** The link is up. */
+  get isUp(): boolean {
+    return this.#isUp;
+  }
+
+  /** According to the table or the link, the peer is alive. Only then do its confirmations count for commits. */
+  get seemsAlive(): boolean {
+    return this.isLive || this.#isUp;
+  }
+
+  /** Whether a commit may rely on the peer: its window has room, and no confirmation is more than `withinMs` late. */
+  isPrompt(now: number, withinMs: number): boolean {
+    return this.#isUp && this.windowBytes > 0 && now - this.#expectedAt <= withinMs;
+  }
+
+  connect(generation: Generation, wire: number): void {
+    this.#wire = wire;
+    this.setGeneration(generation);
+    this.#reset();
+    this.#isUp = true;
+  }
+
+  disconnect(): void {
+    this.#isUp = false;
+    this.#reset();
+  }
+
+  /** A new process of the peer may lack what an earlier one confirmed. */
+  setGeneration(generation: Generation): void {
+    if (generation <= this.#generation) return;
+    this.#generation = generation;
+    this.#reset();
+  }
+
+  /** When the first thing that waits has to be sent. That wakes the peer, so all else goes with it. */
+  get sendAt(): number {
+    if (!this.#isUp) return Number.POSITIVE_INFINITY;
+    if (this.#offers.size > 0 || this.#messages.length > 0) return 0;
+    return this.windowBytes > 0 ? Math.min(this.#confirmAt, this.#dueAt, this.backlogAt) : this.#confirmAt;
+  }
+
+  /** Must follow every change that can make `sendAt` earlier. */
+  schedule(): void {
+    this.#sendTimes?.add(this, this.sendAt);
+  }
+
+  // entries to send
+
+  /** The peer gets what it lacks of the log at `dueAt`, or earlier. */
+  queueLog(progress: ReplicaProgress, dueAt: number): void {
+    if (!progress.isQueued) this.#queuedLogs.push(progress);
+    progress.isQueued = true;
+    if (dueAt >= this.#dueAt) return;
+    this.#dueAt = dueAt;
+    this.schedule();
+  }
+
+  get hasQueuedLogs(): boolean {
+    return this.#queuedLogs.length > 0;
+  }
+
+  /** How many more bytes may be sent before the peer confirms some. */
+  get windowBytes(): number {
+    return LIMITS.pushWindowBytes - this.#bytesInFlight;
+  }
+
+  takeQueuedLogs(): readonly ReplicaProgress[] {
+    const queued = this.#queuedLogs;
+    for (const progress of queued) progress.isQueued = false;
+    this.#queuedLogs = [];
+    this.#dueAt = Number.POSITIVE_INFINITY;
+    return queued;
+  }
+
+  queueBacklog(slot: SlotState): void {
+    this.#backlog.add(slot);
+    this.schedule();
+  }
+
+  /** When to send the next step of the backlog. Infinity if there is none, or while too much is unconfirmed. */
+  get backlogAt(): number {
+    if (!this.#isUp || this.#backlog.size === 0) return Number.POSITIVE_INFINITY;
+    const mustWait =
+      this.#backlogInFlight >= BACKLOG_WINDOW_BYTES || this.windowBytes <= 0 || this.#isOverdueAtNextStep;
+    return mustWait ? Number.POSITIVE_INFINITY : this.#backlogAt;
+  }
+
+  get #isOverdueAtNextStep(): boolean {
+    if (this.#isLive || this.#backlogInFlight === 0) return false;
+    const waitedMs = this.#backlogAt - this.#inFlight.peek()!.sentAt;
+    return this.#fastestMs === Number.POSITIVE_INFINITY || waitedMs > this.#fastestMs + LATE_REST.overdueMs;
+  }
+
+  /** The slots of the backlog, the oldest first. */
+  get backlog(): Iterable<SlotState> {
+    return this.#backlog;
+  }
+
+  onBacklogSent(slot: SlotState): void {
+    this.#backlog.delete(slot);
+  }
+
+  pauseBacklog(until: number): void {
+    this.#backlogAt = until;
+  }
+
+  /** Lets the peer answer this publish once it holds the entry. */
+  delegate(publish: WaitingPublish): void {
+    this.#delegated.push(publish);
+  }
+
+  takeDelegated(): readonly WaitingPublish[] {
+    const delegated = this.#delegated;
+    this.#delegated = [];
+    return delegated;
+  }
+
+  onSent(batch: Batch): void {
+    this.#inFlight.push(batch);
+    this.#bytesInFlight += batch.bytes;
+    this.#backlogInFlight += batch.backlogBytes;
+    this.#expectedAt = Math.min(this.#expectedAt, batch.sentAt + batch.slackMs);
+  }
+
+  /** Removes and returns the batches up to this number, which the peer has confirmed. */
+  takeConfirmed(number: number, now: number): Batch[] {
+    const batches: Batch[] = [];
+    while ((this.#inFlight.peek()?.number ?? Number.POSITIVE_INFINITY) <= number) {
+      const batch = this.#inFlight.shift()!;
+      this.#bytesInFlight -= batch.bytes;
+      this.#backlogInFlight -= batch.backlogBytes;
+      this.#onRoundTrip(batch, now);
+      batches.push(batch);
+    }
+    this.#expectedAt = this.#firstExpectedAt();
+    this.schedule();
+    return batches;
+  }
+
+  #firstExpectedAt(): number {
+    let at = Number.POSITIVE_INFINITY;
+    for (let i = this.#inFlight.first; i < this.#inFlight.end; i++) {
+      const { sentAt, slackMs } = this.#inFlight.at(i)!;
+      if (sentAt >= at) break;
+      at = Math.min(at, sentAt + slackMs);
+    }
+    return at;
+  }
+
+  #onRoundTrip({ sentAt, backlogBytes }: Batch, now: number): void {
+    this.#fastestMs = Math.min(this.#fastestMs, now - sentAt);
+    if (this.#isLive || backlogBytes === 0) return;
+    const delayMs = now - sentAt - this.#fastestMs;
+    this.#backlogAt = Math.max(this.#backlogAt, now + Math.min(delayMs * LATE_REST.factor, LATE_REST.msMax));
+  }
+
+  // other messages to send
+
+  /** It is sent at `dueAt`, or earlier. */
+  queueConfirmation(batch: number, dueAt: number): void {
+    this.#toConfirm = batch;
+    this.#confirmAt = this.#refused.length > 0 ? 0 : Math.min(this.#confirmAt, dueAt);
+    this.schedule();
+  }
+
+  /** Tells the peer, with the next confirmation, that this node refused what follows `held` in that log. */
+  queueRefusal(held: HeldLog): void {
+    this.#refused.push(held);
+  }
+
+  /** Asks the peer how much of the log it holds. */
+  queueOffer(log: SlotLog): void {
+    this.#offers.add(log);
+    this.schedule();
+  }
+
+  queueMessage(message: ReplicationMessage): void {
+    this.#messages.push(message);
+    this.schedule();
+  }
+
+  takeMessages(): ReplicationMessage[] {
+    const messages: ReplicationMessage[] = [];
+    if (this.#toConfirm > 0) messages.push({ type: 'confirm', batch: this.#toConfirm, refused: this.#refused });
+    this.#toConfirm = 0;
+    this.#confirmAt = Number.POSITIVE_INFINITY;
+    if (this.#refused.length > 0) this.#refused = [];
+    if (this.#offers.size === 0 && this.#messages.length === 0) return messages;
+    const offers = [...this.#offers].map((log) => log.held);
+    for (let i = 0; i < offers.length; i += LIMITS.digestItemsMax) {
+      messages.push({ type: 'offer', held: offers.slice(i, i + LIMITS.digestItemsMax) });
+    }
+    messages.push(...this.#messages);
+    this.#offers = new Set();
+    this.#messages = [];
+    return messages;
+  }
+
+  /** Discards all that waits to be sent or confirmed. */
+  #reset(): void {
+    this.#resetCount++;
+    this.takeQueuedLogs();
+    this.takeMessages();
+    this.takeDelegated();
+    this.#inFlight.clear();
+    this.#bytesInFlight = 0;
+    this.#expectedAt = Number.POSITIVE_INFINITY;
+    this.#backlog.clear();
+    this.#backlogInFlight = 0;
+    this.#fastestMs = Number.POSITIVE_INFINITY;
+  }
+}

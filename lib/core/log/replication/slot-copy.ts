@@ -1,0 +1,208 @@
+/**
+ * Collects the entries of a slot that a copy lacks: for a peer that joins or lags, and for the journal, which is treated as
+ * one more peer. Entries of all logs are sent in the order of their stamps (times), so a copy never gets a message before an
+ * earlier one that is held here.
+ */
+import type { EntryReader } from '../../../wire/entry/entry-reader.js';
+import type { NodeId } from '../../../wire/ids.js';
+import { WIRE_WITH_CENSUS } from '../../../wire/peer/handshake.js';
+import { Pieces } from '../../runtime/memory/pieces.js';
+import type { Channel } from '../storage/channel.js';
+import type { ReplicaProgress } from '../storage/log.js';
+import type { SlotState } from '../storage/slot.js';
+import type { ChannelStore } from '../storage/store.js';
+import { writeCensus, writeRemoved } from './gone.js';
+import { Peer } from './peer.js';
+
+/** A step of a long copy has about this many bytes. With the shortest entries it then has this cost (../slices.ts). */
+export const COPY_STEP_BYTES = 32 * 1024;
+export const COPY_STEP_COST = 1_000;
+
+/** How many more ids of removed messages may be written. */
+interface IdBudget {
+  left: number;
+}
+
+/** An entry that the copy lacks. */
+interface MissingEntry {
+  readonly channel: Channel;
+  readonly address: number;
+  readonly stamp: number;
+  readonly s: number;
+  readonly length: number;
+  /** The copy's progress in the entry's log. */
+  readonly progress: ReplicaProgress;
+}
+
+/** Entries that follow each other in what is written, and are all that is left of their log up to `upto`. */
+interface PlannedRun {
+  readonly progress: ReplicaProgress;
+  readonly entries: MissingEntry[];
+  upto: number;
+}
+
+/**
+ * Everything that a node holds, as records of about `COPY_STEP_BYTES`, each like a push to a peer that has nothing yet.
+ * Changes made meanwhile may or may not be included. `includes` chooses the slots. `idsMax` limits the ids of removed
+ * messages, which `ChannelStore.bytes` does not count.
+ */
+export function* copyStore(
+  store: ChannelStore,
+  includes = (_: SlotState): boolean => true,
+  idsMax = Number.POSITIVE_INFINITY,
+): Generator<Uint8Array> {
+  const pieces = new Pieces();
+  const ids = { left: idsMax };
+  pieces.addNotes(store.closed.notes);
+  for (const slot of store.slots) if (includes(slot)) yield* copyWholeSlot(store, slot, includes, pieces, ids);
+  if (pieces.length > 0) yield pieces.take();
+}
+
+/** Leaves less than a step in `pieces`. */
+function* copyWholeSlot(
+  store: ChannelStore,
+  slot: SlotState,
+  includes: (slot: SlotState) => boolean,
+  pieces: Pieces,
+  ids: IdBudget,
+): Generator<Uint8Array> {
+  const copy = new Peer('' as NodeId);
+  try {
+    // a slot that is being filled gets its values before its logs, and will not get them again
+    for (const { bytes } of slot.logsToSend(copy).length === 0 ? store.keys.keptIn(slot.number) : []) {
+      pieces.addBytes(bytes, 0, bytes.length);
+      if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
+    }
+    while (includes(slot) && slot.logsToSend(copy).length > 0) {
+      copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces, ids);
+      if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
+    }
+  } finally {
+    const gone = new Set([copy]);
+    for (const log of slot.logs) log.removePeers(gone);
+  }
+}
+
+/** Writes what the peer lacks of the slot, but only about `budget` bytes. Returns its progress in the logs that were written. */
+export function copySlot(
+  store: ChannelStore,
+  slot: SlotState,
+  peer: Peer,
+  budget: number,
+  pieces: Pieces,
+  ids: IdBudget = { left: Number.POSITIVE_INFINITY },
+): ReadonlySet<ReplicaProgress> {
+  const lagging = slot.logsToSend(peer);
+  if (lagging.length === 0) return new Set();
+  if (store.keys.keepsIn(slot.number) && !copyKept(store, slot, peer, budget, pieces)) return new Set();
+  const { missing, isAll } = findMissing(store, slot, lagging, budget);
+  const runs = runsOf(missing, isAll ? lagging : []);
+  const lastRuns = new Map(runs.map((run) => [run.progress, run]));
+  let numbers = 0;
+  for (const [{ next }, { upto }] of lastRuns) numbers += upto - next + 1;
+  const hasHoles = numbers > missing.length;
+  const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
+  if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
+  if (peer.wire >= WIRE_WITH_CENSUS) {
+    const needsCensus = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsCensus);
+    if (needsCensus) writeCensus(store, slot, isFirstPush, pieces);
+    if (needsCensus) for (const ofLog of lagging) ofLog.onCensusSent();
+    if (hasHoles && ids.left > 0) {
+      const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * numbers, ids.left));
+      ids.left -= hashes.length;
+      pieces.addIds(slot.number, slot.lastStamp, hashes);
+    }
+  }
+  let evicted = isFirstPush || hasHoles ? store.evictedNames.partOf(slot.number) : undefined;
+  for (const { progress, entries, upto } of runs) {
+    const { log, next, knowsWriter } = progress;
+    const writer = knowsWriter ? null : log.writer;
+    pieces.addRun({ slot: slot.number, log: log.id, from: next, upto, count: entries.length, writer, evicted });
+    evicted = undefined;
+    progress.onSentUpTo(upto);
+    for (const { channel, address } of entries) {
+      store.deletions.eraseIfCleared(channel, address);
+      pieces.addEntry(store.entries, address);
+    }
+  }
+  return new Set(lastRuns.keys());
+}
+
+/** Values that are in no log go first, or the peer would confirm logs without them. Returns false if the budget ends before. */
+function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: number, pieces: Pieces): boolean {
+  const progress = slot.logs.map((log) => log.progressOf(peer));
+  const until = pieces.length + budget;
+  const ofOwnLog = slot.own?.progressOf(peer);
+  let last = Math.max(...progress.map(({ keptUpTo }) => keptUpTo));
+  for (const kept of keys.keptIn(slot.number)) {
+    if (kept.number <= last) continue;
+    last = kept.number;
+    const entry = keys.read(kept);
+    const isUnreadable = entry.isDeletion && peer.wire < WIRE_WITH_CENSUS;
+    if (!isUnreadable && (ofOwnLog === undefined || !hasValue(ofOwnLog, entry)))
+      pieces.addBytes(kept.bytes, 0, kept.bytes.length);
+    if (pieces.length >= until) break;
+  }
+  for (const ofLog of progress) ofLog.onKeptSent(last);
+  return pieces.length < until;
+}
+
+/** A copy that has confirmed an entry has its value. But it may have missed a later deletion that erased the value. */
+function hasValue({ log, match }: ReplicaProgress, entry: EntryReader): boolean {
+  return entry.s <= match && entry.isOfLog(log.id) && !entry.isErased;
+}
+
+/** The oldest entries of these logs that this node holds and the copy lacks, up to about `budget` bytes, ordered by stamp. */
+function findMissing(
+  { entries }: ChannelStore,
+  slot: SlotState,
+  lagging: readonly ReplicaProgress[],
+  budget: number,
+): { readonly missing: readonly MissingEntry[]; readonly isAll: boolean } {
+  const missing: MissingEntry[] = [];
+  let bytes = 0;
+  /** Entries with higher stamps are left for a later step. */
+  let stampMax = Number.POSITIVE_INFINITY;
+  const keepOldest = (): void => {
+    missing.sort((a, b) => a.stamp - b.stamp || a.s - b.s);
+    while (missing.length > 1 && bytes - missing.at(-1)!.length >= budget) {
+      const dropped = missing.pop()!;
+      bytes -= dropped.length;
+      stampMax = dropped.stamp;
+    }
+  };
+  for (const channel of slot.channels) {
+    let i = channel.length;
+    for (const { log, next } of lagging) i = Math.min(i, entries.around(channel, log, next - 1).after);
+    for (; i < channel.length; i++) {
+      const address = channel.at(i)!;
+      const entry = entries.at(address);
+      const { stamp, s, length } = entry;
+      if (stamp > stampMax) break;
+      const progress = lagging.find(({ log }) => entry.isOfLog(log.id));
+      if (progress === undefined || s < progress.next) continue;
+      missing.push({ channel, address, stamp, s, length, progress });
+      bytes += length;
+      if (bytes > 2 * budget) keepOldest();
+    }
+  }
+  keepOldest();
+  return { missing, isAll: stampMax === Number.POSITIVE_INFINITY };
+}
+
+/** `finished`: logs of which nothing more is held. The copy learns their last numbers, even if retention removed those entries. */
+function runsOf(missing: readonly MissingEntry[], finished: readonly ReplicaProgress[]): PlannedRun[] {
+  const runs: PlannedRun[] = [];
+  for (const entry of missing) {
+    if (runs.at(-1)?.progress !== entry.progress) runs.push({ progress: entry.progress, entries: [], upto: 0 });
+    const run = runs.at(-1)!;
+    run.entries.push(entry);
+    run.upto = entry.s;
+  }
+  for (const progress of finished) {
+    const last = runs.findLast((run) => run.progress === progress);
+    if (last === undefined) runs.push({ progress, entries: [], upto: progress.log.end });
+    else last.upto = progress.log.end;
+  }
+  return runs;
+}

@@ -1,0 +1,223 @@
+/**
+ * Keeps history within the node's memory. A full node removes its oldest messages, whatever their channels may keep, and a
+ * node with much unused space between its entries moves them together. Each turn does as much of this as its new messages
+ * have made necessary, so no backlog builds up; anything beyond that runs in slices.
+ */
+import { LIMITS } from '../../../base/limits.js';
+import { COST } from '../../runtime/slices.js';
+import type { ChannelsPorts } from '../ports.js';
+import type { Channel } from '../storage/channel.js';
+import type { ChannelStore } from '../storage/store.js';
+
+/** What a turn may spend at once for each byte that it has added: enough to remove as many bytes of the shortest entries. */
+const COST_PER_ADDED_BYTE = 1 / 16;
+/** Entries are moved together without delay when the space between them exceeds this share of the memory for history. */
+const WASTED_SHARE_MAX = 1 / 4;
+/** Each round in bulk aims at only a share of the excess, because old messages may take more memory for their length than others. */
+const BULK = { rounds: 3, share: 3 / 4, excessMin: 1 / 100 } as const;
+const WARNING_INTERVAL_MS = 10 * 60_000;
+
+type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
+
+export class Eviction {
+  readonly #store: ChannelStore;
+  readonly #ports: Ports;
+  readonly #makeRoom: (budget: number) => void;
+  readonly #compact: (budget: number) => void;
+  /** Where the search for the oldest entry continues: of any user (null), and of each heavy user. */
+  readonly #cursors = new Map<number | null, Iterator<number>>();
+  /** Where the search for the channels and producers of heavy users continues. */
+  #channelCursor: Iterator<Channel> | null = null;
+  /** The node was still full when nothing more could be removed. It tries again at the next `tick`. */
+  #isStuck = false;
+  /** The same for the search through all channels, which must not be repeated in every turn. */
+  #isOverheadStuck = false;
+  /** `ChannelStore.addedBytes` at the end of the previous turn. */
+  #addedBytes = 0;
+  #warnAt = 0;
+
+  constructor(store: ChannelStore, ports: Ports) {
+    this.#store = store;
+    this.#ports = ports;
+    this.#makeRoom = ports.slices.job(() => this.#evict(false));
+    this.#compact = ports.slices.job(() => this.#moveTogether());
+  }
+
+  /** Call it at the end of each turn that may have added something. */
+  keepUp(): void {
+    const { addedBytes } = this.#store;
+    const budget = (addedBytes - this.#addedBytes) * COST_PER_ADDED_BYTE;
+    this.#addedBytes = addedBytes;
+    if (this.#isFull && !this.#isStuck) this.#makeRoom(budget);
+    if (this.#wastesTooMuch) this.#compact(budget);
+  }
+
+  /** For a start: if history takes more than this share of its memory, evicts at once until it fits. */
+  evictAbove(share: number): void {
+    const { bytes, channelCount, options } = this.#store;
+    if (bytes > options.historyBytesPerNode * share || channelCount > LIMITS.channelsMax * share) {
+      this.#cursors.clear();
+      for (const _ of this.#evict(true));
+    }
+    this.#addedBytes = this.#store.addedBytes;
+    // what is left can be moved together in the background
+    if (this.#wastesTooMuch) this.#compact(share > 1 ? Number.POSITIVE_INFINITY : 0);
+  }
+
+  /** Call it about once a second. */
+  tick(): void {
+    this.#isStuck = false;
+    this.#isOverheadStuck = false;
+    // the search begins again, because it has passed entries that could not be removed yet, or were moved
+    this.#cursors.delete(null);
+    this.keepUp();
+    if (this.#store.entries.isWasteful) this.#compact(0);
+  }
+
+  get #isFull(): boolean {
+    const { bytes, channelCount, options } = this.#store;
+    return bytes > options.historyBytesPerNode || channelCount > LIMITS.channelsMax;
+  }
+
+  get #wastesTooMuch(): boolean {
+    const { entries, options } = this.#store;
+    return entries.wastedBytes > options.historyBytesPerNode * WASTED_SHARE_MAX && entries.isWasteful;
+  }
+
+  /** Removes first what is cleared, then what users who take too much memory have added, then any messages, and finally empty channels. */
+  *#evict(isStart: boolean): Generator<number, void> {
+    const { userBytes } = this.#store;
+    yield* this.#evictCleared();
+    if (this.#isFull) this.#warn();
+    for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
+    yield* this.#evictOverhead();
+    if (isStart) this.#evictInBulk();
+    yield* this.#evictOldest(null);
+    for (const channel of this.#store.channels) {
+      if (!this.#isFull) return;
+      if (channel.length === 0) this.#store.evictChannel(channel);
+      yield COST.item;
+    }
+    this.#isStuck = this.#isFull;
+  }
+
+  *#evictCleared(): Generator<number, void> {
+    const store = this.#store;
+    for (const channel of store.deletions.cleared) {
+      while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < channel.clearedStamp) {
+        if (!this.#isFull) return;
+        store.removeFirst(channel, 'size', this.#ports.slices.now);
+        yield COST.item;
+      }
+      if (channel.length === 0 || store.mayRemoveFirst(channel)) store.deletions.cleared.delete(channel);
+      yield COST.glance;
+    }
+  }
+
+  /** A message takes all earlier ones in its channel with it. */
+  *#evictOldest(user: number | null): Generator<number, void> {
+    const store = this.#store;
+    const { entries, userBytes } = store;
+    while (this.#isFull && (user === null || userBytes.isHeavy(user))) {
+      const address = this.#nextAddress(user);
+      if (address === undefined) return;
+      if (user !== null && userBytes.keyOf(entries.at(address).user) !== user) {
+        yield COST.glance;
+        continue;
+      }
+      const channel = store.channelAt(address);
+      while (entries.isHeld(address) && store.mayRemoveFirst(channel)) {
+        this.#evictFirst(channel);
+        yield COST.item;
+      }
+      yield COST.glance;
+    }
+  }
+
+  /** Evicts most of a large excess channel by channel. That takes a fraction of the time, because it stays in the processor's cache. */
+  #evictInBulk(): void {
+    const store = this.#store;
+    for (let round = 0; round < BULK.rounds; round++) {
+      const excess = 1 - store.options.historyBytesPerNode / store.bytes;
+      if (excess < BULK.excessMin) return;
+      const upTo = store.entries.stampAtShare(excess * BULK.share);
+      for (const slot of store.slots) {
+        for (const channel of [...slot.channels]) {
+          while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < upTo && this.#isFull)
+            this.#evictFirst(channel);
+        }
+      }
+    }
+  }
+
+  #evictFirst(channel: Channel): void {
+    this.#store.evictedNames.add(channel.slot.number, channel.name);
+    this.#store.removeFirst(channel, 'size', this.#ports.slices.now);
+    if (channel.length === 0) this.#store.forgetChannel(channel);
+  }
+
+  /** Removes the empty channels and the producers of users who have very many. */
+  *#evictOverhead(): Generator<number, void> {
+    const store = this.#store;
+    const { userOverhead } = store;
+    for (let left = store.channelCount; this.#isFull && userOverhead.hasHeavyUsers && !this.#isOverheadStuck; left--) {
+      const channel = this.#nextChannel();
+      if (channel === undefined) return;
+      if (channel.length === 0 && userOverhead.isHeavy(channel.soleUser)) store.evictChannel(channel);
+      else if (channel.producers.size > 1) yield* this.#evictProducers(channel);
+      this.#isOverheadStuck = left <= 1 && this.#isFull && userOverhead.hasHeavyUsers;
+      yield COST.check;
+    }
+  }
+
+  /** Forgets the producers of heavy users, except the one that has written last. */
+  *#evictProducers(channel: Channel): Generator<number, void> {
+    const { userOverhead, deduplicator } = this.#store;
+    const heavyUsers = userOverhead.heavyUsers();
+    for (const producer of channel.producers.values()) {
+      if (producer !== channel.producers.latest && heavyUsers.includes(userOverhead.keyOf(producer.user)))
+        deduplicator.forgetProducer(channel, producer);
+      yield COST.check;
+    }
+  }
+
+  /** Begins again after the last one. */
+  #nextChannel(): Channel | undefined {
+    const next = this.#channelCursor?.next();
+    if (next?.done === false) return next.value;
+    this.#channelCursor = this.#store.channels[Symbol.iterator]();
+    return this.#channelCursor.next().value;
+  }
+
+  #nextAddress(user: number | null): number | undefined {
+    const cursor = this.#cursors.get(user) ?? this.#store.entries.oldestFirst();
+    const next = cursor.next();
+    if (next.done === true) this.#cursors.delete(user);
+    else this.#cursors.set(user, cursor);
+    return next.value;
+  }
+
+  #warn(): void {
+    if (this.#ports.slices.now < this.#warnAt) return;
+    this.#warnAt = this.#ports.slices.now + WARNING_INTERVAL_MS;
+    const { channelCount, options } = this.#store;
+    const [cause, remedy] =
+      channelCount > LIMITS.channelsMax
+        ? [`this node holds ${LIMITS.channelsMax} channels, the most that it can`, 'add nodes']
+        : [
+            `--history-memory (${Math.round(options.historyBytesPerNode / 2 ** 20)} MiB) is full`,
+            'raise it, add nodes',
+          ];
+    this.#ports.warn?.(
+      `${cause}, so the oldest messages are deleted early and their readers get gaps; ${remedy}, or keep less history`,
+    );
+  }
+
+  /** Frees one segment, and more while too much space is wasted. */
+  *#moveTogether(): Generator<number, void> {
+    do {
+      for (const _ of this.#store.cleanSegment()) yield COST.item;
+      yield COST.item;
+    } while (this.#wastesTooMuch);
+  }
+}

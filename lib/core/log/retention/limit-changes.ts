@@ -1,0 +1,168 @@
+/**
+ * Applies a change of the limits (longest-limits.ts) to the channels that are held. It counts the messages that this removes, and
+ * those that have become too old between two processes.
+ */
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import { stampOfVersion } from '../../../wire/entry/entry-head.js';
+import { COST } from '../../runtime/slices.js';
+import { type HistoryLimits, ruleOf } from '../options.js';
+import type { ChannelsPorts } from '../ports.js';
+import type { Channel } from '../storage/channel.js';
+import type { Keys } from '../storage/keys/keys.js';
+import { type KeptLimits, longerOf, type OtherLimits } from '../storage/longest-limits.js';
+import type { ChannelStore } from '../storage/store.js';
+
+/** Above this share of the memory, less is kept for the sake of unknown limits. The rest is room for the time that this takes. */
+const FULL_SHARE = 0.95;
+
+/** Messages, or for `keyAgeMs` values of keys, that one limit removes. `isOfRule`: their channels have a rule of their own. */
+export interface Dropped {
+  readonly limit: keyof HistoryLimits | 'keyAgeMs';
+  readonly isOfRule: boolean;
+  readonly messages: number;
+}
+
+/** What the journal had of the entries that the previous process held when it ended. */
+export interface FoundAtStart {
+  readonly entries: number;
+  /** Those of them that have become too old since. */
+  readonly expired: number;
+  /** Memory ran short, so there may have been more. */
+  readonly isFull: boolean;
+}
+
+type Ports = Pick<ChannelsPorts, 'slices' | 'isTimeKnown'>;
+
+export class LimitChanges {
+  readonly #store: ChannelStore;
+  readonly #ports: Ports;
+  readonly #shorten: (budget?: number) => void;
+  /** The limits have changed since the pass over all channels began. */
+  #hasChanged = false;
+  #isShortening = false;
+  readonly #dropped = new Map<string, Dropped>();
+  #ranUntil: number | null = null;
+  #foundAtStart: FoundAtStart | null = null;
+
+  constructor(store: ChannelStore, ports: Ports) {
+    this.#store = store;
+    this.#ports = ports;
+    this.#shorten = ports.slices.job(() => this.#shortenAll());
+  }
+
+  /** Longer limits apply at once, because the next message would trim its channel. Shorter ones apply in slices, after `budget`. */
+  setOthers(others: OtherLimits, budget = 0): void {
+    const store = this.#store;
+    const keyAgeMsOf = ({ channel, limits }: Keys): number => store.limits.keyAgeMsOf(channel, limits.keyAge!);
+    const keyAges = [...store.keys.withAge].map((keys) => [keys, keyAgeMsOf(keys)] as const);
+    store.limits.setOthers(others);
+    for (const [keys, beforeMs] of keyAges) this.#countExpiring(keys, keyAgeMsOf(keys), beforeMs);
+    if (store.channelCount === 0) return;
+    if (others.hasUnknown || others.rules.length > 0)
+      for (const channel of store.channels) channel.setLimits(longerOf(channel.limits, store.limits.of(channel.name)));
+    this.#begin(budget);
+  }
+
+  /** Call it before eviction. */
+  makeRoom(budget = 0): void {
+    const store = this.#store;
+    while (store.limits.isGuessing && !this.#isShortening && this.#isFull) {
+      store.limits.lowerGuess();
+      this.#begin(budget);
+    }
+  }
+
+  /** What was removed since the last call; null while more may follow. */
+  takeDropped(): Dropped[] | null {
+    if (this.#isShortening) return null;
+    const dropped = [...this.#dropped.values()];
+    this.#dropped.clear();
+    return dropped;
+  }
+
+  /** `time`: when the previous process last ran, in the cluster's time. Call it before its journal is read. */
+  setRanUntil(time: number): void {
+    this.#ranUntil = time;
+  }
+
+  /** Null without `setRanUntil`. */
+  get foundAtStart(): FoundAtStart | null {
+    return this.#foundAtStart;
+  }
+
+  /** Call it when the journal has been read, before anything is removed for its age. */
+  onRestored(now: number): void {
+    const store = this.#store;
+    if (this.#ranUntil === null) return;
+    const [stampThen, stampNow] = [this.#ranUntil * STAMPS_PER_MS, store.stampAt(now)];
+    let [entries, expired] = [0, 0];
+    for (const channel of store.channels) {
+      const kept = channel.limits.keptMs * STAMPS_PER_MS;
+      const oldNow = store.entries.indexOfStamp(channel, stampNow - kept);
+      const oldThen = oldNow === 0 ? 0 : Math.min(oldNow, store.entries.indexOfStamp(channel, stampThen - kept));
+      entries += channel.length - oldThen;
+      expired += oldNow - oldThen;
+    }
+    this.#foundAtStart = { entries, expired, isFull: this.#isFull };
+  }
+
+  get #isFull(): boolean {
+    return this.#store.bytes > this.#store.options.historyBytesPerNode * FULL_SHARE;
+  }
+
+  #begin(budget: number): void {
+    this.#hasChanged = true;
+    this.#isShortening = true;
+    this.#shorten(budget);
+  }
+
+  *#shortenAll(): Generator<number, void> {
+    const store = this.#store;
+    while (this.#hasChanged) {
+      this.#hasChanged = false;
+      for (const channel of store.channels) {
+        // the channel keeps its old limits until it is within the new ones, so that nothing else trims it uncounted
+        const limits = store.limits.of(channel.name);
+        while (!this.#hasChanged && this.#removeFirstIfOver(channel, limits)) yield COST.item;
+        if (this.#hasChanged) break;
+        channel.setLimits(limits);
+        store.checkLimit(channel);
+        yield COST.check;
+      }
+    }
+    this.#isShortening = false;
+  }
+
+  #removeFirstIfOver(channel: Channel, limits: KeptLimits): boolean {
+    const store = this.#store;
+    if (!store.mayRemoveFirst(channel)) return false;
+    const { now } = this.#ports.slices;
+    const ageMs = (store.stampAt(now) - store.entries.stampOf(channel.at(0)!)) / STAMPS_PER_MS;
+    const isTooOld = this.#ports.isTimeKnown() && ageMs > limits.keptMs;
+    if (!isTooOld && !store.isOverLimit(channel, limits)) return false;
+    const limit = isTooOld ? 'ageMs' : channel.messages > limits.messages ? 'messages' : 'bytes';
+    const wasDue = ageMs > channel.limits.keptMs || store.isOverLimit(channel);
+    const before = channel.messages;
+    store.removeFirst(channel, isTooOld ? 'age' : 'size', now, ageMs > limits.ageMs + store.options.idTtlMs);
+    if (!wasDue && channel.messages < before) this.#count(channel.name, limit);
+    return true;
+  }
+
+  /** Their owner removes them (key-upkeep.ts). */
+  #countExpiring(keys: Keys, keyAgeMs: number, beforeMs: number): void {
+    if (keyAgeMs >= beforeMs) return;
+    const stampNow = this.#store.stampAt(this.#ports.slices.now);
+    for (const { version, length } of keys.newerThan('')) {
+      const ageMs = (stampNow - stampOfVersion(version)) / STAMPS_PER_MS;
+      if (ageMs < keyAgeMs) return;
+      if (length > 0 && ageMs < beforeMs) this.#count(keys.channel, 'keyAgeMs');
+    }
+  }
+
+  #count(channel: string, limit: Dropped['limit']): void {
+    const { options } = this.#store;
+    const isOfRule = ruleOf(options, channel).history !== options.history;
+    const key = `${limit} ${isOfRule}`;
+    this.#dropped.set(key, { limit, isOfRule, messages: (this.#dropped.get(key)?.messages ?? 0) + 1 });
+  }
+}

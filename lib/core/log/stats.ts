@@ -1,0 +1,22 @@
+/** What the log counts for metrics. */
+
+/** Figures of a node's channels. `committed` and all below it are totals since the node started. */
+export interface ChannelStats {
+  /** Entries that fewer than `acks` nodes hold, in slots that this node owns. */
+  readonly underReplicated: number;
+  /** Publishes that are not answered yet. */
+  readonly inFlight: number;
+  /** The memory that history takes. */
+  readonly bytes: number;
+  readonly channels: number;
+  /** Publisher sessions. */
+  readonly producers: number;
+  readonly committed: number;
+  /** Messages that retention removed. */
+  readonly removed: number;
+  readonly gaps: number;
+  /** How often a slot got an extra copy because the others did not confirm in time. */
+  readonly hedges: number;
+  /** Batches from another node that believed it owned a slot of this node. */
+  readonly twoOwners: number;
+}

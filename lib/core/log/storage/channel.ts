@@ -1,0 +1,439 @@
+/**
+ * The entries of one channel that this node holds. They come from all logs of the slot and are sorted by stamp, then
+ * by log, so every node has the same order. History, retention and paging follow this order.
+ */
+
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { EntryReader } from '../../../wire/entry/entry-reader.js';
+import type { LogId } from '../../../wire/ids.js';
+import type { GapReason } from '../../../wire/messages.js';
+import { othersIn, type Position, shortened } from '../../../wire/position/position.js';
+import { appended } from '../../runtime/memory/appended.js';
+import type { IdIndex } from '../../runtime/memory/id-index.js';
+import type { Segments } from '../../runtime/memory/segments.js';
+import { ChannelPart } from './channel-part.js';
+import type { ParentSlot, SlotLog } from './log.js';
+import type { KeptLimits } from './longest-limits.js';
+import { NO_STAMP, Producers } from './producers.js';
+import { rateAt, windowOf } from './rate.js';
+
+/** Deletes messages that come before it in the channel's order. */
+export interface Deletion {
+  readonly stamp: number;
+  /** The id of the message to delete; null for all. */
+  readonly id: string | null;
+  /** When the app asked for it, by this node's monotonic clock; −∞ if another process stored it, whose clock may differ. */
+  readonly askedAt: number;
+}
+
+/** All empty channels share these lists, so they must not be changed. */
+const NO_ENTRIES: number[] = [];
+const NO_PARTS: ChannelPart[] = [];
+const NO_GROUPS: readonly (readonly number[])[] = [];
+/** Removed entries keep their places in the array until there are this many of them and they make up half of it. */
+const COMPACT_AT = 64;
+
+export class Channel {
+  readonly name: string;
+  readonly slot: ParentSlot;
+  #limits: KeptLimits;
+  /** Only `SelectionIndex` (../patterns/selection.ts) reads and sets it. */
+  selectionsChecked = 0;
+  /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
+  #entries = NO_ENTRIES;
+  #start = 0;
+  #messages = 0;
+  #bytes = 0;
+  #parts = NO_PARTS;
+  /** The last of `#parts`, which nearly all entries are of. */
+  #lastPart: ChannelPart | null = null;
+  /** Publishers that number their messages in this channel. */
+  readonly producers = new Producers();
+  /** For each message that is in several logs, because it was sent again to other owners: the addresses of its entries. */
+  #storedAgain = NO_GROUPS;
+  #duplicates = 0;
+  #edits = 0;
+  /** Of the deletions that are held, the newest for each id; null if there are none. */
+  #deletions: Map<Deletion['id'], Deletion> | null = null;
+  #ids: IdIndex | null = null;
+  #clearedStamp = 0;
+  #removedClearing = 0;
+  #lastStamp = 0;
+  /** Entries in the window of `#lastStamp`, and in the one before it (rate.ts). */
+  #inWindow = 0;
+  #inWindowBefore = 0;
+  #removedStamp = NO_STAMP;
+  /** Stamp of the message that ended the channel; 0 if none did. */
+  #endStamp = 0;
+  #isEndWithoutContent = false;
+  #deliveredStamp = 0;
+  /** The last result of `othersInHead`, and the log for which it was computed; null if it is outdated. */
+  #othersInHead = '';
+  #othersInHeadLog: SlotLog | null = null;
+  #removalReason: GapReason = 'size';
+  #isBehind = false;
+  #isBeingTakenOver = false;
+  /** Starts as a number, or V8 would create an object for each value. */
+  #lastEntryAt = 0;
+  #soleUser = -1;
+
+  constructor(name: string, slot: ParentSlot, limits: KeptLimits, now: number) {
+    this.name = name;
+    this.slot = slot;
+    this.#limits = limits;
+    this.#lastEntryAt = now;
+  }
+
+  get limits(): KeptLimits {
+    return this.#limits;
+  }
+
+  setLimits(limits: KeptLimits): void {
+    this.#limits = limits;
+  }
+
+  /** Number of entries held. */
+  get length(): number {
+    return this.#entries.length - this.#start;
+  }
+
+  /** As far as this node knows, the channel never had an entry. */
+  get isNew(): boolean {
+    return (
+      this.#lastStamp === 0 &&
+      this.#removedStamp === 0 &&
+      this.#parts.every(({ log, last }) => last <= log.forgottenUpTo)
+    );
+  }
+
+  /** Number of messages that its history shows: all entries but duplicates, edits, deleted messages and deletions. */
+  get messages(): number {
+    return this.#messages;
+  }
+
+  /** The newest of these messages only ends the channel, and has nothing for an app to show. */
+  get endsWithoutContent(): boolean {
+    return this.#isEndWithoutContent && this.hasEnded;
+  }
+
+  /** All messages before this stamp are deleted, and their ids are free again. 0 if the channel was never cleared. */
+  get clearedStamp(): number {
+    return this.#clearedStamp;
+  }
+
+  /** The stamp of the newest clearing whose entry is removed. Copies get this number in its place. */
+  get removedClearing(): number {
+    return this.#removedClearing;
+  }
+
+  isCleared(entry: EntryReader): boolean {
+    return this.#clearedStamp > 0 && entry.valueStamp < this.#clearedStamp;
+  }
+
+  get lastStamp(): number {
+    return this.#lastStamp;
+  }
+
+  /** Stamp of the message that ended the channel. Only valid while `hasEnded`. */
+  get endStamp(): number {
+    return this.#endStamp;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get parts(): readonly ChannelPart[] {
+    return this.#parts;
+  }
+
+  get hasDuplicates(): boolean {
+    return this.#duplicates > 0;
+  }
+
+  get hasEdits(): boolean {
+    return this.#edits > 0;
+  }
+
+  get hasDeletions(): boolean {
+    return this.#deletions !== null || this.#clearedStamp > this.#removedStamp;
+  }
+
+  /** The newest deletion that names this id; with null, the newest of all messages. */
+  deletionNaming(id: Deletion['id']): Deletion | undefined {
+    return this.#deletions?.get(id);
+  }
+
+  /** The newest deletion that applies to messages with this id. */
+  deletionOf(id: string): Deletion | undefined {
+    const named = this.deletionNaming(id);
+    const all = this.deletionNaming(null);
+    return (named?.stamp ?? 0) > (all?.stamp ?? 0) ? named : all;
+  }
+
+  /** Null while the channel is short enough to be searched without an index. */
+  get ids(): IdIndex | null {
+    return this.#ids;
+  }
+
+  setIds(ids: IdIndex | null): void {
+    this.#ids = ids;
+  }
+
+  /** The addresses of the message's entries in other logs. */
+  otherEntriesOf(address: number): readonly number[] {
+    return this.#storedAgain.find((all) => all.includes(address))?.filter((other) => other !== address) ?? NO_ENTRIES;
+  }
+
+  /** Everything up to this stamp was removed. */
+  get removedStamp(): number {
+    return this.#removedStamp;
+  }
+
+  /** A message ended the channel. Only deletions are accepted until that message is removed or deleted. */
+  get hasEnded(): boolean {
+    return this.#endStamp > this.#removedStamp;
+  }
+
+  /** Whether readers can already get the message that ended the channel. */
+  get hasDeliveredEnd(): boolean {
+    return this.hasEnded && this.#endStamp <= this.#deliveredStamp;
+  }
+
+  /** The highest stamp of a delivered entry. */
+  get deliveredStamp(): number {
+    return this.#deliveredStamp;
+  }
+
+  /**
+   * The reason for the most recent removal, for gap notices. It is `reset` soon after a removed clearing, because a reader that has
+   * missed the clearing would otherwise drop new messages that have the ids of cleared ones.
+   */
+  get removalReason(): GapReason {
+    const sinceClearingMs = (this.#removedStamp - this.#removedClearing) / STAMPS_PER_MS;
+    const followsClearing = this.#removedClearing > 0 && sinceClearingMs < TIMEOUTS.idTtlMs;
+    return followsClearing && this.#removalReason === 'size' ? 'reset' : this.#removalReason;
+  }
+
+  /** Entries other than the uncommitted publishes of this process may wait for delivery, so `Delivery` must check the whole channel. */
+  get isBehind(): boolean {
+    return this.#isBehind;
+  }
+
+  /** It has been behind since this node began to serve it, so no reader is live yet. */
+  get isBeingTakenOver(): boolean {
+    return this.#isBeingTakenOver;
+  }
+
+  /** If exactly one user has written to the channel, that user's key in `UserBytes`; otherwise −1. */
+  get soleUser(): number {
+    return this.#soleUser;
+  }
+
+  setSoleUser(key: number): void {
+    this.#soleUser = key;
+  }
+
+  get lastEntryAt(): number {
+    return this.#lastEntryAt;
+  }
+
+  /** Entries per second. `time` is the cluster's. */
+  rateAt(time: number): number {
+    return rateAt(time, windowOf(this.#lastStamp / STAMPS_PER_MS), this.#inWindow, this.#inWindowBefore);
+  }
+
+  /** The address of the entry at this index in the channel's order, where 0 is the oldest held. */
+  at(index: number): number | undefined {
+    return this.#entries[this.#start + index];
+  }
+
+  findPart(log: SlotLog): ChannelPart | undefined {
+    if (this.#lastPart?.log === log) return this.#lastPart;
+    for (const part of this.#parts) if (part.log === log) return part;
+    return undefined;
+  }
+
+  partOf(log: SlotLog): ChannelPart {
+    let part = this.findPart(log);
+    if (part === undefined) {
+      part = new ChannelPart(log);
+      this.#parts = appended(this.#parts, part);
+      this.#lastPart = part;
+      this.#othersInHeadLog = null;
+    }
+    return part;
+  }
+
+  removePart(log: SlotLog): void {
+    this.#parts = this.#parts.filter((part) => part.log !== log);
+    this.#lastPart = this.#parts.at(-1) ?? null;
+    this.#othersInHeadLog = null;
+  }
+
+  // entries
+
+  insert(address: number, part: ChannelPart, entry: EntryReader, segments: Segments, now: number): void {
+    const { s, stamp, length } = entry;
+    this.#lastEntryAt = now;
+    this.#bytes += length;
+    part.add(s, entry.previous);
+    if (entry.isEdit) this.#edits++;
+    if (entry.isMessage) {
+      this.#messages++;
+      if (entry.isEnd && stamp > this.#endStamp) {
+        this.#endStamp = stamp;
+        this.#isEndWithoutContent = entry.isEndWithoutContent;
+      }
+    }
+    if (stamp > this.#lastStamp) {
+      this.#countInWindow(stamp);
+      if (this.#entries.length === 0) this.#entries = [address];
+      else this.#entries.push(address);
+      this.#lastStamp = stamp;
+      return;
+    }
+    let low = this.#start;
+    let high = this.#entries.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (segments.isBefore(this.#entries[middle]!, stamp, part.log.id)) low = middle + 1;
+      else high = middle;
+    }
+    if (this.#entries === NO_ENTRIES) this.#entries = [address];
+    else this.#entries.splice(low, 0, address);
+  }
+
+  #countInWindow(stamp: number): void {
+    const passed = windowOf(stamp / STAMPS_PER_MS) - windowOf(this.#lastStamp / STAMPS_PER_MS);
+    if (passed > 0) {
+      this.#inWindowBefore = passed === 1 ? this.#inWindow : 0;
+      this.#inWindow = 0;
+    }
+    this.#inWindow++;
+  }
+
+  /** Removes the oldest entry. */
+  removeFirst(part: ChannelPart, entry: EntryReader, reason: GapReason): void {
+    const { s, stamp, length, isDuplicate, isMessage } = entry;
+    if (this.#edits > 0 && entry.isEdit) this.#edits--;
+    this.#removalReason = reason;
+    const address = this.#entries[this.#start++]!;
+    this.#bytes -= length;
+    part.removeFirst(s);
+    this.raiseRemovedStamp(stamp);
+    this.setDelivered(part, s);
+    if (isDuplicate) this.#duplicates--;
+    else if (isMessage) this.#messages--;
+    if (this.#storedAgain.length > 0) this.#storedAgain = this.#storedAgain.filter((group) => !group.includes(address));
+    if (this.#start === this.#entries.length) {
+      this.#entries = NO_ENTRIES;
+      this.#start = 0;
+    } else if (this.#start >= COMPACT_AT && this.#start * 2 >= this.#entries.length) {
+      this.#entries = this.#entries.slice(this.#start);
+      this.#start = 0;
+    }
+  }
+
+  /** `index`: the entry is there, or soon after. */
+  replaceAddress(from: number, to: number, index: number): void {
+    this.#entries[this.#entries.indexOf(from, this.#start + index)] = to;
+    if (this.#storedAgain.length > 0)
+      this.#storedAgain = this.#storedAgain.map((group) => group.map((address) => (address === from ? to : address)));
+  }
+
+  addDeletion(deletion: Deletion): void {
+    const { id, stamp } = deletion;
+    this.#deletions ??= new Map();
+    if (stamp >= (this.#deletions.get(id)?.stamp ?? 0)) this.#deletions.set(id, deletion);
+  }
+
+  /** Retention removes the entry of a deletion. */
+  removeDeletion(id: Deletion['id'], stamp: number): void {
+    if (id === null) this.onRemovedClearing(stamp);
+    if (this.#deletions?.get(id)?.stamp !== stamp) return;
+    this.#deletions.delete(id);
+    if (this.#deletions.size === 0) this.#deletions = null;
+  }
+
+  onCleared(stamp: number): void {
+    this.#clearedStamp = stamp;
+    if (this.#endStamp < stamp) this.#endStamp = 0;
+  }
+
+  onRemovedClearing(stamp: number): void {
+    if (stamp > this.#removedClearing) this.#removedClearing = stamp;
+  }
+
+  /** The channel must hold no entry up to this stamp. */
+  raiseRemovedStamp(stamp: number): void {
+    if (stamp > this.#removedStamp) this.#removedStamp = stamp;
+  }
+
+  /** A deletion is about to erase the data of this entry. */
+  onErasing({ stamp, isDuplicate, isMessage }: EntryReader): void {
+    if (isMessage && !isDuplicate) this.#messages--;
+    if (stamp === this.#endStamp) this.#endStamp = 0;
+  }
+
+  /** Hides a duplicate from history. `original` is the address of the same message's earlier entry, if that is still held. */
+  addDuplicate({ isMessage }: EntryReader, address: number, original: number | undefined): void {
+    this.#duplicates++;
+    if (isMessage) this.#messages--;
+    if (original === undefined) return;
+    const known = this.#storedAgain.find((group) => group.includes(original) || group.includes(address)) ?? NO_ENTRIES;
+    const others = this.#storedAgain.filter((group) => group !== known);
+    this.#storedAgain = [...others, [...new Set([...known, original, address])]];
+  }
+
+  /** Undoes `addDuplicate`: the entry is another message than those at the addresses in `earlier`. */
+  removeDuplicate({ isMessage }: EntryReader, address: number, earlier: readonly number[]): void {
+    this.#duplicates--;
+    if (isMessage) this.#messages++;
+    this.#storedAgain = this.#storedAgain
+      .flatMap((group) =>
+        group.includes(address) ? [earlier, group.filter((one) => !earlier.includes(one))] : [group],
+      )
+      .filter((group) => group.length > 1);
+  }
+
+  // delivery
+
+  setBehind(isBehind: boolean): void {
+    this.#isBehind = isBehind;
+    this.#isBeingTakenOver &&= isBehind;
+  }
+
+  /** Readers have this log up to `s`, or will never get it. Pass `stamp` if they get entry `s`. Returns whether `s` is new. */
+  setDelivered(part: ChannelPart, s: number, stamp = 0): boolean {
+    if (part.deliveredUpTo >= s) return false;
+    part.setDelivered(s);
+    if (stamp > this.#deliveredStamp) this.#deliveredStamp = stamp;
+    if (this.#othersInHeadLog !== part.log) this.#othersInHeadLog = null;
+    return true;
+  }
+
+  /** Call it when this node begins to serve the slot. It has delivered nothing yet; readers say where they continue. */
+  resetDelivered(): void {
+    for (const part of this.#parts) part.resetDelivered();
+    this.#deliveredStamp = 0;
+    this.#othersInHeadLog = null;
+    this.#isBehind = this.length > 0;
+    this.#isBeingTakenOver = this.#isBehind;
+  }
+
+  /** The position of a reader that has everything delivered so far. */
+  head(): Position {
+    const head = new Map<LogId, number>();
+    for (const { log, deliveredUpTo } of this.#parts) if (deliveredUpTo > 0) head.set(log.id, deliveredUpTo);
+    return shortened(head);
+  }
+
+  /** The part of `head()` about all logs but this one, as text. An entry of this log carries it as `others`. */
+  othersInHead(log: SlotLog): string {
+    if (this.#othersInHeadLog !== log) this.#othersInHead = othersIn(this.head(), log.id);
+    this.#othersInHeadLog = log;
+    return this.#othersInHead;
+  }
+}

@@ -1,0 +1,80 @@
+/**
+ * A node closes a stamp when it tells readers of a pattern that they have all entries of its slots up to there. From then on it gives
+ * new entries higher stamps, and an entry with a lower one that still arrives is late (docs/design/patterns.md).
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { Slot } from '../../../wire/ids.js';
+import type { Note } from '../../../wire/peer/push.js';
+
+export class ClosedStamps {
+  /** The stamp of each note (../patterns/notes.ts), by its name. */
+  readonly notes = new Map<string, number>();
+  readonly #slots: number;
+  #floor = 0;
+  #highest = 0;
+  /** The last closed stamp, and the slots that this node owned then. */
+  #latest: { stamp: number; readonly iteration: string; readonly owned: Set<Slot> } | null = null;
+  /** By slot, the last stamp that was closed under an earlier table. Null until a stamp is closed. */
+  #earlier: Float64Array | null = null;
+
+  constructor(slots: number) {
+    this.#slots = slots;
+  }
+
+  /** New entries get higher stamps than this. */
+  get floor(): number {
+    return this.#floor;
+  }
+
+  raiseFloor(stamp: number): void {
+    if (stamp > this.#floor) this.#floor = stamp;
+  }
+
+  /** This node has stored an entry with this stamp. */
+  onStored(stamp: number): void {
+    if (stamp > this.#highest) this.#highest = stamp;
+  }
+
+  /** A stamp for something that is not stored. It is at least `stamp`, and lies between those of earlier and later entries. */
+  take(stamp: number): number {
+    this.#floor = Math.max(stamp, this.#floor + 1, this.#highest + 1);
+    return this.#floor;
+  }
+
+  /** Closes `stamp`, or a higher one that covers all entries so far, and returns it. `owned` lists the slots of this `iteration`. */
+  close(stamp: number, iteration: string, owned: () => readonly Slot[]): number {
+    this.raiseFloor(Math.max(stamp, this.#highest));
+    if (this.#latest?.iteration !== iteration) {
+      this.#earlier ??= new Float64Array(this.#slots);
+      for (const slot of this.#latest?.owned ?? []) this.#earlier[slot] = this.#latest!.stamp;
+      this.#latest = { stamp: 0, iteration, owned: new Set(owned()) };
+    }
+    this.#latest.stamp = this.#floor;
+    return this.#floor;
+  }
+
+  /** The last stamp that this node has closed while it owned the slot; 0 if it never has. */
+  of(slot: Slot): number {
+    if (this.#latest === null) return 0;
+    return this.#latest.owned.has(slot) ? this.#latest.stamp : (this.#earlier![slot] ?? 0);
+  }
+
+  /** Returns whether a note was added or raised. */
+  mergeNotes(notes: readonly Note[]): boolean {
+    let isNews = false;
+    for (const [name, stamp] of notes) {
+      const hasRoom = this.notes.has(name) || this.notes.size < LIMITS.notesMax;
+      if (!hasRoom || stamp <= (this.notes.get(name) ?? 0)) continue;
+      this.notes.set(name, stamp);
+      isNews = true;
+    }
+    return isNews;
+  }
+
+  /** This node has given the slot up, so entries that it gets again are no news. */
+  forget(slot: Slot): void {
+    this.#latest?.owned.delete(slot);
+    if (this.#earlier !== null) this.#earlier[slot] = 0;
+  }
+}

@@ -1,0 +1,461 @@
+/**
+ * Recognises a message that is published or stored twice: by its publisher's number (see `Producer`), or by the id that an app
+ * has chosen. A publisher that gets no answer sends its message again, perhaps to another owner, so two logs may have it. History
+ * then shows only the earlier entry, and hides the later one as a duplicate.
+ *
+ * Ids are remembered as hashes. A clearing changes the seed of its channel's hashes, which frees all earlier ids at once.
+ */
+
+import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { EntryReader } from '../../../wire/entry/entry-reader.js';
+import type { Slot } from '../../../wire/ids.js';
+import type { RemovedUpTo } from '../../../wire/peer/push.js';
+import { hashOfEntryId, hashOfId, KnownIds } from '../../runtime/memory/known-ids.js';
+import { RemovedIdsBySlot } from '../../runtime/memory/removed-ids.js';
+import type { UserBytes } from '../../runtime/memory/user-bytes.js';
+import { COST, type Slices, type Work } from '../../runtime/slices.js';
+import type { EntryRequest } from '../append.js';
+import type { Channel, Deletion } from './channel.js';
+import { type Entries, hasSameNumber, ownsId } from './entries.js';
+import type { SlotLog } from './log.js';
+import { isDuplicateOfRemoved, PRODUCER_BYTES, type Producer, recordRemoved } from './producers.js';
+
+/** Another entry with the same message: its address, or `removed` if retention has removed it. */
+export type OtherEntry = number | 'removed';
+/** Reads an entry, and erases it first if a deletion has not got to it yet. */
+type EntryAt = (channel: Channel, address: number) => EntryReader;
+type Identified = Omit<NewMessage, 'channel' | 'data'>;
+
+/**
+ * What happens to the id of a message that retention removes. `free`: it may be used again at once. `remember`: it stays taken for a
+ * while on this node. `pass on`: it also stays taken on copies that have missed the message.
+ */
+type RemovedId = 'free' | 'remember' | 'pass on';
+
+/** A slow attempt is recognised across this many clearings of its channel. */
+const CLEARINGS_KEPT = 8;
+
+interface Clearing {
+  readonly stamp: number;
+  /** −∞ if another process has stored it. */
+  readonly askedAt: number;
+  readonly storedAt: number;
+  /** The `clearedStamp` before it, which is the seed of the ids that it has freed. */
+  readonly before: number;
+}
+
+export class Deduplicator {
+  readonly #entries: Entries;
+  readonly #entryAt: EntryAt;
+  readonly #idTtlMs: number;
+  readonly #ids = new KnownIds();
+  readonly #removedIds = new RemovedIdsBySlot();
+  /** When removed ids were last forgotten; undefined before the first `tick`. */
+  #idsForgottenAt: number | undefined;
+  #producers = 0;
+  readonly #userOverhead: UserBytes;
+  /** By the key of a user in `UserBytes`: see `forgottenSeenAt`. */
+  readonly #forgottenSeenAt = new Map<number, number>();
+  /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
+  #mayHaveDuplicates = new Set<Channel>();
+  /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
+  readonly #idUsedAgainAt = new WeakMap<Channel, number>();
+  readonly #lastClearings = new WeakMap<Channel, readonly Clearing[]>();
+  readonly #slices: Slices;
+  /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
+  readonly #freeing = new Map<Channel, Set<number>>();
+
+  constructor(entries: Entries, idTtlMs: number, slices: Slices, entryAt: EntryAt, userOverhead: UserBytes) {
+    this.#userOverhead = userOverhead;
+    this.#entryAt = entryAt;
+    this.#slices = slices;
+    this.#idTtlMs = idTtlMs;
+    this.#entries = entries;
+  }
+
+  /** Number of remembered producers in all channels. */
+  get producers(): number {
+    return this.#producers;
+  }
+
+  get heldIds(): number {
+    return this.#ids.heldCount;
+  }
+
+  /** The latest `seenAt` of a forgotten producer of the user. Those that were active since then are still known. */
+  forgottenSeenAt(user: string): number {
+    return this.#forgottenSeenAt.get(this.#userOverhead.keyOf(user)) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  // entries that are added
+
+  /** Records a new entry of the channel. Returns the other entry of its message, or null if the message is new. */
+  add(channel: Channel, entry: EntryReader, log: SlotLog, now: number): OtherEntry | null {
+    let mayBeKnown = false;
+    let wasRemoved = false;
+    if (entry.seq > 0) {
+      const producer = this.#producerOf(channel, entry, now);
+      mayBeKnown = entry.seq <= producer.seq;
+      wasRemoved = isDuplicateOfRemoved(producer, entry.seq, entry.stamp);
+      if (!mayBeKnown) producer.seq = entry.seq;
+    }
+    const hasId = ownsId(entry, channel.clearedStamp);
+    // a removed id alone makes no duplicate, because the owner may have forgotten it sooner than this node
+    if (hasId && this.#ids.add(hashOfHeld(channel, entry), entry.slot)) mayBeKnown = true;
+    if (!mayBeKnown) return null;
+    const { user, publisher, seq } = entry;
+    const other = this.#entries.find(channel, { user, publisher, seq, explicitId: hasId ? entry.explicitId : '' });
+    if (other === undefined) return wasRemoved ? 'removed' : null;
+    if (seq > 0 || log.isOwn) return other;
+    if (!this.#isIdUsedAgain(entry, other, channel.limits.ageMs)) return other;
+    this.#idUsedAgainAt.set(channel, Math.max(this.idUsedAgainAt(channel), entry.stamp, this.#entries.stampOf(other)));
+    return null;
+  }
+
+  idUsedAgainAt(channel: Channel): number {
+    return this.#idUsedAgainAt.get(channel) ?? 0;
+  }
+
+  /**
+   * Whether a received entry is a message of its own, although the entry at `other` has its id. That happens when the owner had
+   * forgotten the first message, which a journal or a node that was away may still have. Every owner has forgotten it after
+   * `keptMs`. An owner that repeats an id of its own log has forgotten it too, unless it has marked the entry as a duplicate.
+   */
+  #isIdUsedAgain(entry: EntryReader, other: number, keptMs: number): boolean {
+    const { log, time, isDuplicate } = entry;
+    const known = this.#entries.at(other);
+    if (known.isOfLog(log)) return !isDuplicate;
+    return Math.abs(known.time - time) > Math.max(keptMs, this.#idTtlMs);
+  }
+
+  /** Hides the later of two entries of one message from history: the new one at `address`, or the `other` that `add` has found. */
+  hideDuplicate(channel: Channel, address: number, stamp: number, other: OtherEntry): void {
+    if (other === 'removed') this.#hide(channel, address);
+    else if (this.#entries.stampOf(other) > stamp) this.#hide(channel, other, address);
+    else this.#hide(channel, address, other);
+  }
+
+  #hide(channel: Channel, duplicate: number, original?: number): void {
+    const entry = this.#entries.at(duplicate);
+    if (entry.isDuplicate) return;
+    this.#entries.markDuplicate(duplicate);
+    channel.addDuplicate(entry, duplicate, original);
+  }
+
+  // entries that retention removes
+
+  onEntryRemoved(channel: Channel, entry: EntryReader, id: RemovedId, now: number): void {
+    if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
+    const hasId = ownsId(entry, channel.clearedStamp);
+    if (hasId) {
+      this.#markRemoved(channel, entry, hashOfHeld(channel, entry), id);
+    } else if (this.#freeing.size > 0) {
+      // `#deleteOldHashes` will not find this entry any more
+      for (const before of this.#freeing.get(channel) ?? []) this.#deleteHash(channel, entry, before);
+    }
+    const isIdFreed = entry.hasExplicitId && !hasId;
+    // an attempt from before the clearing may still be on its way
+    if (isIdFreed && id !== 'free' && channel.clearedStamp - entry.stamp < this.#idTtlMs * STAMPS_PER_MS)
+      this.#ids.addRemoved(hashOfCleared(channel, entry));
+    // a repeat of a deleted message is refused for as long as its id is remembered
+    if (entry.isErased && !isIdFreed) this.#markRemoved(channel, entry, hashOfDeleted(channel, entry), id);
+  }
+
+  /** The entry is a claim that has got its key. Its retry is confirmed, whichever value the key has by then. */
+  onWinnerRemoved(channel: Channel, claim: EntryReader, id: RemovedId): void {
+    this.#markRemoved(channel, claim, hashOfWinner(channel, claim), id);
+  }
+
+  isKnownWinner(channel: Channel, claim: Entry): boolean {
+    return this.#has(channel, hashOfWinner(channel, claim));
+  }
+
+  #has({ slot }: Channel, hash: number): boolean {
+    return this.#ids.has(hash, slot.number);
+  }
+
+  #markRemoved(channel: Channel, entry: EntryReader, hash: number, id: RemovedId): void {
+    if (id === 'free') return this.#ids.delete(hash, entry.slot);
+    this.#ids.markRemoved(hash, entry);
+    if (id === 'pass on') this.#removedIds.add(channel.slot.number, hash);
+  }
+
+  /** The hashes of the ids of the last `count` messages that retention has removed from the slot, for a copy that has missed them. */
+  removedIdsOf(slot: Slot, count: number): readonly number[] {
+    return this.#removedIds.latest(slot, count);
+  }
+
+  learnRemovedIds(slot: Slot, hashes: readonly number[]): void {
+    for (const hash of hashes) {
+      if (this.#ids.has(hash, slot)) continue;
+      this.#ids.addRemoved(hash);
+      this.#removedIds.add(slot, hash);
+    }
+  }
+
+  // clearings
+
+  /**
+   * Frees the ids of a channel that was just cleared; `before` is its previous `clearedStamp`. Entries after the clearing keep their
+   * ids, under the new seed. Returns the addresses of those that were hidden as duplicates and are now shown.
+   */
+  freeIds(channel: Channel, before: number, now: number): number[] {
+    const stamp = channel.clearedStamp;
+    const askedAt = channel.deletionNaming(null)?.askedAt ?? Number.NEGATIVE_INFINITY;
+    const earlier = this.#lastClearings.get(channel)?.filter(({ storedAt }) => now - storedAt < this.#idTtlMs) ?? [];
+    this.#lastClearings.set(channel, [...earlier, { stamp, askedAt, storedAt: now, before }].slice(-CLEARINGS_KEPT));
+    const shown: number[] = [];
+    for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
+      const entry = this.#entries.at(address);
+      this.#deleteHash(channel, entry, before);
+      if (!entry.isDeletion && ownsId(entry, stamp)) this.#ids.add(hashOfHeld(channel, entry), entry.slot);
+      if (entry.isDuplicate && !entry.isDeletion && this.#showIfFreed(channel, address, stamp)) shown.push(address);
+    }
+    this.#slices.start(this.#deleteOldHashes(channel, before, stamp));
+    return shown;
+  }
+
+  /** Logs arrive in any order, so a message with a reused id may have been hidden before the clearing that freed the id came. */
+  #showIfFreed(channel: Channel, address: number, clearedStamp: number): boolean {
+    const { user, publisher, seq } = this.#entries.at(address);
+    const cleared = channel.otherEntriesOf(address).filter((other) => this.#entries.stampOf(other) <= clearedStamp);
+    const isRetry = cleared.some((other) => hasSameNumber(this.#entries.at(other), { user, publisher, seq }));
+    if (cleared.length === 0 || isRetry) return false;
+    this.#entries.unmarkDuplicate(address);
+    channel.removeDuplicate(this.#entries.at(address), address, cleared);
+    return true;
+  }
+
+  /** Deletes the hashes of the cleared entries. This only reclaims memory, because no lookup uses their seed any more. */
+  *#deleteOldHashes(channel: Channel, before: number, stamp: number): Work {
+    const freeing = this.#freeing.get(channel) ?? new Set();
+    this.#freeing.set(channel, freeing.add(before));
+    for (const address of this.#entries.between(channel, before, stamp)) {
+      this.#deleteHash(channel, this.#entries.at(address), before);
+      yield COST.item;
+    }
+    freeing.delete(before);
+    if (freeing.size === 0) this.#freeing.delete(channel);
+  }
+
+  #deleteHash(channel: Channel, entry: EntryReader, clearedStamp: number): void {
+    if (!entry.isDeletion && ownsId(entry, clearedStamp))
+      this.#ids.delete(hashOfHeld(channel, entry, clearedStamp), entry.slot);
+  }
+
+  // entries that other nodes have removed
+
+  /** An entry has arrived too late to be stored, because retention is past its stamp. A held entry with its id is its duplicate. */
+  onEntryLate(channel: Channel, entry: EntryReader, now: number): void {
+    const { user, publisher, seq } = entry;
+    if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
+    const duplicate = this.findTwin(channel, entry);
+    if (duplicate !== undefined) this.#hide(channel, duplicate);
+  }
+
+  /** The address of a held entry that has the id of this one, which is not held. */
+  findTwin(channel: Channel, entry: EntryReader): number | undefined {
+    const { user, publisher, explicitId } = entry;
+    if (!ownsId(entry, channel.clearedStamp) || !this.#hasId(channel, entry)) return undefined;
+    const twin = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
+    return twin === undefined || this.#isIdUsedAgain(entry, twin, 0) ? undefined : twin;
+  }
+
+  /** Retention removed messages of these producers, here or on another node. Call `hideDuplicatesOfRemoved` afterwards. */
+  learnRemoved(channel: Channel, removed: readonly RemovedUpTo[], now: number): void {
+    for (const { user, publisher, seq, stamp } of removed)
+      recordRemoved(this.#producer(channel, user, publisher, now), seq, stamp);
+    if (removed.length > 0) this.#mayHaveDuplicates.add(channel);
+  }
+
+  /** Hides entries whose publisher and number are those of a removed message, but whose stamps are later. */
+  hideDuplicatesOfRemoved(now: number): void {
+    if (this.#mayHaveDuplicates.size === 0) return;
+    for (const channel of this.#mayHaveDuplicates) {
+      for (let i = 0; i < channel.length; i++) {
+        const address = channel.at(i)!;
+        const entry = this.#entries.at(address);
+        if (entry.seq === 0 || entry.isDuplicate) continue;
+        if (isDuplicateOfRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp))
+          this.#hide(channel, address);
+      }
+    }
+    this.#mayHaveDuplicates = new Set();
+  }
+
+  // questions of the owner and of readers
+
+  /**
+   * Finds the earlier entry of a message that is being published. Returns `deleted` if that was deleted and must not come back, and
+   * null if the message is to be stored.
+   */
+  findPublished(
+    channel: Channel,
+    request: EntryRequest,
+    producer: Producer | undefined,
+  ): OtherEntry | 'deleted' | null {
+    const { entry } = request;
+    const hasKnownNumber = producer !== undefined && entry.seq <= producer.seq;
+    const hasKnownId = entry.explicitId !== '' && this.#hasId(channel, entry);
+    // a retry of a message that was stored and then deleted gets the answer that its first attempt has missed
+    const wasCleared = channel.clearedStamp > 0 && this.#wasRemovedAndCleared(channel, request);
+    const precedesClearing = wasCleared || wasTriedBefore(channel.deletionNaming(null), request);
+    const precedesDeletion =
+      precedesClearing || (channel.hasDeletions && wasTriedBefore(channel.deletionOf(entry.id), request));
+    if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
+
+    const address = this.#entries.find(channel, entry, precedesClearing ? 0 : channel.clearedStamp);
+    const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#has(channel, hashOfForgotten(channel)));
+    const wasRemoved = hasRemovedId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
+    if (address === undefined && !wasRemoved) return null;
+    if (!precedesDeletion && this.#isDeleted(channel, entry, address)) return 'deleted';
+
+    // a new number is stored even if the id is known, so that the publisher's numbers have no hole; history hides the entry
+    const hasNewNumber = entry.seq > 0 && !hasKnownNumber;
+    if (hasNewNumber) return null;
+    return address ?? 'removed';
+  }
+
+  /** Whether the publish began before a clearing, which has freed its id, and retention has removed its entry. */
+  #wasRemovedAndCleared(channel: Channel, request: EntryRequest): boolean {
+    const { entry } = request;
+    const hasFreedId = ({ before, stamp }: Clearing): boolean =>
+      this.#has(channel, hashOf(channel, entry, before)) || this.#has(channel, hashOfCleared(channel, entry, stamp));
+    const clearings = entry.explicitId === '' ? [] : (this.#lastClearings.get(channel) ?? []);
+    return clearings.some((clearing) => wasTriedBefore(clearing, request) && hasFreedId(clearing));
+  }
+
+  /** The publish began while a clearing was on its way. So it counts as new, although that may have deleted an earlier attempt. */
+  mayHideEarlierAttempt(channel: Channel, { firstTriedAt }: EntryRequest): boolean {
+    return (this.#lastClearings.get(channel) ?? []).some(
+      ({ askedAt, storedAt }) =>
+        askedAt > Number.NEGATIVE_INFINITY && firstTriedAt + 1 >= askedAt && firstTriedAt + 1 < storedAt,
+    );
+  }
+
+  /** `address`: of the message's entry; undefined if retention has removed it. */
+  #isDeleted(channel: Channel, entry: Entry, address: number | undefined): boolean {
+    if (address !== undefined) return this.#entryAt(channel, address).isErased;
+    const hasOwnDeletion = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
+    return hasOwnDeletion || this.#has(channel, hashOfDeleted(channel, entry));
+  }
+
+  /** Whether a reader already has the message of this entry from another entry. `has` tells which entries the reader has. */
+  isRepeat(channel: Channel, address: number, has: (other: number) => boolean): boolean {
+    const others = channel.otherEntriesOf(address);
+    // a duplicate without other entries is one whose earlier entry retention has removed
+    return others.length === 0 ? this.#entries.at(address).isDuplicate : others.some(has);
+  }
+
+  /** Whether a message with this id is in history, or was until recently. */
+  #hasId(channel: Channel, message: Identified): boolean {
+    return this.#has(channel, hashOf(channel, message));
+  }
+
+  // producers
+
+  #producerOf(channel: Channel, entry: EntryReader, now: number): Producer {
+    const { latest } = channel.producers;
+    if (latest !== null && entry.isFrom(latest.user, latest.publisher)) {
+      latest.seenAt = now;
+      return latest;
+    }
+    return this.#producer(channel, entry.user, entry.publisher, now);
+  }
+
+  #producer(channel: Channel, user: string, publisher: string, now: number): Producer {
+    const known = channel.producers.find(user, publisher, now);
+    if (known !== undefined) return known;
+    this.#producers++;
+    this.#userOverhead.add(user, PRODUCER_BYTES);
+    return channel.producers.add(user, publisher, now);
+  }
+
+  /** Learns the producers of all held messages again, because old entries are arriving, which may be other attempts of those. */
+  recallProducers(channel: Channel, now: number): void {
+    channel.producers.hasForgotten = false;
+    for (let i = 0; i < channel.length; i++) {
+      const entry = this.#entries.at(channel.at(i)!);
+      if (entry.seq === 0) continue;
+      const producer = this.#producerOf(channel, entry, now);
+      producer.seq = Math.max(producer.seq, entry.seq);
+    }
+  }
+
+  /** Forgets producers that have not been seen since `oldest`. */
+  expireProducers(channel: Channel, oldest: number): void {
+    for (const producer of channel.producers.values())
+      if (producer.seenAt < oldest) this.forgetProducer(channel, producer);
+  }
+
+  forgetProducer(channel: Channel, producer: Producer): void {
+    channel.producers.forget(producer);
+    const { user, seenAt } = producer;
+    const key = this.#userOverhead.keyOf(user);
+    this.#producers--;
+    this.#userOverhead.addTo(key, -PRODUCER_BYTES);
+    this.#forgottenSeenAt.set(key, Math.max(seenAt, this.forgottenSeenAt(user)));
+  }
+
+  /**
+   * If the channel is used again, it begins with the first seed, under which ids from before its clearing may still be remembered.
+   * Until they expire, only held messages count as duplicates: storing a retry twice is better than losing a message.
+   */
+  onChannelForgotten(channel: Channel): void {
+    this.expireProducers(channel, Number.POSITIVE_INFINITY);
+    if (channel.clearedStamp > 0) this.#ids.addRemoved(hashOfForgotten(channel));
+  }
+
+  /** Forgets the ids of messages that were removed more than one period of `idTtlMs` ago. */
+  tick(now: number): void {
+    this.#idsForgottenAt ??= now;
+    // two if this node was suspended, because the latest ids are then too old as well
+    const periods = Math.min(2, Math.floor((now - this.#idsForgottenAt) / this.#idTtlMs));
+    if (periods > 0) this.#idsForgottenAt = now;
+    for (let i = 0; i < periods; i++) {
+      this.#ids.forgetEarlier();
+      this.#removedIds.forgetEarlier();
+    }
+  }
+}
+
+function wasTriedBefore(deletion: Pick<Deletion, 'askedAt'> | undefined, { firstTriedAt }: EntryRequest): boolean {
+  // + 1, because the age of a request travels rounded to a millisecond
+  return deletion !== undefined && firstTriedAt + 1 < deletion.askedAt;
+}
+
+/** A deletion always has the seed 0, so that a retry of a clearing is recognised after that clearing. */
+function hashOf(channel: Channel, { user, explicitId, kind }: Identified, clearedStamp = channel.clearedStamp): number {
+  return hashOfId(channel.name, user, explicitId, kind === 'deletion' ? 0 : seedOf(clearedStamp));
+}
+
+/** The same for a stored entry that has an explicit id. */
+function hashOfHeld(channel: Channel, entry: EntryReader, clearedStamp = channel.clearedStamp): number {
+  return hashOfEntryId(entry, entry.isDeletion ? 0 : seedOf(clearedStamp));
+}
+
+/** A second hash of a removed message, which records that it was deleted. */
+function hashOfDeleted(channel: Channel, message: Identified): number {
+  return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp));
+}
+
+/** The same for a claim that has got its key. */
+function hashOfWinner(channel: Channel, claim: Identified): number {
+  return hashOfId(channel.name, claim.user, messageIdOf(claim), ~seedOf(channel.clearedStamp) - 1);
+}
+
+/** The same for a message that was removed after a clearing had freed its id, and while this one was the last. */
+function hashOfCleared(channel: Channel, message: Identified, clearedStamp = channel.clearedStamp): number {
+  return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(clearedStamp) - 2);
+}
+
+/** Stands for a channel that was cleared, and then forgotten. No message has an empty id. */
+function hashOfForgotten(channel: Channel): number {
+  return hashOfId(channel.name, '', '');
+}
+
+function seedOf(clearedStamp: number): number {
+  // a seed has 32 bits; modulo a prime, two clearings that are a whole number of milliseconds apart still get different seeds
+  return clearedStamp === 0 ? 0 : clearedStamp % 1_073_741_789;
+}

@@ -1,0 +1,159 @@
+/** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
+import { idToDelete } from '../../../wire/entry/entry.js';
+import type { EntryReader } from '../../../wire/entry/entry-reader.js';
+import { COST, type Slices, type Work } from '../../runtime/slices.js';
+import type { Channel } from './channel.js';
+import type { Deduplicator } from './deduplicator.js';
+import { type Entries, editOf, hasSameNumber } from './entries.js';
+import type { KeyStore } from './keys/key-store.js';
+
+export class Deletions {
+  /** Channels that begin with entries which a clearing has erased. A full node removes those first. */
+  readonly cleared = new Set<Channel>();
+  readonly #entries: Entries;
+  readonly #deduplicator: Deduplicator;
+  readonly #keys: KeyStore;
+  readonly #slices: Slices;
+  #discarded = 0;
+  #count = 0;
+
+  constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices) {
+    this.#keys = keys;
+    this.#slices = slices;
+    this.#deduplicator = deduplicator;
+    this.#entries = entries;
+  }
+
+  /** Rises whenever the journal may have come to hold text that is deleted. */
+  get discarded(): number {
+    return this.#discarded;
+  }
+
+  /** Number of deletions that are held. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** This node has dropped entries that may have been deleted, and so must leave the journal. */
+  onDiscarded(): void {
+    this.#discarded++;
+  }
+
+  /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
+  onEntry(channel: Channel, address: number, askedAt: number, now: number): void {
+    const entry = this.#entries.at(address);
+    if (!entry.isDeletion) return this.#eraseIfDeleted(channel, address);
+    const { stamp } = entry;
+    const id = idToDelete(entry);
+    if (id === undefined) return;
+    this.#count++;
+    this.onDiscarded();
+    channel.addDeletion({ stamp, id, askedAt });
+    if (id === null) return this.#clear(channel, stamp, now);
+    this.#keys.onDeletion(channel.name, id, stamp);
+    this.eraseNamed(channel, id);
+  }
+
+  /** Erases the entries in the channel to which a deletion of this id applies. */
+  eraseNamed(channel: Channel, id: string): void {
+    for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
+  }
+
+  /** A later deletion names the entry's message. That deletion is in the channel, or is kept as a tombstone. */
+  isDeletedById(channel: Channel, entry: EntryReader): boolean {
+    return entry.valueStamp < (channel.deletionNaming(entry.deletedAs)?.stamp ?? 0) || this.#keys.isDeleted(entry);
+  }
+
+  /** The channel was cleared at this stamp, by an entry that another node has removed. 0 if it never was. */
+  onRemovedClearing(channel: Channel, stamp: number, now: number): void {
+    channel.onRemovedClearing(stamp);
+    this.#clear(channel, stamp, now);
+  }
+
+  #clear(channel: Channel, stamp: number, now: number): void {
+    const before = channel.clearedStamp;
+    if (stamp <= before) return;
+    this.onDiscarded();
+    channel.onCleared(stamp);
+    this.#keys.onClearing(channel.name, stamp);
+    for (const address of this.#deduplicator.freeIds(channel, before, now)) {
+      const entry = this.#entries.at(address);
+      if (entry.hasTags) this.#keys.onAdded(entry, false, now);
+    }
+    if (channel.length > 0) this.cleared.add(channel);
+    this.#slices.start(this.#eraseAll(channel, before));
+  }
+
+  *#eraseAll(channel: Channel, firstStamp: number): Work {
+    // a later entry may repeat a value from before the clearing
+    for (const address of this.#entries.between(channel, firstStamp, channel.lastStamp)) {
+      this.#eraseIfDeleted(channel, address);
+      yield COST.update;
+    }
+  }
+
+  /** Clearing a long channel takes several turns. Call this before an entry is read or copied, so that no reader gets it meanwhile. */
+  eraseIfCleared(channel: Channel, address: number): void {
+    if (channel.clearedStamp > 0 && channel.isCleared(this.#entries.at(address)))
+      this.#eraseIfDeleted(channel, address);
+  }
+
+  /**
+   * Whether the entry at this index is a deletion that a reader would apply to later messages which it `has` already. After a late
+   * clearing it may also have skipped messages whose ids are now free.
+   */
+  isLate(channel: Channel, index: number, has: (address: number) => boolean): boolean {
+    const entries = this.#entries;
+    const entry = entries.at(channel.at(index)!);
+    if (channel.parts.length === 1 || !entry.isDeletion) return false;
+    const { stamp } = entry;
+    const id = idToDelete(entry);
+    if (typeof id !== 'string')
+      return channel.parts.some(({ log }) => {
+        const next = entries.firstOf(channel, log, index + 1);
+        return next !== undefined && has(next);
+      });
+    for (const other of entries.candidates(channel, [id])) {
+      if (entries.stampOf(other) <= stamp) break;
+      if (entries.at(other).deletedAs === id && has(other)) return true;
+    }
+    return false;
+  }
+
+  /** Retention is about to remove the entry. */
+  onRemoving(channel: Channel, address: number): void {
+    this.eraseIfCleared(channel, address);
+    const entry = this.#entries.at(address);
+    if (channel.length === 1 || entry.stamp >= channel.clearedStamp) this.cleared.delete(channel);
+    const id = entry.isDeletion ? idToDelete(entry) : undefined;
+    if (id === undefined) return;
+    this.#count--;
+    channel.removeDeletion(id, entry.stamp);
+  }
+
+  #eraseIfDeleted(channel: Channel, address: number): void {
+    const entry = this.#entries.at(address);
+    if (entry.isErased || entry.isDeletion) return;
+    const isCleared = channel.isCleared(entry);
+    const isDeleted = isCleared || this.isDeletedById(channel, entry);
+    const others = this.#retriesOf(channel, address);
+    if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;
+    // `entry` is no longer valid, because `at` always returns the same object
+    channel.onErasing(this.#entries.at(address));
+    this.#entries.at(address).erase();
+    if (!isCleared) this.#keys.onErased(this.#entries.at(address));
+    this.onDiscarded();
+    for (const other of others) this.#eraseIfDeleted(channel, other);
+  }
+
+  /**
+   * The other entries of a message that its publisher sent again to other owners; deleting one deletes all. An entry that only has
+   * the same id stays hidden but whole, because a clearing that is still on its way may have freed the id for it.
+   */
+  #retriesOf(channel: Channel, address: number): readonly number[] {
+    const others = channel.otherEntriesOf(address);
+    if (others.length === 0) return others;
+    const { user, publisher, seq } = this.#entries.at(address);
+    return others.filter((other) => hasSameNumber(this.#entries.at(other), { user, publisher, seq }));
+  }
+}

@@ -1,0 +1,439 @@
+/**
+ * The keys of all channels on this node. When retention removes a keyed entry from its channel, a copy of it is kept here. Kept
+ * entries go to peers, the journal and backups before the logs of their slot, so a node that holds a log has all its values.
+ */
+
+import { GROUP_PREFIX } from '../../../../wire/client/groups.js';
+import { type Entry, idToDelete } from '../../../../wire/entry/entry.js';
+import { keptCopyOf, laterVersion, stampOf, versionOf } from '../../../../wire/entry/entry-head.js';
+import { EntryReader } from '../../../../wire/entry/entry-reader.js';
+import type { Slot } from '../../../../wire/ids.js';
+import { matches } from '../../../../wire/wildcards.js';
+import type { UserBytes } from '../../../runtime/memory/user-bytes.js';
+import { COST, type Slices, type Work } from '../../../runtime/slices.js';
+import type { ChannelsOptions, KeyLimits } from '../../options.js';
+import { type Kept, Keys, keptNameOf, type Newest, nameOfDeletion } from './keys.js';
+import { censusName } from './slot-summary.js';
+import { Tombstones } from './tombstones.js';
+import { ValueBudget } from './value-budget.js';
+
+/** Values may take this share of the memory for history. They are never evicted, so the rest must be left for messages. */
+const VALUES_SHARE = 1 / 2;
+/** Tombstones may take this share. Beyond it, some are forgotten early. */
+const TOMBSTONES_SHARE = 1 / 8;
+/** The operator is warned when the values take this share of their memory, which is a little before a user can be refused. */
+const WARNED_MEMORY_SHARE = 0.7;
+/** The same for the number of keys in a channel. */
+const NEARLY_FULL_SHARE = 3 / 4;
+/** A lower limit on the keys of a channel is probably meant to be reached. */
+const WARNED_KEYS_MIN = 100;
+
+/**
+ * A keyed message or an edit was stored twice, by two owners. Readers get only one of the two entries, so they may disagree on
+ * whether it is older or newer than another message. `value`: the right one, if the channel cannot tell.
+ */
+export interface Dispute extends Pick<Entry, 'channel' | 'user' | 'key' | 'replaces'> {
+  readonly since: number;
+  /** The highest version that a reader may have got for the message. */
+  readonly version: string;
+  readonly value: Entry | undefined;
+}
+
+interface SlotKeys {
+  readonly channels: Set<Keys>;
+  /** By rising number. Entries of a channel that was cleared stay here for a few turns. */
+  readonly kept: Set<Kept>;
+}
+
+export interface KeyStorePorts {
+  readonly slices: Pick<Slices, 'start'>;
+  /** Is charged with the memory of keys that evicting a user's messages would free. */
+  readonly userBytes: Pick<UserBytes, 'add'>;
+  /** This node no longer remembers that a key of the channel was removed. */
+  onPurged(channel: string): void;
+}
+
+export class KeyStore {
+  /** By channel and key, or by channel and edited message. */
+  readonly disputes = new Map<string, Dispute>();
+  readonly budget: ValueBudget;
+  readonly #options: ChannelsOptions;
+  readonly #ports: KeyStorePorts;
+  readonly #channels = new Map<string, Keys>();
+  /** The slots that have keys. */
+  readonly #slots = new Map<Slot, SlotKeys>();
+  readonly #withBound = new Set<Keys>();
+  readonly #ofGroups = new Set<Keys>();
+  readonly #withAge = new Set<Keys>();
+  readonly #nearlyFull = new Set<Keys>();
+  readonly #tombstones: Tombstones;
+  readonly #reader = new EntryReader();
+  readonly #otherReader = new EntryReader();
+  #lastNumber = 0;
+  #bytes = 0;
+  #count = 0;
+  #wasUsed = false;
+  #wasCrowded = false;
+
+  constructor(options: ChannelsOptions, ports: KeyStorePorts) {
+    this.#options = options;
+    this.#ports = ports;
+    this.#tombstones = new Tombstones(options.historyBytesPerNode * TOMBSTONES_SHARE);
+    this.budget = new ValueBudget(options.historyBytesPerNode * VALUES_SHARE);
+  }
+
+  /** Memory that is taken besides the entries in channels. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Memory that the values take once all of them are kept. */
+  get reservedBytes(): number {
+    return this.budget.bytes;
+  }
+
+  get reservedBytesMax(): number {
+    return this.budget.bytesMax;
+  }
+
+  get isNearlyFull(): boolean {
+    return this.reservedBytes >= this.reservedBytesMax * WARNED_MEMORY_SHARE;
+  }
+
+  /** The channels in which groups of workers are stored. */
+  get ofGroups(): ReadonlySet<Keys> {
+    return this.#ofGroups;
+  }
+
+  /** Channels that will soon have as many keys as they may. */
+  get nearlyFull(): ReadonlySet<Keys> {
+    return this.#nearlyFull;
+  }
+
+  /** Number of keys that have a value. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Channels with values that last only while their user is there. */
+  get withBound(): ReadonlySet<Keys> {
+    return this.#withBound;
+  }
+
+  /** Channels whose keys expire. */
+  get withAge(): ReadonlySet<Keys> {
+    return this.#withAge;
+  }
+
+  /** This node has stored a key or an edit, which nodes of wire version 1 do not understand. */
+  get wasUsed(): boolean {
+    return this.#wasUsed;
+  }
+
+  of(channel: string): Keys | undefined {
+    return this.#channels.get(channel);
+  }
+
+  inSlot(slot: Slot): Iterable<Keys> {
+    return this.#slots.get(slot)?.channels ?? [];
+  }
+
+  keepsIn(slot: Slot): boolean {
+    return (this.#slots.get(slot)?.kept.size ?? 0) > 0;
+  }
+
+  /** The kept entries of the slot, by rising number. */
+  *keptIn(slot: Slot): Iterable<Kept> {
+    for (const kept of this.#slots.get(slot)?.kept ?? []) if (this.#isCurrent(kept)) yield kept;
+  }
+
+  #isCurrent({ keys }: Kept): boolean {
+    return this.of(keys.channel) === keys;
+  }
+
+  limitsOf(channel: string): KeyLimits {
+    return this.of(channel)?.limits ?? this.#options.keyLimits.find(({ pattern }) => matches(pattern, channel))!;
+  }
+
+  /** Valid until the next call. */
+  read({ bytes }: Kept): EntryReader {
+    return this.#reader.read(bytes, 0);
+  }
+
+  toEntry(kept: Kept): Entry {
+    const entry = this.read(kept);
+    return entry.toEntry(entry.log, entry.channel, '');
+  }
+
+  // events of a channel's entries; callers leave out the entries that a clearing has deleted
+
+  /**
+   * An entry with tagged fields was added to its channel. `isDisputed`: another owner has stored its message too. `isRival`: it sets
+   * its key even if it is a duplicate (claims.ts).
+   */
+  onAdded(entry: EntryReader, isDisputed: boolean, now: number, isRival = false): void {
+    this.#wasUsed = true;
+    if (isDisputed) this.#dispute(entry, now);
+    else if (this.disputes.size > 0 && this.#dropsDispute(entry)) this.disputes.delete(subjectOf(entry));
+    const key = isRival ? entry.tagged!.key : this.#keyOf(entry);
+    if (key !== undefined) this.#record(key, entry);
+  }
+
+  #dropsDispute(entry: EntryReader): boolean {
+    return !entry.isDuplicate && this.disputes.get(subjectOf(entry))?.value !== undefined;
+  }
+
+  onErased(entry: EntryReader): void {
+    const key = this.#keyOf(entry);
+    if (key !== undefined) this.#record(key, entry);
+  }
+
+  onRemoved(entry: EntryReader): void {
+    const key = entry.isDeletion ? keptNameOf(entry) : this.#keyOf(entry);
+    if (key !== undefined) this.#keep(key, entry, entry.isErased || (!entry.isDeletion && this.isDeleted(entry)));
+  }
+
+  /** Handles an entry that another node has kept, or that is older than all in its channel. Returns whether it is its key's new value. */
+  onOlder(entry: EntryReader, isDeleted: boolean, now: number): boolean {
+    const key = keptNameOf(entry)!;
+    if (entry.isDeletion) {
+      this.onDeletion(entry.channel, idToDelete(entry)!, entry.stamp);
+      this.#keep(key, entry);
+      return false;
+    }
+    this.#wasUsed = true;
+    const kept = this.of(entry.channel)?.kept.get(key);
+    if (kept !== undefined && !isDeleted && this.#isOvertakenBy(kept, entry)) this.#dispute(entry, now, true);
+    return this.#keep(key, entry, isDeleted || entry.isErased);
+  }
+
+  /** The key's value is an earlier message of the entry's publisher, and has a higher version only because it was stored again. */
+  #isOvertakenBy(kept: Kept, entry: EntryReader): boolean {
+    const isValue = kept.keys.newestOf(kept.key)!.version === kept.version;
+    if (!isValue || kept.version <= entry.version || entry.seq === 0) return false;
+    const { seq, user, publisher } = this.read(kept);
+    const disputed = this.disputes.get(subjectOf(entry))?.value;
+    return entry.isFrom(user, publisher) && entry.seq > (disputed?.seq ?? seq);
+  }
+
+  /** A deletion that retention has removed applies to the entry. */
+  isDeleted(entry: EntryReader): boolean {
+    return entry.valueStamp < (this.of(entry.channel)?.newestOf(nameOfDeletion(entry.deletedAs))?.stamp ?? 0);
+  }
+
+  /** Erases the kept entries with this id from before this stamp. */
+  onDeletion(channel: string, id: string, stamp: number): void {
+    for (const kept of this.of(channel)?.keptWithId(id) ?? []) {
+      const entry = this.read(kept);
+      if (this.#isCurrent(kept) && !entry.isDeletion && entry.valueStamp < stamp) this.#keep(kept.key, entry, true);
+    }
+    this.#dropDisputedValues(channel, stamp, id);
+  }
+
+  /** Drops the keys from before this stamp, in a time that does not depend on their number. They need no tombstones. */
+  onClearing(channel: string, stamp: number): void {
+    this.#dropDisputedValues(channel, stamp);
+    const old = this.of(channel);
+    if (old === undefined) return;
+    const clearing = versionOf(stamp, '');
+    this.#dropChannel(old);
+    for (const newest of old.newerThan(clearing)) {
+      this.#recordIn(channel, old.slot, newest);
+      const kept = old.kept.get(newest.key);
+      if (kept !== undefined && kept.version > clearing) this.#keep(newest.key, this.read(kept));
+    }
+  }
+
+  /** A dispute must not publish a deleted value again. */
+  #dropDisputedValues(channel: string, stamp: number, id?: string): void {
+    for (const [subject, { value }] of this.disputes) {
+      if (value?.channel === channel && (id ?? value.id) === value.id && stampOf(value) < stamp)
+        this.disputes.delete(subject);
+    }
+  }
+
+  /** The key that the entry sets. A duplicate sets none, unless it became the value before it was recognised. */
+  #keyOf(entry: EntryReader): string | undefined {
+    const key = entry.tagged?.key;
+    if (key === undefined || !entry.isDuplicate) return key;
+    return this.of(entry.channel)?.newestOf(key)?.version === entry.version ? key : undefined;
+  }
+
+  #dispute(entry: EntryReader, since: number, isRight = false): void {
+    const { channel, user } = entry;
+    const value = isRight ? entry.toEntry(entry.log, channel, '') : undefined;
+    const version = laterVersion(entry.version, this.disputes.get(subjectOf(entry))?.version);
+    this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, version, value });
+  }
+
+  /** Makes the entry the key's value, unless that has a newer one. Returns whether it did. */
+  #record(key: string, entry: EntryReader): boolean {
+    const { channel, version, stamp, user } = entry;
+    const { tagged } = entry;
+    return this.#recordIn(channel, entry.slot, {
+      // reuse the string that the maps already hold, so that the key takes memory once
+      key: this.of(channel)?.newestOf(key)?.key ?? key,
+      version,
+      stamp,
+      user,
+      length: entry.isNull || entry.isDeletion ? 0 : entry.length,
+      boundTo: tagged?.while === undefined ? undefined : user,
+      isHidden: tagged?.hidden === true,
+    });
+  }
+
+  #recordIn(channel: string, slot: Slot, newest: Newest): boolean {
+    const keys = this.of(channel) ?? this.#addChannel(channel, slot);
+    return this.#change(keys, newest.key, () => keys.record(newest));
+  }
+
+  #addChannel(channel: string, slot: Slot): Keys {
+    const keys = new Keys(channel, slot, this.limitsOf(channel));
+    this.#channels.set(channel, keys);
+    if (keys.limits.keyAge !== undefined) this.#withAge.add(keys);
+    if (channel.startsWith(GROUP_PREFIX)) this.#ofGroups.add(keys);
+    if (!this.#slots.has(slot)) this.#slots.set(slot, { channels: new Set(), kept: new Set() });
+    this.#slots.get(slot)!.channels.add(keys);
+    return keys;
+  }
+
+  /** Keeps a copy of an entry that its channel does not hold. Returns whether it became the key's value only now. */
+  #keep(key: string, entry: EntryReader, isErased = entry.isErased): boolean {
+    const { channel, version } = entry;
+    const old = this.of(channel)?.kept.get(key);
+    if (old !== undefined && old.version > version) return false;
+    if (old?.version === version && !this.#erases(old, isErased)) return false;
+    const bytes = keptCopyOf(entry, isErased ? entry.lengthWithoutData : undefined);
+    const copy = this.#reader.read(bytes, 0);
+    const isNew = this.#record(key, copy);
+    const keys = this.of(channel)!;
+    if (old !== undefined) this.#unkeep(old);
+    const id = copy.deletedAs;
+    const number = ++this.#lastNumber;
+    const kept = {
+      keys,
+      key: keys.newestOf(key)!.key,
+      version,
+      id,
+      bytes,
+      number,
+      censusName: censusName(channel, key),
+    };
+    this.#change(keys, key, () => keys.keep(kept));
+    this.#slots.get(keys.slot)!.kept.add(kept);
+    if (copy.isNull || copy.isDeletion) this.#addTombstone(kept, copy.user);
+    return isNew;
+  }
+
+  #erases(old: Kept, isErased: boolean): boolean {
+    return isErased && !this.#otherReader.read(old.bytes, 0).isErased;
+  }
+
+  #addTombstone(kept: Kept, user: string): void {
+    this.#tombstones.add(kept, user);
+    for (let surplus = this.#tombstones.surplus; surplus !== undefined; surplus = this.#tombstones.surplus) {
+      this.#wasCrowded = true;
+      this.forget(surplus);
+    }
+  }
+
+  // forgetting
+
+  /** Whether tombstones were forgotten for lack of memory since the last call. */
+  takeWasCrowded(): boolean {
+    const wasCrowded = this.#wasCrowded;
+    this.#wasCrowded = false;
+    return wasCrowded;
+  }
+
+  get oldestTombstone(): Kept | undefined {
+    return this.#tombstones.oldest;
+  }
+
+  /** Forgets the kept entry, and its key too unless that has a newer entry. */
+  forget(kept: Kept): void {
+    if (!this.#isCurrent(kept)) return this.#release(kept);
+    const { keys, key, version } = kept;
+    this.#unkeep(kept);
+    const newest = keys.newestOf(key)!;
+    if (newest.version === version) this.#change(keys, key, () => keys.forget(newest));
+    if (keys.isEmpty) this.#dropChannel(keys);
+    this.#ports.onPurged(keys.channel);
+  }
+
+  /** Forgets the slot's kept entries that are gone. Returns the channels that had any. */
+  forgetWhere(slot: Slot, isGone: (value: EntryReader) => boolean): ReadonlySet<string> {
+    const gone = [...this.keptIn(slot)].filter((kept) => isGone(this.read(kept)));
+    for (const kept of gone) this.forget(kept);
+    return new Set(gone.map(({ keys }) => keys.channel));
+  }
+
+  /** Forgets all keys of the slot, in a time that depends only on its number of channels. */
+  forgetSlot(slot: Slot): void {
+    for (const keys of this.#slots.get(slot)?.channels ?? []) this.#dropChannel(keys);
+  }
+
+  #dropChannel(keys: Keys): void {
+    this.#bytes -= keys.bytes;
+    this.budget.dropChannel(keys.reservedBytes);
+    this.#count -= keys.count;
+    this.#channels.delete(keys.channel);
+    this.#withBound.delete(keys);
+    this.#ofGroups.delete(keys);
+    this.#withAge.delete(keys);
+    this.#nearlyFull.delete(keys);
+    const { channels } = this.#slots.get(keys.slot)!;
+    channels.delete(keys);
+    if (channels.size === 0) this.#slots.delete(keys.slot);
+    if (!keys.isEmpty) this.#ports.slices.start(this.#releaseAll(keys));
+  }
+
+  *#releaseAll(keys: Keys): Work {
+    for (const newest of keys.allNewest()) {
+      this.budget.release(newest);
+      this.#chargeEvictable(keys, newest, -1);
+      const kept = keys.kept.get(newest.key);
+      if (kept !== undefined) this.#release(kept);
+      yield COST.check;
+    }
+  }
+
+  #unkeep(kept: Kept): void {
+    this.#change(kept.keys, kept.key, () => kept.keys.unkeep(kept));
+    this.#release(kept);
+  }
+
+  #release(kept: Kept): void {
+    this.#slots.get(kept.keys.slot)?.kept.delete(kept);
+    this.#tombstones.delete(kept);
+  }
+
+  #chargeEvictable(keys: Keys, newest: Newest | undefined, sign: 1 | -1): void {
+    const bytes = newest === undefined || newest.user === '' ? 0 : keys.evictableBytesOf(newest);
+    if (bytes > 0) this.#ports.userBytes.add(newest!.user, sign * bytes);
+  }
+
+  /** Runs a change of one key, and updates the totals over all channels. */
+  #change<T>(keys: Keys, key: string, change: () => T): T {
+    const { bytes, reservedBytes, count } = keys;
+    const before = keys.newestOf(key);
+    this.#chargeEvictable(keys, before, -1);
+    const result = change();
+    const after = keys.newestOf(key);
+    this.#chargeEvictable(keys, after, 1);
+    if (after !== before) this.budget.replace(before, after, keys.reservedBytes - reservedBytes);
+    this.#bytes += keys.bytes - bytes;
+    this.#count += keys.count - count;
+    if (keys.bound.size > 0) this.#withBound.add(keys);
+    else this.#withBound.delete(keys);
+    const limit = keys.limits.keys;
+    if (limit >= WARNED_KEYS_MIN && keys.count >= limit * NEARLY_FULL_SHARE) this.#nearlyFull.add(keys);
+    else this.#nearlyFull.delete(keys);
+    return result;
+  }
+}
+
+function subjectOf({ channel, user, tagged }: EntryReader): string {
+  // no name has a line break
+  return tagged!.key === undefined ? `${channel}\n${user}\n${tagged!.replaces}` : `${channel}\n${tagged!.key}`;
+}

@@ -1,0 +1,94 @@
+/**
+ * The memory that the values of keys take on this node, and who may take more of it. A value counts for the user who set it last.
+ * The figures follow from the stored entries, so copies and restarted nodes have them too.
+ */
+import { FairShares } from '../../../runtime/memory/fair-shares.js';
+import { bytesOfValue, type Newest } from './keys.js';
+
+/** Other nodes are asked to refuse a user who has an excess here, and holds more than this share of the memory. */
+const HEAVY_USER_SHARE = 1 / 8;
+
+export class ValueBudget {
+  readonly bytesMax: number;
+  readonly #shares: FairShares;
+  #bytes = 0;
+  /**
+   * By user, the bytes that this node would have refused. It must store them all the same if another owner has accepted them, or if
+   * it replaces a failed node. They do not count against the app and the other users.
+   */
+  readonly #excess = new Map<string, number>();
+  #excessBytes = 0;
+  /** Users of whom another node holds too much (../heavy-key-users.ts). */
+  readonly #refused = new Set<string>();
+
+  constructor(bytesMax: number) {
+    this.bytesMax = bytesMax;
+    this.#shares = new FairShares(bytesMax);
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Whether this node, as the owner, accepts a value of the user that takes this much more. */
+  admits(user: string, growth: number): boolean {
+    return !this.#refused.has(user) && this.#hasRoom(user, growth);
+  }
+
+  setRefused(user: string, isRefused: boolean): void {
+    if (isRefused) this.#refused.add(user);
+    else this.#refused.delete(user);
+  }
+
+  /** The users whom other owners should refuse. */
+  *heavyUsers(): Iterable<string> {
+    for (const user of this.#excess.keys())
+      if (this.#shares.heldBy(user) > this.bytesMax * HEAVY_USER_SHARE && !this.#hasRoom(user, 1)) yield user;
+  }
+
+  #hasRoom(user: string, growth: number): boolean {
+    return this.#shares.admits(user, growth, this.#countedBytes);
+  }
+
+  /** The excess never makes the memory look so empty that heavy users could take more. */
+  get #countedBytes(): number {
+    return Math.max(this.#bytes - this.#excessBytes, Math.min(this.#bytes, this.#shares.openUpTo));
+  }
+
+  /** A key has a new newest entry, or none. `growth` includes what its channel takes. */
+  replace(before: Newest | undefined, after: Newest | undefined, growth: number): void {
+    // the usual case: a user sets a key again, and its size stays the same
+    if (growth === 0 && before?.user === after?.user) return;
+    const freedExcess = before === undefined ? 0 : this.release(before, -growth);
+    this.#bytes -= freedExcess;
+    const added = growth + freedExcess;
+    const user = after?.user ?? '';
+    if (user !== '' && added > 0 && !this.#hasRoom(user, added)) this.#addExcess(user, added);
+    this.#bytes += added;
+    this.#shares.add(user, bytesOfValue(after));
+  }
+
+  /** Frees the memory of a whole channel at once. Its users stay charged until `release` was called for each key. */
+  dropChannel(bytes: number): void {
+    this.#bytes -= bytes;
+  }
+
+  /** Stops charging the value to its user. Returns by how much that lowers the user's excess. */
+  release(value: Newest, freedBytes = 0): number {
+    const { user } = value;
+    this.#shares.add(user, -bytesOfValue(value));
+    const excess = this.#excess.get(user);
+    if (excess === undefined) return 0;
+    const isLast = this.#shares.heldBy(user) === 0;
+    const freed = isLast ? excess : Math.min(excess, Math.max(bytesOfValue(value), freedBytes));
+    this.#addExcess(user, -freed);
+    return freed;
+  }
+
+  #addExcess(user: string, bytes: number): void {
+    this.#excessBytes += bytes;
+    const excess = (this.#excess.get(user) ?? 0) + bytes;
+    if (excess > 0) this.#excess.set(user, excess);
+    else this.#excess.delete(user);
+  }
+}

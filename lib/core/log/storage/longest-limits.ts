@@ -1,0 +1,104 @@
+/**
+ * The limits that apply to each channel: the longest of this node's own and those of the other members. What one node removes
+ * also goes from its copies (gone.ts), so otherwise one node with a wrong option would cut the history of all.
+ */
+import type { RetentionRule } from '../../../wire/peer/announcement.js';
+import { matches } from '../../../wire/wildcards.js';
+import { type ChannelsOptions, type HistoryLimits, longestAgeMs, ruleOf } from '../options.js';
+
+/**
+ * While some limits are unknown, the known ones are multiplied by the first of these factors, which leaves no limit. The next one
+ * applies whenever memory fills up, because eviction would remove messages that every node wants, to keep some that none may want.
+ */
+const FACTORS_IF_UNKNOWN = [2 ** 25, 256, 32, 8, 4, 2, 1];
+
+export interface KeptLimits extends HistoryLimits {
+  /** How long messages are kept. It exceeds `ageMs`, by which ids are judged, only while some limits are unknown. */
+  readonly keptMs: number;
+}
+
+export interface OtherLimits {
+  /** The rules of each member that has other ones than this node. */
+  readonly rules: readonly (readonly RetentionRule[])[];
+  /** There may be longer limits than these. */
+  readonly hasUnknown: boolean;
+}
+
+export class LongestLimits {
+  readonly #options: ChannelsOptions;
+  #others: OtherLimits = { rules: [], hasUnknown: false };
+  #factors: readonly number[] = [1];
+  /** Channels with the same limits share one object. */
+  readonly #shared = new Map<string | HistoryLimits, KeptLimits>();
+
+  constructor(options: ChannelsOptions) {
+    this.#options = options;
+  }
+
+  setOthers(others: OtherLimits): void {
+    if (others.hasUnknown !== this.#others.hasUnknown) this.#factors = others.hasUnknown ? FACTORS_IF_UNKNOWN : [1];
+    this.#others = others;
+    this.#shared.clear();
+  }
+
+  /** More is kept than any known limit asks for. */
+  get isGuessing(): boolean {
+    return this.#factors.length > 1;
+  }
+
+  lowerGuess(): void {
+    this.#factors = this.#factors.slice(1);
+    this.#shared.clear();
+  }
+
+  of(channel: string): KeptLimits {
+    const known = this.knownOf(channel);
+    const { messages, bytes, ageMs } = known;
+    const key = this.#others.rules.length === 0 ? known : `${messages} ${bytes} ${ageMs}`;
+    let limits = this.#shared.get(key);
+    if (limits === undefined) {
+      const factor = this.#factors[0]!;
+      limits = { messages: (messages + 1) * factor - 1, bytes: bytes * factor, ageMs, keptMs: ageMs * factor };
+      this.#shared.set(key, limits);
+    }
+    return limits;
+  }
+
+  /** The longest of the limits that are known. */
+  knownOf(channel: string): HistoryLimits {
+    let limits = ruleOf(this.#options, channel).history;
+    for (const { messages, bytes, ageMs } of this.#rulesOf(channel))
+      limits = {
+        messages: Math.max(limits.messages, messages),
+        bytes: Math.max(limits.bytes, bytes),
+        ageMs: Math.max(limits.ageMs, ageMs),
+      };
+    return limits;
+  }
+
+  /** `ownMs`: this node's `keyAge` for the channel. Infinity if its keys do not expire. */
+  keyAgeMsOf(channel: string, ownMs: number): number {
+    if (this.#others.hasUnknown) return Number.POSITIVE_INFINITY;
+    return Math.max(ownMs, ...this.#rulesOf(channel).map(({ keyAgeMs }) => keyAgeMs ?? Number.POSITIVE_INFINITY));
+  }
+
+  /** How long any channel keeps a message, at most. */
+  get longestAgeMs(): number {
+    return this.#others.rules.flat().reduce((ms, { ageMs }) => Math.max(ms, ageMs), longestAgeMs(this.#options));
+  }
+
+  #rulesOf(channel: string): RetentionRule[] {
+    return this.#others.rules.map((rules) => rules.find(({ pattern }) => matches(pattern, channel))!);
+  }
+}
+
+function isAnyLonger(a: KeptLimits, b: KeptLimits): boolean {
+  return a.messages > b.messages || a.bytes > b.bytes || a.keptMs > b.keptMs;
+}
+
+export function longerOf(a: KeptLimits, b: KeptLimits): KeptLimits {
+  if (!isAnyLonger(a, b)) return b;
+  if (!isAnyLonger(b, a)) return a;
+  const longer = (name: keyof KeptLimits): number => Math.max(a[name], b[name]);
+  return { messages: longer('messages'), bytes: longer('bytes'), ageMs: longer('ageMs'), keptMs: longer('keptMs') };
+}

@@ -1,0 +1,208 @@
+/** What this node holds of one slot: logs and channels. `ChannelStore.slot` creates this object with the first of them. */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { EntryReader } from '../../../wire/entry/entry-reader.js';
+import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
+import type { HeldLog } from '../../../wire/peer/replication.js';
+import { isNewerLog } from '../../../wire/position/log-name.js';
+import { appended } from '../../runtime/memory/appended.js';
+import type { Channel } from './channel.js';
+import type { Census } from './keys/slot-summary.js';
+import type { ParentSlot, Replica, ReplicaProgress, SlotLog } from './log.js';
+
+/** A log whose entries are all removed: its last number, and a stamp that none of them exceeds. */
+interface ForgottenLog {
+  readonly end: number;
+  readonly stamp: number;
+}
+
+const NO_LOGS: ReadonlyMap<LogId, ForgottenLog> = new Map();
+const NO_CENSUSES: ReadonlyMap<NodeId | null, Census> = new Map();
+/** A census is dropped after this time even if the entries that it has counted have not come, because its sender has failed. */
+const CENSUS_KEPT_MS = 10 * 60_000;
+
+export class SlotState implements ParentSlot {
+  readonly number: Slot;
+  readonly #isServed: (slot: Slot) => boolean;
+  #lastStamp = 0;
+  #channels: Channel[] = [];
+  #lastChannel: Channel | null = null;
+  #logs: SlotLog[] = [];
+  /** The last of `#logs`. Nearly all entries are of this log, and reach it without the cache misses of an array. */
+  #lastLog: SlotLog | null = null;
+  #own: SlotLog | null = null;
+  #isOwnOutdated = false;
+  #longerLog: HeldLog | null = null;
+  #forgottenLogs = NO_LOGS;
+  #unlistedUpTo = 0;
+  /** The last census from each node, or the journal, until this node has had all that it counts. */
+  #censuses = NO_CENSUSES;
+
+  constructor(number: Slot, isServed: (slot: Slot) => boolean) {
+    this.number = number;
+    this.#isServed = isServed;
+  }
+
+  /** The log that this process began last; null if it has none here. */
+  get own(): SlotLog | null {
+    return this.#own;
+  }
+
+  /** Another owner has begun a newer log. Readers may count older logs as fully read, so this process must begin a new one. */
+  get isOwnOutdated(): boolean {
+    return this.#isOwnOutdated;
+  }
+
+  findLog(id: LogId): SlotLog | undefined {
+    return this.#lastLog?.id === id ? this.#lastLog : this.#logs.find((log) => log.id === id);
+  }
+
+  logOf(entry: EntryReader): SlotLog | undefined {
+    return this.#lastLog !== null && entry.isOfLog(this.#lastLog.id) ? this.#lastLog : this.findLog(entry.log);
+  }
+
+  /** This node serves the slot: it accepts publishes, and delivers to the readers on all nodes. */
+  get isServed(): boolean {
+    return this.#isServed(this.number);
+  }
+
+  /** The highest stamp so far. Stamps are times that order the entries of a channel, so a new entry gets a higher one. */
+  get lastStamp(): number {
+    return this.#lastStamp;
+  }
+
+  raiseStamp(stamp: number): void {
+    if (stamp > this.#lastStamp) this.#lastStamp = stamp;
+  }
+
+  get channels(): readonly Channel[] {
+    return this.#channels;
+  }
+
+  /** The channel of the entry that was handled last. The next entry is nearly always in the same channel. */
+  get lastChannel(): Channel | null {
+    return this.#lastChannel;
+  }
+
+  setLastChannel(channel: Channel): void {
+    this.#lastChannel = channel;
+  }
+
+  get logs(): readonly SlotLog[] {
+    return this.#logs;
+  }
+
+  /** The peer's progress in each log of which it lacks entries. No entries are held of a log whose writer is unknown. */
+  logsToSend(peer: Replica): ReplicaProgress[] {
+    const withEntries = this.#logs.filter(({ writer }) => writer !== null).map((log) => log.progressOf(peer));
+    return withEntries.filter(({ next, log }) => next <= log.end);
+  }
+
+  /** The last log of which a peer has listed more than this node held at the time. */
+  get longerLog(): HeldLog | null {
+    return this.#longerLog;
+  }
+
+  onLongerLog(held: HeldLog): void {
+    this.#longerLog = held;
+  }
+
+  // what this node has had
+
+  get forgottenLogs(): ReadonlyMap<LogId, ForgottenLog> {
+    return this.#forgottenLogs;
+  }
+
+  /** Of the logs whose names this node has forgotten, it has had all entries up to this stamp. */
+  get unlistedUpTo(): number {
+    return this.#unlistedUpTo;
+  }
+
+  /** This node has forgotten something that a node which was away may still have to learn. */
+  get hasPurged(): boolean {
+    return (
+      this.#unlistedUpTo > 0 || this.#forgottenLogs.size > 0 || this.#logs.some(({ purgedUpTo }) => purgedUpTo > 0)
+    );
+  }
+
+  /** The number up to which this node has had the log; undefined if it does not know the log. */
+  seenUpTo(id: LogId): number | undefined {
+    return this.findLog(id)?.end ?? this.#forgottenLogs.get(id)?.end;
+  }
+
+  hasSeen({ log, s, stamp }: EntryReader): boolean {
+    const end = this.seenUpTo(log);
+    return end === undefined ? stamp <= this.#unlistedUpTo : s <= end;
+  }
+
+  /** This node or another has removed all entries of the log, and forgets it. */
+  onForgotten(id: LogId, end: number, stamp: number): void {
+    const log = this.findLog(id);
+    if (log?.isOwn === false) {
+      log.skipTo(end);
+      log.raisePurgedUpTo(end);
+    }
+    const logs = [...new Map(this.#forgottenLogs).set(id, { end, stamp })].sort(([, a], [, b]) => a.stamp - b.stamp);
+    if (logs.length > LIMITS.forgottenLogsMax) this.raiseUnlistedUpTo(logs.shift()![1].stamp);
+    this.#forgottenLogs = new Map(logs);
+  }
+
+  raiseUnlistedUpTo(stamp: number): void {
+    if (stamp > this.#unlistedUpTo) this.#unlistedUpTo = stamp;
+  }
+
+  addCensus(from: NodeId | null, census: Census): void {
+    this.#censuses = new Map(this.#censuses).set(from, census);
+  }
+
+  /** While one node fills this one, another may send it entries that are gone. */
+  hasCensusThat(test: (census: Census) => boolean): boolean {
+    return this.#censuses !== NO_CENSUSES && [...this.#censuses.values()].some(test);
+  }
+
+  forgetCensuses(now: number): void {
+    if (this.#censuses === NO_CENSUSES) return;
+    const isNeeded = ({ logs, receivedAt }: Census): boolean =>
+      now - receivedAt < CENSUS_KEPT_MS && [...logs].some(({ id, end }) => end > (this.seenUpTo(id) ?? 0));
+    const needed = [...this.#censuses].filter(([, census]) => isNeeded(census));
+    this.#censuses = needed.length === 0 ? NO_CENSUSES : new Map(needed);
+  }
+
+  /** Makes it as if this node had never had a log of the slot. The slot must have no channels. */
+  reset(): void {
+    for (const log of [...this.#logs]) this.removeLog(log);
+    this.#forgottenLogs = NO_LOGS;
+    this.#unlistedUpTo = 0;
+    this.#censuses = NO_CENSUSES;
+  }
+
+  // logs and channels
+
+  addLog(log: SlotLog): void {
+    this.#logs = appended(this.#logs, log);
+    this.#lastLog = log;
+    if (log.isOwn) {
+      this.#own = log;
+      this.#isOwnOutdated = false;
+    } else if (this.#own !== null && isNewerLog(log.id, this.#own.id)) this.#isOwnOutdated = true;
+  }
+
+  removeLog(log: SlotLog): void {
+    this.#logs.splice(this.#logs.indexOf(log), 1);
+    this.#lastLog = this.#logs.at(-1) ?? null;
+    if (log === this.#own) this.#own = null;
+    if (log.id === this.#longerLog?.logId) this.#longerLog = null;
+    for (const channel of this.#channels) channel.removePart(log);
+  }
+
+  addChannel(channel: Channel): void {
+    this.#channels = appended(this.#channels, channel);
+  }
+
+  removeChannel(channel: Channel): void {
+    // the order does not matter, so the last one takes the free place
+    this.#channels[this.#channels.indexOf(channel)] = this.#channels[this.#channels.length - 1]!;
+    this.#channels.pop();
+    if (this.#lastChannel === channel) this.#lastChannel = null;
+  }
+}

@@ -1,0 +1,580 @@
+/**
+ * All logs, channels and entries that a node holds. Entries are added and removed only here, so that counts, producers and known
+ * ids always match them.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { idToDelete } from '../../../wire/entry/entry.js';
+import { placeEntry, roomFor, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import type { EntryBytes } from '../../../wire/entry/entry-head.js';
+import { EntryReader } from '../../../wire/entry/entry-reader.js';
+import type { LogId, Slot } from '../../../wire/ids.js';
+import type { GapReason } from '../../../wire/messages.js';
+import type { HeldLog } from '../../../wire/peer/replication.js';
+import { Contradiction, InvariantBroken } from '../../runtime/errors.js';
+import { EvictedNames } from '../../runtime/memory/evicted-names.js';
+import { UserBytes } from '../../runtime/memory/user-bytes.js';
+import type { ChannelsOptions } from '../options.js';
+import type { ChannelsPorts } from '../ports.js';
+import { Channel } from './channel.js';
+import type { ChannelPart } from './channel-part.js';
+import { ClosedStamps } from './closed-stamps.js';
+import { Deduplicator, type OtherEntry } from './deduplicator.js';
+import { Deletions } from './deletions.js';
+import { Entries } from './entries.js';
+import { claimedValueOf, isBeatenClaim } from './keys/claims.js';
+import { KeyStore } from './keys/key-store.js';
+import { keptNameOf } from './keys/keys.js';
+import { SlotLog, type Writer } from './log.js';
+import { LongestLimits } from './longest-limits.js';
+import { PRODUCER_BYTES } from './producers.js';
+import { SlotState } from './slot.js';
+
+/** Heap bytes of each such object, including its share of lists and maps, measured with one message in each channel. */
+const CHANNEL_BYTES = 420;
+const DELETION_BYTES = 150;
+const ADDRESS_BYTES = 12;
+/** The average bytes of an id in `KnownIds`. */
+const ID_BYTES = 18;
+/** Channels are spread over this many maps, because V8 takes a quarter of a second to rebuild one map of half a million. */
+const CHANNEL_MAPS = 128;
+/** Copies of a channel without history still keep this many messages, because the owner may die before it delivers them. */
+const MESSAGES_ON_COPIES = 32;
+/** A user is heavy if the user's messages take more than this share of the memory for history. */
+const HEAVY_USER_SHARE = 1 / 8;
+/** Each of the two filters of `EvictedNames` takes this share of the memory for history, in addition to it. */
+const EVICTED_NAMES_SHARE = 1 / 64;
+/** An evicted channel is remembered for as long as any channel keeps messages, and at least this long. */
+const EVICTED_KEPT_MS_MIN = 3_600_000;
+
+export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate'> {
+  isServed(slot: Slot): boolean;
+  isReadable(channel: string): boolean;
+  /** Readers of the channel miss entries that will not come. */
+  onGap(channel: Channel, now: number): void;
+}
+
+export class ChannelStore {
+  readonly options: ChannelsOptions;
+  readonly limits: LongestLimits;
+  readonly entries = new Entries();
+  readonly deduplicator: Deduplicator;
+  readonly deletions: Deletions;
+  readonly keys: KeyStore;
+  /** What the messages of each user take, with the channels to which only that user has written. */
+  readonly userBytes: UserBytes;
+  /** What stays when a user's messages are gone: producers, and those of these channels that are empty. */
+  readonly userOverhead: UserBytes;
+  readonly evictedNames: EvictedNames;
+  /** For each slot, the stamp up to which readers of patterns were told that no entry will follow. */
+  readonly closed: ClosedStamps;
+  /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
+  readonly withUnknownLogs = new Map<SlotState, number>();
+  /** When a census last removed values of a channel. Other nodes may have forgotten it, with entries that never came here. */
+  readonly valuesGoneAt = new WeakMap<Channel, number>();
+  readonly #ports: StorePorts;
+  /** The slots, in the order in which they were created. */
+  readonly #slots: SlotState[] = [];
+  readonly #slotsByNumber: (SlotState | undefined)[];
+  /** The channels by name, in up to `CHANNEL_MAPS` maps. */
+  readonly #channels: (Map<string, Channel> | undefined)[] = [];
+  #channelCount = 0;
+  #channelBytes = 0;
+  readonly #reader = new EntryReader();
+  #count = 0;
+  #removed = 0;
+  #addedBytes = 0;
+  #evictedUpTo = 0;
+  #wasEvictedElsewhere = false;
+  #oldestReceivedTime = Number.POSITIVE_INFINITY;
+  #overLimit = new Set<Channel>();
+
+  constructor(options: ChannelsOptions, ports: StorePorts) {
+    this.options = options;
+    this.limits = new LongestLimits(options);
+    this.#ports = ports;
+    this.#slotsByNumber = new Array(options.slots);
+    this.closed = new ClosedStamps(options.slots);
+    this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
+    this.userOverhead = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
+    this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
+    this.deduplicator = new Deduplicator(
+      this.entries,
+      options.idTtlMs,
+      ports.slices,
+      this.entryAt.bind(this),
+      this.userOverhead,
+    );
+    this.keys = new KeyStore(options, {
+      slices: ports.slices,
+      userBytes: this.userBytes,
+      onPurged: (name) => this.#onPurged(name),
+    });
+    this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
+  }
+
+  // what is held
+
+  get slots(): readonly SlotState[] {
+    return this.#slots;
+  }
+
+  *#allChannels(): Iterable<Channel> {
+    for (const map of this.#channels) if (map !== undefined) yield* map.values();
+  }
+
+  get channels(): Iterable<Channel> {
+    return this.#allChannels();
+  }
+
+  *logs(): Iterable<SlotLog> {
+    for (const { logs } of this.#slots) yield* logs;
+  }
+
+  /** Whether a peer that holds this much of a log has entries that this node has never had. */
+  lacks({ slot, logId, heldUpTo }: HeldLog): boolean {
+    return heldUpTo > (this.findSlot(slot)?.seenUpTo(logId) ?? 0);
+  }
+
+  get sizes() {
+    const { channelCount: channels, bytes } = this;
+    return { channels, entries: this.#count, producers: this.deduplicator.producers, removed: this.#removed, bytes };
+  }
+
+  get channelCount(): number {
+    return this.#channelCount;
+  }
+
+  /** The memory that history takes. Eviction, the metric and the number of wanted nodes all use this measure. */
+  get bytes(): number {
+    const { entries, deduplicator, deletions } = this;
+    const ofEntries = entries.heldBytes + this.#count * ADDRESS_BYTES + entries.idIndexBytes;
+    const ofDuplicates = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
+    const ofChannels = this.#channelBytes + this.keys.bytes;
+    return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + ofChannels;
+  }
+
+  /** Roughly the bytes of all entries and channels that were ever added. It never falls. */
+  get addedBytes(): number {
+    return this.#addedBytes;
+  }
+
+  channel(name: string): Channel | undefined {
+    const number = this.#ports.slotOf(name);
+    const slot = this.findSlot(number);
+    if (slot?.lastChannel?.name === name) return slot.lastChannel;
+    const channel = this.#channels[number % CHANNEL_MAPS]?.get(name);
+    if (channel !== undefined) slot!.setLastChannel(channel);
+    return channel;
+  }
+
+  log(slot: Slot, id: LogId): SlotLog | undefined {
+    return this.findSlot(slot)?.findLog(id);
+  }
+
+  findSlot(number: Slot): SlotState | undefined {
+    return this.#slotsByNumber[number];
+  }
+
+  /** How much is held of each log of these slots. */
+  heldOf(slots: readonly Slot[]): HeldLog[] {
+    const held = slots.flatMap((slot) => (this.findSlot(slot)?.logs ?? []).map((log) => log.held));
+    return held.slice(0, LIMITS.digestItemsMax);
+  }
+
+  /** The state of the slot, which is created if there is none. */
+  slot(number: Slot): SlotState {
+    let slot = this.findSlot(number);
+    if (slot === undefined) {
+      slot = new SlotState(number, this.#ports.isServed);
+      this.#slots.push(slot);
+      this.#slotsByNumber[number] = slot;
+    }
+    return slot;
+  }
+
+  addChannel(name: string, slot: SlotState, now: number): Channel {
+    if (this.#ports.slotOf(name) !== slot.number) {
+      throw new Contradiction(`channel ${name} arrived in slot ${slot.number}, but belongs to another`);
+    }
+    const channel = new Channel(name, slot, this.limits.of(name), now);
+    this.#channels[slot.number % CHANNEL_MAPS] ??= new Map();
+    this.#channels[slot.number % CHANNEL_MAPS]!.set(name, channel);
+    this.#channelCount++;
+    this.#channelBytes += CHANNEL_BYTES + name.length;
+    slot.addChannel(channel);
+    this.#addedBytes += CHANNEL_BYTES;
+    return channel;
+  }
+
+  addLog(id: LogId, slot: SlotState, writer: Writer | null, now: number, isOwn = false): SlotLog {
+    const log = new SlotLog(id, slot, writer, now, isOwn);
+    // if this node has forgotten the log, the entries that it removed must not come back
+    const forgotten = slot.seenUpTo(id) ?? 0;
+    log.skipTo(forgotten);
+    log.raiseForgottenUpTo(forgotten);
+    slot.addLog(log);
+    return log;
+  }
+
+  // adding entries
+
+  stampAt(now: number): number {
+    return Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS;
+  }
+
+  nextStamp(slot: SlotState, now: number): number {
+    return Math.max(this.stampAt(now), slot.lastStamp + 1, this.closed.floor + 1);
+  }
+
+  /** Appends a publish to a log of this process. `askedAt` is when its publisher first tried it, which matters for a deletion. */
+  append(log: SlotLog, channel: Channel, unplaced: EntryBytes, now: number, askedAt = now): void {
+    const slot = this.slot(log.slot.number);
+    if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
+    const part = channel.partOf(log);
+    const s = log.end + 1;
+    const stamp = this.nextStamp(slot, now);
+    const segment = this.entries.segmentWithRoom(roomFor(unplaced));
+    const start = segment.end;
+    const isFirst = channel.isNew && !this.evictedNames.has(slot.number, channel.name);
+    const place = { slot: slot.number, log: log.id, s, previous: part.last, stamp, isFirst };
+    const end = placeEntry(segment.buffer, start, unplaced, place);
+    const address = this.entries.addWritten(segment, end);
+    this.#index(channel, part, address, this.#reader.read(segment.buffer, start), now, askedAt);
+  }
+
+  /** Adds an entry from a peer or the journal. Returns null if it comes too late: retention removed all up to its stamp. */
+  addReceived(log: SlotLog, bytes: Buffer, start: number, entry: EntryReader, now: number): Channel | null {
+    const channel = this.#channelOf(this.slot(log.slot.number), entry, now);
+    const part = channel.partOf(log);
+    this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
+    if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
+    const slot = this.slot(log.slot.number);
+    if (entry.stamp > channel.removedStamp && !slot.hasCensusThat((census) => census.isRemoved(entry))) {
+      if (channel.producers.hasForgotten && entry.stamp < this.stampAt(now - this.options.publisherTtlMs / 2))
+        this.deduplicator.recallProducers(channel, now);
+      const address = this.entries.copy(bytes, start, entry.length);
+      this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
+      if (this.#isLate(channel, address, entry.stamp)) this.#ports.onLate?.(channel, address);
+      return channel;
+    }
+    log.skipTo(entry.s);
+    this.skipUnseen(channel, part, entry.s, now);
+    this.onMissed(channel, entry.stamp);
+    this.deletions.onDiscarded();
+    this.deduplicator.onEntryLate(channel, entry, now);
+    if (entry.isDeletion && idToDelete(entry) === null) this.deletions.onRemovedClearing(channel, entry.stamp, now);
+    else this.addKept(entry, now);
+    return null;
+  }
+
+  /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
+  #isLate(channel: Channel, address: number, stamp: number): boolean {
+    const closed = this.closed.of(channel.slot.number);
+    return stamp <= closed || (closed > 0 && channel.slot.isServed && channel.otherEntriesOf(address).length > 0);
+  }
+
+  /** Entries up to this stamp were removed before they came here. */
+  onMissed(channel: Channel, stamp: number): void {
+    const closed = this.closed.of(channel.slot.number);
+    if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
+  }
+
+  /**
+   * Adds the value of a key, or a deletion, that retention has removed from its channel on another node. If that changes the
+   * channel's state, its readers get a gap, which makes them load the state again.
+   */
+  addKept(entry: EntryReader, now: number): void {
+    // the journal gets it as it has come, although it may be deleted here
+    if (!this.#tryToKeep(entry, now)) this.deletions.onDiscarded();
+  }
+
+  /** Returns whether it is now the newest entry of its key, with its data. */
+  #tryToKeep(entry: EntryReader, now: number): boolean {
+    const slot = this.slot(entry.slot);
+    if (keptNameOf(entry) === undefined || slot.hasCensusThat((census) => census.isGone(entry))) return false;
+    const channel = this.#channelOf(slot, entry, now);
+    // the sender has removed all earlier entries; if this node kept one, it could outlive the tombstone that outranks it
+    if (!slot.hasSeen(entry)) {
+      this.removeUpTo(channel, entry.stamp, now);
+      // a node that held both entries at once has taken the later one for a duplicate, and so may have another value for its key
+      const twin = this.deduplicator.findTwin(channel, entry);
+      if (twin !== undefined) this.#disputeOther(channel, twin, true, now);
+    }
+    // otherwise the next value could get a lower version than this one
+    slot.raiseStamp(entry.stamp);
+    if (slot.seenUpTo(entry.log) === undefined) this.withUnknownLogs.set(slot, now);
+    this.#addedBytes += entry.length;
+    this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
+    if (channel.isCleared(entry)) return false;
+    const valuesBefore = this.keys.count;
+    const isDeleted = this.deletions.isDeletedById(channel, entry);
+    const isNewValue = this.keys.onOlder(entry, isDeleted, now);
+    if (entry.isDeletion) this.deletions.eraseNamed(channel, idToDelete(entry)!);
+    const hasChanged = isNewValue || this.keys.count < valuesBefore;
+    if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
+    return isNewValue && !isDeleted;
+  }
+
+  /** Whether a kept value from a peer is no news: this node has had it, and either still holds it in its channel or knows it is gone. */
+  hasHad(value: EntryReader): boolean {
+    if (value.isNull || value.isDeletion) return false;
+    const isKept = this.keys.of(value.channel)?.kept.has(value.tagged!.key!) ?? false;
+    return !isKept && (this.findSlot(value.slot)?.hasSeen(value) ?? false);
+  }
+
+  /** The time of the oldest entry or value that has arrived since the last call; infinity if none has. */
+  takeOldestReceivedTime(): number {
+    const time = this.#oldestReceivedTime;
+    this.#oldestReceivedTime = Number.POSITIVE_INFINITY;
+    return time;
+  }
+
+  /** The channel's entries up to `s` in this log will not come, because retention removed them on the other nodes. */
+  skipUnseen(channel: Channel, part: ChannelPart, s: number, now: number): void {
+    part.skipTo(s);
+    if (channel.setDelivered(part, s) && channel.slot.isServed) this.#ports.onGap(channel, now);
+  }
+
+  #index(channel: Channel, part: ChannelPart, address: number, entry: EntryReader, now: number, askedAt: number): void {
+    const { log } = part;
+    const { s, stamp, length } = entry;
+    log.append(s, stamp, address);
+    const known = this.deduplicator.add(channel, entry, log, now);
+    this.#chargeUser(channel, entry);
+    channel.insert(address, part, entry, this.entries, now);
+    this.slot(entry.slot).raiseStamp(stamp);
+    this.closed.onStored(stamp);
+    this.#count++;
+    this.#addedBytes += length;
+    if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
+    const isDisputed = this.#isDisputed(log, known);
+    if (entry.hasTags && !channel.isCleared(entry)) {
+      const isRival = isDisputed && entry.tagged!.ifAbsent && claimedValueOf(this, channel.name, entry.tagged!.key!);
+      this.keys.onAdded(this.entries.at(address), isDisputed, now, Boolean(isRival));
+    }
+    if (typeof known === 'number') this.#disputeOther(channel, known, isDisputed, now);
+    // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
+    if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
+    // a republished value keeps its older `valueStamp`, so a deletion that retention has removed may still cover it
+    if (entry.isDeletion || channel.hasDeletions || (entry.hasTags && entry.valueStamp < stamp))
+      this.deletions.onEntry(channel, address, askedAt, now);
+    this.checkLimit(channel);
+  }
+
+  /** Moves the charge for the channel itself from one count of its only user to another. */
+  #chargeChannel({ soleUser, name }: Channel, from: UserBytes | null, to: UserBytes | null): void {
+    from?.addTo(soleUser, -CHANNEL_BYTES - name.length);
+    to?.addTo(soleUser, CHANNEL_BYTES + name.length);
+  }
+
+  /** Call it before the entry is inserted. */
+  #chargeUser(channel: Channel, entry: EntryReader): void {
+    const { userBytes } = this;
+    const user = entry.hasUser ? userBytes.keyOf(entry.user) : -1;
+    userBytes.addTo(user, entry.length);
+    if (channel.lastStamp === 0) {
+      channel.setSoleUser(user);
+      return this.#chargeChannel(channel, null, userBytes);
+    }
+    if (channel.length === 0) this.#chargeChannel(channel, this.userOverhead, userBytes);
+    if (channel.soleUser === user || channel.soleUser < 0) return;
+    this.#chargeChannel(channel, userBytes, null);
+    channel.setSoleUser(-1);
+  }
+
+  /** Whether readers may have got either entry of a message that is stored twice. If both are in one log, its owner has delivered only one. */
+  #isDisputed(log: SlotLog, other: OtherEntry | null): boolean {
+    if (other === null || log.isOwn) return false;
+    return other === 'removed' || !this.entries.at(other).isOfLog(log.id);
+  }
+
+  /** The held entry of a message that is stored twice may set another key than the new one, if an app has given two messages one id. */
+  #disputeOther(channel: Channel, address: number, isNewDisputed: boolean, now: number): void {
+    const entry = this.entries.at(address);
+    if (!entry.hasTags || channel.isCleared(entry)) return;
+    if (entry.isDuplicate || isNewDisputed) this.keys.onAdded(entry, true, now);
+  }
+
+  /** The entry as readers and copies may see it; valid until the next entry is read. */
+  entryAt(channel: Channel, address: number): EntryReader {
+    this.deletions.eraseIfCleared(channel, address);
+    return this.entries.at(address);
+  }
+
+  channelAt(address: number): Channel {
+    // the time is only needed to create a channel, and this one exists
+    const entry = this.entries.at(address);
+    return this.#channelOf(this.slot(entry.slot), entry, 0);
+  }
+
+  #channelOf(slot: SlotState, entry: EntryReader, now: number): Channel {
+    const last = slot.lastChannel;
+    if (last !== null && entry.isOfChannel(last.name)) return last;
+    const name = entry.channel;
+    const channel = this.channel(name) ?? this.addChannel(name, slot, now);
+    if (channel.slot !== slot) throw new Contradiction(`channel ${name} arrived in two slots`);
+    return channel;
+  }
+
+  // removing entries
+
+  isOverLimit(channel: Channel, limits = channel.limits): boolean {
+    const { slot } = channel;
+    const messages = limits.messages === 0 && !slot.isServed ? MESSAGES_ON_COPIES : limits.messages;
+    // with a history of 1, the end of a channel must not push out its last value
+    const room = messages > 0 && channel.endsWithoutContent ? messages + 1 : messages;
+    if (channel.bytes > limits.bytes) return true;
+    if (channel.messages <= room) return false;
+    // the removals of keys that follow the end of a channel must not push that end out
+    const beginsWithEnd = channel.hasEnded && this.entries.stampOf(channel.at(0)!) === channel.endStamp;
+    return room === 0 || !beginsWithEnd;
+  }
+
+  /** Call it when the channel has grown, or may keep less than before. */
+  checkLimit(channel: Channel): void {
+    if (this.isOverLimit(channel)) this.#overLimit.add(channel);
+    else if (this.#overLimit.size > 0 && this.#overLimit.delete(channel)) {
+      // a new set is cheaper for the garbage collector than an old one that is reused: see ../memory/numbered-list.ts
+      if (this.#overLimit.size === 0) this.#overLimit = new Set();
+    }
+  }
+
+  /** Channels that hold more than they may keep. */
+  get channelsOverLimit(): ReadonlySet<Channel> {
+    return this.#overLimit;
+  }
+
+  /** The node that serves the channel keeps what it has not delivered, because readers and publishers wait for it. */
+  mayRemoveFirst(channel: Channel): boolean {
+    const first = channel.at(0);
+    return first !== undefined && (!channel.slot.isServed || this.entries.isDelivered(channel, first));
+  }
+
+  /** Removes the oldest entry of the channel. Unless `freesId`, its id stays taken for a while. */
+  removeFirst(channel: Channel, reason: GapReason, now: number, freesId = false): void {
+    const address = channel.at(0)!;
+    if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
+    const part = this.entries.partAt(channel, address);
+    const isFree = freesId || isBeatenClaim(this.entries, this.keys, channel, address);
+    const entry = this.entries.at(address);
+    const id = isFree ? 'free' : reason === 'size' ? 'pass on' : 'remember';
+    this.deduplicator.onEntryRemoved(channel, entry, id, now);
+    // only an owner that has all earlier entries knows that no other claim has beaten this one
+    const hasWon = entry.tagged?.ifAbsent && !isFree && this.#ports.isReadable(channel.name);
+    if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, id);
+    if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
+    if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
+    channel.removeFirst(part, entry, reason);
+    if (channel.length === 0) this.#chargeChannel(channel, this.userBytes, this.userOverhead);
+    this.entries.trimIds(channel);
+    part.log.onEntryRemoved(now);
+    this.entries.remove(address);
+    this.#count--;
+    this.#removed++;
+  }
+
+  /** Removes all entries up to this stamp, because entries that this node has missed may have deleted them. */
+  removeUpTo(channel: Channel, stamp: number, now: number): void {
+    let hadUndelivered = false;
+    while (channel.length > 0 && this.entries.stampOf(channel.at(0)!) <= stamp) {
+      hadUndelivered ||= !this.mayRemoveFirst(channel);
+      const first = this.entries.at(channel.at(0)!);
+      const hasIdExpired = first.stamp < this.stampAt(now - this.options.idTtlMs);
+      // one of the missed entries may have beaten an `ifAbsent`; if that has won, the peer sends its id
+      this.removeFirst(channel, 'size', now, hasIdExpired || first.tagged?.ifAbsent);
+      this.deletions.onDiscarded();
+    }
+    channel.raiseRemovedStamp(stamp);
+    this.slot(channel.slot.number).raiseStamp(stamp);
+    if (hadUndelivered) this.#ports.onGap(channel, now);
+  }
+
+  /** A census has removed values of the channel. Readers get a gap, and so load the state again. */
+  onValuesGone(name: string, now: number): void {
+    const slot = this.slot(this.#ports.slotOf(name));
+    this.deletions.onDiscarded();
+    const channel = this.channel(name) ?? (slot.isServed ? this.addChannel(name, slot, now) : undefined);
+    if (channel === undefined) return;
+    this.valuesGoneAt.set(channel, now);
+    if (slot.isServed) this.#ports.onGap(channel, now);
+  }
+
+  // forgetting
+
+  /** A tombstone of the channel was forgotten, so a copy that has missed entries of the channel now needs a census. */
+  #onPurged(name: string): void {
+    for (const { log, last } of this.channel(name)?.parts ?? []) log.raisePurgedUpTo(last);
+  }
+
+  /** Forgets an empty channel. Its logs remember up to which number they had entries of it. */
+  forgetChannel(channel: Channel): void {
+    if (channel.length > 0) throw new InvariantBroken(`channel ${channel.name} is forgotten with messages in it`);
+    for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
+    if (this.evictedNames.has(channel.slot.number, channel.name))
+      this.#evictedUpTo = Math.max(this.#evictedUpTo, channel.removedStamp);
+    this.deduplicator.onChannelForgotten(channel);
+    this.#channels[channel.slot.number % CHANNEL_MAPS]!.delete(channel.name);
+    this.#channelCount--;
+    this.#chargeChannel(channel, this.userOverhead, null);
+    this.#channelBytes -= CHANNEL_BYTES + channel.name.length;
+    this.slot(channel.slot.number).removeChannel(channel);
+    this.#overLimit.delete(channel);
+  }
+
+  /** Adds the names that another node, or an earlier process, has evicted from the slot. */
+  onEvictedElsewhere(slot: Slot, names: Uint8Array): void {
+    this.evictedNames.merge(slot, names);
+    this.#wasEvictedElsewhere = true;
+  }
+
+  /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so theirs preceded all that came here. */
+  get evictedUpTo(): number {
+    if (!this.#wasEvictedElsewhere) return this.#evictedUpTo;
+    let first = this.closed.floor;
+    for (const { firstStamp } of this.logs()) first = Math.min(first, firstStamp - 1);
+    return Math.max(this.#evictedUpTo, first);
+  }
+
+  /** Forgets an empty channel before its time, but not that it has existed. */
+  evictChannel(channel: Channel): void {
+    this.evictedNames.add(channel.slot.number, channel.name);
+    this.forgetChannel(channel);
+  }
+
+  /** Removes a slot that other nodes hold, as if this node had never had it. To keep this short, remove its entries first. */
+  giveUp(slot: SlotState, now: number): void {
+    for (const channel of [...slot.channels]) {
+      while (channel.length > 0) this.removeFirst(channel, 'size', now);
+      this.forgetChannel(channel);
+    }
+    this.keys.forgetSlot(slot.number);
+    slot.reset();
+    this.closed.forget(slot.number);
+    this.deletions.onDiscarded();
+  }
+
+  forgetLog(log: SlotLog): void {
+    const slot = this.slot(log.slot.number);
+    slot.removeLog(log);
+    // if this node has never held an entry of the log, it knows only that all were written before the log became empty
+    const stamp = log.lastStamp || Math.max(1, this.stampAt(log.emptySince));
+    if (log.end > 0) slot.onForgotten(log.id, log.end, stamp);
+  }
+
+  /** Forgets old ids, and channels that were evicted long ago. */
+  tick(now: number): void {
+    this.deduplicator.tick(now);
+    const keptMs = Math.max(EVICTED_KEPT_MS_MIN, this.limits.longestAgeMs);
+    this.evictedNames.setPeriod(Math.floor(this.#ports.timeAt(now) / keptMs));
+  }
+
+  /** Frees the memory of removed entries, which moves others to new addresses. Yields after each moved entry. */
+  cleanSegment(): Iterable<void> {
+    return this.entries.clean((from, to) => {
+      const channel = this.channelAt(to);
+      this.entries.partAt(channel, to).log.setAddress(this.entries.sOf(to), to);
+      channel.replaceAddress(from, to, this.entries.indexOfStamp(channel, this.entries.stampOf(to)));
+    });
+  }
+}

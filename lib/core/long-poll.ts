@@ -1,0 +1,362 @@
+/**
+ * One long-poll. If the reader has missed messages, the poll is answered at once, otherwise when the first message comes or the
+ * wait is over. Invariant: the position in the answer covers exactly the messages that the reader has got, because the node
+ * remembers nothing about the reader between two polls.
+ */
+
+import { plainError } from '../base/error-meanings.js';
+import { CLOSE, type ErrorBody, HalodError } from '../base/errors.js';
+import { LIMITS } from '../base/limits.js';
+import { TIMEOUTS } from '../base/timeouts.js';
+import { type Entry, positionAfter } from '../wire/entry/entry.js';
+import type { After, GapReason, PresenceRequest, ServerMessage } from '../wire/messages.js';
+import { isStartWord } from '../wire/position/after.js';
+import { formatPosition } from '../wire/position/position.js';
+import type { ClientAccess } from './clients/access/revocations.js';
+import { NewestValues } from './clients/session/newest-values.js';
+import type { Session } from './clients/session/session.js';
+import type { StreamPositions } from './clients/session/stream-positions.js';
+import type { DirectUrlOf, SessionSink } from './clients/session/types.js';
+import type { Core } from './core.js';
+import type { HistoryResult } from './delivery/history/history-answer.js';
+import type { ResultCallback } from './runtime/result.js';
+
+export interface LongPollRequest extends ClientAccess {
+  readonly address?: string;
+  readonly info?: string;
+  readonly positions: StreamPositions;
+  readonly after: After;
+  /** Takes precedence over `after`, by channel. The answer then has a position for each channel instead of one for all. */
+  readonly starts?: ReadonlyMap<string, After>;
+  /** If it is set, the answer says where the client should go if this node dies. */
+  readonly directUrlOf?: DirectUrlOf | undefined;
+  /** The client's position belongs to another list of channels, so it gets a gap notice for each channel. */
+  readonly hasMismatchedPosition: boolean;
+  readonly waitMs: number;
+  /** By channel, only for those whose members the client wants to see. */
+  readonly presence?: ReadonlyMap<string, PresenceRequest>;
+}
+
+export interface LongPollGap {
+  readonly channel: string;
+  readonly reason: GapReason;
+}
+
+/** `M`: the type of messages in the answer. */
+export interface LongPollPorts<M> {
+  readonly core: Pick<Core, 'history' | 'openSession' | 'permissions'>;
+  now(): number;
+  render(entry: Entry): M;
+  /** The core needs a `flush` after this turn. */
+  requestFlush(): void;
+  /** Must call `onTimer` after this time, and replaces an earlier timer. */
+  setTimer(ms: number): void;
+  /** Must call `finish(null)`, but not before the end of this turn, so that all its messages go into one answer. */
+  finishSoon(): void;
+  /** An error that the core threw while it handled the poll. */
+  onUnexpectedError?(error: unknown): void;
+  /** The poll is over. Must call `release` and send the answer, but only after the core has returned. */
+  onFinished(error: ErrorBody | null): void;
+}
+
+/** The first reads of a poll with several channels ask for about this many messages together, because these may all be large. */
+const FIRST_READS_MESSAGES = 64;
+
+export class LongPoll<M> implements SessionSink {
+  readonly messages: M[] = [];
+  readonly gaps: LongPollGap[] = [];
+  /** Channels that have ended, if the reader has all their messages. */
+  readonly #ended: string[] = [];
+  /** Messages about the members of the channels. */
+  readonly presence: ServerMessage[] = [];
+  readonly #request: LongPollRequest;
+  readonly #ports: LongPollPorts<M>;
+  #session: Session | null = null;
+  #fallbacks: { readonly next: readonly string[]; readonly spreadMs: number } | undefined;
+  /** Channels with a message that did not fit into the answer. Their positions stay before it, so the next poll returns it. */
+  readonly #truncated = new Set<string>();
+  /** Ephemeral messages with a key that did not fit into the answer. */
+  #newestValues: NewestValues | null = null;
+  /** Bytes of missed messages. */
+  #missedBytes = 0;
+  /** The poll has something to deliver or has waited long enough, and is answered once all positions are known. */
+  #isDue = false;
+  /** The wait is over, and the timer now limits the wait for missing positions. */
+  #isLate = false;
+  #isCatchingUp = false;
+  #isFinishing = false;
+  #isFinished = false;
+
+  constructor(request: LongPollRequest, ports: LongPollPorts<M>) {
+    this.#request = request;
+    this.#ports = ports;
+  }
+
+  start(): void {
+    const { positions, after, starts, hasMismatchedPosition } = this.#request;
+    if (hasMismatchedPosition) for (const channel of positions.channels) this.gaps.push({ channel, reason: 'unknown' });
+    if ((after === 'now' && starts === undefined) || hasMismatchedPosition) this.#open();
+    else this.#catchUp();
+  }
+
+  /** The HTTP body, from messages that are already JSON. */
+  answer(this: LongPoll<string>): string {
+    // JSON.stringify leaves out fields that are undefined
+    const unlessEmpty = <T>(items: readonly T[]): readonly T[] | undefined => (items.length === 0 ? undefined : items);
+    const { positions, starts } = this.#request;
+    const rest = {
+      position: starts === undefined ? positions.toString() : undefined,
+      positions: starts && positions.channels.map((channel) => ({ channel, position: positions.positionOf(channel) })),
+      gap: this.gaps.length > 0,
+      gaps: unlessEmpty(this.gaps),
+      presence: unlessEmpty(this.presence),
+      ended: unlessEmpty(this.#ended),
+      ...this.#fallbacks,
+    };
+    return `{"messages":[${this.messages.join(',')}],${JSON.stringify(rest).slice(1)}`;
+  }
+
+  // missed messages
+
+  get #hasMissed(): boolean {
+    return this.messages.length > 0 || this.gaps.length > 0;
+  }
+
+  /** Reads a little of all channels at once. Those that have more are read again, and share the room that is left. */
+  #catchUp(): void {
+    const { channels } = this.#request.positions;
+    const results = new Map<string, HistoryResult>();
+    const addAll = (): void => {
+      for (const channel of channels) this.#addMissed(channel, results.get(channel)!);
+      this.#onCaughtUp();
+    };
+    const few = Math.max(2, Math.floor(FIRST_READS_MESSAGES / channels.length));
+    const limit = channels.length === 1 ? LIMITS.pollMessagesMax : few;
+    this.#isCatchingUp = true;
+    this.#read(channels, limit, results, () => {
+      const busy = channels.filter((channel) => results.get(channel)!.entries.length >= limit);
+      const entries = [...results.values()].flatMap((result) => result.entries);
+      const more = Math.floor((LIMITS.pollMessagesMax - entries.length) / busy.length);
+      const hasRoom = more > 0 && entries.reduce((bytes, { data }) => bytes + data.length, 0) < LIMITS.pollBytesMax;
+      if (busy.length > 0 && hasRoom) this.#read(busy, limit + more, results, addAll);
+      else addAll();
+    });
+    if (this.#isCatchingUp && !this.#isFinished && !this.#isHidden) this.#ports.setTimer(TIMEOUTS.pollAbsenceMs);
+  }
+
+  /** Calls `then` once `results` has these channels, unless the poll has ended meanwhile. */
+  #read(channels: readonly string[], limit: number, results: Map<string, HistoryResult>, then: () => void): void {
+    const { positions, after, starts } = this.#request;
+    const { core, now, requestFlush } = this.#ports;
+    let unanswered = channels.length;
+    for (const channel of channels) {
+      const from = starts?.get(channel) ?? (isStartWord(after) ? after : positions.positionOf(channel)!);
+      const onResult: ResultCallback<HistoryResult> = (result) => {
+        if (this.#isFinished) return;
+        if (!result.ok) return this.finish(result.error);
+        results.set(channel, result.value);
+        if (--unanswered > 0) return;
+        const refused = positions.channels.find((each) => !core.permissions.maySubscribe(this.#request, each));
+        if (refused === undefined) then();
+        else this.finish(core.permissions.refuseReading(this.#request, refused).toBody());
+      };
+      core.history(channel, from, limit, onResult, now(), { isCatchingUp: true });
+    }
+    requestFlush();
+  }
+
+  /** Keeps the user present while the reads are slow, with a session whose messages are dropped. */
+  #holdPresence(): void {
+    this.#openSession({ entry() {}, send() {}, close() {} }, true);
+  }
+
+  #onCaughtUp(): void {
+    const { waitMs, presence, directUrlOf } = this.#request;
+    this.#isCatchingUp = false;
+    if (waitMs === 0) return this.finish(null);
+    // members and the addresses of other nodes only come through a session
+    if (this.#hasMissed && !presence?.size && directUrlOf === undefined) this.finish(null);
+    // a finished poll opens one too, until `release`, or a reader whose every poll finds messages would seem to have left
+    this.#open();
+  }
+
+  #addMissed(channel: string, { entries, position, gapReason }: HistoryResult): void {
+    let taken = 0;
+    while (taken < entries.length && (taken === 0 || this.#missedBytes < LIMITS.pollBytesMax)) {
+      const entry = entries[taken++]!;
+      this.#missedBytes += entry.data.length;
+      this.messages.push(this.#ports.render(entry));
+    }
+    // many polls may be answered in one turn, so a long answer is cut; the next poll continues there
+    const isWhole = taken === entries.length;
+    this.#request.positions.set(channel, isWhole ? formatPosition(position) : positionAfter(entries[taken - 1]!));
+    if (gapReason !== undefined) this.gaps.push({ channel, reason: gapReason });
+  }
+
+  // new messages
+
+  /** A poll that does not wait should not make the user appear in presence. */
+  get #isHidden(): boolean {
+    return this.#request.waitMs === 0 && !this.#request.presence?.size;
+  }
+
+  #open(): void {
+    this.#isDue = this.#hasMissed;
+    if (!this.#isFinished) this.#ports.setTimer(this.#request.waitMs);
+    this.#openSession(this, this.#isFinished);
+  }
+
+  /** `onlyForPresence`: the session need not deliver anything. */
+  #openSession(sink: SessionSink, onlyForPresence: boolean): void {
+    const { user, address = '', grants, firstConnectedAt, info = '', positions } = this.#request;
+    const { core, now } = this.#ports;
+    const startOf = (channel: string): After =>
+      onlyForPresence ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
+    this.#session?.onClosed(now(), true);
+    this.#session = core.openSession(
+      sink,
+      {
+        user,
+        address,
+        grants,
+        firstConnectedAt,
+        info,
+        relay: true,
+        isAnswered: onlyForPresence,
+        // a session that must be relayed never moves, but this makes it get `next`
+        movable: this.#request.directUrlOf !== undefined,
+        directUrlOf: this.#request.directUrlOf,
+        hidden: this.#isHidden,
+        ...(user === '' ? {} : { after: startOf(`@${user}`) }),
+      },
+      now(),
+    );
+    for (const channel of positions.channels) {
+      if (user !== '' && channel === `@${user}`) continue;
+      const presence = this.#request.presence?.get(channel);
+      const request = presence === undefined ? {} : { presence };
+      this.#session.onMessage({ type: 'subscribe', channel, after: startOf(channel), ...request }, now());
+    }
+    this.#ports.requestFlush();
+  }
+
+  entry(entry: Entry): void {
+    if (this.#isFinished) return;
+    if (this.messages.length >= LIMITS.pollMessagesMax) {
+      this.#truncated.add(entry.channel);
+      if (entry.kind !== 'ephemeral' || entry.key === undefined) return;
+      this.#newestValues ??= new NewestValues();
+      this.#newestValues.hold(entry);
+      return;
+    }
+    this.messages.push(this.#ports.render(entry));
+    this.#request.positions.advance(entry);
+    this.#finishSoon();
+  }
+
+  send(message: ServerMessage): void {
+    if (this.#isFinished) return;
+    const { positions } = this.#request;
+    switch (message.type) {
+      case 'gap':
+        if (this.#truncated.has(message.channel)) return;
+        this.gaps.push({ channel: message.channel, reason: message.reason });
+        positions.set(message.channel, message.position);
+        return this.#finishSoon();
+      case 'subscribed':
+        // keep the position that the client sent, because the messages after it are still to come
+        if (positions.positionOf(message.channel) === undefined) positions.set(message.channel, message.position);
+        if (message.ended) {
+          this.#ended.push(message.channel);
+          this.#isDue = true;
+        }
+        if (this.#isDue && positions.isComplete) this.#finishSoon();
+        return;
+      case 'position':
+        if (!this.#truncated.has(message.channel)) positions.set(message.channel, message.position);
+        return;
+      case 'members':
+      case 'members-changed':
+        this.presence.push(message);
+        return this.#finishSoon();
+      case 'error':
+        return this.finish(message.error);
+      case 'connected':
+      case 'next':
+        if (this.#request.directUrlOf === undefined || message.next.length === 0) return;
+        this.#fallbacks = { next: message.next, spreadMs: message.spreadMs };
+        // the client needs new addresses before this node dies
+        if (message.type === 'next') this.#finishSoon();
+        return;
+      case 'redirect':
+      case 'unsubscribed':
+      case 'message':
+      case 'published':
+      case 'history':
+      case 'presence':
+      case 'move':
+      case 'pong':
+        // answers to requests that a poll never sends, and instructions that it cannot follow
+        return;
+      default:
+        message satisfies never;
+    }
+  }
+
+  close(code: number, reason: string): void {
+    const refusals = {
+      [CLOSE.unauthorized]: 'unauthorized',
+      [CLOSE.forbidden]: 'forbidden',
+      [CLOSE.tooMany]: 'overloaded',
+    } as const;
+    const refusal = refusals[code as keyof typeof refusals];
+    // for any other code, the client should try another node
+    this.finish((refusal === undefined ? plainError('draining') : new HalodError(refusal, reason)).toBody());
+  }
+
+  /** Ends this poll, because the next one asks the app again. */
+  refresh(): void {
+    this.#finishSoon();
+  }
+
+  onUnexpectedError(error: unknown): void {
+    if (this.#ports.onUnexpectedError === undefined) throw error;
+    this.#ports.onUnexpectedError(error);
+  }
+
+  // the answer
+
+  /** The time given to `setTimer` is over. */
+  onTimer(): void {
+    if (this.#isFinished) return;
+    if (this.#isCatchingUp) return this.#holdPresence();
+    if (this.#request.positions.isComplete) return this.finish(null);
+    if (this.#isLate) return this.finish(plainError('timeout').toBody());
+    this.#isLate = true;
+    this.#isDue = true;
+    this.#ports.setTimer(TIMEOUTS.readMs);
+  }
+
+  /** Answers with the error, or with the messages so far if it is null. */
+  finish(error: ErrorBody | null): void {
+    if (this.#isFinished) return;
+    this.#isFinished = true;
+    const values = error === null ? this.#newestValues : null;
+    for (const entry of values?.release((channel) => this.#request.positions.positionOf(channel)) ?? [])
+      this.messages.push(this.#ports.render(entry));
+    this.#ports.onFinished(error);
+  }
+
+  /** `pollsAgain`: the client is still there, and gets no error. */
+  release(pollsAgain: boolean): void {
+    this.#session?.onClosed(this.#ports.now(), pollsAgain);
+    this.#ports.requestFlush();
+  }
+
+  #finishSoon(): void {
+    this.#isDue = true;
+    if (this.#isFinishing || !this.#request.positions.isComplete) return;
+    this.#isFinishing = true;
+    this.#ports.finishSoon();
+  }
+}

@@ -1,0 +1,35 @@
+/**
+ * The hashes (known-ids.ts) of the ids that retention has recently removed from each slot. A copy that never got those
+ * messages gets their ids instead. Otherwise, once it is the owner, it would store a retry of one as a new message.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { Slot } from '../../../wire/ids.js';
+
+export class RemovedIdsBySlot {
+  /** Hashes that were added since the last call of `forgetEarlier`, and those between the last two calls. */
+  #latest = new Map<Slot, number[]>();
+  #earlier = new Map<Slot, number[]>();
+  #added = 0;
+
+  add(slot: Slot, hash: number): void {
+    const hashes = this.#latest.get(slot);
+    if (hashes === undefined) this.#latest.set(slot, [hash]);
+    else if (hashes.push(hash) >= 2 * LIMITS.removedIdsCopiedMax) hashes.splice(0, LIMITS.removedIdsCopiedMax);
+    if (++this.#added >= LIMITS.removedIdsMax) this.forgetEarlier();
+  }
+
+  /** Up to `count` of the slot's latest hashes. */
+  latest(slot: Slot, count: number): readonly number[] {
+    const wanted = Math.min(count, LIMITS.removedIdsCopiedMax);
+    const latest = this.#latest.get(slot) ?? [];
+    return (latest.length >= wanted ? latest : (this.#earlier.get(slot) ?? []).concat(latest)).slice(-wanted);
+  }
+
+  /** Forgets the hashes that were added before the previous call. */
+  forgetEarlier(): void {
+    this.#earlier = this.#latest;
+    this.#latest = new Map();
+    this.#added = 0;
+  }
+}

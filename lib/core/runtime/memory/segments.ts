@@ -1,0 +1,335 @@
+/**
+ * The bytes of all entries that a node holds, outside V8's heap: the garbage collector neither copies nor visits them.
+ * Segments hold entries in the order in which they came. An entry's address says where it is stored: in which segment, and at
+ * which offset. It changes only if `clean` moves the entry out of a segment with few entries left.
+ */
+
+import {
+  clearLocalFlags,
+  isRemovedAt,
+  lengthAt,
+  markDuplicate,
+  markRemoved,
+  sAt,
+  stampAt,
+  unmarkDuplicate,
+} from '../../../wire/entry/entry-head.js';
+import { EntryReader } from '../../../wire/entry/entry-reader.js';
+import type { LogId } from '../../../wire/ids.js';
+import { firstIndex } from './sorted-list.js';
+
+/** An address is the segment's number times this, plus the offset. So this is also the maximum length of a segment. */
+const ADDRESSES_PER_SEGMENT = 2 ** 20;
+/** The first segments are small, for a node that holds little. */
+const SEGMENT_BYTES_INITIAL = 16 * 1024;
+const SEGMENT_BYTES = 256 * 1024;
+/**
+ * V8 starts a major GC each time a few MB of buffers have been allocated, but does not count a `SharedArrayBuffer`. So
+ * only one segment in this many is an ordinary buffer: at 10,000 messages/s a node then pauses for 5 to 20 ms every 10
+ * s instead of every 3 s. The number must stay small, because only a major GC frees removed segments.
+ */
+const SEGMENTS_PER_ORDINARY_BUFFER = 4;
+/** Space of removed entries is reclaimed when it is more than this, and more than a quarter of what is held. */
+const WASTED_BYTES_MIN = 1024 * 1024;
+const SAMPLED = { segments: 128, stamps: 8_192 } as const;
+
+export interface Segment {
+  readonly buffer: Buffer;
+  readonly number: number;
+  /** Bytes written. */
+  end: number;
+  /** Bytes of entries that were not removed. */
+  heldBytes: number;
+  /** No held entry has a lower stamp. */
+  oldestStamp: number;
+  /** The result of `orderOf`, while no entry has been added since. */
+  order: Uint32Array | null;
+}
+
+/** A place in the `order` of a segment, and the stamp there. */
+interface Cursor {
+  readonly number: number;
+  stamp: number;
+  order: Uint32Array | null;
+  index: number;
+}
+
+export class Segments {
+  /** By segment number minus `#firstNumber`; null if the segment was freed. */
+  #segments: (Segment | null)[] = [];
+  #firstNumber = 0;
+  /** The segment for new entries. */
+  #open: Segment;
+  /** The segment for entries that `clean` moves. */
+  #openForMoved: Segment | null = null;
+  readonly #reader = new EntryReader();
+  #bytes = 0;
+  /** Bytes of all entries in the segments, removed ones included. */
+  #writtenBytes = 0;
+  #heldBytes = 0;
+
+  constructor() {
+    this.#open = this.#add(SEGMENT_BYTES_INITIAL);
+  }
+
+  /** Bytes of held entries. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  /** Bytes of all segments. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Bytes of removed entries that cannot be freed, because their segments still hold other entries. */
+  get wastedBytes(): number {
+    const open = this.#open.end - this.#open.heldBytes;
+    const openForMoved = (this.#openForMoved?.end ?? 0) - (this.#openForMoved?.heldBytes ?? 0);
+    return this.#writtenBytes - this.#heldBytes - open - openForMoved;
+  }
+
+  /** Whether `clean` is worth its time. */
+  get isWasteful(): boolean {
+    return this.wastedBytes > Math.max(WASTED_BYTES_MIN, this.#heldBytes / 4);
+  }
+
+  /** A segment with room for `bytes` more after its `end`. */
+  segmentWithRoom(bytes: number): Segment {
+    if (this.#open.end + bytes > this.#open.buffer.length) {
+      const full = this.#open;
+      this.#open = this.#add(bytes);
+      if (full.heldBytes === 0) this.#free(full);
+    }
+    return this.#open;
+  }
+
+  /** The caller has written an entry from `segment.end` up to `end`. Adds it, and returns its address. */
+  addWritten(segment: Segment, end: number): number {
+    const start = segment.end;
+    segment.end = end;
+    segment.oldestStamp = Math.min(segment.oldestStamp, stampAt(segment.buffer, start));
+    segment.order = null;
+    segment.heldBytes += end - start;
+    this.#heldBytes += end - start;
+    this.#writtenBytes += end - start;
+    return segment.number * ADDRESSES_PER_SEGMENT + start;
+  }
+
+  /** Stores an entry that came from a peer or from disk, and returns its address. */
+  copy(bytes: Buffer, start: number, length: number): number {
+    const segment = this.segmentWithRoom(length);
+    const at = segment.end;
+    bytes.copy(segment.buffer, at, start, start + length);
+    clearLocalFlags(segment.buffer, at);
+    return this.addWritten(segment, at + length);
+  }
+
+  /** Null if the segment was freed, because all its entries were removed. */
+  segmentOf(address: number): Segment | null {
+    return this.#segments[Math.floor(address / ADDRESSES_PER_SEGMENT) - this.#firstNumber] ?? null;
+  }
+
+  /** The entry's stamp: the fine-grained time that orders a channel's messages. */
+  stampOf(address: number): number {
+    return stampAt(this.segmentOf(address)!.buffer, offsetOf(address));
+  }
+
+  lengthOf(address: number): number {
+    return lengthAt(this.segmentOf(address)!.buffer, offsetOf(address));
+  }
+
+  /** The entry's number in its log. */
+  sOf(address: number): number {
+    return sAt(this.segmentOf(address)!.buffer, offsetOf(address));
+  }
+
+  /** Whether the entry comes before (`stamp`, `log`) in the order of its channel, which is by stamp and then by log. */
+  isBefore(address: number, stamp: number, log: LogId): boolean {
+    const segment = this.segmentOf(address)!;
+    const at = offsetOf(address);
+    const entryStamp = stampAt(segment.buffer, at);
+    return entryStamp < stamp || (entryStamp === stamp && this.#reader.read(segment.buffer, at).log < log);
+  }
+
+  isHeld(address: number): boolean {
+    const segment = this.segmentOf(address);
+    return segment !== null && !isRemovedAt(segment.buffer, offsetOf(address));
+  }
+
+  markDuplicate(address: number): void {
+    markDuplicate(this.segmentOf(address)!.buffer, offsetOf(address));
+  }
+
+  unmarkDuplicate(address: number): void {
+    unmarkDuplicate(this.segmentOf(address)!.buffer, offsetOf(address));
+  }
+
+  remove(address: number): void {
+    const segment = this.segmentOf(address)!;
+    const at = offsetOf(address);
+    markRemoved(segment.buffer, at);
+    const length = lengthAt(segment.buffer, at);
+    segment.heldBytes -= length;
+    this.#heldBytes -= length;
+    if (segment.heldBytes === 0 && segment !== this.#open && segment !== this.#openForMoved) this.#free(segment);
+  }
+
+  /**
+   * Addresses of held entries by rising stamp. Entries may be added and removed meanwhile. The order in memory would not do,
+   * because a start or a join stores one slot after the other.
+   */
+  *oldestFirst(): Generator<number> {
+    for (let from = 0; ; ) {
+      const { number, end } = this.#open;
+      yield* this.#merged(from);
+      if (this.#open.number === number && this.#open.end === end) return;
+      from = number;
+    }
+  }
+
+  /** The entries of the present segments, from the one with this number on. */
+  *#merged(from: number): Generator<number> {
+    // the segments' cursors, the oldest last; a segment is sorted only once the stamp of its oldest entry is reached
+    const cursors: Cursor[] = [];
+    for (const segment of this.#segments)
+      if (segment !== null && segment.number >= from && segment.heldBytes > 0)
+        cursors.push({ number: segment.number, stamp: segment.oldestStamp, order: null, index: 0 });
+    cursors.sort((a, b) => b.stamp - a.stamp || b.number - a.number);
+    for (let cursor = cursors.pop(); cursor !== undefined; cursor = cursors.pop()) {
+      const upTo = cursors.at(-1)?.stamp ?? Number.POSITIVE_INFINITY;
+      let address = this.#seek(cursor);
+      for (; address >= 0 && cursor.stamp <= upTo; address = this.#seek(cursor)) {
+        cursor.index++;
+        yield address;
+      }
+      const { stamp } = cursor;
+      if (address >= 0)
+        cursors.splice(
+          firstIndex(cursors, (other) => other.stamp <= stamp),
+          0,
+          cursor,
+        );
+    }
+  }
+
+  /** Moves the cursor to the next held entry of its segment, and returns that address; −1 if there is none. */
+  #seek(cursor: Cursor): number {
+    const start = cursor.number * ADDRESSES_PER_SEGMENT;
+    const segment = this.segmentOf(start);
+    if (segment === null) return -1;
+    cursor.order ??= orderOf(segment);
+    for (const { order } = cursor; cursor.index < order.length; cursor.index++) {
+      if (isRemovedAt(segment.buffer, order[cursor.index]!)) continue;
+      cursor.stamp = stampAt(segment.buffer, order[cursor.index]!);
+      return start + order[cursor.index]!;
+    }
+    return -1;
+  }
+
+  /** About this share of the held bytes have lower stamps than the result, judging by a sample of the segments. */
+  stampAtShare(share: number): number {
+    const segments = this.#segments.filter((segment) => segment !== null);
+    const stride = Math.ceil(segments.length / SAMPLED.segments);
+    const sampled = segments.filter((_, i) => i % stride === 0);
+    const interval = sampled.reduce((sum, { heldBytes }) => sum + heldBytes, 0) / SAMPLED.stamps;
+    const stamps: number[] = [];
+    let bytes = 0;
+    for (const { buffer, end } of sampled) {
+      for (let at = 0; at < end; at += lengthAt(buffer, at)) {
+        if (!isRemovedAt(buffer, at)) bytes += lengthAt(buffer, at);
+        while (bytes > (stamps.length + 0.5) * interval) stamps.push(stampAt(buffer, at));
+      }
+    }
+    return stamps.sort((a, b) => a - b)[Math.floor(share * stamps.length)] ?? 0;
+  }
+
+  /** Holds no reference to the segment between two entries, so that its memory can be freed. */
+  *#addressesIn(number: number): Generator<number> {
+    const start = number * ADDRESSES_PER_SEGMENT;
+    for (let at = this.#nextHeld(start, 0); at >= 0; ) {
+      const length = this.lengthOf(start + at);
+      yield start + at;
+      at = this.#nextHeld(start, at + length);
+    }
+  }
+
+  /** The offset of the first held entry from `from` on, in the segment that begins at this address; −1 if there is none. */
+  #nextHeld(start: number, from: number): number {
+    const segment = this.segmentOf(start);
+    if (segment === null) return -1;
+    const { buffer, end } = segment;
+    for (let at = from; at < end; at += lengthAt(buffer, at)) if (!isRemovedAt(buffer, at)) return at;
+    return -1;
+  }
+
+  /** Frees the emptiest segment by moving its entries to another. Yields after each entry. */
+  *clean(onMoved: (from: number, to: number) => void): Generator<void> {
+    let emptiest: Segment | null = null;
+    for (const segment of this.#segments) {
+      if (segment === null || segment === this.#open || segment === this.#openForMoved) continue;
+      if (emptiest === null || segment.heldBytes / segment.end < emptiest.heldBytes / emptiest.end) emptiest = segment;
+    }
+    if (emptiest === null) return;
+    for (const from of this.#addressesIn(emptiest.number)) {
+      onMoved(from, this.#move(emptiest.buffer, offsetOf(from)));
+      this.remove(from);
+      yield;
+    }
+  }
+
+  #move(from: Buffer, start: number): number {
+    const length = lengthAt(from, start);
+    const full = this.#openForMoved;
+    if (full === null || full.end + length > full.buffer.length) {
+      this.#openForMoved = this.#add(length);
+      if (full?.heldBytes === 0) this.#free(full);
+    }
+    const segment = this.#openForMoved!;
+    from.copy(segment.buffer, segment.end, start, start + length);
+    return this.addWritten(segment, segment.end + length);
+  }
+
+  #add(bytes: number): Segment {
+    const number = this.#firstNumber + this.#segments.length;
+    const usual = Math.min(SEGMENT_BYTES, SEGMENT_BYTES_INITIAL * 2 ** number);
+    const size = Math.max(usual, bytes);
+    const buffer =
+      number % SEGMENTS_PER_ORDINARY_BUFFER === 0
+        ? Buffer.allocUnsafeSlow(size)
+        : Buffer.from(new SharedArrayBuffer(size));
+    const segment = { buffer, number, end: 0, heldBytes: 0, oldestStamp: Number.POSITIVE_INFINITY, order: null };
+    this.#segments.push(segment);
+    this.#bytes += segment.buffer.length;
+    return segment;
+  }
+
+  #free(segment: Segment): void {
+    this.#segments[segment.number - this.#firstNumber] = null;
+    this.#bytes -= segment.buffer.length;
+    this.#writtenBytes -= segment.end;
+    while (this.#segments.length > 0 && this.#segments[0] === null) {
+      this.#segments.shift();
+      this.#firstNumber++;
+    }
+  }
+}
+
+/** The offsets of the segment's entries by rising stamp, from the first that is held. */
+function orderOf(segment: Segment): Uint32Array {
+  const { buffer, end } = segment;
+  if (segment.order === null) {
+    const held: { readonly at: number; readonly stamp: number }[] = [];
+    for (let at = 0; at < end; at += lengthAt(buffer, at))
+      if (!isRemovedAt(buffer, at)) held.push({ at, stamp: stampAt(buffer, at) });
+    segment.order = new Uint32Array(held.sort((a, b) => a.stamp - b.stamp).map(({ at }) => at));
+  }
+  const first = segment.order.findIndex((at) => !isRemovedAt(buffer, at));
+  segment.order = segment.order.subarray(first < 0 ? segment.order.length : first);
+  return segment.order;
+}
+
+/** The start of an entry in its segment's buffer. */
+export function offsetOf(address: number): number {
+  return address - Math.floor(address / ADDRESSES_PER_SEGMENT) * ADDRESSES_PER_SEGMENT;
+}

@@ -1,0 +1,175 @@
+/** Asks the app who a client is, and what it may read and write. */
+
+import { type IncomingMessage, ServerResponse } from 'node:http';
+import { HalodError } from '../../base/errors.js';
+import { remember } from '../../base/remember.js';
+import type { Permissions } from '../../core/clients/access/permissions.js';
+import type { ClientAccess } from '../../core/clients/access/revocations.js';
+import type { Action, Grants } from '../../core/delivery/grants.js';
+import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../core/delivery/grants.js';
+import { checkChannel, checkUser } from '../../wire/names.js';
+import type { Authenticate, Authorize, Embedding, Middleware, Who } from '../embedding.js';
+import { AppDecisions, withTimeout } from './app-decisions.js';
+import { type Principal, readInfo } from './tokens.js';
+
+export type AppCallbacks = Pick<Embedding, 'use' | 'authenticate' | 'authorize' | 'onPublish'>;
+
+export interface AppGatePorts {
+  permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'hasOutdatedDecisions'>;
+  /** Logs a warning for operators. */
+  warn(text: string): void;
+}
+
+/** The app gets at most this many questions at a time about one message of a client. */
+const OPEN_QUESTIONS_MAX = 16;
+const GRANTS_CACHE_MS = 5_000;
+const CACHED_GRANTS_MAX = 10_000;
+
+export class AppGate {
+  readonly #authenticate: Authenticate | undefined;
+  readonly #authorize: Authorize | undefined;
+  readonly #use: Middleware | undefined;
+  readonly #ports: AppGatePorts;
+  /** By the JSON of user and `info`. */
+  readonly #cachedGrants = new Map<string, { readonly grants: Grants; readonly until: number }>();
+
+  constructor({ use, authenticate, authorize }: AppCallbacks, ports: AppGatePorts) {
+    this.#authenticate = authenticate;
+    this.#authorize = authorize;
+    this.#use = use;
+    this.#ports = ports;
+  }
+
+  /** Whether the app decides what clients may read and write. */
+  get authorizes(): boolean {
+    return this.#authorize !== undefined;
+  }
+
+  /** Whether the app identifies clients by their requests. */
+  get authenticates(): boolean {
+    return this.#authenticate !== undefined;
+  }
+
+  /** @throws HalodError `unauthorized` if the app refuses the client */
+  async identify(request: IncomingMessage): Promise<Principal> {
+    try {
+      if (this.#use !== undefined) await withTimeout(runMiddleware(request, this.#use));
+      const identity = await withTimeout(this.#authenticate!(request));
+      if (identity instanceof Error) throw identity;
+      if (
+        identity &&
+        (typeof identity !== 'object' || (!('user' in identity) && Object.keys(identity).some((key) => key !== 'info')))
+      )
+        this.#ports.warn('authenticate must return { user } or null; this client is anonymous');
+      const user = userNameOf(identity?.user ?? '');
+      const info = readInfo(identity?.info);
+      return { user, grants: this.#grantsOf({ user, info: identity?.info }, request), info, keyId: '' };
+    } catch (error) {
+      if (error instanceof HalodError) throw error;
+      this.#ports.warn(`authenticate refused a client: ${(error as Error).message}`);
+      throw new HalodError('unauthorized', 'refused by the application');
+    }
+  }
+
+  /** Adds `authorize` to a token's grants: both must allow each action. `request`: null for a new token on an open connection. */
+  restrict(client: Principal, request: IncomingMessage | null): Principal {
+    if (this.#authorize === undefined) return client;
+    const who = { user: client.user, info: client.info === '' ? undefined : (JSON.parse(client.info) as unknown) };
+    return { ...client, grants: { ...this.#grantsOf(who, request), ...client.grants } };
+  }
+
+  /** The grants of HTTP requests are cached, because a client sends many of them and the app should not be asked for each. */
+  #grantsOf(who: Who, request: IncomingMessage | null): Grants {
+    return request?.headers.upgrade === undefined ? this.#cachedGrantsOf(who) : this.createGrants(who);
+  }
+
+  #cachedGrantsOf(who: Who): Grants {
+    const key = JSON.stringify(who);
+    const cached = this.#cachedGrants.get(key);
+    if (cached !== undefined && performance.now() < cached.until) {
+      // the check ignores `firstConnectedAt`
+      const client = { user: who.user, grants: cached.grants, firstConnectedAt: 0 };
+      if (!this.#ports.permissions().hasOutdatedDecisions(client)) return cached.grants;
+    }
+    const grants = this.createGrants(who);
+    this.#cachedGrants.delete(key);
+    remember(this.#cachedGrants, key, { grants, until: performance.now() + GRANTS_CACHE_MS }, CACHED_GRANTS_MAX);
+    return grants;
+  }
+
+  /**
+   * Without `authorize`, users may read and write all channels except those of apps and other users' own channels, and anonymous
+   * clients may only read.
+   */
+  createGrants(who: Who): Grants {
+    const authorize = this.#authorize;
+    if (authorize === undefined) return { ...ALL_GRANTS, subscribe: ['*'], publish: who.user === '' ? [] : ['*'] };
+    return { ...ALL_GRANTS, decisions: new AppDecisions(who, { authorize, warn: this.#ports.warn }) };
+  }
+
+  /** Asks again about a client's subscriptions. Calls `done` when the app has answered. */
+  refresh({ grants: { decisions } }: ClientAccess, done: () => void): void {
+    if (decisions instanceof AppDecisions) void decisions.refresh().then(done);
+  }
+
+  /** Resolves once the app has decided about all channels; null if there is nothing to ask. */
+  ask(client: ClientAccess, action: Action, channels: readonly string[]): Promise<void> | null {
+    const { grants, user } = client;
+    const { decisions } = grants;
+    if (!(decisions instanceof AppDecisions)) return null;
+    const permissions = this.#ports.permissions();
+    const [method, tokenAllows] =
+      action === 'subscribe' ? (['maySubscribe', maySubscribe] as const) : (['mayPublish', mayPublish] as const);
+    // channels that the token allows, and that the app has not allowed yet
+    const undecided = [...new Set(channels)].filter(
+      (channel) => isChannel(channel) && tokenAllows(grants, user, channel) && !permissions[method](client, channel),
+    );
+    // no client may read another user's own channel or use the channels of apps, whatever `authorize` says
+    const asked = undecided.filter(
+      (channel) => !isForApps(channel) && (action === 'publish' || !channel.startsWith('@')),
+    );
+    if (asked.length === 0) return null;
+    return askAll(asked, (channel) => decisions.ask(action, channel));
+  }
+}
+
+/**
+ * Apps name users by strings, numbers, or objects such as the ids of a database. Values that many users would share, such as
+ * `false`, `[object Object]` or a rounded number, are refused.
+ */
+function userNameOf(user: unknown): string {
+  if (typeof user === 'string') return checkUser(user);
+  const name = String(user);
+  const isIdObject = typeof user === 'object' && name !== '' && !name.startsWith('[object ');
+  if (isIdObject || typeof user === 'bigint' || Number.isSafeInteger(user)) return checkUser(name);
+  throw new Error(`user must be a string or a whole number below 2 ** 53, not ${name.slice(0, 50)}`);
+}
+
+/** One request may name a thousand channels, so it must not send the app all questions at once. */
+export async function askAll(channels: readonly string[], ask: (channel: string) => Promise<unknown>): Promise<void> {
+  // all calls of `work` take their next channel from the same iterator
+  const remaining = channels.values();
+  const work = async (): Promise<void> => {
+    for (const channel of remaining) await ask(channel);
+  };
+  await Promise.all(Array.from({ length: Math.min(OPEN_QUESTIONS_MAX, channels.length) }, work));
+}
+
+/** Runs the middleware and ignores its response, because the node itself answers the request. */
+function runMiddleware(request: IncomingMessage, use: Middleware): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const result: unknown = use(request, new ServerResponse(request), (error) => (error ? reject(error) : resolve()));
+    // an async middleware reports errors with a rejected promise
+    Promise.resolve(result).catch(reject);
+  });
+}
+
+/** Invalid names are skipped here, and refused later with a reason. */
+function isChannel(channel: string): boolean {
+  try {
+    checkChannel(channel);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,255 @@
+/**
+ * What every persistent connection of a client has, whatever its protocol: its session in the core, its quotas and the expiry of
+ * its token. A subclass encodes what the session sends.
+ */
+
+import { CLOSE, HalodError } from '../../base/errors.js';
+import { NewestValues } from '../../core/clients/session/newest-values.js';
+import type { Session } from '../../core/clients/session/session.js';
+import type { SessionRequest, SessionSink } from '../../core/clients/session/types.js';
+import type { Entry } from '../../wire/entry/entry.js';
+import type { ServerMessage } from '../../wire/messages.js';
+import type { Access } from '../auth/authenticator.js';
+import type { Allowance } from '../limits/quotas.js';
+import type { NodeContext } from '../node-context.js';
+import type { ClientBacklog } from '../transports/backlog.js';
+import { closeCodeOf } from '../transports/frames.js';
+import { HEARTBEAT_TICKS, type Pingable } from '../transports/pinger.js';
+import { SocketWriter } from '../transports/socket-writer.js';
+import type { TokenBearer } from '../transports/token-expiry.js';
+
+/** Which nodes may serve a client, and where it starts in its user's own channel. */
+export type SessionPlace = Pick<SessionRequest, 'relay' | 'isPlaced' | 'movable' | 'directUrlOf' | 'after'>;
+
+/** How often a connection with waiting values checks whether its client has caught up. */
+const CATCH_UP_CHECK_MS = 50;
+
+export abstract class ClientConnection
+  extends SocketWriter
+  implements SessionSink, Pingable, ClientBacklog, TokenBearer
+{
+  alive = true;
+  pingBucket = 0;
+  readonly context: NodeContext;
+  #session: Session | null = null;
+  /** Known before `session`, which may send missed messages while it opens. */
+  #user = '';
+  /** The quotas that the connection uses; null for apps with the API key, and after the end. */
+  protected allowance: Allowance | null;
+  /** Null unless values wait for a client that reads too slowly. */
+  #newestValues: NewestValues | null = null;
+  protected isClosed = false;
+  protected wantsHeartbeats = false;
+  /** Ticks of the pinger since the last message or heartbeat. */
+  #quietTicks = 0;
+  /** From the start of the session, which may already close the connection, until a reason is logged. */
+  #mustLogEnd = false;
+
+  constructor(context: NodeContext, allowance: Allowance) {
+    super(context.writes);
+    this.context = context;
+    this.allowance = allowance;
+    context.pinger.add(this);
+    context.stats.clientsAccepted++;
+  }
+
+  get user(): string {
+    return this.#user;
+  }
+
+  /** Its name for operators. */
+  abstract get transport(): string;
+  abstract close(code: number, reason: string): void;
+  abstract ping(): void;
+  abstract onPingTimeout(): void;
+  abstract shutDown(): void;
+  abstract terminate(): void;
+  protected abstract writeEntry(entry: Entry): void;
+  protected abstract writeMessage(message: ServerMessage): void;
+  protected abstract sendHeartbeat(): void;
+
+  /** @throws HalodError `bad-position` */
+  protected openSession(access: Access, place: SessionPlace, address = this.allowance?.address ?? ''): Session {
+    const { context } = this;
+    const { user, grants, firstConnectedAt, info } = access;
+    this.#user = user;
+    this.#mustLogEnd = true;
+    const request = { user, address, grants, firstConnectedAt, info, ...place };
+    this.#session = context.core.openSession(this, request, context.now());
+    context.expiry.add(this, access);
+    context.requestFlush();
+    return this.#session;
+  }
+
+  /** Null before the client is admitted, and after the end. */
+  get session(): Session | null {
+    return this.#session;
+  }
+
+  entry(entry: Entry, wasMissed: boolean): void {
+    if (this.isClosed || !this.#takes(entry)) return;
+    this.context.stats.deliveries++;
+    const queuedBefore = this.queuedBytes;
+    try {
+      this.writeEntry(entry);
+      if (wasMissed) this.chargeAnswer(this.queuedBytes - queuedBefore);
+      else this.context.trend.onDelivery(entry.time);
+    } catch (error) {
+      this.onUnexpectedError(error);
+    }
+  }
+
+  /** `chargedBytes`: what an answer counts as in the quotas, if not its size. */
+  send(message: ServerMessage, chargedBytes?: number): void {
+    if (this.isClosed) return;
+    this.#newestValues?.onMessage(message);
+    this.context.userLog.onSent(this.#user, message);
+    const queuedBefore = this.queuedBytes;
+    try {
+      this.writeMessage(message);
+      if (message.type === 'history' || message.type === 'presence')
+        this.chargeAnswer(chargedBytes ?? this.queuedBytes - queuedBefore);
+    } catch (error) {
+      this.onUnexpectedError(error);
+    }
+  }
+
+  /** Answers count towards the quotas, because a few bytes may ask for megabytes. */
+  protected chargeAnswer(bytes: number): void {
+    this.allowance?.chargeWork(0, bytes);
+  }
+
+  /** First asks the client for a new token, and disconnects it if it brings none. */
+  onTokenExpiry(isWarning: boolean): void {
+    const error = new HalodError('unauthorized', 'the token has expired or is no longer accepted');
+    if (isWarning) this.send({ type: 'error', error: error.toBody() });
+    else this.closeWith(error);
+  }
+
+  /** An unexpected error in a request of this client, or in writing to it. */
+  onUnexpectedError(error: unknown): void {
+    this.end(CLOSE.internal, `internal: ${this.context.boundary.handleError(error).message}`);
+  }
+
+  /** Closes the connection, and tells the client why. */
+  protected closeWith(error: HalodError): void {
+    this.end(closeCodeOf(error), error.message);
+  }
+
+  /** Closes the connection on the node's own initiative. */
+  protected end(code: number, reason: string): void {
+    if (this.isClosed) return;
+    this.close(code, reason);
+    // in a later turn, because `endSession` calls the core, which may still be running
+    setImmediate(() => this.endSession());
+  }
+
+  /** Keeps the first reason for which the connection of an identified client ends. `why`: a close code, or a word. */
+  logEnd(why: number | string, reason: string): void {
+    if (!this.#mustLogEnd) return;
+    this.#mustLogEnd = false;
+    this.context.userLog.onDisconnect(this.#user, why, reason);
+  }
+
+  onTick(): void {
+    if (!this.wantsHeartbeats || ++this.#quietTicks < HEARTBEAT_TICKS) return;
+    this.#quietTicks = 0;
+    this.sendHeartbeat();
+  }
+
+  /** Whether the entry is to be sent now. A slow client gets no ephemeral messages, except later the newest of each key. */
+  #takes(entry: Entry): boolean {
+    if (entry.kind !== 'ephemeral' || !this.isBehind) {
+      this.#quietTicks = 0;
+      this.#newestValues?.onEntry(entry);
+      if (this.context.unreached.watches(entry.channel)) this.context.unreached.onTaken(this.#user, entry);
+      return true;
+    }
+    if (entry.key === undefined) return false;
+    if (this.#newestValues === null) this.#releaseValuesSoon();
+    this.#newestValues ??= new NewestValues();
+    this.#newestValues.hold(entry);
+    return false;
+  }
+
+  #releaseValuesSoon(): void {
+    const release = (): void => {
+      if (this.session !== null && this.isBehind) {
+        this.context.backlog.update(this);
+        return this.#releaseValuesSoon();
+      }
+      const values = this.#newestValues!;
+      this.#newestValues = null;
+      if (this.session !== null) for (const entry of values.release()) this.entry(entry, false);
+    };
+    setTimeout(
+      this.context.boundary.guard(release, () => this.terminate()),
+      CATCH_UP_CHECK_MS,
+    ).unref();
+  }
+
+  /** Asks the app again what the client may do. Waits until the core has returned, because the app may call it. */
+  refresh(): void {
+    const { context } = this;
+    const terminate = (): void => this.terminate();
+    const ask = (): void => {
+      const { session } = this;
+      if (session === null) return;
+      const regrant = (): void => {
+        if (this.session !== session) return;
+        // the grants now hold the new decisions of the app
+        session.regrant(session.grants);
+        context.requestFlush();
+      };
+      context.gate.refresh(session, context.boundary.guard(regrant, terminate));
+    };
+    setImmediate(context.boundary.guard(ask, terminate));
+  }
+
+  /** The core waits for this, so it must be fast and not throw. */
+  override flush(): void {
+    try {
+      super.flush();
+      if (this.waitingBytes > 0) this.context.backlog.update(this);
+    } catch (error) {
+      this.context.boundary.handleError(error);
+      this.terminate();
+    }
+  }
+
+  get waitingBytes(): number {
+    return (this.socket?.writableLength ?? 0) + (this.#newestValues?.bytes ?? 0);
+  }
+
+  get isInDebt(): boolean {
+    return this.allowance?.isInDebt === true;
+  }
+
+  charge(messages: number): void {
+    if (messages > 0) this.allowance?.chargeWork(messages, 0);
+  }
+
+  /** Call it when the socket has closed. */
+  protected socketClosed(): void {
+    this.logEnd('closed', 'the client closed the connection, or the network broke it');
+    this.context.expiry.delete(this);
+    this.context.backlog.delete(this);
+    this.allowance?.release();
+    this.allowance = null;
+    this.endSession();
+  }
+
+  /** Notifies the core, at most once, that the connection is gone. Must not be called from a callback of the core. */
+  protected endSession(): void {
+    this.context.pinger.delete(this);
+    const { session } = this;
+    if (session === null) return;
+    this.#session = null;
+    try {
+      session.onClosed(this.context.now());
+    } catch (error) {
+      this.context.boundary.handleError(error);
+    }
+    this.context.requestFlush();
+  }
+}

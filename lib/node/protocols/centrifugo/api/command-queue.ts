@@ -1,0 +1,136 @@
+/**
+ * Runs the commands that a backend sends on one connection, in rounds. Messages to different channels share a round, also those
+ * of several calls, which saves round trips between nodes. A message waits until the one before it in its channel is stored, because
+ * only that keeps their order. Any other command waits for all before it, and has a round of its own.
+ */
+
+import { HalodError } from '../../../../base/errors.js';
+import { LIMITS } from '../../../../base/limits.js';
+import type { PublishItem } from '../../../../wire/messages.js';
+import { ERROR } from '../errors.js';
+import { checkCommand, METHODS } from './methods.js';
+import type { Params } from './params.js';
+import { type Caller, messageOf, publishAll } from './publishing.js';
+import { type ApiReply, failure } from './reply.js';
+
+export interface ApiCommand {
+  readonly method: string;
+  readonly params: Params;
+}
+
+/** Once the results of a call are this large, its further commands fail, because a short batch can ask for gigabytes of history. */
+const RESULT_BYTES_MAX = 64 * 1024 * 1024;
+const TOO_LARGE = failure({ code: 'too-large', message: 'the answer is too large; send fewer commands at a time' });
+
+type OnReply = (reply: ApiReply) => void;
+
+interface Round {
+  readonly messages: PublishItem[];
+  readonly onReplies: OnReply[];
+  /** In place of messages. */
+  command?: () => Promise<void>;
+}
+
+export class CommandQueue {
+  readonly #caller: Caller;
+  /** By their number, those that have not begun. */
+  readonly #rounds = new Map<number, Round>();
+  /** By channel, the round of its last message, until that begins. */
+  readonly #lastRounds = new Map<string, number>();
+  #nextToRun = 0;
+  /** The first round that takes new messages. */
+  #firstOpen = 0;
+  #isRunning = false;
+
+  constructor(caller: Caller) {
+    this.#caller = caller;
+  }
+
+  /** `isParallel`: the messages of this call need not keep their order among each other. @throws HalodError */
+  run(commands: readonly ApiCommand[], isParallel: boolean): Promise<ApiReply[]> {
+    if (this.#caller.access.rights !== undefined) this.#checkLimitedCall(commands);
+    return new Promise((resolve) => {
+      const replies = new Array<ApiReply>(commands.length);
+      const ownChannels = new Set<string>();
+      let [unanswered, resultBytes] = [commands.length, 0];
+      if (unanswered === 0) return resolve(replies);
+      for (const [index, command] of commands.entries()) {
+        const onReply: OnReply = (reply) => {
+          replies[index] = reply;
+          if ('result' in reply) resultBytes += reply.result.length;
+          if (--unanswered === 0) resolve(replies);
+        };
+        if (command.method === 'publish') this.#addMessage(command.params, isParallel ? ownChannels : null, onReply);
+        else
+          this.#addCommand(async () => onReply(resultBytes > RESULT_BYTES_MAX ? TOO_LARGE : await this.#call(command)));
+      }
+      if (!this.#isRunning) void this.#runRounds();
+    });
+  }
+
+  /** A call with a limited key is refused as a whole, before any of its commands runs. */
+  #checkLimitedCall(commands: readonly ApiCommand[]): void {
+    if (commands.length > LIMITS.batchMessagesMax)
+      throw new HalodError('too-large', `with a limited key, a call has at most ${LIMITS.batchMessagesMax} commands`);
+    for (const { method, params } of commands) checkCommand(method, params, this.#caller.access);
+  }
+
+  /** `unordered`: the channels whose last message this one need not wait for. */
+  #addMessage(params: Params, unordered: Set<string> | null, onReply: OnReply): void {
+    let message: PublishItem;
+    try {
+      message = messageOf(params, params.text('channel'));
+    } catch (error) {
+      return onReply(this.#failureOf(error));
+    }
+    const { channel } = message;
+    const last = this.#lastRounds.get(channel) ?? -1;
+    const number = Math.max(this.#firstOpen, unordered?.has(channel) ? last : last + 1);
+    unordered?.add(channel);
+    this.#lastRounds.set(channel, number);
+    const round = this.#round(number);
+    round.messages.push(message);
+    round.onReplies.push(onReply);
+  }
+
+  #addCommand(command: () => Promise<void>): void {
+    const number = this.#nextToRun + this.#rounds.size;
+    this.#round(number).command = command;
+    this.#firstOpen = number + 1;
+  }
+
+  #round(number: number): Round {
+    return this.#rounds.get(number) ?? this.#rounds.set(number, { messages: [], onReplies: [] }).get(number)!;
+  }
+
+  async #runRounds(): Promise<void> {
+    this.#isRunning = true;
+    while (this.#rounds.size > 0) {
+      const number = this.#nextToRun++;
+      const { messages, onReplies, command } = this.#rounds.get(number)!;
+      this.#rounds.delete(number);
+      this.#firstOpen = Math.max(this.#firstOpen, this.#nextToRun);
+      for (const { channel } of messages)
+        if (this.#lastRounds.get(channel) === number) this.#lastRounds.delete(channel);
+      const replies = await publishAll(messages, this.#caller).catch((error) =>
+        messages.map(() => this.#failureOf(error)),
+      );
+      for (const [i, reply] of replies.entries()) onReplies[i]!(reply);
+      await command?.();
+    }
+    this.#isRunning = false;
+  }
+
+  async #call({ method, params }: ApiCommand): Promise<ApiReply> {
+    const run = METHODS.get(method)?.run;
+    try {
+      return run === undefined ? { error: ERROR.methodNotFound } : { result: await run(params, this.#caller) };
+    } catch (error) {
+      return this.#failureOf(error);
+    }
+  }
+
+  #failureOf(error: unknown): ApiReply {
+    return failure(this.#caller.context.boundary.handleError(error));
+  }
+}

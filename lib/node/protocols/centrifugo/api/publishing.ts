@@ -1,0 +1,66 @@
+/** Turns `publish` and `broadcast` into messages of halod. */
+
+import { createHash } from 'node:crypto';
+import type { Duplex } from 'node:stream';
+import { HalodError } from '../../../../base/errors.js';
+import { LIMITS } from '../../../../base/limits.js';
+import { decodeStrictBase64 } from '../../../../wire/base64.js';
+import type { PublishItem, PublishOutcome } from '../../../../wire/messages.js';
+import type { Access } from '../../../auth/authenticator.js';
+import type { NodeContext } from '../../../node-context.js';
+import { publishAs } from '../../../pipeline/requests.js';
+import { dataOf } from '../codecs.js';
+import { streamPositionOf } from '../offsets.js';
+import { keepsHistory } from '../queries.js';
+import type { Params } from './params.js';
+import { type ApiReply, failure, replyJson } from './reply.js';
+
+export interface Caller {
+  readonly access: Access;
+  readonly context: NodeContext;
+  readonly socket: Duplex;
+}
+
+/** Keys that are a valid id as they are. */
+const PLAIN_KEY = new RegExp(`^[ -~]{1,${LIMITS.messageIdBytesMax}}$`);
+
+/** `delta` is only a hint, and is ignored. @throws HalodError */
+export function messageOf(params: Params, channel: string): PublishItem {
+  params.refuse('tags', 'version');
+  const base64 = params.text('b64data');
+  const data = dataOf(base64 === '' ? (params.any('data') as string | undefined) : decodeStrictBase64(base64));
+  const message: { -readonly [K in keyof PublishItem]: PublishItem[K] } = { channel, data };
+  const key = params.text('idempotency_key');
+  if (key !== '') message.id = PLAIN_KEY.test(key) ? key : createHash('sha256').update(key).digest('base64url');
+  if (params.flag('skip_history')) message.kind = 'ephemeral';
+  return message;
+}
+
+/** Resolves with a reply for each message. No more are under way at a time than in a request to halod's own API. */
+export async function publishAll(messages: readonly PublishItem[], { access, context }: Caller): Promise<ApiReply[]> {
+  const replies: ApiReply[] = [];
+  for (let from = 0; from < messages.length; from += LIMITS.batchMessagesMax) {
+    const part = messages.slice(from, from + LIMITS.batchMessagesMax);
+    const outcomes = await new Promise<readonly PublishOutcome[]>((done) => publishAs(access, part, context, done));
+    for (const [i, outcome] of outcomes.entries()) replies.push(replyOf(outcome, part[i]!, context));
+  }
+  return replies;
+}
+
+function replyOf(outcome: PublishOutcome, { channel, kind }: PublishItem, context: NodeContext): ApiReply {
+  if ('error' in outcome) return failure(outcome.error);
+  if (kind === 'ephemeral' || !keepsHistory(context, channel)) return { result: '{}' };
+  const { offset, epoch } = streamPositionOf(outcome.position);
+  return { result: `{"offset":${offset},"epoch":"${epoch}"}` };
+}
+
+export async function broadcast(params: Params, caller: Caller): Promise<string> {
+  const channels = params.texts('channels');
+  if (channels.length === 0) throw new HalodError('bad-request', 'channels is missing');
+  const message = messageOf(params, '');
+  const replies = await publishAll(
+    channels.map((channel) => ({ ...message, channel })),
+    caller,
+  );
+  return `{"responses":[${replies.map((reply) => replyJson(reply)).join(',')}]}`;
+}

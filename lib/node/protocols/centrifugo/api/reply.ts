@@ -1,0 +1,20 @@
+/** The reply to one command of the server API. */
+import type { ErrorBody } from '../../../../base/errors.js';
+import { errorOf } from '../errors.js';
+
+/** `result` is JSON. */
+export type ApiReply =
+  | { readonly result: string }
+  | { readonly error: { readonly code: number; readonly message: string } };
+
+/** Libraries go by the code. The message begins as Centrifugo's does, and goes on with halod's reason. */
+export function failure(error: Pick<ErrorBody, 'code' | 'message'>): ApiReply {
+  const { code, message } = errorOf(error);
+  return { error: { code, message: `${message}: ${error.message}` } };
+}
+
+/** In a batch, a result has the name of its method. */
+export function replyJson(reply: ApiReply, name = 'result', id = 0): string {
+  const field = 'error' in reply ? `"error":${JSON.stringify(reply.error)}` : `"${name}":${reply.result}`;
+  return id === 0 ? `{${field}}` : `{"id":${id},${field}}`;
+}

@@ -1,0 +1,104 @@
+/** The two encodings of Centrifugo's client protocol: frames to commands, and replies to frames. */
+import { isUtf8 } from 'node:buffer';
+import { HalodError } from '../../../base/errors.js';
+import { checkMessageCount, isObject } from '../../../wire/client/codec-json.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import { isData, parseCommands, parseData, TOO_DEEP, tooDeep } from '../../../wire/json.js';
+import type { Data } from '../../../wire/messages.js';
+import { checkSize } from '../../../wire/payload.js';
+import { type ClientFrame, webSocketBinaryFrame, webSocketTextFrame } from '../../transports/frames.js';
+import { readProtobuf, writeProtobuf } from './protobuf.js';
+import { publicationOf, toJson } from './publication.js';
+import { COMMAND, type FieldType, type ProtocolCommand, type ProtocolReply, REPLY } from './schema.js';
+
+export class ProtocolCodec {
+  /** @throws HalodError */
+  readonly read: (frame: Buffer) => readonly ProtocolCommand[];
+  readonly frameOf: (reply: ProtocolReply) => ClientFrame;
+  /** The entry whose frames are cached. All readers of a channel get an entry one after the other. */
+  #entry: Entry | undefined;
+  /** By offset, which differs only between readers that know different logs of the channel. */
+  readonly #frames = new Map<number | undefined, ClientFrame>();
+  #offset: number | undefined;
+  #frame: ClientFrame = '';
+
+  constructor(read: ProtocolCodec['read'], frameOf: ProtocolCodec['frameOf']) {
+    this.read = read;
+    this.frameOf = frameOf;
+  }
+
+  /** The hot path. */
+  publicationFrameOf(entry: Entry, offset: number | undefined): ClientFrame {
+    if (entry === this.#entry && offset === this.#offset) return this.#frame;
+    if (entry === this.#entry) this.#frames.set(this.#offset, this.#frame);
+    else if (this.#frames.size > 0) this.#frames.clear();
+    const { channel } = entry;
+    this.#frame = this.#frames.get(offset) ?? this.frameOf({ push: { channel, pub: publicationOf(entry, offset) } });
+    this.#entry = entry;
+    this.#offset = offset;
+    return this.#frame;
+  }
+}
+
+function readJson(frame: Buffer): readonly ProtocolCommand[] {
+  if (!isUtf8(frame)) throw new HalodError('bad-json', 'the frame is not UTF-8');
+  const commands = parseCommands(frame, 2);
+  checkMessageCount(commands.length);
+  return commands.map((command) => checked(command, COMMAND) as ProtocolCommand);
+}
+
+export const JSON_CODEC = new ProtocolCodec(readJson, (reply) => webSocketTextFrame(toJson(reply)));
+export const PROTOBUF_CODEC = new ProtocolCodec(
+  (frame) => readProtobuf(frame, COMMAND),
+  (reply) => webSocketBinaryFrame(writeProtobuf(reply, REPLY)),
+);
+
+/** Returns the known fields of a JSON value. A field that is null counts as absent. @throws HalodError if one has another type */
+function checked(value: unknown, type: FieldType): unknown {
+  if (typeof type === 'string' ? !HAS_TYPE[type](value) : !isObject(value))
+    throw new HalodError('bad-request', 'a field of a command has the wrong type');
+  if (typeof type === 'string') return value;
+  const message: Record<string, unknown> = {};
+  for (const name in type) {
+    const [, fieldType, form] = type[name]!;
+    const field = (value as Record<string, unknown>)[name];
+    if (field !== undefined && field !== null)
+      message[name] = (form === 'map' ? checkedMap : checked)(field, fieldType);
+  }
+  return message;
+}
+
+function checkedMap(map: unknown, type: FieldType): unknown {
+  checked(map, {});
+  const entries = Object.entries(map as object).map(([key, value]) => [key, checked(value, type)]);
+  return Object.setPrototypeOf(Object.fromEntries(entries), null);
+}
+
+const HAS_TYPE: Readonly<Record<Extract<FieldType, string>, (value: unknown) => boolean>> = {
+  bool: (value) => typeof value === 'boolean',
+  string: (value) => typeof value === 'string',
+  int32: (value) => typeof value === 'number' && value === (value | 0),
+  uint32: (value) => typeof value === 'number' && value === value >>> 0,
+  uint64: (value) => Number.isInteger(value) && (value as number) >= 0,
+  // the parser has left it as text
+  data: () => true,
+};
+
+/**
+ * The data of a publish as halod stores it. Protobuf carries bytes: those that are JSON are stored as such, so that readers at other
+ * doors get a value. They stay as they are, except that an object or a list is put on one line.
+ * @throws HalodError `bad-request`, `too-large`
+ */
+export function dataOf(sent: Data | typeof TOO_DEEP | undefined): Data {
+  if (sent === TOO_DEEP) throw tooDeep();
+  if (sent === undefined || sent.length === 0) throw new HalodError('bad-request', 'data is missing');
+  checkSize(sent);
+  if (typeof sent === 'string' || !isUtf8(sent)) return sent;
+  const text = Buffer.from(sent).toString();
+  if (isData(text)) return text;
+  try {
+    return /^[{[]/.test(text) ? parseData(text) : sent;
+  } catch {
+    return sent;
+  }
+}

@@ -1,0 +1,311 @@
+/** A client of Centrifugo's protocol: turns its commands into requests at the gate, and what its session says into replies. */
+import type { IncomingMessage } from 'node:http';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { HalodError } from '../../../base/errors.js';
+import { TIMEOUTS } from '../../../base/timeouts.js';
+import { rateError } from '../../../core/clients/session/request-costs.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import type { After, ServerMessage } from '../../../wire/messages.js';
+import { checkChannel } from '../../../wire/names.js';
+import type { Access, Credentials } from '../../auth/authenticator.js';
+import { ExpiredToken } from '../../auth/tokens.js';
+import { allowReading, checkMayRead } from '../../pipeline/requests.js';
+import { type OpenedSocket, WebSocketConnection } from '../../transports/websocket.js';
+import { VERSION } from '../../version.js';
+import { obey } from './api/connection-requests.js';
+import { dataOf, type ProtocolCodec } from './codecs.js';
+import { DISCONNECT, disconnectOf, type EndReason, ERROR, errorOf } from './errors.js';
+import { presenceOf, presenceStatsOf, queryHistory } from './queries.js';
+import type { CommandOf, ProtocolCommand, ProtocolReply, SubscribeResult } from './schema.js';
+import type { TakeResult } from './starting.js';
+import { ClientSubscriptions, expiryOf, type SubscriptionsHost } from './subscriptions.js';
+
+/** What the upgrade request says about the client. */
+export interface UpgradeCredentials {
+  readonly credentials: Credentials;
+  /** Null unless the app identifies clients by it. */
+  readonly request: IncomingMessage | null;
+}
+
+const CLIENT_ID_BYTES = 12;
+
+export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> implements SubscriptionsHost {
+  readonly clientId: string;
+  readonly #codec: ProtocolCodec;
+  readonly #subscriptions = new ClientSubscriptions(this);
+  /** Null once the client has sent `connect`. */
+  #upgrade: UpgradeCredentials | null;
+  /** Set while the session waits to be admitted. */
+  #onAdmitted: (() => void) | null = null;
+  /** The client has its connect reply. */
+  #isConnected = false;
+
+  constructor(opened: OpenedSocket, codec: ProtocolCodec, upgrade: UpgradeCredentials) {
+    super(opened);
+    this.clientId = opened.context.random.name(CLIENT_ID_BYTES);
+    this.#codec = codec;
+    this.#upgrade = upgrade;
+    this.expectIdentity(() => this.dismiss(DISCONNECT.stale));
+  }
+
+  get transport(): string {
+    return 'centrifugo';
+  }
+
+  // commands
+
+  protected readFrame(data: Buffer): void {
+    const commands = this.#codec.read(data);
+    if (commands.length === 0) throw new HalodError('bad-request', 'the frame is empty');
+    for (const command of commands) {
+      if (this.#upgrade === null || command.connect === undefined) this.accept(command);
+      else this.#connect(command.id ?? 0, command.connect, this.#upgrade, commands);
+    }
+  }
+
+  protected handle(command: ProtocolCommand): void {
+    const { id = 0 } = command;
+    if (this.#upgrade !== null) return this.#refuseCommand();
+    // a client whose token has expired may have sent more commands with its `connect`
+    if (!this.#isConnected) return;
+    if (command.send) return this.dismiss(DISCONNECT.notAvailable);
+    // the answer to a ping is an empty command, and all others need an id
+    if (id === 0) return Object.keys(command).some((name) => name !== 'id') ? this.#refuseCommand() : undefined;
+    if (command.publish) return this.#publish(id, command.publish);
+    if (command.subscribe) return this.#subscriptions.subscribe(id, command.subscribe);
+    if (command.unsubscribe) return this.#subscriptions.unsubscribe(id, command.unsubscribe.channel ?? '');
+    if (command.history) return this.#queryHistory(id, command.history);
+    // the session repeats the number in its answer, whose sign then says which of the two the client wants
+    if (command.presence) return this.request({ type: 'presence', ref: id, channel: command.presence.channel ?? '' });
+    if (command.presence_stats)
+      return this.request({ type: 'presence', ref: -id, channel: command.presence_stats.channel ?? '' });
+    if (command.refresh) return this.#refresh(id, command.refresh.token ?? '');
+    if (command.sub_refresh) return this.#subscriptions.refresh(id, command.sub_refresh);
+    if (command.rpc || command.ping) return this.reply({ id, error: ERROR.notAvailable });
+    this.#refuseCommand();
+  }
+
+  #refuseCommand(): void {
+    this.context.stats.badFrames++;
+    this.disconnect(DISCONNECT.badRequest.code, DISCONNECT.badRequest.reason);
+  }
+
+  /** `frame`: all commands that came with it. */
+  #connect(
+    id: number,
+    connect: CommandOf<'connect'>,
+    upgrade: UpgradeCredentials,
+    frame: readonly ProtocolCommand[],
+  ): void {
+    this.#upgrade = null;
+    if (id === 0) return this.#refuseCommand();
+    const credentials = { ...upgrade.credentials, token: connect.token || upgrade.credentials.token };
+    const refuse = (refusal: HalodError): void => {
+      if (!(refusal instanceof ExpiredToken)) return this.#closeForToken(refusal);
+      // the client closes the connection itself, and comes back with a new token
+      this.reply({ id, error: ERROR.tokenExpired });
+      this.expectIdentity(() => this.dismiss(DISCONNECT.stale));
+    };
+    const enter = (access: Access): void => {
+      // a client cannot have two subscriptions to a channel, so its own one takes the place of that by the server
+      const wanted = new Set(frame.map(({ subscribe }) => subscribe?.channel));
+      const own = `@${access.user}`;
+      const channels = (access.subscriptions ?? []).filter((name) => !wanted.has(name) && name !== own);
+      const entered = this.#enter(access, channels, connect.subs ?? {});
+      const welcome = (results: ReadonlyMap<string, TakeResult>): void => {
+        if (wanted.has(own)) this.#subscriptions.unsubscribeByServer(own);
+        this.#welcome(id, access, results);
+      };
+      // many clients may wait to be admitted before this one
+      this.waitFor(entered, welcome, (refusal) => this.closeWith(refusal), true);
+    };
+    this.identify(() => this.context.authenticator.authenticate(credentials, upgrade.request), enter, refuse);
+  }
+
+  /** Opens the session, and the subscriptions by the server. Leaves out those that the client may not have. @throws HalodError */
+  async #enter(access: Access, channels: readonly string[], known: NonNullable<CommandOf<'connect'>['subs']>) {
+    const results = new Map<string, TakeResult>();
+    const admit = (after: After): void => {
+      if (!this.isClosed) this.admit(access, { relay: true, movable: 'when-leaving', after });
+    };
+    const subscribe = async (channel: string): Promise<void> => {
+      const { recover, epoch, offset } = (Object.hasOwn(known, channel) && known[channel]) || {};
+      results.set(channel, await this.#subscriptions.subscribeByServer(channel, { recover, epoch, offset }, admit));
+    };
+    if (access.user !== '') await subscribe(`@${access.user}`);
+    else
+      await new Promise<void>((resolve) => {
+        this.#onAdmitted = resolve;
+        admit('now');
+      });
+    const skipIfFinal = (error: unknown) =>
+      error instanceof HalodError && !error.retry ? undefined : Promise.reject(error);
+    await Promise.all(
+      channels.slice(0, this.context.options.clientChannels).map((channel) => subscribe(channel).catch(skipIfFinal)),
+    );
+    return results;
+  }
+
+  #welcome(id: number, { grants }: Access, results: ReadonlyMap<string, TakeResult>): void {
+    const current = [...results].filter(([channel]) => this.#subscriptions.has(channel));
+    const subs: Record<string, SubscribeResult> = Object.fromEntries(
+      current.map(([channel, take]) => [channel, take()]),
+    );
+    const pings = { ping: TIMEOUTS.clientPingMs / 1_000, pong: true };
+    const connect = { client: this.clientId, version: VERSION, ...expiryOf(grants), ...pings };
+    this.reply({ id, connect: current.length === 0 ? connect : { ...connect, subs } });
+    this.#isConnected = true;
+    for (const [channel] of current) this.#subscriptions.goLive(channel);
+  }
+
+  #refresh(id: number, token: string): void {
+    if (!this.context.authenticator.acceptsTokens) return this.reply({ id, error: ERROR.notAvailable });
+    const proceed = ({ grants }: Access): void => {
+      this.#subscriptions.regrant(grants);
+      this.reply({ id, refresh: { client: this.clientId, version: VERSION, ...expiryOf(grants) } });
+    };
+    this.renew(token, proceed, (refusal) => {
+      if (refusal.retry) this.reply({ id, error: errorOf(refusal) });
+      else if (refusal instanceof ExpiredToken) this.closeWith(refusal);
+      else this.#closeForToken(refusal);
+    });
+  }
+
+  #closeForToken(refusal: HalodError): void {
+    if (refusal.retry || refusal.code === 'forbidden') this.closeWith(refusal);
+    else this.disconnect(DISCONNECT.invalidToken.code, DISCONNECT.invalidToken.reason);
+  }
+
+  #publish(id: number, { channel = '', data, type }: CommandOf<'publish'>): void {
+    if (type) return this.reply({ id, error: ERROR.notAvailable });
+    let stored: ReturnType<typeof dataOf>;
+    try {
+      stored = dataOf(data);
+    } catch (error) {
+      return this.reply({ id, error: errorOf(this.context.boundary.handleError(error)) });
+    }
+    this.request({ type: 'publish', ref: id, messages: [{ channel, data: stored }] });
+  }
+
+  /** One at a time, because a page takes several reads. */
+  #queryHistory(id: number, request: CommandOf<'history'>): void {
+    const { context, session } = this;
+    const { channel = '' } = request;
+    if (session === null || this.full) return;
+    const query = async () => {
+      checkChannel(channel);
+      // one frame may ask for a thousand pages, and other clients must have their turns in between
+      await nextTurn();
+      if (this.isInDebt) throw rateError();
+      await allowReading(session, [channel], context);
+      const page = await queryHistory(context, channel, request);
+      // check again, because the client may have been kicked meanwhile
+      checkMayRead(session, channel, context);
+      return page;
+    };
+    const answer = (reply: ProtocolReply): void => {
+      const queuedBefore = this.queuedBytes;
+      this.reply(reply);
+      this.chargeAnswer(this.queuedBytes - queuedBefore);
+    };
+    this.waitFor(
+      query(),
+      (history) => answer({ id, history }),
+      (refusal) => answer({ id, error: errorOf(refusal) }),
+    );
+  }
+
+  // what the session says
+
+  protected writeEntry(entry: Entry): void {
+    this.#subscriptions.onEntry(entry);
+  }
+
+  protected writeMessage(message: ServerMessage): void {
+    if (message.type === 'published') {
+      const [id, outcome] = [message.ref, message.results[0]!];
+      this.reply('error' in outcome ? { id, error: errorOf(outcome.error) } : { id, publish: {} });
+    } else if (message.type === 'presence') {
+      const id = Math.abs(message.ref);
+      if (message.ref < 0) this.reply({ id, presence_stats: presenceStatsOf(message) });
+      else this.reply({ id, presence: { presence: presenceOf(message) } });
+    } else if (message.type === 'error' && message.ref !== undefined) {
+      this.reply({ id: Math.abs(message.ref), error: errorOf(message.error) });
+    } else if (message.type === 'connected') {
+      this.#onAdmitted?.();
+      this.#onAdmitted = null;
+    } else if (message.type === 'move') {
+      // the client cannot go to a certain node, but it finds another one through its address
+      setTimeout(() => this.dismiss(DISCONNECT.shutdown), message.afterMs).unref();
+    } else if ('channel' in message && message.channel !== undefined) {
+      this.#subscriptions.onMessage(message.channel, message);
+    }
+  }
+
+  reply(reply: ProtocolReply): void {
+    if (!this.isClosed) this.push(this.#codec.frameOf(reply));
+  }
+
+  pushPublication(entry: Entry, offset: number | undefined): void {
+    this.push(this.#codec.publicationFrameOf(entry, offset));
+  }
+
+  onHeld(bytes: number, isMissed: boolean): void {
+    if (isMissed) this.chargeAnswer(bytes);
+    this.context.backlog.update(this);
+  }
+
+  override get waitingBytes(): number {
+    return super.waitingBytes + this.#subscriptions.heldBytes;
+  }
+
+  // lifecycle
+
+  /** Clients count on an empty message at each ping, because most of them cannot see the pings of WebSocket. */
+  override ping(): void {
+    super.ping();
+    if (this.#isConnected) this.sendHeartbeat();
+    this.#subscriptions.checkRevoked();
+  }
+
+  protected sendHeartbeat(): void {
+    this.reply({});
+  }
+
+  onAppRequest(text: string): void {
+    obey(this, text);
+  }
+
+  unsubscribeByServer(channel: string): void {
+    this.#subscriptions.unsubscribeByServer(channel);
+  }
+
+  dismiss({ code, reason }: EndReason): void {
+    // later, because the core may be running
+    setImmediate(() => {
+      if (this.session === null) return this.disconnect(code, reason);
+      this.session.closeAfterAnswers(code, reason, this.context.now());
+      this.context.requestFlush();
+    });
+  }
+
+  /** With a code of Centrifugo's protocol, or of the app. */
+  disconnect(code: number, reason: string): void {
+    if (this.isClosed) return;
+    this.logEnd('dismissed', `${reason} (${code})`);
+    super.close(code, reason);
+    setImmediate(() => this.endSession());
+  }
+
+  /** Translates the codes of halod, which begin at 4000. */
+  override close(code: number, reason: string): void {
+    this.logEnd(code, reason);
+    const why = code < 4_000 ? { code, reason } : disconnectOf(code);
+    super.close(why.code, why.reason);
+  }
+
+  protected override socketClosed(): void {
+    this.#subscriptions.onClosed();
+    super.socketClosed();
+  }
+}

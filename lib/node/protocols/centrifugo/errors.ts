@@ -1,0 +1,87 @@
+/** The codes of Centrifugo's protocol, and which of them stands for each of halod's errors. */
+import { CLOSE, type ErrorCode } from '../../../base/errors.js';
+
+/** Refuses one command. Clients repeat a `temporary` one by themselves. */
+export interface ReplyError {
+  readonly code: number;
+  readonly message: string;
+  readonly temporary?: true;
+}
+
+export const ERROR = {
+  internal: { code: 100, message: 'internal server error', temporary: true },
+  unauthorized: { code: 101, message: 'unauthorized' },
+  permissionDenied: { code: 103, message: 'permission denied' },
+  methodNotFound: { code: 104, message: 'method not found' },
+  alreadySubscribed: { code: 105, message: 'already subscribed' },
+  limitExceeded: { code: 106, message: 'limit exceeded' },
+  badRequest: { code: 107, message: 'bad request' },
+  notAvailable: { code: 108, message: 'not available' },
+  tokenExpired: { code: 109, message: 'token expired' },
+  tooManyRequests: { code: 111, message: 'too many requests', temporary: true },
+  unrecoverablePosition: { code: 112, message: 'unrecoverable position' },
+} as const satisfies Record<string, ReplyError>;
+
+/** The protocol leaves the codes from 400 to 1999 to applications. These are for refusals that it has no word for. */
+const STATUS_OF_OWN: Partial<Record<ErrorCode, number>> = { refused: 422, ended: 409 };
+
+const ERROR_OF: Partial<Record<ErrorCode, ReplyError>> = {
+  'bad-request': ERROR.badRequest,
+  'bad-json': ERROR.badRequest,
+  'bad-channel': ERROR.badRequest,
+  'bad-position': ERROR.badRequest,
+  'bad-id': ERROR.badRequest,
+  unauthorized: ERROR.permissionDenied,
+  forbidden: ERROR.permissionDenied,
+  'not-acceptable': ERROR.notAvailable,
+  gap: ERROR.unrecoverablePosition,
+  'too-large': ERROR.limitExceeded,
+  'too-many': ERROR.tooManyRequests,
+};
+
+export function errorOf({ code, message }: { readonly code: ErrorCode; readonly message: string }): ReplyError {
+  const own = STATUS_OF_OWN[code];
+  return own === undefined ? (ERROR_OF[code] ?? ERROR.internal) : { code: own, message };
+}
+
+/** Why a connection or a subscription ends. */
+export interface EndReason {
+  readonly code: number;
+  readonly reason: string;
+}
+
+/** Close codes. Clients connect again after those below 3500. */
+export const DISCONNECT = {
+  shutdown: { code: 3001, reason: 'shutdown' },
+  serverError: { code: 3004, reason: 'internal server error' },
+  expired: { code: 3005, reason: 'connection expired' },
+  slow: { code: 3008, reason: 'slow' },
+  insufficientState: { code: 3010, reason: 'insufficient state' },
+  tooManyRequests: { code: 3013, reason: 'too many requests' },
+  invalidToken: { code: 3500, reason: 'invalid token' },
+  badRequest: { code: 3501, reason: 'bad request' },
+  stale: { code: 3502, reason: 'stale' },
+  forced: { code: 3503, reason: 'force disconnect' },
+  notAvailable: { code: 3508, reason: 'not available' },
+} as const satisfies Record<string, EndReason>;
+
+const DISCONNECT_OF: Readonly<Record<number, EndReason>> = {
+  [CLOSE.badFrame]: DISCONNECT.badRequest,
+  [CLOSE.tooLarge]: DISCONNECT.badRequest,
+  [CLOSE.unauthorized]: DISCONNECT.expired,
+  [CLOSE.forbidden]: DISCONNECT.forced,
+  [CLOSE.slow]: DISCONNECT.slow,
+  [CLOSE.tooMany]: DISCONNECT.tooManyRequests,
+  [CLOSE.draining]: DISCONNECT.shutdown,
+};
+
+export function disconnectOf(halodCloseCode: number): EndReason {
+  return DISCONNECT_OF[halodCloseCode] ?? DISCONNECT.serverError;
+}
+
+/** Clients subscribe again after the codes from 2500. */
+export const UNSUBSCRIBE = {
+  server: { code: 2000, reason: 'server unsubscribe' },
+  insufficientState: { code: 2500, reason: 'insufficient state' },
+  expired: { code: 2501, reason: 'subscription expired' },
+} as const satisfies Record<string, EndReason>;

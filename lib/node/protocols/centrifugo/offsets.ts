@@ -1,0 +1,104 @@
+/**
+ * Translates between halod's positions and the offsets and epochs of Centrifugo's clients (docs/design/doors.md).
+ *
+ *   epoch  = the text of a position
+ *   offset = the sum of the numbers in a position × 2^21 + a checksum
+ *
+ * A client keeps the epoch from the start of its subscription, and the offset of its last message. Together they give its
+ * position if that differs from the epoch in one log only. The checksum says which log that is, and that the others are the same.
+ */
+import type { LogId } from '../../../wire/ids.js';
+import { EMPTY_POSITION, formatPosition, type Position, parsePosition } from '../../../wire/position/position.js';
+import { hash32 } from '../../../wire/slot.js';
+
+export interface StreamPosition {
+  readonly offset: number;
+  readonly epoch: string;
+}
+
+/** Entries are numbered with 32 bits, and JavaScript's integers have 53. */
+const CHECKSUM_BITS = 21;
+/** How much the offset rises from one entry of a log to the next. */
+export const OFFSET_STEP = 2 ** CHECKSUM_BITS;
+
+/** What the other logs of a position contribute to an offset. */
+class OtherLogs {
+  #sum = 0;
+  #checksum = 0;
+
+  constructor(position: Position) {
+    for (const [log, s] of position) this.add(log, s);
+  }
+
+  add(log: LogId, s: number): void {
+    this.#sum += s;
+    this.#checksum ^= checksumOf(log, s);
+  }
+
+  /** The offset of entry 0 of `log`. `s` is what has been added of that log, which does not count. */
+  firstOffsetOf(log: LogId, s = 0): number {
+    const checksum = this.#checksum ^ checksumOf(log, s) ^ hash32(log);
+    return (this.#sum - s) * OFFSET_STEP + (checksum >>> (32 - CHECKSUM_BITS));
+  }
+}
+
+function checksumOf(log: LogId, s: number): number {
+  return s === 0 ? 0 : hash32(`${log}.${s}`);
+}
+
+/** The offset that entry 0 of `log` has for a reader who is at `position` in the other logs. */
+export function firstOffsetOf(log: LogId, position: Position): number {
+  return new OtherLogs(position).firstOffsetOf(log, position.get(log));
+}
+
+/** `log`: that of the reader's last message. By default it is the last that the position names, which is usually the newest. */
+export function offsetOf(position: Position, log = [...position.keys()].at(-1)): number {
+  return log === undefined ? 0 : firstOffsetOf(log, position) + position.get(log)! * OFFSET_STEP;
+}
+
+/** For the position of a message, which names its own log first. The epoch stays the same while the channel has the same owner. */
+export function streamPositionOf(text: string): StreamPosition {
+  const position = parsePosition(text);
+  const [log] = position.keys();
+  if (log === undefined) return { offset: 0, epoch: text };
+  return { offset: offsetOf(position, log), epoch: formatPosition(new Map(position).set(log, 0)) };
+}
+
+/** The epoch at `top`. Its logs are in the order of `logs`, so that the offsets of earlier messages can be read with it too. */
+export function epochOf(top: Position, logs: Iterable<LogId>): Position {
+  const ordered = [...logs].filter((log) => top.has(log)).map((log) => [log, top.get(log)!] as const);
+  return new Map([...ordered, ...top]);
+}
+
+/** Null if halod has not written the epoch. Clients that have none yet send ''. */
+export function parseEpoch(epoch: string): Position | null {
+  try {
+    return epoch === '' ? EMPTY_POSITION : parsePosition(epoch);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * The position that an offset stands for, with the log of its message first; null unless exactly one fits. `logs`: those in
+ * which the message may be, besides the ones that the epoch names.
+ */
+export function positionAt(offset: number, epoch: Position, logs: Iterable<LogId> = []): Position | null {
+  if (offset === 0) return EMPTY_POSITION;
+  if (!Number.isSafeInteger(offset)) return null;
+  const fitting: Position[] = [];
+  const tryLog = (log: LogId, firstOffset: number, others: Iterable<[LogId, number]>): void => {
+    const s = (offset - firstOffset) / OFFSET_STEP;
+    if (Number.isInteger(s) && s > 0) fitting.push(new Map([[log, s], ...others]).set(log, s));
+  };
+  const all = new OtherLogs(epoch);
+  for (const log of new Set([...epoch.keys(), ...logs])) tryLog(log, all.firstOffsetOf(log, epoch.get(log)), epoch);
+  // a message from before the epoch's later logs began
+  const earlier = new OtherLogs(EMPTY_POSITION);
+  const named = [...epoch].filter(([, s]) => s > 0);
+  for (const [i, [log, s]] of named.slice(0, -1).entries()) {
+    tryLog(log, earlier.firstOffsetOf(log), named.slice(0, i));
+    earlier.add(log, s);
+  }
+  return fitting.length === 1 ? fitting[0]! : null;
+}

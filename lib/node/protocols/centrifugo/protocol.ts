@@ -1,0 +1,83 @@
+/** The door for Centrifugo's clients and its server API. A node loads this folder only with `--centrifugo`. */
+
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { plainError } from '../../../base/error-meanings.js';
+import { HalodError } from '../../../base/errors.js';
+import { allowLongPipeline } from '../../http/pipelining.js';
+import { announcedBytes, credentialsFrom, readBody } from '../../http/request.js';
+import { sendJson } from '../../http/respond.js';
+import { keepWhileAnswering } from '../../http/sockets.js';
+import { admitRequest } from '../../pipeline/requests.js';
+import type { WebSocketDoor } from '../../transports/websocket.js';
+import { callApi } from './api/api.js';
+import { CommandQueue } from './api/command-queue.js';
+import { API_CALLERS } from './api/methods.js';
+import { JSON_CODEC, PROTOBUF_CODEC } from './codecs.js';
+import { CentrifugoConnection } from './connection.js';
+
+const PROTOBUF = 'centrifuge-protobuf';
+/** Older libraries post to `/api` itself, and name the method in the body. */
+const API_PATH = /^\/api(?:\/(\w{1,64}))?$/;
+
+/** As in Centrifugo, calls that a backend sends on one connection without waiting take effect in their order. */
+const lastCalls = new WeakMap<Socket, Promise<void>>();
+/** A proxy may send the calls of several backends on one connection, so each queue serves only one key. */
+const queues = new WeakMap<Socket, { readonly bearer: string; readonly queue: CommandQueue }>();
+
+const ignore = (): void => undefined;
+
+export const CENTRIFUGO_DOOR: WebSocketDoor = {
+  path: '/connection/websocket',
+  subprotocols: [PROTOBUF, 'centrifuge-json'],
+
+  admit(request, { query }, { core, gate }) {
+    // these clients follow no redirect, so they have to try their address again
+    if (core.state === 'draining') throw plainError('draining');
+    if (core.balance.isFull) throw core.balance.refusal();
+    // the Python client sends this header empty for JSON, which ws would refuse
+    if (request.headers['sec-websocket-protocol'] === '') delete request.headers['sec-websocket-protocol'];
+    const upgrade = { credentials: credentialsFrom(request, query), request: gate.authenticates ? request : null };
+    const asksForProtobuf = (query.get('format') ?? query.get('cf_protocol')) === 'protobuf';
+    return (opened) => {
+      const codec = asksForProtobuf || opened.ws.protocol === PROTOBUF ? PROTOBUF_CODEC : JSON_CODEC;
+      return new CentrifugoConnection(opened, codec, upgrade);
+    };
+  },
+
+  serve(response, target, context, keeper) {
+    const method = API_PATH.exec(target.path);
+    if (method === null) return undefined;
+    const { req: request } = response;
+    if (request.method !== 'POST') {
+      response.setHeader('allow', 'POST');
+      throw new HalodError('method-not-allowed', `${target.path} takes POST`);
+    }
+    const bearer = apiKeyOf(request, target.query);
+    const hasKey = context.authenticator.isApiKey(bearer);
+    if (hasKey) keepWhileAnswering(keeper, response);
+    if (hasKey || context.authenticator.trustsEveryone) allowLongPipeline(request.socket);
+    const { socket } = request;
+    const begin = async () => {
+      const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
+      const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
+      context.authenticator.checkCaller(access, API_CALLERS);
+      const body = await readBody(request);
+      if (queues.get(socket)?.bearer !== bearer)
+        queues.set(socket, { bearer, queue: new CommandQueue({ access, context, socket }) });
+      // in an object, so that the next call does not wait for it
+      return { answer: callApi(method[1] ?? '', body, queues.get(socket)!.queue) };
+    };
+    const begun = lastCalls.get(socket)?.then(begin) ?? begin();
+    // without its result, which would keep the answer in memory
+    lastCalls.set(socket, begun.then(ignore, ignore));
+    return begun.then(async ({ answer }) => sendJson(response, 200, await answer));
+  },
+};
+
+function apiKeyOf({ headers }: IncomingMessage, query: URLSearchParams): string {
+  const authorization = headers.authorization ?? '';
+  const scheme = /^(?:apikey|bearer) /i.exec(authorization)?.[0];
+  const given = headers['x-api-key'] ?? (scheme && authorization.slice(scheme.length)) ?? query.get('api_key') ?? '';
+  return String(given).trim();
+}

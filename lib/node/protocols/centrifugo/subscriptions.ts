@@ -1,0 +1,267 @@
+/** All subscriptions of one Centrifugo client: its commands about them, and what its session says about them. */
+
+import type { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
+import type { Session } from '../../../core/clients/session/session.js';
+import type { Grants } from '../../../core/delivery/grants.js';
+import { ruleOf } from '../../../core/log/options.js';
+import type { Entry } from '../../../wire/entry/entry.js';
+import type { After, ClientMessage, ServerMessage } from '../../../wire/messages.js';
+import { ExpiredToken, type Principal } from '../../auth/tokens.js';
+import type { NodeContext } from '../../node-context.js';
+import { ChannelTokens } from './channel-tokens.js';
+import { DISCONNECT, type EndReason, ERROR, errorOf, UNSUBSCRIBE } from './errors.js';
+import { JoinsAndLeaves } from './joins-and-leaves.js';
+import { keepsHistory } from './queries.js';
+import type { CommandOf, ProtocolReply, SubscribeResult } from './schema.js';
+import { start, startOf, type TakeResult } from './starting.js';
+import { ChannelSubscription, type SubscriptionOwner } from './subscription.js';
+
+type Request = CommandOf<'subscribe'>;
+
+/** Messages that wait in a client's subscriptions may take half of its queue, so that they fit when they are sent at once. */
+const HELD_BYTES_MAX = LIMITS.clientQueueBytesMax / 2;
+
+/** The client's connection. */
+export interface SubscriptionsHost {
+  readonly context: NodeContext;
+  readonly session: Session | null;
+  request(message: ClientMessage): void;
+  waitFor<T>(answer: Promise<T>, proceed: (value: T) => void, refuse: (refusal: HalodError) => void): void;
+  reply(reply: ProtocolReply): void;
+  pushPublication(entry: Entry, offset: number | undefined): void;
+  /** Closes the connection, once its commands are answered. */
+  dismiss(reason: EndReason): void;
+  /** A message has to wait here. `isMissed`: the client has asked for it. */
+  onHeld(bytes: number, isMissed: boolean): void;
+}
+
+/** The fields with which a reply says when the client has to bring a new token. */
+export function expiryOf({ expiresAt }: Grants): { expires?: true; ttl?: number } {
+  if (expiresAt === Number.POSITIVE_INFINITY) return {};
+  return { expires: true, ttl: Math.max(1, Math.floor((expiresAt - Date.now()) / 1_000)) };
+}
+
+export class ClientSubscriptions implements SubscriptionOwner {
+  readonly #host: SubscriptionsHost;
+  readonly #byChannel = new Map<string, ChannelSubscription>();
+  /** By channel: settles when the client has its reply. Null if it would be empty, to save memory for idle connections. */
+  #opening: Map<string, Promise<void>> | null = null;
+  #tokens: ChannelTokens | null = null;
+  #heldBytes = 0;
+
+  constructor(host: SubscriptionsHost) {
+    this.#host = host;
+  }
+
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
+  has(channel: string): boolean {
+    return this.#byChannel.has(channel);
+  }
+
+  // commands
+
+  subscribe(id: number, request: Request): void {
+    const { channel = '', token = '' } = request;
+    if (request.type || request.tf) return this.#host.reply({ id, error: ERROR.notAvailable });
+    const old = this.#byChannel.get(channel);
+    if (old !== undefined && (old.isByServer || old.state !== 'interrupted'))
+      return this.#host.reply({ id, error: ERROR.alreadySubscribed });
+    if (token === '' || !this.#host.context.authenticator.acceptsTokens)
+      return this.#subscribe(id, channel, request, {});
+    this.#withToken(id, channel, token, (grants) => this.#subscribe(id, channel, request, expiryOf(grants)));
+  }
+
+  refresh(id: number, { channel = '', token = '', type }: CommandOf<'sub_refresh'>): void {
+    const host = this.#host;
+    if (type || !host.context.authenticator.acceptsTokens) return host.reply({ id, error: ERROR.notAvailable });
+    if (!this.#byChannel.has(channel)) return host.reply({ id, error: ERROR.permissionDenied });
+    this.#withToken(id, channel, token, (grants) => {
+      // the subscription may have ended meanwhile
+      if (!this.#byChannel.has(channel)) this.#tokens?.delete(channel);
+      host.reply({ id, sub_refresh: expiryOf(grants) });
+    });
+  }
+
+  unsubscribe(id: number, channel: string): void {
+    const finish = (): void => {
+      this.#end(channel);
+      this.#host.reply({ id, unsubscribe: {} });
+    };
+    // otherwise the session's answer to this subscription could be taken for that to the next one
+    const opening = this.#opening?.get(channel);
+    if (opening === undefined) finish();
+    else this.#host.waitFor(opening, finish, finish);
+  }
+
+  /** '' stands for all channels. */
+  unsubscribeByServer(which: string): void {
+    for (const subscription of [...this.#byChannel.values()]) {
+      if (which !== '' && subscription.channel !== which) continue;
+      this.#announceEnd(subscription, UNSUBSCRIBE.server);
+      this.#end(subscription.channel);
+    }
+  }
+
+  /** A client that still waits for its reply gets an error there. */
+  #announceEnd({ channel, state }: ChannelSubscription, reason: EndReason): void {
+    if (state === 'live' || state === 'interrupted') this.#host.reply({ push: { channel, unsubscribe: reason } });
+  }
+
+  #end(channel: string): void {
+    this.#byChannel.get(channel)?.end();
+    // the session keeps reading the user's own channel, because the node finds the user's connections by it
+    if (this.#byChannel.delete(channel) && channel !== `@${this.#host.session?.user}`)
+      this.#host.request({ type: 'unsubscribe', channel });
+    this.#tokens?.delete(channel);
+  }
+
+  #withToken(id: number, channel: string, token: string, proceed: (grants: Grants) => void): void {
+    const { context, session } = this.#host;
+    const add = (principal: Principal): void => {
+      this.#tokens ??= new ChannelTokens(session!, context, (ended) => this.#onTokenEnded(ended));
+      this.#tokens.add(channel, principal);
+      proceed(principal.grants);
+    };
+    const refuse = (refusal: HalodError): void =>
+      this.#host.reply({ id, error: refusal instanceof ExpiredToken ? ERROR.tokenExpired : errorOf(refusal) });
+    this.#host.waitFor(context.authenticator.verifyChannelToken(session!, channel, token), add, refuse);
+  }
+
+  #onTokenEnded(channel: string): void {
+    const subscription = this.#byChannel.get(channel);
+    if (subscription !== undefined) this.#announceEnd(subscription, UNSUBSCRIBE.expired);
+    this.#end(channel);
+  }
+
+  #subscribe(id: number, channel: string, request: Request, expiry: SubscribeResult): void {
+    const host = this.#host;
+    const { boundary, options } = host.context;
+    const succeed = (result: SubscribeResult): void => {
+      host.reply({ id, subscribe: { ...expiry, ...result } });
+      this.goLive(channel);
+    };
+    const refuse = (refusal: HalodError): void => {
+      const hasTooMany = refusal.code === 'too-many' && this.#byChannel.size > options.clientChannels;
+      this.#end(channel);
+      host.reply({ id, error: hasTooMany ? ERROR.limitExceeded : errorOf(refusal) });
+    };
+    const old = this.#byChannel.get(channel);
+    if (request.recover && old?.continuesAt(request)) return succeed(old.recoveredResult(request.offset ?? 0));
+    const open = (after: After | null): void => {
+      const subscription = this.#create(channel, request, false);
+      const replied: Promise<void> = start(subscription, after, request, (at) => this.#request(subscription, at))
+        .then((takeResult) => succeed(takeResult()))
+        .catch((error: unknown) => refuse(boundary.handleError(error)))
+        .then(() => this.#onReplied(channel, replied));
+      this.#opening ??= new Map();
+      this.#opening.set(channel, replied);
+    };
+    boundary.guard(() => {
+      const after = startOf(host.context, channel, request);
+      if (after instanceof Promise) host.waitFor(after, open, refuse);
+      else open(after);
+    }, refuse)();
+  }
+
+  #onReplied(channel: string, replied: Promise<void>): void {
+    if (this.#opening?.get(channel) === replied) this.#opening.delete(channel);
+    if (this.#opening?.size === 0) this.#opening = null;
+  }
+
+  /**
+   * Starts a subscription for the connect reply. The first is that to the user's own channel, which begins with the session itself,
+   * when `admit` is called.
+   * @throws HalodError
+   */
+  async subscribeByServer(channel: string, request: Request, admit: (after: After) => void): Promise<TakeResult> {
+    const after = await startOf(this.#host.context, channel, request);
+    const subscription = this.#create(channel, request, true);
+    const subscribe = (at: After): void => (this.#host.session === null ? admit(at) : this.#request(subscription, at));
+    return start(subscription, after, request, subscribe).catch((error: unknown) => {
+      this.#end(channel);
+      throw error;
+    });
+  }
+
+  #create(channel: string, request: Request, isByServer: boolean): ChannelSubscription {
+    const { context, session } = this.#host;
+    const { hasPresence } = ruleOf(context.core.channels.store.options, channel);
+    const joinsAndLeaves = request.join_leave && hasPresence && session ? new JoinsAndLeaves(session.user) : null;
+    const isRecoverable = keepsHistory(context, channel);
+    const subscription = new ChannelSubscription(this, channel, { isByServer, isRecoverable, joinsAndLeaves });
+    this.#byChannel.get(channel)?.end();
+    this.#byChannel.set(channel, subscription);
+    return subscription;
+  }
+
+  #request({ channel, joinsAndLeaves }: ChannelSubscription, after: After): void {
+    this.#host.request({ type: 'subscribe', channel, after, ...(joinsAndLeaves && { presence: {} }) });
+  }
+
+  /** Call it after the reply. */
+  goLive(channel: string): void {
+    const subscription = this.#byChannel.get(channel)!;
+    for (const event of subscription.joinsAndLeaves?.takeEarly() ?? []) this.#host.reply(event);
+    subscription.goLive();
+  }
+
+  // tokens
+
+  /** The client has brought a new token for its connection. */
+  regrant(grants: Grants): void {
+    (this.#tokens ?? this.#host.session)?.regrant(grants);
+  }
+
+  checkRevoked(): void {
+    this.#tokens?.checkRevoked();
+  }
+
+  onClosed(): void {
+    this.#tokens?.clear();
+    for (const subscription of this.#byChannel.values()) subscription.end();
+    this.#byChannel.clear();
+  }
+
+  // from the session, so nothing here may call the core
+
+  onEntry(entry: Entry): void {
+    this.#byChannel.get(entry.channel)?.onEntry(entry);
+  }
+
+  onMessage(channel: string, message: ServerMessage): void {
+    const subscription = this.#byChannel.get(channel);
+    if (subscription === undefined) return;
+    if (message.type === 'subscribed') subscription.onSubscribed(message.position, message.recovered);
+    else if (message.type === 'gap') subscription.onGap();
+    else if (message.type === 'members' || message.type === 'members-changed')
+      for (const event of subscription.joinsAndLeaves?.onChange(message) ?? []) this.#host.reply(event);
+    else if (message.type === 'error' && !subscription.onRefused(message.error)) {
+      // the client may no longer read the channel
+      this.#announceEnd(subscription, UNSUBSCRIBE.server);
+      subscription.end();
+      this.#byChannel.delete(channel);
+      queueMicrotask(() => this.#tokens?.delete(channel));
+    }
+  }
+
+  // from one subscription
+
+  reserve(bytes: number, isMissed = false): boolean {
+    this.#heldBytes += bytes;
+    if (bytes > 0) this.#host.onHeld(bytes, isMissed);
+    return this.#heldBytes <= HELD_BYTES_MAX;
+  }
+
+  pushPublication(entry: Entry, offset: number | undefined): void {
+    this.#host.pushPublication(entry, offset);
+  }
+
+  askToResubscribe({ channel, isByServer }: ChannelSubscription): void {
+    if (isByServer) this.#host.dismiss(DISCONNECT.insufficientState);
+    else this.#host.reply({ push: { channel, unsubscribe: UNSUBSCRIBE.insufficientState } });
+  }
+}

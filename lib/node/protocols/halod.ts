@@ -1,0 +1,178 @@
+/** The door for halod's own protocol over WebSocket (docs/protocol.md), whose messages are those of the session. */
+import type { IncomingMessage } from 'node:http';
+import { type ErrorBody, HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { type MessageHandler, readJsonFrame } from '../../wire/client/codec-json.js';
+import { readMsgpackFrame } from '../../wire/client/codec-msgpack.js';
+import type { Entry } from '../../wire/entry/entry.js';
+import { type ClientMessage, type ClientMessageOf, type ServerMessage, SUBPROTOCOLS } from '../../wire/messages.js';
+import type { Access } from '../auth/authenticator.js';
+import { afterFrom, channelsFrom, credentialsFrom, isSet } from '../http/request.js';
+import { checkNotDraining } from '../http/subscribe.js';
+import type { NodeContext } from '../node-context.js';
+import { pageFrame } from '../patterns/page-frame.js';
+import { SocketReads } from '../patterns/socket-reads.js';
+import { closeCodeOf, frameOf, serverFrame } from '../transports/frames.js';
+import { startPositionsOf } from '../transports/start-positions.js';
+import { type OpenedSocket, WebSocketConnection, type WebSocketDoor } from '../transports/websocket.js';
+
+export const HALOD_DOOR: WebSocketDoor = {
+  path: '/v1/ws',
+  subprotocols: SUBPROTOCOLS,
+  admit(request, { query }, context) {
+    checkNotDraining(context);
+    const upgrade = readUpgrade(request, query, context);
+    checkPlace(upgrade, context);
+    return (opened) => new HalodConnection(opened, upgrade);
+  },
+};
+
+type Upgrade = ReturnType<typeof readUpgrade>;
+
+/** The headers and query parameters with which a client opens a WebSocket. @throws HalodError */
+function readUpgrade(request: IncomingMessage, query: URLSearchParams, context: NodeContext) {
+  const offered = request.headers['sec-websocket-protocol']?.split(',') ?? SUBPROTOCOLS;
+  if (!offered.some((name) => SUBPROTOCOLS.includes(name.trim() as never)))
+    throw new HalodError('bad-request', `subprotocols are ${SUBPROTOCOLS.join(', ')}`);
+  const credentials = credentialsFrom(request, query);
+  const channels = channelsFrom(query);
+  const namesReader = !context.authenticator.requiresTokens && (query.has('user') || channels.length > 0);
+  return {
+    request: context.gate.authenticates ? request : null,
+    credentials,
+    /** The client need not send `connect`. */
+    isIdentified: credentials.token !== '' || credentials.bearer !== '' || namesReader,
+    relay: isSet(query, 'relay'),
+    directUrlOf: context.directUrls?.for(request),
+    /** The client need not send `subscribe` for these, and starts at `after` in them. */
+    channels,
+    after: afterFrom(query) ?? 'now',
+  };
+}
+
+/**
+ * Refuses a client that no node could serve, without the cost of a handshake. An app may only want to publish, which a full node
+ * allows. Without an API key, every client may be such an app.
+ * @throws HalodError `too-many`
+ */
+function checkPlace(upgrade: Upgrade, { core: { balance }, authenticator, options }: NodeContext): void {
+  if (!balance.isFull || authenticator.isApiKey(upgrade.credentials.bearer)) return;
+  if (options.apiKey.length === 0 && !upgrade.isIdentified) return;
+  if (options.relay || upgrade.relay || !balance.hasRoomElsewhere) throw balance.refusal();
+}
+
+const HEARTBEAT = {
+  'ws-json': serverFrame({ type: 'pong' }, 'ws-json'),
+  'ws-msgpack': serverFrame({ type: 'pong' }, 'ws-msgpack'),
+} as const;
+
+class HalodConnection extends WebSocketConnection<ClientMessage> implements MessageHandler {
+  readonly #framing: 'ws-json' | 'ws-msgpack';
+  /** Null once the client is being identified. */
+  #upgrade: Upgrade | null;
+  /** Null until the client reads a pattern. */
+  #patternReads: SocketReads | null = null;
+
+  constructor(opened: OpenedSocket, upgrade: Upgrade) {
+    super(opened);
+    this.#framing = opened.ws.protocol === 'halod.v1.msgpack' ? 'ws-msgpack' : 'ws-json';
+    this.#upgrade = upgrade;
+    if (upgrade.isIdentified) this.#connect(upgrade, {});
+    else if (this.context.authenticator.requiresTokens)
+      this.expectIdentity(() =>
+        this.closeWith(new HalodError('unauthorized', `no token within ${LIMITS.handshakeMs} ms`)),
+      );
+  }
+
+  get transport(): string {
+    return 'websocket';
+  }
+
+  protected readFrame(data: Buffer, isBinary: boolean): void {
+    if (this.#framing === 'ws-json') {
+      if (isBinary) throw new HalodError('bad-request', 'this connection uses JSON: send text messages');
+      readJsonFrame(data, this);
+    } else {
+      if (!isBinary) throw new HalodError('bad-request', 'this connection uses MessagePack: send binary messages');
+      readMsgpackFrame(data, this);
+    }
+  }
+
+  message(message: ClientMessage): void {
+    if (this.isClosed) return;
+    if (message.type === 'connect' && message.heartbeats) this.wantsHeartbeats = true;
+    if (this.#upgrade !== null && message.type === 'connect') return this.#connect(this.#upgrade, message);
+    // if a client does not begin with `connect`, only its upgrade request says who it is
+    if (this.#upgrade !== null) this.#connect(this.#upgrade, {});
+    this.accept(message, message.type === 'publish' ? message.messages.length : 1);
+  }
+
+  onInvalidMessage(error: ErrorBody, ref: number | undefined, channel: string | undefined): void {
+    this.context.stats.badFrames++;
+    this.send({ type: 'error', ...(ref !== undefined && { ref }), ...(channel !== undefined && { channel }), error });
+  }
+
+  protected handle(message: ClientMessage): void {
+    if (message.type === 'history' && message.match !== undefined) return this.#readPattern(message);
+    if (message.type === 'subscribe') this.context.mistakes.noteChannel(message.channel);
+    if (message.type !== 'refresh') return this.request(message);
+    if (!this.context.authenticator.acceptsTokens) return;
+    this.renew(
+      message.token,
+      ({ grants }) => this.session?.regrant(grants),
+      (refusal) => this.send({ type: 'error', error: refusal.toBody() }),
+    );
+  }
+
+  #readPattern(request: ClientMessageOf<'history'>): void {
+    if (this.session === null) return;
+    this.#patternReads ??= new SocketReads(this, this.session);
+    this.#patternReads.read(request);
+  }
+
+  get patterns(): readonly string[] {
+    return this.#patternReads?.patterns ?? [];
+  }
+
+  protected override endSession(): void {
+    this.#patternReads?.close();
+    super.endSession();
+  }
+
+  #connect(upgrade: Upgrade, connect: Partial<ClientMessageOf<'connect'>>): void {
+    this.#upgrade = null;
+    const { credentials, channels, directUrlOf } = upgrade;
+    const { token = credentials.token, user = credentials.user } = connect;
+    const open = (access: Access): void => {
+      const own = access.user !== '' && connect.after === undefined ? [`@${access.user}`] : [];
+      const startOf = startPositionsOf(upgrade.after, [...channels, ...own]);
+      const after = access.user === '' ? 'now' : (connect.after ?? startOf(own[0]!));
+      const relay = upgrade.relay || connect.relay === true;
+      this.admit(access, { relay, movable: true, directUrlOf, after });
+      for (const channel of channels) this.accept({ type: 'subscribe', channel, after: startOf(channel) });
+    };
+    const check = () => this.context.authenticator.authenticate({ ...credentials, token, user }, upgrade.request);
+    this.identify(check, open, (refusal) => this.closeWith(refusal));
+  }
+
+  protected writeEntry(entry: Entry): void {
+    this.push(frameOf(entry, this.#framing));
+  }
+
+  protected writeMessage(message: ServerMessage): void {
+    if (message.type === 'subscribed') this.keepSocket(true);
+    else if (message.type === 'redirect') this.context.stats.clientsRedirected++;
+    const isPage = message.type === 'history' && this.#framing === 'ws-json' && message.position.startsWith('m~');
+    this.push(isPage ? pageFrame(message) : serverFrame(message, this.#framing));
+  }
+
+  /** A message, because pages cannot see the pings of WebSocket. */
+  protected sendHeartbeat(): void {
+    if (!this.isClosed) this.push(HEARTBEAT[this.#framing]);
+  }
+
+  protected override closeWith(error: HalodError): void {
+    this.send({ type: 'error', error: error.toBody() });
+    this.end(closeCodeOf(error), `${error.code}: ${error.message}`);
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * The iterator of a subscription, in the client and on an embedded node, with a queue of what it has not returned yet. While the
+ * queue is full the subscription adds no more, and later it reads the rest from the history.
+ */
+
+import { HalodError } from '../base/errors.js';
+import type { After, GapReason, WireMessage } from '../wire/messages.js';
+import { withEdit } from './edits.js';
+
+/** A subscription pauses once an iterator's unread messages take this much memory, and resumes at a quarter of it. */
+export const BACKLOG_BYTES_MAX = 16 * 1_024 * 1_024;
+/** Roughly the memory of a message without its data. */
+const MESSAGE_BYTES = 512;
+/** Data is only measured if this many messages are waiting, so that a loop that keeps up pays nothing for it. */
+const UNMEASURED_MAX = 32;
+
+export interface MissedMessages {
+  readonly channel: string;
+  readonly reason: GapReason;
+  readonly position: string;
+}
+
+/** A message, or a gap that no listener got. `before` is the position from which a subscription would get it again. */
+export type Unread<T> =
+  | { readonly message: WireMessage<T>; readonly gap?: undefined; readonly before?: After }
+  | { readonly message?: undefined; readonly gap: MissedMessages; readonly before: After };
+
+export interface BacklogParent {
+  /** The queue has become shorter, and `hasRoom` is true. */
+  onRoom(): void;
+  /** The loop has ended early. The parent may take over `items`. */
+  onLeft(): void;
+  /** Passes a gap to the listeners. Returns false if there are none. */
+  emitGap(gap: MissedMessages): boolean;
+}
+
+export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
+  readonly #parent: BacklogParent;
+  #items: Unread<T>[] = [];
+  /** The size of each item. */
+  #sizes: number[] = [];
+  #bytes = 0;
+  /** Wakes the calls of `next` that wait for an item or the end. */
+  readonly #waiters: (() => void)[] = [];
+  #end: { readonly error: Error | undefined } | undefined;
+
+  constructor(parent: BacklogParent, items: readonly Unread<T>[] = []) {
+    this.#parent = parent;
+    for (const item of items) this.push(item);
+  }
+
+  get items(): readonly Unread<T>[] {
+    return this.#items;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= BACKLOG_BYTES_MAX;
+  }
+
+  get hasRoom(): boolean {
+    return this.#bytes <= BACKLOG_BYTES_MAX / 4;
+  }
+
+  push(item: Unread<T>): void {
+    const size = MESSAGE_BYTES + (this.#items.length < UNMEASURED_MAX ? 0 : sizeOf(item.message?.data));
+    this.#items.push(item);
+    this.#sizes.push(size);
+    this.#bytes += size;
+    this.#wake();
+  }
+
+  shift(): Unread<T> | undefined {
+    const item = this.#items.shift();
+    this.#bytes -= this.#sizes.shift() ?? 0;
+    if (this.hasRoom) this.#parent.onRoom();
+    return item;
+  }
+
+  /** Drops the messages with this id, or all messages if it is null. */
+  delete(id: string | null): void {
+    const isKept = this.#items.map(({ message }) => !message || (id !== null && message.id !== id));
+    this.#items = this.#items.filter((_, i) => isKept[i]);
+    this.#sizes = this.#sizes.filter((_, i) => isKept[i]);
+    this.#bytes = this.#sizes.reduce((sum, size) => sum + size, 0);
+    if (this.hasRoom) this.#parent.onRoom();
+  }
+
+  /** Applies an edit to its message if that is still unread, because the application cannot do so itself. */
+  applyEdit(edit: WireMessage<T>): void {
+    for (const item of this.#items) if (item.message) Object.assign(item, { message: withEdit(item.message, edit) });
+  }
+
+  /** The iterator still returns the remaining items. Then it ends, or fails with `error`. */
+  finish(error?: Error): void {
+    this.#end ??= { error };
+    this.#wake();
+  }
+
+  async next(): Promise<IteratorResult<WireMessage<T>>> {
+    for (;;) {
+      while (this.#items.length === 0) {
+        if (this.#end?.error) throw this.#end.error;
+        if (this.#end) return { done: true, value: undefined };
+        await new Promise<void>((resolve) => this.#waiters.push(resolve));
+      }
+      const { message, gap, before } = this.shift()!;
+      if (!gap) return { done: false, value: message };
+      if (this.#parent.emitGap(gap)) continue;
+      // `start` only asks for the oldest message that is kept, so this gap is not an error
+      if (before === 'start') warnUnheard(gapError(gap));
+      else {
+        // `for await` does not call `return` after an error
+        void this.return();
+        throw gapError(gap);
+      }
+    }
+  }
+
+  async return(): Promise<IteratorResult<WireMessage<T>>> {
+    this.#parent.onLeft();
+    this.#items = [];
+    this.finish();
+    return { done: true, value: undefined };
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  #wake(): void {
+    for (const resolve of this.#waiters.splice(0)) resolve();
+  }
+}
+
+function sizeOf(data: unknown): number {
+  if (typeof data === 'string' || data instanceof Uint8Array) return data.length;
+  try {
+    return JSON.stringify(data ?? null).length;
+  } catch {
+    // a listener has changed the data, for example by adding a cycle
+    return 0;
+  }
+}
+
+export function gapError({ channel, reason }: MissedMessages): HalodError {
+  return new HalodError('gap', `messages of ${channel} are missing (${reason}); listen to "gap" to handle this`);
+}
+
+/** For an error or a loss that the application has no listener for. */
+export function warnUnheard(error: Error, channel?: string): void {
+  console.warn('halod: %s', channel === undefined ? error.message : `${channel}: ${error.message}`);
+}

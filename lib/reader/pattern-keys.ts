@@ -1,0 +1,108 @@
+/** The values of the keys of all channels that match a pattern, for a subscription with the option `state`. */
+
+import { remember } from '../base/remember.js';
+import { comparePositions, itemsOf, type PageAnswer, type PageQuestion } from '../wire/client/pattern-pages.js';
+import type { PatternGap, WireMessage } from '../wire/messages.js';
+
+const REMOVALS_MAX = 16_384;
+const LOADS_AT_ONCE = 16;
+
+export type PatternValues = Map<string, Map<string, unknown>>;
+
+export class PatternKeys {
+  /** The values include all changes up to this position. */
+  position = '';
+  readonly #match: string;
+  readonly #values: PatternValues;
+  readonly #ask: (request: PageQuestion) => Promise<PageAnswer>;
+  /** By channel and key. Of two messages with the same key the greater version wins, whichever arrives first. */
+  readonly #versions = new Map<string, string>();
+  readonly #removals = new Map<string, string>();
+  #changed = new Set<string>();
+
+  constructor(match: string, values: PatternValues, ask: (request: PageQuestion) => Promise<PageAnswer>) {
+    this.#match = match;
+    this.#values = values;
+    this.#ask = ask;
+  }
+
+  /** The channels whose values have changed since the last call. */
+  takeChanged(): ReadonlySet<string> {
+    const changed = this.#changed;
+    this.#changed = new Set();
+    return changed;
+  }
+
+  /** The position is taken first, so that no change is missed. */
+  async load(): Promise<void> {
+    const all = { channel: '', match: this.#match };
+    const { position } = await this.#ask({ ...all, after: 'now' });
+    this.#replace(this.#values.keys(), await this.#readPages(all));
+    this.position = position;
+  }
+
+  /** Applies the changes in a page, and reads again the channels whose values a gap or a deletion may have changed. */
+  async follow(page: PageAnswer): Promise<void> {
+    if (comparePositions(page.position, this.position) <= 0) return;
+    const items = itemsOf(page).filter(({ position }) => comparePositions(position, this.position) > 0);
+    const stale = [...new Set(items.filter((item) => this.#outdates(item)).map(({ channel }) => channel))];
+    if (stale.includes('')) return this.load();
+    const loaded: WireMessage[][] = [];
+    try {
+      for (let i = 0; i < stale.length; i += LOADS_AT_ONCE) {
+        const some = stale.slice(i, i + LOADS_AT_ONCE);
+        loaded.push(...(await Promise.all(some.map((channel) => this.#readPages({ channel })))));
+      }
+    } catch {
+      // an app may allow a whole pattern, but none of its channels by name
+      return this.load();
+    }
+    for (const item of items) if ('id' in item) this.#apply(item);
+    this.#replace(stale, loaded.flat());
+    this.position = page.position;
+  }
+
+  #outdates(item: WireMessage | PatternGap): boolean {
+    return 'reason' in item || (item.delete === true && this.#values.has(item.channel));
+  }
+
+  async #readPages(which: PageQuestion): Promise<WireMessage[]> {
+    const pages: (readonly WireMessage[])[] = [];
+    for (let after: string | undefined = 'state'; after; ) {
+      const { messages, more, position }: PageAnswer = await this.#ask({ ...which, after });
+      pages.push(messages);
+      after = more && (which.match ? position : `state-${messages[messages.length - 1]!.version}`);
+    }
+    return pages.flat();
+  }
+
+  #replace(channels: Iterable<string>, messages: readonly WireMessage[]): void {
+    for (const channel of channels) {
+      for (const key of this.#values.get(channel)?.keys() ?? []) this.#versions.delete(`${channel}\n${key}`);
+      if (this.#values.delete(channel)) this.#changed.add(channel);
+    }
+    for (const message of messages) {
+      // what a node has now counts, even if this reader has seen a later removal which that node has lost
+      this.#removals.delete(`${message.channel}\n${message.key}`);
+      this.#apply(message);
+    }
+  }
+
+  #apply({ channel, key, keep, data, erased, version = '' }: WireMessage): void {
+    if (key === undefined || keep === false) return;
+    const name = `${channel}\n${key}`;
+    const known = this.#versions.get(name) ?? this.#removals.get(name) ?? '';
+    const values = this.#values.get(channel) ?? new Map<string, unknown>();
+    // `>=`, because deleting a message removes its value under the same version
+    if ((erased || data === null) && version >= known) {
+      remember(this.#removals, name, version, REMOVALS_MAX);
+      this.#versions.delete(name);
+      if (values.delete(key)) this.#changed.add(channel);
+      if (values.size === 0) this.#values.delete(channel);
+    } else if (version > known) {
+      this.#versions.set(name, version);
+      this.#values.set(channel, values.set(key, data));
+      this.#changed.add(channel);
+    }
+  }
+}

@@ -1,0 +1,262 @@
+/**
+ * Runs a subscription to a pattern, in the client and on an embedded node. It asks for one page after the other, and hands out an
+ * item only when the application is ready for it, so the history on the nodes is its buffer.
+ */
+
+import { HalodError } from '../base/errors.js';
+import { remember } from '../base/remember.js';
+import {
+  comparePositions,
+  itemsOf,
+  PATTERN_WAIT_S,
+  type PageAnswer,
+  type PageQuestion,
+} from '../wire/client/pattern-pages.js';
+import { hasContent } from '../wire/message-kind.js';
+import type { PatternGap, WireMessage } from '../wire/messages.js';
+import type { PatternEvents, PatternOptions, PatternState } from '../wire/queries.js';
+import { gapError, warnUnheard } from './backlog.js';
+import { PatternKeys, type PatternValues } from './pattern-keys.js';
+
+/** Pages that may wait for the application. */
+const PAGES_MAX = 8;
+const RETRY_MS = 1_000;
+/** How long other events may be held up by a message that has no receiver, before the application gets a warning. */
+const UNCLAIMED_MS = 5_000;
+/** After a split of the cluster a message may come twice. This many recent ones are recognised. */
+const RECENT_MAX = 4_096;
+
+/** The fields of a subscription that its reader keeps up to date. */
+export interface PatternProgress {
+  readonly match: string;
+  readonly state: PatternState;
+  position: string | undefined;
+  closed: boolean;
+  changedChannels?: ReadonlySet<string> | undefined;
+}
+
+export interface PatternHost {
+  ask(request: PageQuestion): Promise<PageAnswer>;
+  /** Returns false if there is no listener. It must not throw. */
+  emit<K extends keyof PatternEvents>(event: K, value: PatternEvents[K]): boolean;
+  hasListener(event: keyof PatternEvents): boolean;
+  isForApplication(message: WireMessage): boolean;
+  /** The least time from one request to the next, so that a busy pattern comes in fewer and larger pages. */
+  paceMs(): number;
+}
+
+type ItemEvent = 'message' | 'edited' | 'deleted' | 'ended' | 'gap';
+
+/** A `for await`. `take` is set while it waits for a message. */
+interface Loop {
+  take?: ((next: WireMessage | Error | undefined) => void) | undefined;
+}
+
+export class PatternReader {
+  readonly #progress: PatternProgress;
+  readonly #host: PatternHost;
+  readonly #loops = new Set<Loop>();
+  /** Of recent messages, and for edited ones the newest version. */
+  readonly #recent = new Map<string, string>();
+  /** Those that wait for the application. */
+  readonly #pages: PageAnswer[] = [];
+  readonly #sleepers: (() => void)[] = [];
+  /** With `start`: the position at which the subscription began. It asked only for what is kept, so earlier gaps are no errors. */
+  #startedAt: string | undefined;
+  #askedAt = Number.NEGATIVE_INFINITY;
+  #unclaimedTimer: ReturnType<typeof setTimeout> | undefined;
+  #hasEnded = false;
+  #error: Error | undefined;
+
+  constructor(progress: PatternProgress, host: PatternHost) {
+    this.#progress = progress;
+    this.#host = host;
+  }
+
+  start(options: PatternOptions): void {
+    this.#read(options).catch((error: Error) => this.end(error));
+    void this.#deliver();
+  }
+
+  /** Call it when a listener was added. */
+  wake(): void {
+    for (const resolve of this.#sleepers.splice(0)) resolve();
+  }
+
+  end(cause?: Error): void {
+    if (this.#hasEnded) return;
+    // after the application has closed the subscription, a failed request no longer concerns it
+    const error = this.#progress.closed ? undefined : cause;
+    this.#hasEnded = true;
+    clearTimeout(this.#unclaimedTimer);
+    this.#progress.closed = true;
+    this.#error = error;
+    if (error && !this.#host.emit('error', error) && this.#loops.size === 0) warnUnheard(error, this.#progress.match);
+    for (const loop of this.#loops) loop.take?.(error);
+    this.wake();
+    this.#host.emit('close', undefined);
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<WireMessage, void, undefined> {
+    const loop: Loop = {};
+    this.#loops.add(loop);
+    try {
+      while (!this.#progress.closed) {
+        const next = await new Promise<WireMessage | Error | undefined>((resolve) => {
+          loop.take = resolve;
+          this.wake();
+        });
+        if (next instanceof Error) throw next;
+        if (next) yield next;
+      }
+      if (this.#error) throw this.#error;
+    } finally {
+      this.#loops.delete(loop);
+      this.wake();
+    }
+  }
+
+  /** Ends only with an error, which `#ask` also throws once the subscription is closed. */
+  async #read({ after = 'now', state: wantsState }: PatternOptions): Promise<never> {
+    const progress = this.#progress;
+    const state = wantsState
+      ? new PatternKeys(progress.match, progress.state as PatternValues, (r) => this.#ask(r))
+      : undefined;
+    if (after === 'start') this.#startedAt = (await this.#readPage('now', 0)).position;
+    let page = await this.#readPage(after, 0);
+    progress.position = after === 'now' ? page.position : after;
+    await state?.load();
+    this.#announce(state, true);
+    if (!progress.closed) this.#host.emit('subscribed', { position: progress.position });
+    for (;;) {
+      // an empty page only moves the position, so it need not wait in a place of its own
+      const last = this.#pages.length > 1 && itemsOf(page).length === 0 ? this.#pages.pop() : page;
+      this.#pages.push({ ...last!, position: page.position });
+      this.wake();
+      while (this.#pages.length > PAGES_MAX && !progress.closed) {
+        // the state stays current while the application takes no messages
+        await (state ? state.follow(await this.#readPage(state.position, 1)) : this.#sleep());
+        this.#announce(state);
+      }
+      page = await this.#readPage(page.position, PATTERN_WAIT_S);
+      await state?.follow(page);
+      this.#announce(state);
+    }
+  }
+
+  async #readPage(after: string, wait: number): Promise<PageAnswer> {
+    const pauseMs = this.#askedAt + this.#host.paceMs() - performance.now();
+    if (pauseMs > 0) await pause(pauseMs);
+    this.#askedAt = performance.now();
+    return this.#ask({ channel: '', match: this.#progress.match, after, wait });
+  }
+
+  async #ask(request: PageQuestion): Promise<PageAnswer> {
+    while (!this.#progress.closed) {
+      try {
+        const page = await this.#host.ask(request);
+        if (!this.#progress.closed) return page;
+      } catch (error) {
+        if (!(error as HalodError).retry) throw error;
+        if (!this.#progress.closed) await pause(RETRY_MS * (0.5 + Math.random()));
+      }
+    }
+    throw new HalodError('bad-request', 'the subscription is closed');
+  }
+
+  #announce(state: PatternKeys | undefined, isFirst = false): void {
+    const changed = state?.takeChanged();
+    if (!changed || (changed.size === 0 && !isFirst) || this.#progress.closed) return;
+    this.#progress.changedChannels = changed;
+    this.#host.emit('state', this.#progress.state);
+  }
+
+  async #deliver(): Promise<void> {
+    const progress = this.#progress;
+    while (!progress.closed) {
+      const [page] = this.#pages;
+      if (page === undefined) {
+        await this.#sleep();
+        continue;
+      }
+      for (const item of itemsOf(page)) {
+        const event = this.#eventOf(item);
+        if (event === 'message' && !this.#hasReceiver) this.#warnIfUnclaimed();
+        while (event && !progress.closed && !this.#isReadyFor(event)) await this.#sleep();
+        if (progress.closed) return;
+        progress.position = item.position;
+        if ('reason' in item) this.#emitGap(item);
+        else if (event) this.#emit(event, item);
+      }
+      if (!progress.closed) progress.position = page.position;
+      this.#pages.shift();
+      this.wake();
+    }
+  }
+
+  /** Undefined if the application is not to see the item. */
+  #eventOf(item: WireMessage | PatternGap): ItemEvent | undefined {
+    if ('reason' in item) return 'gap';
+    if (item.erased || !this.#host.isForApplication(item)) return undefined;
+    const { channel, user, id, time, replaces, version = '1' } = item;
+    const name = `${channel}\n${user}\n${replaces ?? `${id}\n${time}`}`;
+    if (version <= (this.#recent.get(name) ?? '')) return undefined;
+    if (item.keep !== false) remember(this.#recent, name, version, RECENT_MAX);
+    return item.delete ? 'deleted' : replaces ? 'edited' : hasContent(item) ? 'message' : 'ended';
+  }
+
+  /** Messages wait for the first listener or loop, and everything waits for the loops that are busy. */
+  #isReadyFor(event: ItemEvent): boolean {
+    for (const { take } of this.#loops) if (!take) return false;
+    const needsNoReceiver = event !== 'message' && (event !== 'gap' || this.#host.hasListener('gap'));
+    return needsNoReceiver || this.#hasReceiver;
+  }
+
+  get #hasReceiver(): boolean {
+    return this.#loops.size > 0 || this.#host.hasListener('message');
+  }
+
+  #warnIfUnclaimed(): void {
+    this.#unclaimedTimer ??= setTimeout(() => {
+      const waiting = (['edited', 'deleted', 'ended'] as const).find((event) => this.#host.hasListener(event));
+      if (waiting === undefined || this.#hasReceiver) return;
+      const text = `the event ${waiting} waits behind a message that nobody takes; add a listener for message, or a loop`;
+      warnUnheard(new Error(text), this.#progress.match);
+    }, UNCLAIMED_MS);
+  }
+
+  #emit(event: ItemEvent, message: WireMessage): void {
+    const { channel, position, data, replaces } = message;
+    if (event === 'deleted') this.#host.emit(event, { channel, id: data as string | null, position });
+    else if (event === 'edited') this.#host.emit(event, { ...message, id: replaces! });
+    else if (event === 'message') {
+      this.#handToLoops(message);
+      this.#host.emit(event, message);
+    }
+    if (message.end) this.#host.emit('ended', message);
+  }
+
+  #emitGap(gap: PatternGap): void {
+    if (this.#host.emit('gap', gap)) return;
+    const error = gapError({ ...gap, channel: gap.channel || this.#progress.match });
+    const isExpected = this.#startedAt !== undefined && comparePositions(gap.position, this.#startedAt) <= 0;
+    if (this.#loops.size === 0 || isExpected) warnUnheard(error);
+    else this.#handToLoops(error);
+  }
+
+  #handToLoops(next: WireMessage | Error): void {
+    for (const loop of this.#loops) {
+      loop.take!(next);
+      loop.take = undefined;
+    }
+  }
+
+  /** Resolves at the next change that may let the reading or the delivery go on. */
+  #sleep(): Promise<void> {
+    return new Promise((resolve) => this.#sleepers.push(resolve));
+  }
+}
+
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}

@@ -1,0 +1,58 @@
+/** The fields of a publish that set a key or edit a message, and their validation, which all transports share. */
+import { HalodError } from '../../base/errors.js';
+import { checkForTypos } from '../../base/nearest.js';
+import type { MessageKind } from '../message-kind.js';
+import { checkId, checkKey } from '../names.js';
+
+export interface KeyFields {
+  /** The message becomes the value of this key in the channel's state. Data `null` removes the key. */
+  readonly key?: string;
+  /** The key is removed when its sender no longer reads the channel. */
+  readonly while?: 'connected';
+  /**
+   * Fails with `exists` if the key has a value. In a partition there are two owners, and each may accept one, so this
+   * is not a lock.
+   */
+  readonly ifAbsent?: boolean;
+  /** The id of a message of the same sender, which this one edits. */
+  readonly replaces?: string;
+}
+
+export const KEY_FIELDS = ['key', 'while', 'ifAbsent', 'replaces'] as const;
+
+/**
+ * Refuses a misspelled key field among the options of a call, because ignoring `ifabsent` would overwrite a value. Typos of the
+ * other options are ignored, as programs written for earlier releases expect.
+ * @throws HalodError `bad-request`
+ */
+export function checkKeyOptions(options: object, known: readonly string[]): void {
+  checkForTypos('option', Object.keys(options), known, KEY_FIELDS);
+}
+
+/** Null if the message has none of the fields. @throws HalodError `bad-request`, `bad-id` */
+export function keyFieldsOf(
+  message: { readonly [Name in keyof KeyFields]?: unknown },
+  kind: MessageKind | undefined,
+): KeyFields | null {
+  // other languages write null for a field that is not set
+  const [key, replaces, lasts] = [message.key ?? undefined, message.replaces ?? undefined, message.while ?? undefined];
+  const ifAbsent = message.ifAbsent ?? false;
+  if (typeof ifAbsent !== 'boolean') throw refusal('ifAbsent must be true or false');
+  if (lasts !== undefined && lasts !== 'connected') throw refusal('while must be "connected"');
+  if ((ifAbsent || lasts !== undefined) && (key === undefined || kind !== undefined))
+    throw refusal('while and ifAbsent go with the key of a message that is kept');
+  if (replaces !== undefined) {
+    checkId(replaces);
+    if (key !== undefined || kind !== undefined)
+      throw refusal('an edit has no key, is kept, and does not end its channel');
+    return { replaces };
+  }
+  if (key === undefined) return null;
+  checkKey(key);
+  if (kind !== undefined && kind !== 'ephemeral') throw refusal('the end of a channel has no key');
+  return { key, ifAbsent, ...(lasts === undefined ? {} : { while: lasts }) };
+}
+
+function refusal(message: string): HalodError {
+  return new HalodError('bad-request', message);
+}

@@ -1,0 +1,51 @@
+/** Parses `presence` in a message or a URL: the client asks to see who reads a channel. */
+
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import type { PresenceRequest } from '../messages.js';
+
+const VERSION_CHARS_MAX = 64;
+
+/**
+ * `value`: `true`, or the client's `state`, its age, and the version of the list already `known`.
+ * @throws HalodError `bad-request`
+ */
+export function readPresenceRequest(value: unknown): PresenceRequest | undefined {
+  if (value === undefined || value === null || value === false) return undefined;
+  if (value === true) return {};
+  if (typeof value !== 'object' || Array.isArray(value)) {
+    throw new HalodError('bad-request', 'presence must be true or an object with state');
+  }
+  const { state, known, ageMs } = value as { state?: unknown; known?: unknown; ageMs?: unknown };
+  if (known !== undefined && (typeof known !== 'string' || known.length > VERSION_CHARS_MAX)) {
+    throw new HalodError('bad-request', 'known must be the version of a list of members');
+  }
+  if (ageMs !== undefined && (!Number.isSafeInteger(ageMs) || (ageMs as number) < 0)) {
+    throw new HalodError('bad-request', 'ageMs must be a whole number');
+  }
+  return {
+    ...(state === undefined ? {} : { state }),
+    ...(ageMs === undefined ? {} : { ageMs: ageMs as number }),
+    ...(known === undefined ? {} : { known }),
+  };
+}
+
+/** `text`: `1` for all `channels`, or a JSON object with a value as above for each channel. @throws HalodError `bad-request` */
+export function readPresenceQuery(text: string | null, channels: readonly string[]): Map<string, PresenceRequest> {
+  const requests = new Map<string, PresenceRequest>();
+  if (text === null || text === '' || text === '0') return requests;
+  let byChannel: unknown;
+  try {
+    byChannel = text === '1' ? Object.fromEntries(channels.map((channel) => [channel, true])) : JSON.parse(text);
+  } catch {
+    byChannel = null;
+  }
+  if (typeof byChannel !== 'object' || byChannel === null || Array.isArray(byChannel)) {
+    throw new HalodError('bad-request', 'presence must be 1 or a JSON object with a field for each channel');
+  }
+  for (const [channel, value] of Object.entries(byChannel).slice(0, LIMITS.channelsPerStream)) {
+    const request = readPresenceRequest(value);
+    if (request !== undefined) requests.set(channel, request);
+  }
+  return requests;
+}

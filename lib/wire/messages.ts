@@ -1,0 +1,215 @@
+/**
+ * Every message between a node and its clients over WebSocket, as types; docs/protocol.md says what they mean.
+ * In `halod.v1.json` a frame is one JSON object or an array of them; in `halod.v1.msgpack` the same objects in
+ * MessagePack, where data may also be bytes. SSE and NDJSON carry the server's messages in their own framing.
+ * Unknown fields are ignored, so that both sides can be upgraded one after the other. Unknown types are an error.
+ */
+import type { ErrorBody, HalodError } from '../base/errors.js';
+import type { KindFields, MessageKind } from './message-kind.js';
+import type { TaggedFields } from './tagged-fields.js';
+
+export const SUBPROTOCOLS = ['halod.v1.json', 'halod.v1.msgpack'] as const;
+
+/** The data of a message inside nodes: JSON text, passed on as it came, or bytes. */
+export type Data = string | Uint8Array;
+
+/** Where a subscription starts: `now`, `start`, `last-50` or a position, see after.ts. */
+export type After = 'now' | 'start' | (string & {});
+
+/** One message to publish. `publisher` and `seq` number it within a publisher session and channel. */
+export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden'> {
+  readonly channel: string;
+  /** JSON text or bytes, which the codecs take from the `data` field of a frame. */
+  readonly data: Data;
+  /** Makes a retry harmless: a channel keeps only one message with the same id. Default: `<publisher>.<seq>`, or random. */
+  readonly id?: string;
+  /** Random name of the publisher session: 8 to 32 base64url characters. Requires `seq`. */
+  readonly publisher?: string;
+  /** 1, 2, 3 … without holes, by publisher session and channel. */
+  readonly seq?: number;
+  /** The user on whose behalf an app sends it. Clients may not set it. */
+  readonly as?: string;
+  /** Time since the first attempt. After too long, a node refuses `seq` 1, which it may have stored and then forgotten. */
+  readonly ageMs?: number;
+  /** Sent as the fields `keep` and `end`. */
+  readonly kind?: MessageKind;
+  /** Set by the node, never sent: why this message is invalid. The other messages of the frame are still published. */
+  readonly error?: HalodError;
+}
+
+/** The client wants to see who else reads the channel. */
+export interface PresenceRequest {
+  /** The client's own state in this channel, any JSON value. */
+  readonly state?: unknown;
+  /** How long ago the state was set. If several connections of a user set one, the latest counts. */
+  readonly ageMs?: number;
+  /** The version of the list that the client already has. */
+  readonly known?: string;
+}
+
+/** A user who reads a channel. */
+export interface PresentMember {
+  readonly user: string;
+  /** Set by the application, such as a name and a picture. */
+  readonly info?: unknown;
+  /** Set by the user's client for this channel. */
+  readonly state?: unknown;
+}
+
+export type ClientMessage =
+  /**
+   * The first message, unless the URL's query replaces it. `after` is for the user's own channel, `@user`. With `heartbeats`,
+   * the node sends `pong` whenever it has been silent for some seconds.
+   */
+  | { type: 'connect'; user?: string; token?: string; relay?: boolean; after?: After; heartbeats?: boolean }
+  | { type: 'subscribe'; channel: string; after?: After; presence?: PresenceRequest }
+  /** Sets the client's presence state in a channel that it reads. */
+  | { type: 'state'; channel: string; state: unknown }
+  | { type: 'unsubscribe'; channel: string }
+  /** `ref` is the client's number for the call, repeated in the answer. */
+  /** `author` is only for the transports over HTTP, where the login may change between requests. See the parameter `author`. */
+  | { type: 'publish'; ref: number; messages: readonly PublishItem[]; author?: string }
+  /** With `match` it asks for a page of that pattern in place of `channel`, and waits up to `wait` seconds for one. */
+  | {
+      type: 'history';
+      ref: number;
+      channel: string;
+      after?: After;
+      before?: string;
+      limit?: number;
+      match?: string;
+      wait?: number;
+    }
+  | { type: 'presence'; ref: number; channel: string }
+  | { type: 'refresh'; token: string }
+  | { type: 'ping' };
+
+/**
+ * `size`, `age`: retention removed the messages. `overflow`: the reader is too slow. `unknown`: no node knows the position.
+ * `lost`: the nodes that stored the messages are gone. `reset`: a deletion follows that is older than messages which it names.
+ */
+export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
+
+/** Messages that match a pattern are missing. `channel` is '' if they may be of any channel. */
+export interface PatternGap {
+  readonly channel: string;
+  readonly reason: GapReason;
+  readonly position: string;
+}
+
+/** The message with this `id` was deleted or, if it is null, all messages before `position`. */
+export interface ListedDeletion {
+  readonly id: string | null;
+  readonly position: string;
+}
+
+export interface PublishedResult {
+  readonly id: string;
+  readonly channel: string;
+  readonly position: string;
+  /** Number of nodes that hold the message. */
+  readonly copies: number;
+}
+
+export type PublishOutcome = PublishedResult | { readonly error: ErrorBody };
+
+/** A message as JSON, the same for all transports. Publisher and seq are present if the publisher numbers its messages. */
+export interface WireMessage<T = unknown> extends KindFields, Omit<TaggedFields, 'hidden'> {
+  readonly id: string;
+  readonly channel: string;
+  readonly data: T;
+  readonly position: string;
+  readonly time: number;
+  /** The sender, set by the node; absent for messages of the app itself and of anonymous clients. */
+  readonly user?: string;
+  readonly publisher?: string;
+  readonly seq?: number;
+}
+
+export type ServerMessage =
+  /**
+   * `iteration`: digest of the table of slots. `next`: URLs to connect to if this node dies, best first, after a random delay
+   * of up to `spreadMs`.
+   */
+  | {
+      type: 'connected';
+      node: string;
+      url: string;
+      user: string;
+      iteration: string;
+      pingMs: number;
+      next: readonly string[];
+      spreadMs: number;
+      /** The node supports keys and edits. An older node would store them as ordinary messages. */
+      keys?: true;
+    }
+  /** The connection is closed with 4301 after this. */
+  | { type: 'redirect'; url: string; reason: string }
+  /** Sent before the first message of a (re)subscription. `recovered`: no message between `after` and `position` is missing. */
+  | {
+      type: 'subscribed';
+      channel: string;
+      position: string;
+      recovered: boolean;
+      /** The channel has ended and the client has all its messages, so nothing follows. */
+      ended?: boolean;
+    }
+  | { type: 'unsubscribed'; channel: string }
+  | ({ type: 'message' } & WireMessage)
+  /** Sent instead of missing messages; `position` is after them. After a gap, the `seq` of each publisher may jump. */
+  | { type: 'gap'; channel: string; reason: GapReason; position: string }
+  /** The reader has everything up to this position, although no message came. */
+  | { type: 'position'; channel: string; position: string }
+  | { type: 'published'; ref: number; results: readonly PublishOutcome[] }
+  | {
+      type: 'history';
+      ref: number;
+      messages: readonly WireMessage[];
+      position: string;
+      gap: boolean;
+      deleted?: readonly ListedDeletion[];
+      edited?: readonly WireMessage[];
+      more?: true;
+      gaps?: readonly PatternGap[];
+    }
+  | {
+      type: 'presence';
+      ref: number;
+      users: readonly string[];
+      count: number;
+      members: readonly PresentMember[];
+      anonymous: number;
+    }
+  /**
+   * Who is in a channel now. `members` is null if there are too many to list. If the list is not `complete`, other members
+   * that the client knows may still be there.
+   */
+  | {
+      type: 'members';
+      channel: string;
+      version: string;
+      complete: boolean;
+      members: readonly PresentMember[] | null;
+      count: number;
+      anonymous: number;
+    }
+  /** What has changed since the last `members` or `members-changed`. `left` lists the names of users. */
+  | {
+      type: 'members-changed';
+      channel: string;
+      version: string;
+      joined: readonly PresentMember[];
+      updated: readonly PresentMember[];
+      left: readonly string[];
+      count: number;
+      anonymous: number;
+    }
+  | { type: 'error'; ref?: number; channel?: string; error: ErrorBody }
+  /** After `afterMs`, open a connection to `url`. Resume there and close this one within another `deadlineMs`. */
+  | { type: 'move'; url: string; afterMs: number; deadlineMs: number }
+  /** Replaces `next` and `spreadMs` of `connected`. */
+  | { type: 'next'; next: readonly string[]; spreadMs: number }
+  | { type: 'pong' };
+
+export type ClientMessageOf<T extends ClientMessage['type']> = Extract<ClientMessage, { type: T }>;
+export type ServerMessageOf<T extends ServerMessage['type']> = Extract<ServerMessage, { type: T }>;

@@ -1,0 +1,33 @@
+/**
+ * Reads fields of messages between nodes. A peer is trusted to be honest, but it may have bugs, so types and limits are checked.
+ * Each function throws `MalformedFrame` if a field violates them.
+ */
+import { MalformedFrame } from '../../base/errors.js';
+
+export function fail(what: string): never {
+  throw new MalformedFrame(what);
+}
+
+export function uint(value: unknown): number {
+  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) fail('not an unsigned integer');
+  return value;
+}
+
+/** The sender has checked the length in bytes, so checking the UTF-16 length, which is never larger, is enough here. */
+export function text(value: unknown, bytesMax: number): string {
+  if (typeof value !== 'string' || value.length > bytesMax) fail('not a text within its limit');
+  return value;
+}
+
+export function list(value: unknown, max = Number.POSITIVE_INFINITY): readonly unknown[] {
+  if (!Array.isArray(value) || value.length > max) fail('not a list within its limit');
+  return value;
+}
+
+export function bool(value: unknown): boolean {
+  return typeof value === 'boolean' ? value : fail('not a boolean');
+}
+
+export function bytes(value: unknown): Uint8Array {
+  return value instanceof Uint8Array ? value : fail('not bytes');
+}

@@ -1,0 +1,65 @@
+/**
+ * Publishes on their way to the owners of their channels. Those for one peer in one turn are packed together
+ * (bytes.ts):
+ *
+ *   (req−previous(zigzag)  hops  ageMs  toNode  entry)*
+ */
+
+import { LIMITS } from '../../base/limits.js';
+import { ByteReader, ByteWriter } from '../bytes.js';
+import { type EntryBytes, lengthOf } from '../entry/entry-head.js';
+import type { NodeId } from '../ids.js';
+
+/** The maximum size of the fields before the entry: three numbers and the id of a node. */
+const FIELDS_BYTES_MAX = 3 * 8 + 2 + LIMITS.publisherBytesMax;
+
+export interface Forward {
+  /** The sender's number for the publish, which the answer repeats; 0 for an ephemeral message, which gets no answer. */
+  readonly req: number;
+  /** Number of nodes that have forwarded it, including the sender. */
+  readonly hops: number;
+  /** The time since the first attempt to publish it. */
+  readonly ageMs: number;
+  /** Set for an ephemeral message that goes only to the readers on that node, whichever node owns the channel. */
+  readonly toNode: NodeId | null;
+  /** The entry, whose place (entry-bytes.ts) is still empty. */
+  readonly entry: EntryBytes;
+}
+
+export class ForwardsWriter extends ByteWriter {
+  #req = 0;
+
+  override clear(): void {
+    super.clear();
+    this.#req = 0;
+  }
+
+  add({ req, hops, ageMs, toNode, entry }: Forward): void {
+    const length = lengthOf(entry);
+    this.reserve(FIELDS_BYTES_MAX + length);
+    this.zigzag(req - this.#req);
+    this.#req = req;
+    this.uint(hops);
+    this.uint(ageMs);
+    this.text(toNode ?? '');
+    this.at += entry.buffer.copy(this.buffer, this.at, entry.start, entry.start + length);
+  }
+}
+
+export class ForwardsReader extends ByteReader {
+  #req = 0;
+
+  /**
+   * Returns null at the end. The entry's content is checked later, by `readForwarded`. @throws Error if the bytes are malformed
+   */
+  next(): Forward | null {
+    if (this.atEnd) return null;
+    this.#req += this.zigzag();
+    const hops = this.uint();
+    const ageMs = this.uint();
+    const toNode = (this.text(LIMITS.publisherBytesMax) as NodeId) || null;
+    const entry = { buffer: this.buffer, start: this.skip(0) };
+    this.skip(lengthOf(entry));
+    return { req: this.#req, hops, ageMs, toNode, entry };
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * What a reader of many channels gets: entries and gaps, each at a place. Between nodes, those of one page are packed together
+ * (bytes.ts), where `reason` is 0 for an entry:
+ *
+ *   (stamp  rank  reason  (entry | channel))*
+ */
+
+import { LIMITS } from '../../base/limits.js';
+import { ByteReader, ByteWriter, malformed } from '../bytes.js';
+import { pooledCopyOf } from '../entry/entry-bytes.js';
+import { type EntryBytes, lengthAt, lengthOf } from '../entry/entry-head.js';
+import { checkDelivered } from '../entry/entry-reader.js';
+import type { GapReason } from '../messages.js';
+import type { PatternPlace } from '../position/pattern-position.js';
+import { GAP_REASONS } from './routing.js';
+
+/** The maximum size of three numbers. */
+const FIELDS_BYTES_MAX = 3 * 8;
+/** Entries are copied out of a frame in pieces of this size, so that an item which waits long does not keep all of it. */
+const COPY_BYTES = 32 * 1024;
+const NO_ENTRY: EntryBytes = { buffer: Buffer.alloc(0), start: 0 };
+
+/** Thousands of items wait at a time, so an entry stays in its bytes, which cost the garbage collector far less than its fields. */
+export interface PatternItem extends PatternPlace, EntryBytes {
+  /** '' for a gap that may concern any of the channels. */
+  readonly channel: string;
+  /** Undefined for an entry. */
+  readonly gap: GapReason | undefined;
+  /** Of the entry's bytes; 0 for a gap. */
+  readonly length: number;
+}
+
+/** The item has its own copy of the bytes, because those in the history may change. */
+export function entryItem(stamp: number, rank: number, channel: string, entry: EntryBytes): PatternItem {
+  return newItem(stamp, rank, channel, undefined, pooledCopyOf(entry));
+}
+
+export function gapItem(stamp: number, rank: number, channel: string, reason: GapReason): PatternItem {
+  return newItem(stamp, rank, channel, reason, NO_ENTRY);
+}
+
+/** The same as `comparePlaces`, which is slower because it sees objects of many classes. */
+export function compareItems(a: PatternItem, b: PatternItem): number {
+  return a.stamp - b.stamp || a.rank - b.rank;
+}
+
+/** All items are created here, so that they share one hidden class in V8. */
+function newItem(
+  stamp: number,
+  rank: number,
+  channel: string,
+  gap: GapReason | undefined,
+  { buffer, start }: EntryBytes,
+): PatternItem {
+  const length = gap === undefined ? lengthAt(buffer, start) : 0;
+  return { stamp, rank, via: undefined, channel, gap, buffer, start, length };
+}
+
+class ItemsWriter extends ByteWriter {
+  add(item: PatternItem): void {
+    const { stamp, gap, start } = item;
+    const length = gap === undefined ? item.length : 2 + LIMITS.channelBytesMax;
+    this.reserve(FIELDS_BYTES_MAX + length);
+    this.uint(stamp);
+    this.uint(item.rank);
+    this.uint(gap === undefined ? 0 : 1 + GAP_REASONS.indexOf(gap));
+    if (gap === undefined) this.at += item.buffer.copy(this.buffer, this.at, start, start + length);
+    else this.text(item.channel);
+  }
+}
+
+class ItemsReader extends ByteReader {
+  readAll(): PatternItem[] {
+    const items: PatternItem[] = [];
+    let [copy, copiedFrom] = [NO_ENTRY.buffer, 0];
+    while (!this.atEnd) {
+      const stamp = this.uint();
+      const rank = this.uint();
+      const reason = this.uint();
+      if (reason === 0) {
+        const entry = { buffer: this.buffer, start: this.skip(0) };
+        const end = this.skip(lengthOf(entry)) + lengthOf(entry);
+        if (end > copiedFrom + copy.length) {
+          copiedFrom = entry.start;
+          copy = Buffer.from(this.buffer.subarray(copiedFrom, Math.max(end, copiedFrom + COPY_BYTES)));
+        }
+        const copied = { buffer: copy, start: entry.start - copiedFrom };
+        items.push(newItem(stamp, rank, checkDelivered(entry), undefined, copied));
+      } else {
+        const gap = GAP_REASONS[reason - 1] ?? malformed('reason');
+        items.push(gapItem(stamp, rank, this.text(LIMITS.channelBytesMax), gap));
+      }
+    }
+    return items;
+  }
+}
+
+const writer = new ItemsWriter(1_024);
+
+export function packItems(items: readonly PatternItem[]): Uint8Array {
+  writer.clear();
+  for (const item of items) writer.add(item);
+  return writer.slice(0, writer.length);
+}
+
+/** @throws Error if the bytes are malformed */
+export function unpackItems(bytes: Uint8Array): readonly PatternItem[] {
+  return new ItemsReader(bytes).readAll();
+}

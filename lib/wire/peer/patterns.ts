@@ -1,0 +1,103 @@
+/**
+ * Messages between nodes about patterns and groups, with the numbers 160 to 179. A request has a number `req`, which its answer
+ * repeats. Any request may be answered with a refusal. `iteration` is the sender's table: a node with another one refuses.
+ */
+import { ERRORS, type ErrorCode } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { bool, bytes, list, text, uint } from './fields.js';
+import { codecOf, type Field, listOf, type MessageOf, nullable, record, textUpTo } from './layouts.js';
+import { type PatternItem, packItems, unpackItems } from './pattern-items.js';
+import { NOTE_NAME_BYTES_MAX, type Note } from './push.js';
+
+export const PATTERNS_FROM = 160;
+/** Nodes of this wire version or a later one know these messages. */
+export const WIRE_WITH_PATTERNS = 3;
+
+/** The channels that match one pattern or, with `isLiteral`, those with one of these names. */
+export interface ChannelChoice {
+  readonly names: readonly string[];
+  readonly isLiteral: boolean;
+}
+
+const channel = textUpTo(LIMITS.channelBytesMax);
+const word = textUpTo(64);
+const place = record({ stamp: uint, rank: uint });
+const choice = record({ names: listOf(channel, LIMITS.groupChannelsMax), isLiteral: bool });
+const ofTable = { req: uint, iteration: word };
+const ofGroup = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
+const indexes = listOf(uint, LIMITS.patternPageMax);
+
+const items: Field<readonly PatternItem[]> = { read: (value) => unpackItems(bytes(value)), write: packItems };
+
+const note: Field<Note> = {
+  read(value) {
+    const [name, stamp] = list(value, 2);
+    return [text(name, NOTE_NAME_BYTES_MAX), uint(stamp)];
+  },
+  write: (note) => note,
+};
+
+const MESSAGES = {
+  'pattern-refusal': [160, { req: uint, code: errorCode, message: textUpTo(1_000) }],
+  /**
+   * Asks for up to about `limit` more items of a stream. The first request has `opening`, whose `after` is 0 for `now`. The answer
+   * should reach the stamp `closeAt`.
+   */
+  'pattern-pull': [
+    161,
+    { ...ofTable, stream: uint, opening: nullable(record({ choice, after: uint })), closeAt: uint, limit: uint },
+  ],
+  /**
+   * The sender has now sent all its items up to the stamp `upTo`. `deletions` are sent ahead of their turn. `ghosts` are the places of
+   * entries that have arrived late, and so are items at later places. Gaps up to the stamp `gapsUpTo` may follow for entries
+   * that this page has passed. Readers before the stamp `missedUpTo` get a gap for all channels.
+   */
+  'pattern-page': [
+    162,
+    {
+      req: uint,
+      upTo: uint,
+      hasMore: bool,
+      gapsUpTo: uint,
+      missedUpTo: uint,
+      items,
+      deletions: items,
+      ghosts: listOf(place),
+    },
+  ],
+  /** The stream has a new item. */
+  'pattern-wake': [163, { stream: uint }],
+  'pattern-close': [164, { stream: uint }],
+  /** Asks for the number of messages after a place. */
+  'pattern-count': [165, { ...ofTable, choice, after: place }],
+  'pattern-number': [166, { req: uint, count: uint }],
+  /** Asks for the channels that have keys, beginning at a slot. */
+  'pattern-list': [167, { ...ofTable, choice, fromSlot: uint }],
+  /** They are all that the sender owns in the slots before `toSlot`. */
+  'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
+  /** All notes that the sender has (core/features/patterns/notes.ts). */
+  'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax) }],
+
+  /** Creates the group, which then reads what follows the place `after`. */
+  'group-put': [170, { ...ofGroup, choice, leaseMs: uint, after: place }],
+  'group-delete': [171, ofGroup],
+  /** The sender chooses the `receipt`, so that it gets the same messages if it has to ask again. */
+  'group-next': [172, { ...ofGroup, receipt: word, limit: uint, waitMs: uint }],
+  /** `done` and `failed` are indexes of the receipt's messages. If `done` is null, it means all that have not failed. */
+  'group-ack': [173, { ...ofGroup, receipt: word, done: nullable(indexes), failed: indexes }],
+  'group-status': [174, ofGroup],
+  /** The answer to all requests about a group. `open`: the messages up to the place `upTo` that are not acknowledged. */
+  'group-answer': [
+    175,
+    { req: uint, choice, leaseMs: uint, upTo: place, open: uint, leased: uint, setAside: uint, items },
+  ],
+} as const;
+
+export type PatternMessage = MessageOf<typeof MESSAGES>;
+export type PatternMessageOf<T extends PatternMessage['type']> = Extract<PatternMessage, { type: T }>;
+export const { encode: encodePattern, decode: decodePattern } = codecOf(MESSAGES);
+
+function errorCode(value: unknown): ErrorCode {
+  const code = text(value, 64);
+  return Object.hasOwn(ERRORS, code) ? (code as ErrorCode) : 'internal';
+}

@@ -1,0 +1,125 @@
+/**
+ * Messages between nodes about who reads a channel, with the numbers 100 to 119. The readers' nodes report to the owner of the channel
+ * (`readers`, `readers-changed`). The owner merges the reports and sends the result to the nodes whose clients want to see it (`roster`,
+ * `roster-changed`).
+ */
+
+import { LIMITS } from '../../base/limits.js';
+import { isData } from '../json.js';
+import { bool, fail, text, uint } from './fields.js';
+import {
+  codecOf,
+  type EncodedMessage,
+  flag,
+  listOf,
+  type MessageOf,
+  nullable,
+  optional,
+  record,
+  textUpTo,
+  type ValueOf,
+} from './layouts.js';
+
+/** Numbers from here on belong to this family. */
+export const PRESENCE_FROM = 100;
+
+/** A user who reads a channel, over one or more connections. */
+export type PresentUser = ValueOf<typeof presentUser>;
+const presentUser = record({
+  user: name,
+  /** The application's `info` about the user, as JSON; '' if there is none. */
+  info: jsonUpTo(LIMITS.userInfoBytesMax),
+  /** The `state` that the user's client has set for this channel, as JSON; '' if there is none. */
+  state: jsonUpTo(LIMITS.userStateBytesMax),
+  /** When `state` was set, in milliseconds since 1970. If several clients of a user set a state, the latest counts. */
+  stateAt: uint,
+});
+
+/** The subject of the events `occupied` and `vacated`. The subject of any other event is its user. */
+export const OCCUPANCY = '';
+
+const rosterVersion = textUpTo(32);
+/** `version`: of the roster that the sender has; '' if it has none. */
+export type WatchedChannel = ValueOf<typeof watched>;
+const watched = record({ channel, version: rosterVersion });
+/** `version`: of the report that the sender has; 0 if it has none. */
+export type TrackedChannel = ValueOf<typeof tracked>;
+const tracked = record({ channel, version: uint });
+
+const names = listOf(name);
+const users = listOf(presentUser);
+const subjects = listOf((subject) => (subject === OCCUPANCY ? OCCUPANCY : name(subject)));
+
+const MESSAGES = {
+  /** The sender has clients that want to see who is in these channels. Repeated every few seconds. */
+  watch: [100, { items: listOf(watched) }],
+  unwatch: [101, { channel }],
+  /** The owner wants to know who reads these channels through the receiver. Repeated every few seconds. */
+  track: [102, { items: listOf(tracked) }],
+  /**
+   * Everyone who reads the channel through the sender. `anonymous` counts the readers without a user. `hasMore`: the list continues
+   * in `readers-changed` messages, up to the first without it. Wire version 1 ignores that field.
+   */
+  readers: [103, { channel, version: uint, users, anonymous: uint, hasMore: flag }],
+  /** What changed since the report with the version `after`: new or changed users, and names of those who left. */
+  'readers-changed': [104, { channel, after: uint, version: uint, users, left: names, anonymous: uint, hasMore: flag }],
+  /**
+   * Who is in the channel. Until it is `settled`, some nodes have not reported, so further users may be there. `users` is null
+   * if there are too many to list. `count` is the number of all users.
+   */
+  roster: [
+    105,
+    { channel, version: rosterVersion, settled: bool, users: nullable(users), count: uint, anonymous: uint },
+  ],
+  /** What changed since the roster with the version `after`. */
+  'roster-changed': [
+    106,
+    { channel, after: rosterVersion, version: rosterVersion, users, left: names, count: uint, anonymous: uint },
+  ],
+  /** Asks once, without a `watch`, who reads the channel through the receiver. */
+  'readers-ask': [107, { req: uint, channel }],
+  /** `others` are the names of further users, and `unnamed` is how many more there are. */
+  'readers-answer': [108, { req: uint, users, others: names, unnamed: uint, anonymous: uint }],
+  /**
+   * The sender owns these channels. The receiver should know who is there, because it takes over if the sender fails.
+   * `unconfirmed`: all subjects in these channels whose latest event the app has not accepted.
+   */
+  follow: [109, { channels: listOf(channel), unconfirmed: optional(listOf(record({ channel, subjects }))) }],
+} as const;
+
+/**
+ * The sender owned the slot while it was cut off from the receiver. It has told the app that these subjects are present. This message is
+ * sent after the fields of an empty `follow`, because older releases close the link at an unknown number, but ignore further fields.
+ */
+const TOLD = {
+  told: [109, { slot: uint, channels: listOf(record({ channel, subjects, unconfirmed: subjects })) }],
+} as const;
+
+export type PresenceMessage = MessageOf<typeof MESSAGES> | MessageOf<typeof TOLD>;
+const [plain, told] = [codecOf(MESSAGES), codecOf(TOLD)];
+
+export function encodePresence(m: PresenceMessage): EncodedMessage {
+  return m.type === 'told' ? [109, [], [], ...told.encode(m).slice(1)] : plain.encode(m);
+}
+
+/** @throws MalformedFrame if the message is malformed: the link is then closed. */
+export function decodePresence(e: EncodedMessage): PresenceMessage {
+  return e[0] === 109 && e.length > 3 ? told.decode([109, ...e.slice(3)]) : plain.decode(e);
+}
+
+function name(value: unknown): string {
+  const user = text(value, LIMITS.userBytesMax);
+  return user === '' ? fail('a user without a name') : user;
+}
+
+function jsonUpTo(bytesMax: number): (value: unknown) => string {
+  return (value) => {
+    const json = text(value, bytesMax);
+    return json === '' || isData(json) ? json : fail('not JSON');
+  };
+}
+
+function channel(value: unknown): string {
+  const channel = text(value, LIMITS.channelBytesMax);
+  return channel === '' ? fail('a channel without a name') : channel;
+}

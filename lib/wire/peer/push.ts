@@ -1,0 +1,303 @@
+/**
+ * The bytes of a `push`, and of a record of the journal. They contain entries in the same form as in memory (entry-bytes.ts), and
+ * between them other kinds of parts, which begin with the same head.
+ *
+ *   run       head  slot  log 8  from  upto  count  [writer  generation]  [evicted]
+ *             The next `count` entries are all that is left of this log from number `from` to `upto`.
+ *             An entry that continues its log without a hole needs no run. In the journal, a run from 1 to 0 begins a log.
+ *             `evicted` takes the rest of the part, which readers of wire version 1 ignore.
+ *   kept      an entry that retention has removed from its log, and that is still the value of its key; or, since wire
+ *             version 3, the deletion of a message
+ *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*  removedStamp  clearedStamp
+ *             Facts about entries that retention has removed: the channel's last such entry in each log, and for each producer
+ *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
+ *             and format 4 the last two numbers are missing, and ignored.
+ *
+ * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
+ *
+ *   survivors head  (name  stamp)*
+ *   census    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
+ *             What the sender has had of a slot, after any number of `survivors` with what it still has (core/log/storage/keys/slot-summary.ts).
+ *   ids       head  slot  stamp  hash*
+ *             Ids of messages that retention has just removed. `stamp` was the slot's highest at that time.
+ *   notes     head  (name  stamp)*
+ *             Only in journals and backups: what readers of patterns may have missed (core/features/patterns/notes.ts).
+ *
+ * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
+ */
+
+import { LIMITS } from '../../base/limits.js';
+import { ByteReader, ByteWriter, malformed } from '../bytes.js';
+import { BACK_AT } from '../entry/entry-bytes.js';
+import { PART, partAt } from '../entry/entry-head.js';
+import type { Generation, LogId, NodeId, Slot } from '../ids.js';
+
+const HAS_WRITER = 4;
+const HEAD_BYTES = 4;
+/** The flags that distinguish the parts of the kind `removed`. */
+const FACTS = { removed: 0, survivors: 4, census: 8, ids: 12, notes: 16 } as const;
+const FACTS_MASK = 28;
+export const NOTE_NAME_BYTES_MAX = 96;
+/** Room for a number. */
+const NUMBER_BYTES_MAX = 8;
+/** This keeps a part below its maximum size of 1 MiB. */
+export const SURVIVORS_PER_PART = 50_000;
+/** Room for the numbers and the log of a run, and the id of its writer. */
+const RUN_BYTES_MAX = 128;
+/** Room for the names and numbers of a channel, or of one producer. */
+const NAMES_BYTES_MAX = 1_024;
+/** A log and the number of its last entry. */
+const LOG_BYTES_MAX = 20;
+const NOTHING = new Uint8Array(0);
+
+export interface Run {
+  readonly slot: Slot;
+  readonly log: LogId;
+  readonly from: number;
+  readonly upto: number;
+  readonly count: number;
+  /** The node that writes the log. It is sent once on each link, and null after that. */
+  readonly writer: { readonly node: NodeId; readonly generation: Generation } | null;
+  /** Which channels of the slot have lost messages on a full node: see core/runtime/memory/evicted-names.ts. */
+  readonly evicted?: Uint8Array | undefined;
+}
+
+/** Retention has removed this publisher's messages up to this number, and all of the channel up to this stamp. */
+export interface RemovedUpTo {
+  readonly user: string;
+  readonly publisher: string;
+  readonly seq: number;
+  readonly stamp: number;
+}
+
+export interface Removed {
+  readonly slot: Slot;
+  readonly channel: string;
+  readonly logs: readonly (readonly [LogId, number])[];
+  readonly producers: readonly RemovedUpTo[];
+  /** All entries of the channel up to this stamp are removed. */
+  readonly removedStamp: number;
+  /** The stamp of the newest removed entry that deleted the whole history; 0 if there is none. */
+  readonly clearedStamp: number;
+}
+
+/** The hash of a channel's name and the stamp of its oldest entry; or the hash of a key that has a kept entry, and 0. */
+export type Survivor = readonly [name: number, stamp: number];
+
+export type Note = readonly [name: string, stamp: number];
+
+export interface SeenLog {
+  readonly id: LogId;
+  /** The sender has received all entries up to this number. */
+  readonly end: number;
+  /** Deletions among the entries up to this number may have left no trace on the sender. */
+  readonly purgedUpTo: number;
+  /** If the sender has forgotten the log itself: a stamp that none of its entries exceeds. Otherwise 0. */
+  readonly forgottenStamp: number;
+}
+
+export interface CensusPart {
+  readonly slot: Slot;
+  /** All kept entries of the slot were sent before this part. */
+  readonly followsAllValues: boolean;
+  /** Of the logs that are not listed, the sender has received all entries up to this stamp. */
+  readonly unlistedUpTo: number;
+  readonly logs: readonly SeenLog[];
+}
+
+/** A part that describes what was removed. */
+export type Facts =
+  | ({ readonly type: 'removed' } & Removed)
+  | { readonly type: 'survivors'; readonly survivors: readonly Survivor[] }
+  | ({ readonly type: 'census' } & CensusPart)
+  | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] }
+  | { readonly type: 'notes'; readonly notes: readonly Note[] };
+
+/** Writes the parts that are not entries; each call returns where its part starts, and `length` is where it ends. */
+export class PartWriter extends ByteWriter {
+  constructor() {
+    super(1_024);
+  }
+
+  /** The buffer with the part that was written last. */
+  get bytes(): Buffer {
+    return this.buffer;
+  }
+
+  run({ slot, log, from, upto, count, writer, evicted = NOTHING }: Run): number {
+    const start = this.#open(RUN_BYTES_MAX + evicted.length);
+    this.uint(slot);
+    this.logId(log);
+    this.uint(from);
+    this.uint(upto);
+    this.uint(count);
+    if (writer !== null) {
+      this.text(writer.node);
+      this.uint(writer.generation);
+    }
+    this.buffer.set(evicted, this.at);
+    this.at += evicted.length;
+    return this.#close(start, PART.run | (writer === null ? 0 : HAS_WRITER));
+  }
+
+  removed({ slot, channel, logs, producers, removedStamp, clearedStamp }: Removed): number {
+    const start = this.#open(NAMES_BYTES_MAX + logs.length * LOG_BYTES_MAX);
+    this.uint(slot);
+    this.text(channel);
+    this.uint(logs.length);
+    for (const [log, s] of logs) {
+      this.logId(log);
+      this.uint(s);
+    }
+    this.uint(producers.length);
+    for (const { user, publisher, seq, stamp } of producers) {
+      this.reserve(NAMES_BYTES_MAX);
+      this.text(user);
+      this.text(publisher);
+      this.uint(seq);
+      this.uint(stamp);
+    }
+    this.#numbers([removedStamp, clearedStamp]);
+    return this.#close(start, PART.removed);
+  }
+
+  survivors(survivors: readonly Survivor[]): number {
+    const start = this.#open(0);
+    for (const survivor of survivors) this.#numbers(survivor);
+    return this.#close(start, PART.removed | FACTS.survivors);
+  }
+
+  census({ slot, followsAllValues, unlistedUpTo, logs }: CensusPart): number {
+    const start = this.#open(0);
+    this.#numbers([slot, Number(followsAllValues), unlistedUpTo]);
+    for (const { id, end, purgedUpTo, forgottenStamp } of logs) {
+      this.reserve(LOG_BYTES_MAX);
+      this.logId(id);
+      this.#numbers([end, purgedUpTo, forgottenStamp]);
+    }
+    return this.#close(start, PART.removed | FACTS.census);
+  }
+
+  ids(slot: Slot, stamp: number, hashes: readonly number[]): number {
+    const start = this.#open(0);
+    this.#numbers([slot, stamp, ...hashes]);
+    return this.#close(start, PART.removed | FACTS.ids);
+  }
+
+  notes(notes: Iterable<Note>): number {
+    const start = this.#open(0);
+    for (const [name, stamp] of notes) {
+      this.reserve(NAMES_BYTES_MAX);
+      this.text(name);
+      this.uint(stamp);
+    }
+    return this.#close(start, PART.removed | FACTS.notes);
+  }
+
+  #numbers(numbers: readonly number[]): void {
+    this.reserve(numbers.length * NUMBER_BYTES_MAX);
+    for (const number of numbers) this.uint(number);
+  }
+
+  /** Leaves room for the head, which `#close` writes. */
+  #open(bytes: number): number {
+    this.reserve(HEAD_BYTES + bytes);
+    const start = this.at;
+    this.at += HEAD_BYTES;
+    return start;
+  }
+
+  #close(start: number, flags: number): number {
+    // the head has the length in its upper 20 bits, and the flags in the lower 12
+    this.buffer.writeUInt32LE((this.at - start) * 4096 + flags, start);
+    return start;
+  }
+}
+
+/** Reads a part that is not an entry. Every call throws an Error if the bytes are malformed. */
+class PartReader extends ByteReader {
+  run(hasWriter: boolean): Run {
+    const slot = this.#slot();
+    const log = this.logId();
+    const [from, upto, count] = [this.uint(), this.uint(), this.uint()];
+    if (from < 1 || upto < from - 1 || count > upto - from + 1) malformed('range');
+    const writer = hasWriter ? { node: this.text(64) as NodeId, generation: this.uint() } : null;
+    const run = { slot, log, from, upto, count, writer };
+    return this.atEnd ? run : { ...run, evicted: this.remainder() };
+  }
+
+  removed(): Removed {
+    const slot = this.#slot();
+    const channel = this.text(LIMITS.channelBytesMax);
+    if (channel === '') malformed('channel');
+    const logs: [LogId, number][] = [];
+    for (let i = this.uint(); i > 0; i--) logs.push([this.logId(), this.uint()]);
+    const producers: RemovedUpTo[] = [];
+    for (let i = this.uint(); i > 0; i--) {
+      const [user, publisher] = [this.text(LIMITS.userBytesMax), this.text(LIMITS.publisherBytesMax)];
+      producers.push({ user, publisher, seq: this.uint(), stamp: this.uint() });
+    }
+    const [removedStamp, clearedStamp] = this.atEnd ? [0, 0] : [this.uint(), this.uint()];
+    return { slot, channel, logs, producers, removedStamp, clearedStamp };
+  }
+
+  facts(flags: number): Facts {
+    if (flags === FACTS.removed) return { type: 'removed', ...this.removed() };
+    if (flags === FACTS.survivors)
+      return { type: 'survivors', survivors: this.#rest(() => [this.uint(), this.uint()]) };
+    if (flags === FACTS.notes)
+      return { type: 'notes', notes: this.#rest(() => [this.text(NOTE_NAME_BYTES_MAX), this.uint()]) };
+    const slot = this.#slot();
+    if (flags === FACTS.ids)
+      return { type: 'ids', slot, stamp: this.uint(), hashes: this.#rest(() => this.uint() || malformed('hash')) };
+    const [followsAllValues, unlistedUpTo] = [this.uint() > 0, this.uint()];
+    const logs = this.#rest(() => ({
+      id: this.logId(),
+      end: this.uint(),
+      purgedUpTo: this.uint(),
+      forgottenStamp: this.uint(),
+    }));
+    return { type: 'census', slot, followsAllValues, unlistedUpTo, logs };
+  }
+
+  /** The items that fill the rest of the part. */
+  #rest<T>(read: () => T): T[] {
+    const items: T[] = [];
+    while (!this.atEnd) items.push(read());
+    return items;
+  }
+
+  #slot(): Slot {
+    const slot = this.uint();
+    // the option `slots` is at most 65,536
+    if (slot > 65_535) malformed('slot');
+    return slot;
+  }
+}
+
+/** The slot that a part belongs to. Survivors belong to that of the `next` part, and notes to `all`. Malformed bytes give some number. */
+export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' {
+  const part = partAt(bytes, start);
+  if (part === PART.entry || part === PART.kept) {
+    let at = start + BACK_AT;
+    while (bytes[at++]! >= 0x80);
+    return bytes[at]! | (bytes[at + 1]! << 8);
+  }
+  const facts = part === PART.removed ? bytes[start]! & FACTS_MASK : FACTS.removed;
+  if (facts === FACTS.survivors) return 'next';
+  if (facts === FACTS.notes) return 'all';
+  let slot = 0;
+  for (let at = start + HEAD_BYTES, shift = 0; shift <= 14; at++, shift += 7) {
+    slot |= (bytes[at]! & 0x7f) << shift;
+    if (!(bytes[at]! >= 0x80)) break;
+  }
+  return slot;
+}
+
+export function readRun(bytes: Buffer, start: number, length: number): Run {
+  return new PartReader(bytes.subarray(start + HEAD_BYTES, start + length)).run((bytes[start]! & HAS_WRITER) !== 0);
+}
+
+export function readFacts(bytes: Buffer, start: number, length: number): Facts {
+  return new PartReader(bytes.subarray(start + HEAD_BYTES, start + length)).facts(bytes[start]! & FACTS_MASK);
+}

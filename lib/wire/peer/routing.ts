@@ -1,0 +1,143 @@
+/**
+ * Messages between nodes that forward publishes, stream entries to readers, and spread load, with the numbers 40 to 79. Those that
+ * are missing below were used by older releases.
+ */
+
+import { LIMITS } from '../../base/limits.js';
+import { bufferOver, isPosition } from '../bytes.js';
+import type { Entry } from '../entry/entry.js';
+import { viewOf } from '../entry/entry-head.js';
+import { readDelivered } from '../entry/entry-reader.js';
+import type { GapReason } from '../messages.js';
+import { parseState } from '../position/after.js';
+import { bool, bytes, fail, list, text, uint } from './fields.js';
+import {
+  codecOf,
+  type EncodedMessage,
+  type Field,
+  flag,
+  listOf,
+  type MessageOf,
+  nullable,
+  optional,
+  record,
+  textUpTo,
+} from './layouts.js';
+import { type LoadReport, packReport, unpackReport } from './load-report.js';
+
+export type { EncodedMessage };
+
+/** Numbers from here on belong to this family. */
+export const ROUTING_FROM = 40;
+
+export const GAP_REASONS: readonly GapReason[] = ['size', 'age', 'overflow', 'unknown', 'lost', 'reset'];
+
+const channel = textUpTo(LIMITS.channelBytesMax);
+/** The node that asks for a stream chooses a new `streamId` each time. */
+const stream = { channel, streamId: uint };
+
+/** Each entry is its bytes and then `others`, which belongs to the position of the reader that gets it. */
+const entries: Field<readonly Entry[]> = {
+  read(value, earlier) {
+    const packed = list(value);
+    const entries: Entry[] = [];
+    for (let i = 0; i < packed.length; i += 2)
+      entries.push(readDelivered(bufferOver(bytes(packed[i])), earlier!['channel'] as string, position(packed[i + 1])));
+    return entries;
+  },
+  write(entries) {
+    const packed: unknown[] = [];
+    for (const entry of entries) packed.push(viewOf(entry), entry.others);
+    return packed;
+  },
+};
+
+/** Null from an older node, which only reports its connections. */
+const report: Field<LoadReport | null> = {
+  isRest: true,
+  read: (rest) => (list(rest).length === 0 ? null : unpackReport(list(rest))),
+  write: (report) => (report === null ? [] : packReport(report)),
+};
+
+/**
+ * The last `sentAt` that the sender got from the receiver, and how long ago, to compute the round-trip time. `beganAt` is the time at
+ * which the cluster began with an empty history, as far as the sender knows; older releases send none, which counts as 0.
+ */
+const echo: Field<{ sentAt: number; heldMs: number; beganAt: number } | null> = {
+  isRest: true,
+  read(rest) {
+    const [sentAt, heldMs, beganAt = 0] = list(rest);
+    return sentAt === undefined ? null : { sentAt: uint(sentAt), heldMs: uint(heldMs), beganAt: uint(beganAt) };
+  },
+  write: (echo) => (echo === null ? [] : [echo.sentAt, echo.heldMs, echo.beganAt]),
+};
+
+const MESSAGES = {
+  /** Publishes on their way to the owners of their channels, see forwards.ts. */
+  forwards: [57, { bytes: buffer }],
+  /** The answers to forwarded publishes, see answers.ts. */
+  answers: [56, { bytes: buffer }],
+  /** The sender has readers of the channel and asks for its entries after a position or `now`. */
+  interest: [43, { ...stream, after: position }],
+  'interest-drop': [44, stream],
+  /** Renews the leases of all interests together. The owner answers `feed-end` for those it does not know. */
+  'interest-renew': [45, { items: listOf(record(stream)) }],
+  /**
+   * The answer to `interest`, before the entries. `recovered`: no entries after the requested position are missing. `hasEnded`:
+   * nothing follows `position`, because the channel has ended.
+   */
+  'feed-start': [46, { ...stream, position, recovered: bool, hasEnded: flag }],
+  /** `at`: the number of entries sent before under this `streamId`. A receiver that has fewer has missed some. */
+  'feed-entries': [58, { ...stream, at: uint, entries }],
+  'feed-gap': [48, { ...stream, reason, position }],
+  /** Readers now have everything up to this position, although no message was sent, for example because it was a duplicate. */
+  'feed-position': [49, { ...stream, position }],
+  /** The sender does not own the channel, or cannot read it yet, so ask again. */
+  'feed-end': [50, stream],
+  /** `after` as in after.ts; '' for the latest messages. For the rest see `ReadRequest` in core/delivery/history. */
+  read: [51, { req: uint, channel, after: place, limit: uint, waitedMs: optional(uint), isEdited: flag }],
+  /** `owner` false: the sender does not own the channel, or cannot read it yet, so ask again. Otherwise see `ReadResult` in core/delivery/history. */
+  'read-answer': [
+    59,
+    {
+      req: uint,
+      channel,
+      owner: bool,
+      gap: nullable(record({ reason, position })),
+      entries,
+      position,
+      complete: bool,
+      isSearching: bool,
+    },
+  ],
+  /** The sender wants to move `waiting` sessions to the receiver, which limits the rate with `move-grant`. */
+  'move-ask': [60, { waiting: uint }],
+  /** `count` sessions may move to the sender, spread evenly over the next `spreadMs`. */
+  'move-grant': [61, { count: uint, spreadMs: uint }],
+  /** Sent every few seconds. */
+  load: [62, { connections: uint, report }],
+  /** `sentAt`: the sender's monotonic clock. `time`: the cluster's time as the sender knows it (core/cluster/clock.ts), in ms since 1970. */
+  time: [63, { sentAt: uint, time: uint, echo }],
+} as const;
+
+export type RoutingMessage = MessageOf<typeof MESSAGES>;
+export const { encode: encodeRouting, decode: decodeRouting } = codecOf(MESSAGES);
+
+/** Checks only characters, so `now` and an entry's `others` are valid. */
+function position(value: unknown): string {
+  const position = text(value, LIMITS.positionBytesMax);
+  return position === '' || isPosition(position) ? position : fail('not a position');
+}
+
+/** A position, or a page of a channel's state. */
+function place(value: unknown): string {
+  return typeof value === 'string' && parseState(value) !== null ? value : position(value);
+}
+
+function buffer(value: unknown): Uint8Array {
+  return bufferOver(bytes(value));
+}
+
+function reason(value: unknown): GapReason {
+  return GAP_REASONS.find((known) => known === value) ?? fail(`${String(value)} is not known`);
+}

@@ -1,0 +1,55 @@
+/**
+ * Where a reader starts, as text: `now`, after all existing messages; `start`, at the oldest message kept; `last-50`, at the
+ * newest fifty; or a position, after which it continues. For history there is also `before-<position>`, to read backwards,
+ * and `state` or `state-<version>`, to read the values of the channel's keys, or those after this version.
+ */
+import { HalodError } from '../../base/errors.js';
+import type { HistoryOptions } from '../queries.js';
+import { type Position, parsePosition } from './position.js';
+
+export type StartWord = 'now' | 'start' | `last-${number}`;
+
+const LAST = /^last-([1-9]\d{0,6})$/;
+const BEFORE = 'before-';
+const STATE = /^state(?:-([\x21-\x7e]{19}))?$/;
+
+/** True for `now`, `start` and `last-50`, whose meaning changes with time, and false for a position. */
+export function isStartWord(after: string): after is StartWord {
+  return after === 'now' || after === 'start' || LAST.test(after);
+}
+
+/** @throws HalodError `bad-position` */
+export function parseAfter(after: string): StartWord | Position {
+  return isStartWord(after) ? after : parsePosition(after);
+}
+
+/** The number in `last-50`; 0 if `after` has another form. */
+export function countOfLast(after: string): number {
+  return Number(LAST.exec(after)?.[1] ?? 0);
+}
+
+/** `last-50` for 50, and `now` for 0. @throws HalodError `bad-request` */
+export function startWithLast(count: unknown): StartWord {
+  if (count === 0) return 'now';
+  const start = `last-${count as number}` as const;
+  if (typeof count === 'number' && LAST.test(start)) return start;
+  throw new HalodError('bad-request', 'last must be a whole number below ten million');
+}
+
+/** The `after` or `before` of a history request as one text; '' for the latest messages. @throws HalodError `bad-request` */
+export function historyPlace({ after, before }: Pick<HistoryOptions, 'after' | 'before'>): string {
+  if (before === undefined) return after ?? '';
+  if (after === undefined) return BEFORE + before;
+  throw new HalodError('bad-request', 'history is read after a position or before one, not both');
+}
+
+/** The position in a `before-<position>` from `historyPlace`; null if `place` is something else. */
+export function parseBefore(place: string): string | null {
+  return place.startsWith(BEFORE) ? place.slice(BEFORE.length) : null;
+}
+
+/** The version in a `state-<version>`; '' for `state`, and null if `place` is something else. */
+export function parseState(place: string): string | null {
+  const match = STATE.exec(place);
+  return match && (match[1] ?? '');
+}

@@ -1,0 +1,44 @@
+/**
+ * The position of a reader of many channels. It reads the entries of all channels in the order of their stamps, so one place in that
+ * order says what it has (docs/design/patterns.md). As text it is `m~<stamp>.<rank>` in base 36, or `m~<stamp>` after all of a stamp.
+ */
+import { HalodError } from '../../base/errors.js';
+
+export interface PatternPlace {
+  readonly stamp: number;
+  /** Orders the entries that have the same stamp. It is usually their slot. */
+  readonly rank: number;
+  /** The reader has passed missing entries whose gap is still to come in the stream with this name. It follows the place after a `~`. */
+  readonly via?: string | undefined;
+}
+
+export const RANK_MAX = 0xf_ffff;
+
+const POSITION = /^m~([0-9a-z]{1,11})(?:\.([0-9a-z]{1,4}))?(?:~([\w-]{1,32}))?$/;
+
+/** The place after all entries with this stamp. */
+export function placeAfter(stamp: number): PatternPlace {
+  return { stamp, rank: RANK_MAX };
+}
+
+export function comparePlaces(a: PatternPlace, b: PatternPlace): number {
+  return a.stamp - b.stamp || a.rank - b.rank;
+}
+
+export function formatPlace({ stamp, rank, via }: PatternPlace): string {
+  const place = rank === RANK_MAX ? stamp.toString(36) : `${stamp.toString(36)}.${rank.toString(36)}`;
+  return via === undefined ? `m~${place}` : `m~${place}~${via}`;
+}
+
+/** @throws HalodError `bad-position` */
+export function parsePlace(position: string): PatternPlace {
+  const [, stamp = '', rank, via] = POSITION.exec(position) ?? [];
+  const place = { stamp: Number.parseInt(stamp, 36), rank: rank === undefined ? RANK_MAX : Number.parseInt(rank, 36) };
+  if (Number.isSafeInteger(place.stamp) && place.stamp > 0 && place.rank <= RANK_MAX) return { ...place, via };
+  if (/\s/.test(position)) throw new HalodError('bad-position', 'the position has a space or a newline');
+  if (/^m~/.test(position)) throw new HalodError('bad-position', 'the position was not written by halod');
+  throw new HalodError(
+    'bad-position',
+    'a pattern is read from `now`, `start` or a position of a pattern, which begins with m~',
+  );
+}

@@ -1,0 +1,92 @@
+/** Nodes agree on the time although their wall clocks are wrong. */
+import test from 'ava';
+import { ClusterClock } from '../../../lib/core/cluster/clock.js';
+import type { NodeId } from '../../../lib/wire/ids.js';
+
+const HOUR = 3_600_000;
+const EPOCH = 1_700_000_000_000;
+
+/** The cluster clocks of several nodes, which exchange their times with a delay. */
+class Clocks {
+  now = 0;
+  /** How far each node's own wall clock is ahead of the right time, in ms. */
+  readonly wallAheadMs: number[];
+  readonly ofNode: ClusterClock[];
+
+  constructor(wallAheadMs: readonly number[]) {
+    this.wallAheadMs = [...wallAheadMs];
+    this.ofNode = wallAheadMs.map((_, i) => new ClusterClock(() => EPOCH + this.now + this.wallAheadMs[i]!));
+  }
+
+  /** Each node exchanges its time with all others, one message after the other. */
+  exchangeTimes(delayMs = 1): void {
+    const messages: (() => void)[] = [];
+    const send = (from: number, to: number): void => {
+      const message = this.ofNode[from]!.messageFor(`n${to}` as NodeId, this.now);
+      messages.push(() => {
+        const needsAnswer = this.ofNode[to]!.onMessage(`n${from}` as NodeId, message, this.now);
+        if (needsAnswer) send(to, from);
+      });
+    };
+    this.ofNode.forEach((_, from) => {
+      this.ofNode.forEach((_clock, to) => {
+        if (from !== to) send(from, to);
+      });
+    });
+    for (let message = messages.shift(); message !== undefined; message = messages.shift()) {
+      this.now += delayMs;
+      message();
+    }
+  }
+
+  /** How far each node's cluster time is ahead of the right time. */
+  get clusterAheadSeconds(): number[] {
+    // + 0, because `deepEqual` distinguishes −0 from 0
+    return this.ofNode.map((clock) => Math.round((clock.at(this.now) - EPOCH - this.now) / 1_000) + 0);
+  }
+}
+
+test('of three nodes, one whose clock is wrong adopts the time of the two others', (t) => {
+  const clocks = new Clocks([0, 2 * HOUR, 0]);
+  t.deepEqual(clocks.clusterAheadSeconds, [0, 7_200, 0]);
+  clocks.exchangeTimes();
+  t.deepEqual(clocks.clusterAheadSeconds, [0, 0, 0]);
+});
+
+test('of two nodes, the one that is ahead adopts the time of the other, so that no message expires too early', (t) => {
+  const clocks = new Clocks([2 * HOUR, 0]);
+  clocks.exchangeTimes();
+  t.deepEqual(clocks.clusterAheadSeconds, [0, 0]);
+});
+
+test('the cluster time does not jump when the wall clock is set while the node runs', (t) => {
+  const clocks = new Clocks([0]);
+  t.deepEqual(clocks.clusterAheadSeconds, [0]);
+  clocks.wallAheadMs[0] = -2 * HOUR;
+  clocks.ofNode[0]!.tick(clocks.now);
+  t.deepEqual(clocks.clusterAheadSeconds, [0]);
+});
+
+test('the cluster time follows a wall clock that is corrected in small steps', (t) => {
+  const clocks = new Clocks([0]);
+  t.deepEqual(clocks.clusterAheadSeconds, [0]);
+  for (let i = 1; i <= 100; i++) {
+    clocks.wallAheadMs[0] = i * 50;
+    clocks.ofNode[0]!.tick(clocks.now);
+  }
+  t.deepEqual(clocks.clusterAheadSeconds, [5]);
+});
+
+test('the time that a peer reports over a slow link is ignored', (t) => {
+  const clocks = new Clocks([2 * HOUR, 0]);
+  clocks.exchangeTimes(2_000);
+  t.deepEqual(clocks.clusterAheadSeconds, [7_200, 0]);
+  t.false(clocks.ofNode[0]!.wasCompared);
+});
+
+test('a node knows what the clock of a peer shows, also if the difference is too small to be corrected', (t) => {
+  const clocks = new Clocks([0, 400]);
+  clocks.exchangeTimes();
+  const [own, other] = clocks.ofNode;
+  t.true(Math.abs(own!.atPeer('n1' as NodeId, clocks.now) - other!.at(clocks.now)) < 5);
+});

@@ -1,0 +1,76 @@
+/** A cluster under virtual time, with calls about patterns and groups that wait for their answers. */
+
+import { HalodError } from '../../../../lib/base/errors.js';
+import type { Core } from '../../../../lib/core/core.js';
+import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
+import { entryOf } from '../../../../lib/core/features/patterns/items.js';
+import type { PatternPage } from '../../../../lib/core/features/patterns/reads.js';
+import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
+import type { ResultCallback } from '../../../../lib/core/runtime/result.js';
+import type { PatternItem } from '../../../../lib/wire/peer/pattern-items.js';
+import type { TestNode } from '../../cluster.js';
+import { KeyedCluster } from '../../log/keyed-cluster.js';
+
+type Many = Parameters<Parameters<Core['many']>[0]>[0];
+
+export const matching = (pattern: string) => ({ names: [pattern], isLiteral: false });
+
+/** The data of each message, and `gap in <channel>` for each gap. */
+export const shown = (items: readonly PatternItem[]): unknown[] =>
+  items.map((item) => (item.gap ? `gap in ${item.channel}` : JSON.parse(entryOf(item)!.data as string)));
+
+export class PatternCluster extends KeyedCluster {
+  constructor(count: number, channels: Partial<ChannelsOptions> = {}) {
+    super(count, {
+      history: { messages: 1_000, bytes: 1_000_000, ageMs: 3_600_000 },
+      formerHolderMs: 300_000,
+      ...channels,
+    });
+  }
+
+  /** @throws HalodError if that is the answer */
+  call<T>(start: (many: Many, answer: ResultCallback<T>) => unknown, node = this.live[0]!): T {
+    const results: Parameters<ResultCallback<T>>[0][] = [];
+    node.core.many((many) => start(many, (result) => void results.push(result)), this.now);
+    this.runUntil(() => results.length > 0, 90_000);
+    const [result] = results;
+    if (!result!.ok) throw new HalodError(result!.error.code, result!.error.message);
+    return result!.value;
+  }
+
+  read(pattern: string, after: string, node?: TestNode, limit = 1_000, waitMs = 0): PatternPage {
+    return this.call(
+      ({ reads }, answer) => reads.read({ choice: matching(pattern), after, limit, waitMs }, answer),
+      node,
+    );
+  }
+
+  /** Reads pages until one is empty. */
+  readAll(pattern: string, after: string, node?: TestNode, limit?: number): PatternPage {
+    const items: PatternItem[] = [];
+    for (let position = after; ; ) {
+      const page = this.read(pattern, position, node, limit);
+      if (page.items.length === 0) return { ...page, items };
+      items.push(...page.items);
+      position = page.position;
+    }
+  }
+
+  putGroup(pattern: string, leaseMs = 30_000, node?: TestNode): void {
+    this.call(({ groupCalls }, answer) => groupCalls.put('work', { choice: matching(pattern), leaseMs }, answer), node);
+  }
+
+  next(limit = 100, waitMs = 0, node?: TestNode): WorkBatch {
+    return this.call(({ groupCalls }, answer) => groupCalls.next('work', limit, waitMs, answer), node);
+  }
+
+  ack({ receipt }: WorkBatch, which: { done?: number[]; failed?: number[] } = {}, node?: TestNode): void {
+    this.call(({ groupCalls }, answer) => groupCalls.acknowledge('work', { receipt, ...which }, answer), node);
+  }
+
+  status() {
+    return this.call<{ lag: number; leased: number; setAside: number }>(({ groupCalls }, answer) =>
+      groupCalls.status('work', answer),
+    );
+  }
+}

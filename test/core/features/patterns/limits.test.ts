@@ -1,0 +1,27 @@
+/** Beyond the numbers of patterns and groups that a cluster takes, it refuses more, and serves those that it has. */
+import test from 'ava';
+import { LIMITS } from '../../../../lib/base/limits.js';
+import { matching, PatternCluster, shown } from './cluster.js';
+
+// low limits keep the tests quick
+Object.assign(LIMITS, { groupsMax: 2, patternStreamsMax: 3 });
+
+test('one group too many is refused, until another is deleted', (t) => {
+  const cluster = new PatternCluster(3);
+  const settings = { choice: matching('order:*'), leaseMs: 0 };
+  const put = (name: string) => cluster.call<void>(({ groupCalls }, answer) => groupCalls.put(name, settings, answer));
+  for (const name of ['a', 'b', 'a']) put(name);
+  t.throws(() => put('c'), { code: 'bad-request', message: /at most 2 groups/ });
+  cluster.call<void>(({ groupCalls }, answer) => groupCalls.delete('b', answer));
+  t.notThrows(() => put('c'));
+});
+
+test('one pattern too many is refused, until others are no longer read', (t) => {
+  const cluster = new PatternCluster(3);
+  const [first] = ['a:*', 'b:*', 'c:*'].map((pattern) => cluster.read(pattern, 'now').position);
+  t.throws(() => cluster.read('d:*', 'now'), { code: 'too-many' });
+  cluster.send('kept', { channel: 'a:1' });
+  t.deepEqual(shown(cluster.read('a:*', first!).items), ['kept']);
+  cluster.run(30_000);
+  t.notThrows(() => cluster.read('d:*', 'now'));
+});

@@ -1,0 +1,187 @@
+/** Bound keys follow their users, keys expire, and the operator hears of it before keys are refused. */
+import test from 'ava';
+import type { TestNode } from '../cluster.js';
+import { codeOf, KeyedCluster } from './keyed-cluster.js';
+
+const BOUND = { while: 'connected', user: 'ann' };
+
+function join(cluster: KeyedCluster, node: TestNode) {
+  const { session } = cluster.connect(node, 'ann', { relay: true });
+  session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  cluster.run(100);
+  return session;
+}
+
+/** Ann holds two keys, at a node that does not own the channel. */
+function holding(nodes: number) {
+  const cluster = new KeyedCluster(nodes);
+  const owner = cluster.ownerOf('room');
+  const [home, neighbour] = cluster.live.filter((node) => node !== owner) as [TestNode, TestNode];
+  const session = join(cluster, home);
+  for (const key of ['a', 'b']) cluster.set(key, 'ann', { ...BOUND, explicitId: key });
+  cluster.run(5_000);
+  return { cluster, owner, home, neighbour, session };
+}
+
+for (const [fault, nodes] of [
+  ['a cut of its node', 3],
+  ['a split', 5],
+] as const) {
+  test(`a bound key goes during ${fault} and returns after it, unless it was replaced`, (t) => {
+    const { cluster, owner, home, neighbour } = holding(nodes);
+    cluster.isolate(home, ...(nodes > 3 ? [neighbour] : []));
+    cluster.run(20_000);
+    t.deepEqual(cluster.state(owner), {});
+    t.is(codeOf(cluster.set('b', 'bob', { ifAbsent: true }, owner)), 'ok');
+    cluster.rejoin();
+    cluster.run(8_000);
+    t.deepEqual(cluster.state(), { a: 'ann', b: 'bob' });
+    cluster.send('a', { kind: 'deletion' });
+    cluster.run(100);
+    t.deepEqual(cluster.state(), { b: 'bob' }, 'it is still deleted by the id of its first message');
+    for (const node of cluster.live) t.false(Buffer.concat(cluster.backupOf(node)).includes('a"ann"'));
+  });
+}
+
+test('the side of a split that misses a user does not remove the value that has replaced her key', (t) => {
+  const { cluster, owner, home, neighbour } = holding(5);
+  const side = cluster.live.filter((node) => ![owner, home, neighbour].includes(node));
+  cluster.isolate(...side);
+  cluster.set('a', 'for good', {}, owner);
+  cluster.run(20_000);
+  cluster.rejoin();
+  cluster.run(8_000);
+  t.deepEqual(cluster.state(), { a: 'for good', b: 'ann' });
+});
+
+test('a user who has left does not get her keys back, even while a node is down', (t) => {
+  const { cluster, home, neighbour, session } = holding(3);
+  cluster.kill(neighbour);
+  cluster.run(5_000);
+  session.onClosed(cluster.now);
+  cluster.run(5_000);
+  join(cluster, home);
+  cluster.run(5_000);
+  t.deepEqual(cluster.state(), {});
+});
+
+test('a bound key goes in a channel that has ended, which stays ended', (t) => {
+  const { cluster, session } = holding(3);
+  cluster.send('last', { kind: 'end' });
+  session.onClosed(cluster.now);
+  cluster.run(4_000);
+  t.deepEqual(cluster.state(), {});
+  t.is(codeOf(cluster.send('more')), 'ended');
+});
+
+test('a key expires `keyAge` after it was last set, also under a new owner, and its readers see it go', (t) => {
+  const cluster = new KeyedCluster(3, { keyLimits: [{ pattern: '*', keys: 100, keyAge: 20_000 }] });
+  const owner = cluster.ownerOf('room');
+  const { sink, session } = cluster.connect(cluster.live.find((node) => node !== owner)!, '', { relay: true });
+  session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  for (const key of ['once', 'twice']) cluster.set(key, 1);
+  cluster.run(10_000);
+  cluster.set('twice', 2);
+  cluster.kill(owner);
+  cluster.run(9_000);
+  t.deepEqual(cluster.state(), { once: 1, twice: 2 });
+  cluster.run(3_000);
+  t.deepEqual(cluster.state(), { twice: 2 });
+  cluster.run(10_000);
+  t.deepEqual(cluster.state(), {});
+  t.deepEqual(
+    sink.entries.slice(-2).map(({ data }) => data),
+    [null, null],
+  );
+});
+
+test('a value that arrives when it has already expired, as from a node that was away, goes at once', (t) => {
+  const cluster = new KeyedCluster(3, { keyLimits: [{ pattern: '*', keys: 100, keyAge: 50_000 }] });
+  cluster.set('first', 1);
+  const { version } = cluster.ownerOf('room').core.channels.store.keys.of('room')!.newestOf('first')!;
+  cluster.run(45_000);
+  cluster.set('new', 1);
+  cluster.run(10_000);
+  cluster.set('late', 1, { version });
+  cluster.run(2_000);
+  t.deepEqual(cluster.state(), { new: 1 });
+});
+
+for (const [limit, options, warning] of [
+  ['memory', { historyBytesPerNode: 200_000 }, /^keys take 7\d % of their memory/],
+  ['channel', { keyLimits: [{ pattern: '*', keys: 100 }] }, /^the channel "room" has 7\d of its 100 keys/],
+] as const) {
+  test(`the operator is warned once, well before keys fill their ${limit}`, (t) => {
+    const cluster = new KeyedCluster(1, options);
+    for (let i = 0; cluster.set(`k${i}`, 1).ok; i++) cluster.run(500);
+    t.is(cluster.nodes[0]!.warnings.length, 1);
+    t.regex(cluster.nodes[0]!.warnings[0]!, warning);
+  });
+}
+
+test('a user whose connection ends while a node stalls gets her keys back, because that node may have held her up', (t) => {
+  const { cluster, owner, home, neighbour, session } = holding(3);
+  cluster.isolate(neighbour);
+  cluster.run(10_000);
+  session.onClosed(cluster.now);
+  cluster.run(8_000);
+  t.deepEqual(cluster.state(owner), {});
+  join(cluster, home);
+  cluster.run(2_000);
+  t.deepEqual(cluster.state(owner), { a: 'ann', b: 'ann' });
+});
+
+test('a user whose next poll waits at a stalled node keeps her keys', (t) => {
+  const { cluster, owner, home, session } = holding(3);
+  cluster.run(40_000);
+  const reader = cluster.connect(owner, '', { relay: true });
+  reader.session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  session.onClosed(cluster.now, true);
+  cluster.run(1_100);
+  // shorter than it takes to be declared failed
+  home.alive = false;
+  cluster.run(1_200);
+  home.alive = true;
+  cluster.run(1_500);
+  join(cluster, home);
+  cluster.run(3_000);
+  t.deepEqual([cluster.state(), reader.sink.entries], [{ a: 'ann', b: 'ann' }, []]);
+});
+
+test('a user who leaves just after a node has joined does not get her keys back', (t) => {
+  const { cluster, home, session } = holding(3);
+  cluster.add();
+  cluster.run(3_800);
+  session.onMessage({ type: 'unsubscribe', channel: 'room' }, cluster.now);
+  cluster.run(15_000);
+  join(cluster, home);
+  cluster.run(3_000);
+  t.deepEqual(cluster.state(), {});
+});
+
+test('a user whose connection ends while the owner cannot reach a node gets her keys back, because she may be there', (t) => {
+  const { cluster, owner, neighbour, session } = holding(3);
+  cluster.dropsFramesSilently = true;
+  session.onClosed(cluster.now);
+  join(cluster, neighbour);
+  cluster.run(1_800);
+  cluster.cut(owner, neighbour);
+  cluster.run(8_000);
+  cluster.rejoin();
+  cluster.run(5_000);
+  t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
+});
+
+test('a node warns if it has to forget removals, but only while nodes are away that may have unseen values', (t) => {
+  const cluster = new KeyedCluster(4, { historyBytesPerNode: 100_000 });
+  const [a, b] = cluster.live;
+  const warns = (): boolean => {
+    for (let i = 0; i < 30; i++) for (const value of [1, null]) cluster.set(`key${i}`, value, {}, a);
+    cluster.run(2_000);
+    return cluster.live.some(({ warnings }) => warnings.some((text) => text.startsWith('removals fill')));
+  };
+  t.false(warns());
+  cluster.isolate(a!, b!);
+  cluster.run(10_000);
+  t.true(warns());
+});

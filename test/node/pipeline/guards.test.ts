@@ -1,0 +1,183 @@
+/** Every guard of a node holds at every door. A new door is one more row in visitors.ts, and a new guard one more entry here. */
+import test, { type ExecutionContext } from 'ava';
+import { type CreateNodeOptions, createNode, createToken, type NewToken } from '../../../lib/index.js';
+import type { Node } from '../../../lib/node/node.js';
+import { call, post, until } from '../running.js';
+import { DOORS, type Visitor } from './visitors.js';
+
+const SECRET = 'a secret of the tests that is long enough';
+const API_KEY = 'a key of the tests that is long enough';
+const NOT_ONE = {
+  '~standard': { validate: (value: unknown) => (value === 1 ? { issues: [{ message: 'no' }] } : { value }) },
+};
+
+interface Scene {
+  readonly node: Node;
+  readonly door: string;
+  /** Ann comes through the door of the test. */
+  enter(claims?: Partial<NewToken>, origin?: string): Promise<Visitor>;
+}
+
+type Guard = readonly [options: CreateNodeOptions, check: (t: ExecutionContext, scene: Scene) => Promise<void>];
+
+function tokenOf(claims: Partial<NewToken> = {}): Promise<string> {
+  return createToken({ user: 'ann', secret: SECRET, ...claims });
+}
+
+/** Whether the visitor may read the channel, query its history, and publish to it. */
+async function rightsIn(channel: string, visitor: Visitor): Promise<boolean[]> {
+  return [await visitor.read(channel), await visitor.history(channel), await visitor.publish(channel, 'hi')];
+}
+
+async function stored(node: Node): Promise<unknown[]> {
+  return (await node.history('room')).messages.map(({ user, data }) => [user, data]);
+}
+
+function stopsAfter(act: (node: Node) => Promise<unknown>): Guard[1] {
+  return async (t, { node, door, enter }) => {
+    const ann = await enter();
+    t.true(await ann.read('room'));
+    await act(node);
+    // a read of a pattern that already waits learns of it with its next page
+    if (door.includes('pattern')) await node.publish('room', 'too late');
+    await until(ann.wasStopped, 'the end of the subscription');
+    t.deepEqual(ann.received(), []);
+  };
+}
+
+/** What the app answers. The tests run one at a time. */
+let isMember = true;
+
+const GUARDS: Readonly<Record<string, Guard>> = {
+  'a valid token reads and publishes, as its user': [
+    {},
+    async (t, { node, door, enter }) => {
+      const ann = await enter();
+      t.deepEqual(await rightsIn('room', ann), [true, true, true]);
+      await until(() => ann.received().length > 0, 'the message');
+      t.deepEqual([ann.received(), await stored(node)], [['hi'], [['ann', 'hi']]]);
+      t.deepEqual((await node.presence('room')).users, door.includes('pattern') ? [] : ['ann']);
+    },
+  ],
+  'a token with another signature allows nothing': [
+    {},
+    async (t, { enter }) =>
+      void t.deepEqual(await rightsIn('room', await enter({ secret: 'x' })), [false, false, false]),
+  ],
+  'a token allows only its channels': [
+    {},
+    async (t, { enter }) => {
+      const ann = await enter({ channels: { sub: ['news'], pub: ['votes'] } });
+      t.deepEqual(await rightsIn('votes', ann), [false, false, true]);
+      t.deepEqual(await rightsIn('news', ann), [true, true, false]);
+    },
+  ],
+  'the channels of other users and of apps are private': [
+    {},
+    async (t, { enter }) => {
+      const ann = await enter();
+      t.deepEqual(await rightsIn('@bob', ann), [false, false, false]);
+      t.false(await ann.publish('#apps', 'hi'));
+    },
+  ],
+  'the app is asked': [
+    { authorize: async ({ user }, action, channel) => user === 'ann' && action === channel },
+    async (t, { enter }) => {
+      const ann = await enter();
+      t.deepEqual(await rightsIn('publish', ann), [false, false, true]);
+      t.deepEqual(await rightsIn('subscribe', ann), [true, true, false]);
+    },
+  ],
+  'the schema and the hook see each message': [
+    {
+      channels: { room: { schema: NOT_ONE } },
+      onPublish: ({ user }, _channel, data) => (data === 'spam' ? Promise.reject(new Error('no')) : `${user}: ${data}`),
+    },
+    async (t, { node, enter }) => {
+      const ann = await enter();
+      for (const data of [1, 'spam', 'hi']) t.is(await ann.publish('room', data), data === 'hi');
+      t.deepEqual(await stored(node), [['ann', 'ann: hi']]);
+    },
+  ],
+  'pages of other origins are refused': [
+    { origins: ['https://app.example'] },
+    async (t, { enter }) => {
+      t.deepEqual(await rightsIn('room', await enter({}, 'https://other.example')), [false, false, false]);
+      t.true(await (await enter({}, 'https://app.example')).read('room'));
+    },
+  ],
+  "a user's connections are limited": [
+    { userConnections: 1 },
+    async (t, { enter }) => {
+      t.true(await (await enter()).read('room'));
+      t.false(await (await enter()).read('room'));
+    },
+  ],
+  'what a user sends counts towards its quota': [
+    { userByteRate: 1_024 },
+    async (t, { node, enter }) => {
+      await (await enter()).publish('room', 'x'.repeat(60_000));
+      t.is((await call(node, `/v1/user?token=${await tokenOf()}`)).status, 429);
+    },
+  ],
+  'what a user reads from history counts towards its quota': [
+    { userByteRate: 1_024 },
+    async (t, { node, enter }) => {
+      await node.publish('room', 'x'.repeat(60_000));
+      await (await enter()).history('room');
+      t.is((await call(node, `/v1/user?token=${await tokenOf()}`)).status, 429);
+    },
+  ],
+  'a kick ends the subscription': [{}, stopsAfter((node) => node.kick('ann', 'room'))],
+  'a disconnect ends the connection': [{}, stopsAfter((node) => node.disconnect('ann'))],
+  'a revoked token ends the connection': [{}, stopsAfter((node) => node.revoke({ user: 'ann' }))],
+  'a refresh asks the app again': [
+    { authorize: () => isMember },
+    async (t, scene) => {
+      isMember = true;
+      await stopsAfter((node) => {
+        isMember = false;
+        return node.refresh('ann');
+      })(t, scene);
+    },
+  ],
+};
+
+const RENEWALS: Readonly<Record<string, Partial<NewToken>>> = {
+  'a new token ends the subscriptions that it does not allow': { channels: { sub: ['news'] } },
+  "another user's token ends the connection": { user: 'bob' },
+};
+
+async function startGuarded(t: ExecutionContext, options: CreateNodeOptions): Promise<Node> {
+  const node = await createNode({ port: 0, tokenSecret: SECRET, apiKey: API_KEY, centrifugo: true, ...options });
+  node.on('warning', () => undefined);
+  t.teardown(() => node.close({ drain: false }));
+  return node;
+}
+
+for (const [door, enterAt] of Object.entries(DOORS)) {
+  for (const [guard, [options, check]] of Object.entries(GUARDS)) {
+    test.serial(`${door}: ${guard}`, async (t) => {
+      const node = await startGuarded(t, options);
+      const enter: Scene['enter'] = async (claims, origin) =>
+        enterAt(t, node, { token: await tokenOf(claims), ...(origin && { origin }) });
+      await check(t, { node, door, enter });
+    });
+  }
+  for (const [guard, claims] of door.includes('POST') ? [] : Object.entries(RENEWALS)) {
+    test.serial(`${door}: ${guard}`, async (t) => {
+      const ann = await enterAt(t, await startGuarded(t, {}), { token: await tokenOf() });
+      t.true(await ann.read('room'));
+      ann.renew!(await tokenOf(claims));
+      await until(ann.wasStopped, 'the end of the subscription');
+    });
+  }
+}
+
+test('the fast path for apps needs the API key, and its messages are counted', async (t) => {
+  const node = await startGuarded(t, {});
+  const publish = (key: string) =>
+    post(node, '/v1/publish', { channel: 'room', data: key }, { authorization: `Bearer ${key}` });
+  t.deepEqual([(await publish(API_KEY)).status, (await publish('wrong')).status], [200, 401]);
+  t.deepEqual([await stored(node), node.stats.publishesHttp], [[[undefined, API_KEY]], 1]);
+});

@@ -1,0 +1,33 @@
+/** An fsync that hangs shows while it still runs. */
+import { tmpdir } from 'node:os';
+import test from 'ava';
+import { Stats } from '../../../lib/node/stats.js';
+import { DiskWatch } from '../../../lib/node/store/disk-watch.js';
+
+test('a running fsync counts in the metric, and is warned about once after two seconds', async (t) => {
+  let now = 0;
+  performance.now = () => now;
+  const [stats, warnings]: [Stats, string[]] = [new Stats(), []];
+  const watch = new DiskWatch(
+    tmpdir(),
+    () => 0,
+    stats,
+    (text) => warnings.push(text),
+  );
+  let finish = (): void => undefined;
+  const syncing = watch.timeSync(
+    new Promise((resolve) => {
+      finish = resolve;
+    }),
+  );
+  for (now = 1_000; now <= 5_000; now += 1_000) {
+    watch.check();
+    t.is(stats.diskSyncMs, now);
+    t.is(warnings.length, now < 2_000 ? 0 : 1);
+  }
+  t.regex(warnings[0]!, /^fsync in .* has not finished after 2 s/);
+  finish();
+  await syncing;
+  await watch.timeSync(Promise.resolve());
+  t.is(stats.diskSyncMs, 0);
+});

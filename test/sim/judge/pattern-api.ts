@@ -1,0 +1,67 @@
+/** The calls of an app about a pattern or a group to one node, as over HTTP. */
+
+import type { Core } from '../../../lib/core/core.js';
+import type { WorkBatch } from '../../../lib/core/features/groups/calls.js';
+import { entryOf } from '../../../lib/core/features/patterns/items.js';
+import type { PatternPage } from '../../../lib/core/features/patterns/reads.js';
+import type { ResultCallback } from '../../../lib/core/runtime/result.js';
+import { wireMessageOf } from '../../../lib/wire/client/codec-json.js';
+import type { PatternItem } from '../../../lib/wire/peer/pattern-items.js';
+import { formatPlace } from '../../../lib/wire/position/pattern-position.js';
+import { eventsOf, LEASE_MS, type ManyDoor, type SeenItem, WAIT_MS } from '../model/many-readers.js';
+import { NodeDoor } from './node-api.js';
+
+type Many = Parameters<Parameters<Core['many']>[0]>[0];
+
+const GROUP = 'work';
+const PAGE_ITEMS = 20;
+
+const matching = (match: string) => ({ names: [match], isLiteral: false });
+
+function seen(item: PatternItem): SeenItem {
+  const events = item.gap ? [{ type: 'gap' } as const] : eventsOf(wireMessageOf(entryOf(item)!));
+  return { channel: item.channel, position: formatPlace(item), events };
+}
+
+export class SimulatedManyDoor extends NodeDoor implements ManyDoor {
+  readPattern(match: string, after: string, done: Parameters<ManyDoor['readPattern']>[2]): void {
+    const query = { choice: matching(match), after, limit: PAGE_ITEMS, waitMs: WAIT_MS };
+    const convert = ({ items, position }: PatternPage) => ({ items: items.map(seen), position });
+    this.#ask(({ reads }, answer) => reads.read(query, answer), convert, done);
+  }
+
+  putGroup(match: string, done: (isStored?: true) => void): void {
+    const settings = { choice: matching(match), leaseMs: LEASE_MS };
+    this.#ask<void, true>(
+      ({ groupCalls }, answer) => groupCalls.put(GROUP, settings, answer),
+      () => true,
+      done,
+    );
+  }
+
+  next(limit: number, done: Parameters<ManyDoor['next']>[1]): void {
+    const convert = ({ items, receipt }: WorkBatch) => ({ items: items.map(seen), receipt });
+    this.#ask(({ groupCalls }, answer) => groupCalls.next(GROUP, limit, WAIT_MS, answer), convert, done);
+  }
+
+  acknowledge(receipt: string, done: (isStored?: true) => void): void {
+    this.#ask<void, true>(
+      ({ groupCalls }, answer) => groupCalls.acknowledge(GROUP, { receipt }, answer),
+      () => true,
+      done,
+    );
+  }
+
+  #ask<T, A>(
+    start: (many: Many, answer: ResultCallback<T>) => void,
+    convert: (value: T) => A,
+    done: (answer?: A) => void,
+  ): void {
+    if (!this.isRunning) return this.later(done);
+    const answer: ResultCallback<T> = (result) => {
+      const converted = result.ok ? convert(result.value) : undefined;
+      this.later(() => done(converted));
+    };
+    this.call((core, now) => core.many((many) => start(many, answer), now));
+  }
+}
