@@ -89,8 +89,8 @@ export const LIMITS = {
   slotLogsMax: 1_024,
   /** Forgotten logs of a slot that a node still knows by name, so that their removed entries do not come back. */
   forgottenLogsMax: 16,
-  /** A slot with more channels and keys than this gets no census, because that would not fit into a frame. */
-  censusNamesMax: 800_000,
+  /** A slot with more channels and keys than this gets no slot summary, because that would not fit into a frame. */
+  summaryNamesMax: 800_000,
 
   // connections
   connectionsMax: 100_000,

@@ -194,7 +194,7 @@ export class Core {
     // the rest waits for the next flush.
     for (let pass = 0; pass < 3 && this.channels.needsFlush(now); pass++) this.channels.flush(now);
     this.#parts.queries.onDelivered(now);
-    this.#parts.patterns.sources.flush(now);
+    this.#parts.patterns.scans.flush(now);
     if (this.#ownershipChanged) this.#onOwnershipChange(now);
     this.#parts.peerReaders.flush();
     this.#flushRequested = false;
@@ -353,7 +353,7 @@ export class Core {
 
   /** The streams that this node serves for readers of patterns, on any node. */
   get patternStreams(): number {
-    return this.#parts.patterns.sources.size;
+    return this.#parts.patterns.scans.size;
   }
 
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
@@ -445,7 +445,7 @@ export class Core {
     this.#viewChanged = false;
     if (!this.membership.isTableOutdated) this.placement.planNext();
     // publishes wait while nodes have different tables, so a table that has been computed in advance is adopted at once
-    else if (this.placement.hasPlanComeTrue) this.membership.hurryTable(now);
+    else if (this.placement.hasPlanComeTrue) this.membership.adoptTableNow(now);
     // the planned table is kept until the new one is adopted, so that a node that has just joined goes on getting its copies
     else this.placement.prepare();
   }

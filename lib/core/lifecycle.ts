@@ -8,7 +8,7 @@ import type { SessionMoves } from './clients/session/session-moves.js';
 import type { Sessions } from './clients/session/sessions.js';
 import { expectsNoOthers, leavingMembers, type SavedMembership } from './cluster/membership/memory.js';
 import { isLive, type Member } from './cluster/membership/types.js';
-import type { ClusterParts } from './delivery/parts.js';
+import type { DeliveryParts } from './delivery/parts.js';
 import type { ChannelPresence } from './features/presence/presence.js';
 import type { DrainProgress, NodeState } from './host/ports.js';
 import type { Handover, Unconfirmed } from './log/replication/handover.js';
@@ -28,7 +28,7 @@ export const LIFECYCLE_TIMES = {
   gossipMs: 200,
 } as const;
 
-export interface LifecycleParts extends ClusterParts {
+export interface LifecycleParts extends DeliveryParts {
   readonly handover: Handover;
   readonly presence: ChannelPresence;
   readonly sessions: Sessions;
@@ -106,7 +106,7 @@ export class Lifecycle {
       this.#preparedFor = table.iteration;
       this.#prepareDeadline = Math.min(this.#prepareDeadline, now + LIFECYCLE_TIMES.prepareMs);
       // other nodes hold back their answers to a node that has another table
-      this.#parts.membership.hurryTable(now);
+      this.#parts.membership.adoptTableNow(now);
       this.#parts.handover.prepare(table, now);
     }
     this.#parts.handover.tick(now);

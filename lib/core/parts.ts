@@ -32,7 +32,7 @@ import { HistoryQueries } from './delivery/history/history-queries.js';
 import { LocalReads } from './delivery/history/local-reads.js';
 import { LostLogs } from './delivery/history/lost-logs.js';
 import { RemoteReads } from './delivery/history/remote-reads.js';
-import type { ClusterParts } from './delivery/parts.js';
+import type { DeliveryParts } from './delivery/parts.js';
 import { HeavyKeyUsers } from './delivery/routing/heavy-key-users.js';
 import { PublishRouter } from './delivery/routing/publish-router.js';
 import { Patterns } from './features/patterns/patterns.js';
@@ -46,7 +46,7 @@ import type { ChannelsPorts } from './log/ports.js';
 import { Handover } from './log/replication/handover.js';
 import { Slices } from './runtime/slices.js';
 
-export class Parts implements ClusterParts {
+export class Parts implements DeliveryParts {
   readonly self: NodeId;
   readonly options: CoreOptions;
   readonly ports: NodePorts;
@@ -190,18 +190,18 @@ export class Parts implements ClusterParts {
       idleMs: ports.idleMs,
       isTimeKnown: () => startsAlone || this.clock.wasCompared,
       slotOf: (channel) => slotOf(channel, this.options.table.slots),
-      hasReaders: (channel) => this.feeds.hasReaders(channel) || this.patterns.sources.isRead(channel),
+      hasReaders: (channel) => this.feeds.hasReaders(channel) || this.patterns.scans.isRead(channel),
       presenceOf: (...args) => this.presence.presenceOf(...args),
-      wasTroubledWithin: (ms) => this.presence.wasTroubledWithin(ms),
+      hadFaultWithin: (ms) => this.presence.hadFaultWithin(ms),
       isRefusing: (peer) => this.network.isRefusing(peer),
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
       isReplaced: (peer) => this.membership.isReplaced(peer),
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {
         this.feeds.onEntries(channel.name, entries);
-        this.patterns.sources.onEntries(channel, entries);
+        this.patterns.scans.onEntries(channel, entries);
       },
-      onLate: (channel, address) => this.patterns.sources.onLate(channel, address),
+      onLate: (channel, address) => this.patterns.scans.onLate(channel, address),
       gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
       positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
       received: (channel) => this.feeds.onReceived(channel),

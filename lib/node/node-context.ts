@@ -5,7 +5,7 @@ import type { Core } from '../core/core.js';
 import type { Random } from '../core/runtime/random.js';
 import type { Entry } from '../wire/entry/entry.js';
 import type { Authenticator } from './auth/authenticator.js';
-import type { AppGate } from './auth/authorizer.js';
+import type { Authorizer } from './auth/authorizer.js';
 import type { Origins } from './auth/origin.js';
 import type { PublishChecks } from './auth/publish-checks.js';
 import type { PublishHook } from './auth/publish-hook.js';
@@ -13,7 +13,7 @@ import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
 import type { ClientMistakes } from './client-mistakes.js';
 import type { DirectUrls } from './direct-urls.js';
-import type { GroupDesk } from './groups/group-service.js';
+import type { GroupService } from './groups/group-service.js';
 import type { Trend } from './inspection/trend.js';
 import type { UserLog } from './inspection/user-log.js';
 import type { Quotas } from './limits/quotas.js';
@@ -33,7 +33,7 @@ export interface NodeContext {
   readonly url: string;
   readonly stats: Stats;
   readonly authenticator: Authenticator;
-  readonly gate: AppGate;
+  readonly authorizer: Authorizer;
   readonly publishHook: PublishHook;
   readonly publishChecks: PublishChecks;
   /** Learns which messages to their own channels users have taken: see app/unreached.ts. */
@@ -43,7 +43,7 @@ export interface NodeContext {
   readonly mistakes: ClientMistakes;
   readonly userLog: UserLog;
   readonly trend: Trend;
-  readonly groups: GroupDesk;
+  readonly groups: GroupService;
   /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */
   readonly directUrls: DirectUrls | null;
   readonly random: Random;

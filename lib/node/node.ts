@@ -264,7 +264,7 @@ export class Node extends AppCalls {
     // a lone node has no peer to hand over to, and only answers the publishes that have arrived
     if (drain && state === 'serving') {
       this.#closingSince ??= performance.now();
-      await Promise.all([this.groupDesk.leave(), this.#listeners.finishRequests()]);
+      await Promise.all([this.groupService.leave(), this.#listeners.finishRequests()]);
     }
     return this.#stop();
   }
@@ -443,7 +443,7 @@ export class Node extends AppCalls {
       backlog: new ClientBacklogs(this.options.clientMemory, this.stats),
       pinger: this.#pinger,
       trend: this.#trend,
-      groups: this.groupDesk,
+      groups: this.groupService,
       boundary: this.#boundary,
       now: () => this.#scheduler.now(),
       requestFlush: () => this.#scheduler.requestFlush(),
@@ -487,7 +487,7 @@ export class Node extends AppCalls {
     if (this.state === 'starting') return this.#stop();
     this.#closingSince ??= performance.now();
     // workers in this process can only acknowledge while the node is a member
-    const finishing = this.groupDesk.leave();
+    const finishing = this.groupService.leave();
     if (finishing !== undefined) await finishing;
     if (this.#stopping !== null) return this.#stopping;
     const left = whenLeft(this, this.options.drainTimeoutMs + DRAIN_GRACE_MS);
@@ -507,7 +507,7 @@ export class Node extends AppCalls {
 
   async #stopNow(): Promise<void> {
     this.#sources?.stop();
-    this.groupDesk.stop();
+    this.groupService.stop();
     this.#trend.stop();
     this.#stopOnFailure(() => (this.#core as Core | undefined)?.stop());
     this.#pinger.shutDown();

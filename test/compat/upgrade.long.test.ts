@@ -138,7 +138,7 @@ async function startLoad(t: ExecutionContext, testbed: TortureTestbed): Promise<
   const seed = Date.now() % 1_000_000;
   t.log(`seed ${seed}`);
   const random = new SeededRandom(seed);
-  // earlier releases have no door for Centrifugo's clients
+  // earlier releases have no protocol for Centrifugo's clients
   const readers = mixedReaders(28, ROOMS, random).filter(({ transport }) => !transport.startsWith('centrifugo'));
   await testbed.addClients({ name: 'readers', readers });
   const publishers = mixedPublishers(6, MESSAGES_PER_SECOND, ROOMS, random);

@@ -103,7 +103,7 @@ test('a node that hears of a joining node before it meets it also adopts the tab
 test('no slot has two owners if the others adopt the table later than the node that joins, as earlier releases do', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3, { slots: SLOTS });
-  for (const { core } of cluster.nodes) core.membership.hurryTable = () => undefined;
+  for (const { core } of cluster.nodes) core.membership.adoptTableNow = () => undefined;
   cluster.run(1_000);
   cluster.start({ seeds: [0], slots: SLOTS });
   const served = () => cluster.nodes.reduce((sum, { core }) => sum + core.channels.copies.servedSlots().length, 0);

@@ -1,4 +1,4 @@
-/** The paths of a node, from its code. A new route or door counts as one for clients until it is listed here as private. */
+/** The paths of a node, from its code. A new route or protocol counts as one for clients until it is listed here as private. */
 import { readdir, readFile } from 'node:fs/promises';
 import { CALLS, type CallSpec } from '../../lib/node/http/calls.js';
 import { PEER_PATH } from '../../lib/wire/peer/handshake.js';
@@ -6,13 +6,15 @@ import { PEER_PATH } from '../../lib/wire/peer/handshake.js';
 /** Besides the calls for operators, these stay private: they give away the addresses of nodes, or all history. */
 const PRIVATE = /^\/(?:v1\/(?:backup|cluster|locate|openapi\.json|sources)|readyz)\b/;
 
-async function pathsOfDoors(): Promise<string[]> {
+async function pathsOfProtocols(): Promise<string[]> {
   const folder = new URL('../../lib/node/protocols/', import.meta.url);
   const files = (await readdir(folder, { recursive: true })).filter((name) => name.endsWith('.js'));
   const modules: Record<string, { path: string }>[] = await Promise.all(
     files.map((name) => import(new URL(name, folder).href)),
   );
-  return modules.flatMap(Object.entries).flatMap(([name, door]) => (name.endsWith('_DOOR') ? [door.path] : []));
+  return modules
+    .flatMap(Object.entries)
+    .flatMap(([name, protocol]) => (name.endsWith('_PROTOCOL') ? [protocol.path] : []));
 }
 
 function pathsOfCalls(arePrivate: boolean): string[] {
@@ -25,5 +27,5 @@ function pathsOfCalls(arePrivate: boolean): string[] {
 const files = await readFile('lib/node/http/files.ts', 'utf8');
 const scripts = Array.from(files.matchAll(/'(\/v1\/[^']+)'/g), ([, path]) => path!);
 
-export const CLIENT_PATHS = [...pathsOfCalls(false), ...(await pathsOfDoors()), ...scripts];
+export const CLIENT_PATHS = [...pathsOfCalls(false), ...(await pathsOfProtocols()), ...scripts];
 export const PRIVATE_PATHS = [...pathsOfCalls(true), PEER_PATH, '/console', '/api/publish'];

@@ -37,8 +37,8 @@ test('the page on the embedded node names all its methods and properties', async
   for (let part = node; part !== EventEmitter.prototype; part = Object.getPrototypeOf(part)) {
     names.push(...Object.getOwnPropertyNames(part));
   }
-  // `context` and `groupDesk` are protected
-  const members = names.filter((name) => !/^(?:_|constructor$|context$|groupDesk$)/.test(name));
+  // `context` and `groupService` are protected
+  const members = names.filter((name) => !/^(?:_|constructor$|context$|groupService$)/.test(name));
   t.deepEqual(unnamed('docs/node.md', members), []);
 });
 

@@ -1,4 +1,4 @@
-/** WebSocket frames of clients, at one door in its two encodings. */
+/** WebSocket frames of clients, over one protocol in its two encodings. */
 import { Packr } from 'msgpackr';
 import type { Node } from '../../lib/node/node.js';
 import { mutateBytes } from '../core/mutations.js';

@@ -1,4 +1,4 @@
-/** Edits and keys through the doors of real nodes. */
+/** Edits and keys through the entry points of real nodes. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -93,7 +93,7 @@ test('pages by name have each channel and each user once', async (t) => {
   t.deepEqual([channels, users], [names, names]);
 });
 
-test("a user's connections appear with their node and transport, whichever door they use", async (t) => {
+test("a user's connections appear with their node and transport, whichever protocol they use", async (t) => {
   const [a, b] = (await startCluster(t, 2, { centrifugo: true })) as [Node, Node];
   await read(t, a, 'user=bob', 'room');
   await read(t, a, 'channel=room');
@@ -209,7 +209,7 @@ test('a slow reader is behind, also after it was disconnected for it', async (t)
   t.regex(sentence(after), /^behind: "snail" was disconnected N s ago for reading too slowly/);
 });
 
-test('a redirect is no disconnect, and a refusal at the second door is listed like any other', async (t) => {
+test('a redirect is no disconnect, and a refusal over the Centrifugo protocol is listed like any other', async (t) => {
   const nodes = await startCluster(t, 2, { centrifugo: true, ...SECURE });
   const away = nodes.find(({ core }) => !core.homeOf('@bob').self)!;
   const token = await tokenOf('bob', { channels: [] });

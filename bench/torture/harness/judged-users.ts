@@ -18,10 +18,10 @@ import { judge } from '../../../test/sim/model/rules.js';
 import { OperationMix, USERS } from '../../../test/sim/model/workload.js';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { TortureOutcome } from '../scenario.js';
+import { HttpApi, LibraryApi } from './apis.js';
 import { until } from './cluster.js';
-import { HttpDoor, LibraryDoor } from './doors.js';
-import { HttpManyDoor } from './many-door.js';
 import type { TortureNode } from './node-process.js';
+import { HttpPatternApi } from './pattern-api.js';
 import type { TortureTestbed } from './testbed.js';
 
 const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
@@ -64,7 +64,7 @@ export class JudgedUsers {
   readonly #nodes: number;
   readonly #channels: string[] = [];
   /** By round and user. */
-  readonly #clients = new Map<string, LibraryDoor>();
+  readonly #clients = new Map<string, LibraryApi>();
   readonly #many: ManyReaders[] = [];
   readonly #timers: NodeJS.Timeout[];
   readonly #browser: OutboxUsers;
@@ -82,7 +82,7 @@ export class JudgedUsers {
       now: () => performance.now(),
       after: (ms, run) => void setTimeout(run, ms),
       client: (user, channel) => this.#clients.get(`${channel.split(':')[1]} ${user}`)!,
-      node: (number) => new HttpDoor(cluster.urls[number % cluster.urls.length]!),
+      node: (number) => new HttpApi(cluster.urls[number % cluster.urls.length]!),
     });
     this.#beginRound();
     this.#browser = this.#startBrowser();
@@ -195,8 +195,8 @@ export class JudgedUsers {
         after: (ms, run) => void setTimeout(run, ms),
         channels: () => this.#roundChannels,
         open: (_, { user }, outbox) => {
-          const door = new LibraryDoor(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS), outbox);
-          return { write: (write, done) => door.write(write, done), close: () => void door.client.close() };
+          const api = new LibraryApi(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS), outbox);
+          return { write: (write, done) => api.write(write, done), close: () => void api.client.close() };
         },
       },
       this.#callers.history,
@@ -211,7 +211,7 @@ export class JudgedUsers {
     const ports = {
       now: () => performance.now(),
       after: (ms: number, run: () => void) => void setTimeout(run, ms),
-      door: (number: number) => new HttpManyDoor(cluster.urls[number % cluster.urls.length]!, `round-${round}`),
+      api: (number: number) => new HttpPatternApi(cluster.urls[number % cluster.urls.length]!, `round-${round}`),
     };
     const random = new SeededRandom(this.#random.below(2 ** 30), 11);
     const many = new ManyReaders(ports, this.#callers.history, random, `*:${round}:*`, channels);
@@ -229,7 +229,7 @@ export class JudgedUsers {
     this.#channels.push(...channels);
     this.#roundChannels = channels;
     for (const user of USERS)
-      this.#clients.set(`${round} ${user}`, new LibraryDoor(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS)));
+      this.#clients.set(`${round} ${user}`, new LibraryApi(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS)));
     this.#many.push(this.#startMany(round, channels));
     this.#mix = new OperationMix(random, channels, LARGE_BYTES, round * 10_000);
     for (const operation of this.#mix.opening()) this.#callers.perform(operation);
@@ -245,7 +245,7 @@ export class JudgedUsers {
             by: url,
             channel,
             calledAt,
-            texts: await new HttpDoor(url).texts(kind, channel),
+            texts: await new HttpApi(url).texts(kind, channel),
           });
         }
       }
@@ -254,6 +254,6 @@ export class JudgedUsers {
 
   async #readBackup(url: string): Promise<void> {
     const calledAt = performance.now();
-    this.#callers.addRead({ kind: 'backup', by: url, calledAt, texts: await new HttpDoor(url).backup() });
+    this.#callers.addRead({ kind: 'backup', by: url, calledAt, texts: await new HttpApi(url).backup() });
   }
 }

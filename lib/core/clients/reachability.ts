@@ -7,7 +7,7 @@ import { CLOSE, HalodError } from '../../base/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { isLive } from '../cluster/membership/types.js';
 import type { FeedReader } from '../delivery/feed/reader.js';
-import type { ClusterParts } from '../delivery/parts.js';
+import type { DeliveryParts } from '../delivery/parts.js';
 import { COST, type Work } from '../runtime/slices.js';
 import { type Session, SessionReader } from './session/session.js';
 
@@ -21,7 +21,7 @@ const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nod
 const NO_COPIES = new HalodError('copies', 'too few nodes are up to confirm what a subscribed channel holds');
 
 export class Reachability {
-  readonly #parts: ClusterParts;
+  readonly #parts: DeliveryParts;
   #unreachableSince = new Map<NodeId, number>();
   /** The sessions that are not served, and when they got the error. */
   #toldAt = new Map<Session, number>();
@@ -29,7 +29,7 @@ export class Reachability {
   #nextCheckAt = 0;
   #isTelling = false;
 
-  constructor(parts: ClusterParts) {
+  constructor(parts: DeliveryParts) {
     this.#parts = parts;
   }
 

@@ -15,7 +15,7 @@ import {
   WIRE_WITH_SURVEYS,
 } from '../../wire/peer/surveys.js';
 import { ALL_GRANTS, maySubscribe } from '../delivery/grants.js';
-import type { ClusterParts } from '../delivery/parts.js';
+import type { DeliveryParts } from '../delivery/parts.js';
 import type { ResultCallback } from '../runtime/result.js';
 import { COST, type Work } from '../runtime/slices.js';
 import { SessionReader } from './session/session.js';
@@ -24,7 +24,7 @@ import type { Sessions } from './session/sessions.js';
 /** By channel, the subscriptions on all nodes. Empty unless the question was `list-channels`. */
 export type SurveyResult = ReadonlyMap<string, number>;
 
-export interface SurveyParts extends ClusterParts {
+export interface SurveyParts extends DeliveryParts {
   readonly sessions: Sessions;
   readonly lifecycle: { readonly hasJoined: boolean };
 }

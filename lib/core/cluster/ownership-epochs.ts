@@ -1,30 +1,30 @@
 /**
- * State that depends on who serves a slot belongs to a tenure. A new table or a broken link ends tenures in one step, however many
- * feeds or rosters belong to them. These are void from then on, and are cleaned up later. A slot that comes back gets a new tenure.
+ * State that depends on who serves a slot belongs to an ownership epoch. A new table or a broken link ends ownership epochs in one step, however many
+ * feeds or rosters belong to them. These are void from then on, and are cleaned up later. A slot that comes back gets a new ownership epoch.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 
 /** The time for which one node serves a slot, as this node sees it. If that is another node, it also lasts for only one link. */
-export interface Tenure {
+export interface OwnershipEpoch {
   readonly owner: NodeId;
   /** `moved`: the slot has another owner now. `broken`: the link with the owner broke. */
   readonly state: 'current' | 'moved' | 'broken';
 }
 
-export class Tenures {
-  readonly #current = new Map<Slot, { readonly owner: NodeId; state: Tenure['state'] }>();
+export class OwnershipEpochs {
+  readonly #current = new Map<Slot, { readonly owner: NodeId; state: OwnershipEpoch['state'] }>();
 
   /** `owner` must be the node that serves the slot now. */
-  of(slot: Slot, owner: NodeId): Tenure {
+  of(slot: Slot, owner: NodeId): OwnershipEpoch {
     return this.#current.get(slot) ?? this.#current.set(slot, { owner, state: 'current' }).get(slot)!;
   }
 
-  /** Ends the tenures for which `hasEnded` is true. Returns whether there were any. */
+  /** Ends the ownership epochs for which `hasEnded` is true. Returns whether there were any. */
   end(why: 'moved' | 'broken', hasEnded: (slot: Slot, owner: NodeId) => boolean): boolean {
     const { size } = this.#current;
-    for (const [slot, tenure] of this.#current) {
-      if (!hasEnded(slot, tenure.owner)) continue;
-      tenure.state = why;
+    for (const [slot, epoch] of this.#current) {
+      if (!hasEnded(slot, epoch.owner)) continue;
+      epoch.state = why;
       this.#current.delete(slot);
     }
     return this.#current.size < size;

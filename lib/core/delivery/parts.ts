@@ -5,13 +5,13 @@ import type { Membership } from '../cluster/membership/membership.js';
 import type { PeerNetwork } from '../cluster/peer-network.js';
 import type { Placement } from '../cluster/placement.js';
 import type { ClusterLoad } from '../cluster/scaling/cluster-load.js';
-import type { Basics } from '../host/base-parts.js';
+import type { BaseParts } from '../host/base-parts.js';
 import type { Channels } from '../log/channels.js';
 import type { Feeds } from './feed/feeds.js';
 import type { LocalReads } from './history/local-reads.js';
 import type { RemoteReads } from './history/remote-reads.js';
 
-export interface ClusterParts extends Basics {
+export interface DeliveryParts extends BaseParts {
   readonly membership: Membership;
   readonly network: PeerNetwork;
   readonly placement: Placement;

@@ -7,7 +7,7 @@ import type { Slices } from '../runtime/slices.js';
 import type { CoreOptions } from './options.js';
 import type { NodePorts, NodeState } from './ports.js';
 
-export interface Basics {
+export interface BaseParts {
   readonly self: NodeId;
   readonly options: CoreOptions;
   readonly ports: NodePorts;

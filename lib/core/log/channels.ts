@@ -112,7 +112,7 @@ export class Channels {
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
       lease: this.lease,
-      hurry: (slot, now) => this.hurry(slot, now),
+      prioritize: (slot, now) => this.prioritize(slot, now),
       awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
     });
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
@@ -264,8 +264,8 @@ export class Channels {
   }
 
   /** Moves the slot to the front of a takeover in progress, because a publisher or reader needs it. */
-  hurry(slot: Slot, now: number): void {
-    this.#takeover.hurry(slot, now);
+  prioritize(slot: Slot, now: number): void {
+    this.#takeover.prioritize(slot, now);
   }
 
   /**

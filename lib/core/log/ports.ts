@@ -35,7 +35,7 @@ export interface ChannelsPorts {
    */
   presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
   /** A node has stalled, failed or come back within this time, and so may have kept users away. */
-  wasTroubledWithin(ms: number): boolean;
+  hadFaultWithin(ms: number): boolean;
   /** The node's address refuses connections, so its process is not running. */
   isRefusing(peer: NodeId): boolean;
   /** The node does not answer, but is not declared failed yet. */

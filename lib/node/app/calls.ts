@@ -37,7 +37,7 @@ import type {
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
-import { GroupDesk } from '../groups/group-service.js';
+import { GroupService } from '../groups/group-service.js';
 import { Inspector } from '../inspection/inspector.js';
 import type { NodeContext } from '../node-context.js';
 import { AppPatternSubscription } from './pattern-subscription.js';
@@ -49,7 +49,7 @@ import { ChannelWriter, type WritableOptions } from './writable.js';
 const START_WAIT_MS = 10_000;
 
 export abstract class AppCalls extends EventEmitter<NodeEvents> {
-  protected readonly groupDesk = new GroupDesk(() => this.context);
+  protected readonly groupService = new GroupService(() => this.context);
   readonly #subscriptions = new Set<AppSubscription>();
   /** Resolves once the node serves. */
   #served: Promise<void>;
@@ -241,7 +241,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     handler: WorkHandler<D>,
     options: ConsumeOptions = {},
   ): Consumer {
-    return this.groupDesk.consume(name, reads, handler, options, () => this.#ready);
+    return this.groupService.consume(name, reads, handler, options, () => this.#ready);
   }
 
   #subscribeToPattern<D>(pattern: ChannelPattern, options: PatternOptions): AppPatternSubscription<D> {

@@ -11,7 +11,7 @@ import type { Stats } from '../stats.js';
 import { TokenExpiry } from '../transports/token-expiry.js';
 import { AuthService } from './auth-service.js';
 import { Authenticator } from './authenticator.js';
-import { type AppCallbacks, AppGate } from './authorizer.js';
+import { type AppCallbacks, Authorizer } from './authorizer.js';
 import { Origins } from './origin.js';
 import { PublishHook } from './publish-hook.js';
 import { Revoker, type RevokerPorts } from './revoker.js';
@@ -22,7 +22,7 @@ export interface AccessControlPorts extends RevokerPorts {
 
 type AccessParts = Pick<
   NodeContext,
-  'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'quotas' | 'mistakes' | 'userLog'
+  'expiry' | 'authorizer' | 'publishHook' | 'authenticator' | 'quotas' | 'mistakes' | 'userLog'
 >;
 
 export class AccessControl {
@@ -38,10 +38,10 @@ export class AccessControl {
     this.#ports = ports;
     const permissions = (): Core['permissions'] => core().permissions;
     const callbacks = options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn), ...appCallbacks };
-    const gate = new AppGate(callbacks, { warn, permissions });
+    const authorizer = new Authorizer(callbacks, { warn, permissions });
     const expiry = new TokenExpiry(() => core().slices);
     const userLog = new UserLog();
-    const authenticator = new Authenticator(options, gate, { stats, warn, expiry, permissions, userLog });
+    const authenticator = new Authenticator(options, authorizer, { stats, warn, expiry, permissions, userLog });
     const publishHook = new PublishHook(options, appCallbacks.onPublish, {
       warn,
       newId: () => core().newId(),
@@ -53,7 +53,7 @@ export class AccessControl {
     });
     const quotas = new Quotas(options, { ...ports, userLog });
     const mistakes = new ClientMistakes(stats, warn);
-    this.#parts = { expiry, gate, publishHook, authenticator, quotas, mistakes, userLog };
+    this.#parts = { expiry, authorizer, publishHook, authenticator, quotas, mistakes, userLog };
     this.revoker = new Revoker(ports);
   }
 
@@ -71,8 +71,8 @@ export class AccessControl {
   /** What access control adds to the context shared by the node's parts. */
   contextParts(self: Identity): AccessParts & Pick<NodeContext, 'origins' | 'revoker'> {
     const { stats, core } = this.#ports;
-    const { gate, authenticator } = this.#parts;
-    const origins = new Origins(this.#options, gate.authenticates, authenticator, self, stats, core);
+    const { authorizer, authenticator } = this.#parts;
+    const origins = new Origins(this.#options, authorizer.authenticates, authenticator, self, stats, core);
     return { ...this.#parts, origins, revoker: this.revoker };
   }
 }

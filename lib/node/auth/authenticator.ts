@@ -16,7 +16,7 @@ import type { UserLog } from '../inspection/user-log.js';
 import type { Stats } from '../stats.js';
 import type { TokenExpiry } from '../transports/token-expiry.js';
 import { ApiKeys } from './api-keys.js';
-import type { AppGate } from './authorizer.js';
+import type { Authorizer } from './authorizer.js';
 import { type AllowedCallers, checkRights, lacksRight } from './callers.js';
 import { type Principal, type TokenOptions, Tokens } from './tokens.js';
 
@@ -52,14 +52,14 @@ export interface AuthenticatorPorts {
 export class Authenticator {
   #keys: ApiKeys;
   readonly #tokens: Tokens | null;
-  readonly #appGate: AppGate;
+  readonly #authorizer: Authorizer;
   readonly #ports: AuthenticatorPorts;
   /** Wrong API keys since `#guessesSince`. */
   #guesses = 0;
   #guessesSince = 0;
 
-  constructor(options: TokenOptions & Pick<NodeOptions, 'apiKey'>, appGate: AppGate, ports: AuthenticatorPorts) {
-    this.#appGate = appGate;
+  constructor(options: TokenOptions & Pick<NodeOptions, 'apiKey'>, authorizer: Authorizer, ports: AuthenticatorPorts) {
+    this.#authorizer = authorizer;
     this.#keys = new ApiKeys(options.apiKey);
     const keysRemoved = (ids: ReadonlySet<string>): void => ports.expiry.keysRemoved(ids);
     this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved }) : null;
@@ -71,12 +71,12 @@ export class Authenticator {
   }
 
   get requiresTokens(): boolean {
-    return this.#tokens !== null && !this.#appGate.authenticates;
+    return this.#tokens !== null && !this.#authorizer.authenticates;
   }
 
   /** Whether every client may do what apps may do. */
   get trustsEveryone(): boolean {
-    const { authenticates, authorizes } = this.#appGate;
+    const { authenticates, authorizes } = this.#authorizer;
     return this.#keys.isEmpty && this.#tokens === null && !authenticates && !authorizes;
   }
 
@@ -165,17 +165,18 @@ export class Authenticator {
     if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
     // a value with three parts is a JWT, and not a wrong API key
     if (bearer !== '' && !this.#keys.isEmpty && bearer.split('.').length !== 3) this.#countGuess();
-    const appIdentifies = this.#appGate.authenticates && request !== null;
+    const appIdentifies = this.#authorizer.authenticates && request !== null;
     if (this.#tokens !== null && !(appIdentifies && token === '' && bearer === '')) {
       return this.#authenticateToken(token || bearer, request);
     }
     if (appIdentifies) {
       // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
       if (token !== '') request.headers.authorization ??= `Bearer ${token}`;
-      return this.#appGate.identify(request);
+      return this.#authorizer.identify(request);
     }
     const user = checkUser(credentials.user);
-    if (this.#appGate.authorizes) return { user, grants: this.#appGate.createGrants({ user }), info: '', keyId: '' };
+    if (this.#authorizer.authorizes)
+      return { user, grants: this.#authorizer.createGrants({ user }), info: '', keyId: '' };
     // this node has no API key, so every client may do what apps may do
     if (this.#keys.isEmpty) return { user, grants: APP_GRANTS, info: '', keyId: '' };
     if (bearer !== '') {
@@ -214,7 +215,7 @@ export class Authenticator {
       if (hasKey && token.split('.').length !== 3)
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
       const principal = await this.#tokens!.verify(token);
-      if (principal.channel === undefined) return this.#appGate.restrict(principal, request);
+      if (principal.channel === undefined) return this.#authorizer.restrict(principal, request);
       throw new HalodError(
         'unauthorized',
         'a token with the claim channel is for a subscription, not for a connection',

@@ -14,7 +14,7 @@ import { type Principal, readInfo } from './tokens.js';
 
 export type AppCallbacks = Pick<Embedding, 'use' | 'authenticate' | 'authorize' | 'onPublish'>;
 
-export interface AppGatePorts {
+export interface AuthorizerPorts {
   permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'hasOutdatedDecisions'>;
   /** Logs a warning for operators. */
   warn(text: string): void;
@@ -25,15 +25,15 @@ const OPEN_QUESTIONS_MAX = 16;
 const GRANTS_CACHE_MS = 5_000;
 const CACHED_GRANTS_MAX = 10_000;
 
-export class AppGate {
+export class Authorizer {
   readonly #authenticate: Authenticate | undefined;
   readonly #authorize: Authorize | undefined;
   readonly #use: Middleware | undefined;
-  readonly #ports: AppGatePorts;
+  readonly #ports: AuthorizerPorts;
   /** By the JSON of user and `info`. */
   readonly #cachedGrants = new Map<string, { readonly grants: Grants; readonly until: number }>();
 
-  constructor({ use, authenticate, authorize }: AppCallbacks, ports: AppGatePorts) {
+  constructor({ use, authenticate, authorize }: AppCallbacks, ports: AuthorizerPorts) {
     this.#authenticate = authenticate;
     this.#authorize = authorize;
     this.#use = use;

@@ -11,7 +11,7 @@ export type AllowedCallers = readonly ('client' | 'token' | RightKind)[];
 
 export const API_KEY_ONLY: AllowedCallers = [];
 
-/** Who may keep a connection open, at any door. A worker does, because it is a publisher too. */
+/** Who may keep a connection open, over any protocol. A worker does, because it is a publisher too. */
 export const CONNECTING: AllowedCallers = ['client', 'publish', 'read', 'group'];
 
 /** Does nothing unless the caller has a limited key. @throws HalodError `forbidden` */

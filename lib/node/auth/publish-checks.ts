@@ -13,7 +13,7 @@ import { accountOf, checkMayEnd, senderOf } from '../../core/delivery/grants.js'
 import { FairShares } from '../../core/runtime/memory/fair-shares.js';
 import type { PublishItem } from '../../wire/messages.js';
 import { checkChannel, checkId } from '../../wire/names.js';
-import type { AppGate } from './authorizer.js';
+import type { Authorizer } from './authorizer.js';
 import type { PublishHook } from './publish-hook.js';
 import type { Turns } from './turns.js';
 
@@ -23,7 +23,7 @@ const VERDICT_BYTES = 1_000;
 
 interface CheckContext {
   readonly core: { readonly permissions: Pick<Permissions, 'mayPublish'> };
-  readonly gate: Pick<AppGate, 'ask'>;
+  readonly authorizer: Pick<Authorizer, 'ask'>;
   readonly publishHook: PublishHook;
   now(): number;
 }
@@ -130,12 +130,12 @@ export class PublishChecks {
 
   /** @throws HalodError unless the app allows the channel */
   async #authorize(call: Call, item: PublishItem): Promise<void> {
-    const { core, gate, now } = this.#context();
+    const { core, authorizer, now } = this.#context();
     const { client, askedChannels } = call;
     if (client.grants.decisions !== undefined && !askedChannels.has(item.channel)) {
       this.#checkTurn(item, call.arrivedAt);
       askedChannels.add(item.channel);
-      await gate.ask(client, 'publish', [item.channel])?.catch((error) => noteFailure(call, error));
+      await authorizer.ask(client, 'publish', [item.channel])?.catch((error) => noteFailure(call, error));
       call.authorizedAt = now();
     }
     if (!core.permissions.mayPublish(client, item.channel)) throw publishForbidden(client, item.channel);

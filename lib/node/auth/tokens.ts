@@ -30,7 +30,7 @@ export interface Principal {
   readonly sockets?: readonly string[];
   /** With `--centrifugo`: the token is only for subscribing to this channel, on a connection that its user has already. */
   readonly channel?: string;
-  /** With `--centrifugo`: the channels to which that door subscribes the client by itself, as far as `grants` allow them. */
+  /** With `--centrifugo`: the channels to which that protocol subscribes the client by itself, as far as `grants` allow them. */
   readonly subscriptions?: readonly string[];
 }
 

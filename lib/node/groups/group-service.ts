@@ -21,23 +21,23 @@ import type { PatternItem } from '../../wire/peer/pattern-items.js';
 import type { Stats } from '../stats.js';
 import { acknowledgementFrom, nextFrom, receiptOf, settingsFrom } from './fields.js';
 
-interface DeskContext {
+interface ServiceContext {
   readonly core: Core;
   readonly stats: Stats;
   now(): number;
   requestFlush(): void;
 }
 
-export class GroupDesk {
+export class GroupService {
   /** The workers in this process. */
   readonly #consumers = new Set<Consumer>();
-  readonly #context: () => DeskContext;
+  readonly #context: () => ServiceContext;
   /** Withdraws each `next` that waits. */
   readonly #waiting = new Set<() => void>();
   #isLeaving = false;
   #hasStopped = false;
 
-  constructor(context: () => DeskContext) {
+  constructor(context: () => ServiceContext) {
     this.#context = context;
   }
 

@@ -11,10 +11,10 @@ import type { PeerLinks } from '../links/peer-links.js';
 import { addressOf } from '../links/unproven-links.js';
 import type { NodeContext } from '../node-context.js';
 import type { ClientConnection } from '../pipeline/connection.js';
-import { HALOD_DOOR } from '../protocols/halod.js';
+import { HALOD_PROTOCOL } from '../protocols/halod.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { ClientSocket } from '../transports/client-socket.js';
-import type { WebSocketDoor } from '../transports/websocket.js';
+import type { WebSocketProtocol } from '../transports/websocket.js';
 import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals.js';
 import { type FastPathRequests, LastAnswers } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
@@ -55,7 +55,7 @@ export class HttpEndpoint {
   readonly #pipelining = new Pipelining();
   readonly #ports: EndpointPorts;
   /** By path. */
-  readonly #doors = new Map<string, { readonly door: WebSocketDoor; readonly server: WebSocketServer }>();
+  readonly #protocols = new Map<string, { readonly protocol: WebSocketProtocol; readonly server: WebSocketServer }>();
   readonly #peerSockets: WebSocketServer;
   /** null until the node knows its address. */
   #parts: EndpointParts | null = null;
@@ -65,7 +65,7 @@ export class HttpEndpoint {
   constructor(ports: EndpointPorts) {
     this.#ports = ports;
     this.lastAnswers = new LastAnswers(ports.fastPath);
-    this.open(HALOD_DOOR);
+    this.open(HALOD_PROTOCOL);
     this.#peerSockets = createWebSocketServer({
       // raised once the link is up
       maxPayload: NEW_LINK_PAYLOAD_MAX,
@@ -73,15 +73,15 @@ export class HttpEndpoint {
     });
   }
 
-  /** Accepts WebSockets at the door's path. Call it before `prepare`. */
-  open(door: WebSocketDoor): void {
+  /** Accepts WebSockets at the protocol's path. Call it before `prepare`. */
+  open(protocol: WebSocketProtocol): void {
     const server = createWebSocketServer({
       maxPayload: LIMITS.clientFrameBytesMax,
       WebSocket: ClientSocket,
       autoPong: false,
-      handleProtocols: (offered) => chooseSubprotocol(offered, door),
+      handleProtocols: (offered) => chooseSubprotocol(offered, protocol),
     });
-    this.#doors.set(door.path, { door, server });
+    this.#protocols.set(protocol.path, { protocol, server });
   }
 
   /** @throws Error if files that are to be served cannot be read */
@@ -91,8 +91,13 @@ export class HttpEndpoint {
     scope: Scope = 'all',
     sockets: SocketGateway | null = null,
   ): Promise<void> {
-    const doors = Array.from(this.#doors.values(), ({ door }) => door);
-    this.#parts = { context, links, sockets, router: new Router(context, scope, sockets, this.#ports.keeper, doors) };
+    const protocols = Array.from(this.#protocols.values(), ({ protocol }) => protocol);
+    this.#parts = {
+      context,
+      links,
+      sockets,
+      router: new Router(context, scope, sockets, this.#ports.keeper, protocols),
+    };
     await this.#parts.router.files.check();
   }
 
@@ -174,7 +179,7 @@ export class HttpEndpoint {
       return;
     }
     const name = target.path.startsWith(SOCKET_PATH) ? target.path.slice(SOCKET_PATH.length) : null;
-    const entrance = this.#doors.get(target.path);
+    const entrance = this.#protocols.get(target.path);
     if (entrance === undefined && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
     if (!this.#ports.hasRoom()) throw connectionLimitError();
     context.origins.check(request);
@@ -185,8 +190,8 @@ export class HttpEndpoint {
       return void upgraded.catch((error: unknown) => this.#refuse(socket, error));
     }
     checkServing(context);
-    const { door, server } = entrance!;
-    const connect = door.admit(request, target, context);
+    const { protocol, server } = entrance!;
+    const connect = protocol.admit(request, target, context);
     const allowance = context.quotas.connect(request, 'connection');
     let connection: ClientConnection | undefined;
     // the answer to the handshake and the first messages share one write
@@ -221,7 +226,7 @@ export function createWebSocketServer(options: ServerOptions): WebSocketServer {
  * The first subprotocol in the client's order that both sides know. Returns the constant, because ws would keep the client's
  * string in memory for each connection.
  */
-function chooseSubprotocol(offered: ReadonlySet<string>, { subprotocols }: WebSocketDoor): string | false {
+function chooseSubprotocol(offered: ReadonlySet<string>, { subprotocols }: WebSocketProtocol): string | false {
   for (const name of offered) {
     const known = subprotocols.find((subprotocol) => subprotocol === name);
     if (known !== undefined) return known;

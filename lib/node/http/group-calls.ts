@@ -7,12 +7,12 @@ import type { Access } from '../auth/authenticator.js';
 import { lacksRight } from '../auth/callers.js';
 import { batchJson } from '../groups/batch-json.js';
 import { settingsFrom } from '../groups/fields.js';
-import type { GroupDesk } from '../groups/group-service.js';
+import type { GroupService } from '../groups/group-service.js';
 import { decoded, parseObject, readBody } from './request.js';
 
 /** `rest`: what follows `/v1/groups/`; null for the list. Returns the JSON of the answer. @throws HalodError */
 export async function callGroups(
-  groups: GroupDesk,
+  groups: GroupService,
   access: Access,
   rest: string | null,
   response: ServerResponse,
@@ -50,7 +50,7 @@ export async function callGroups(
  * The caller that creates a group chooses what its workers read. So a limited key must either be allowed to read those channels,
  * or repeat those of the existing group, as every worker does when it starts.
  */
-async function checkMayPut(groups: GroupDesk, { grants }: Access, name: string, fields: object): Promise<void> {
+async function checkMayPut(groups: GroupService, { grants }: Access, name: string, fields: object): Promise<void> {
   const { names, isLiteral } = settingsFrom(fields).choice;
   const unreadable = names.find((channel) => !maySubscribe(grants, '', channel));
   if (unreadable === undefined) return;

@@ -68,7 +68,7 @@ export async function publish(call: Call, context: NodeContext): Promise<void> {
   // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
   if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
     // `forbidden` if another token or a login could allow it
-    const dependsOnUser = context.authenticator.requiresTokens || context.gate.authenticates;
+    const dependsOnUser = context.authenticator.requiresTokens || context.authorizer.authenticates;
     const why = access.user === '' ? 'it is anonymous' : 'its token allows that for no channel';
     if (dependsOnUser) throw new HalodError('forbidden', `this client may not publish: ${why}`);
     throw new HalodError('unauthorized', 'publishing needs the API key');

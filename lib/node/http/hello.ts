@@ -12,8 +12,8 @@ import { sendJson } from './respond.js';
 import { checkNotDraining, checkServing } from './subscribe.js';
 
 /** `hello=node`: says whether the page should send its cookies. A browser discards the answer if it does so unasked. */
-export function describeNode(response: ServerResponse, { gate, core, options }: NodeContext): void {
-  const cookies = gate.authenticates && response.hasHeader('access-control-allow-credentials');
+export function describeNode(response: ServerResponse, { authorizer, core, options }: NodeContext): void {
+  const cookies = authorizer.authenticates && response.hasHeader('access-control-allow-credentials');
   // lets a page of another origin see whether it uses HTTP/2, and so need not save connections
   response.setHeader('timing-allow-origin', '*');
   sendJson(response, 200, JSON.stringify({ cookies, failed: options.relay ? digestOfFailed(core) : undefined }));

@@ -79,8 +79,8 @@ export class Listeners {
       });
     }
     if (this.#options.centrifugo) {
-      const { CENTRIFUGO_DOOR } = await import('../protocols/centrifugo/protocol.js');
-      for (const { endpoint } of this.#all) endpoint.open(CENTRIFUGO_DOOR);
+      const { CENTRIFUGO_PROTOCOL } = await import('../protocols/centrifugo/protocol.js');
+      for (const { endpoint } of this.#all) endpoint.open(CENTRIFUGO_PROTOCOL);
     }
     await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#sockets);
     await this.#admin?.endpoint.prepare(context, links, 'all');

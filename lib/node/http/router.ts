@@ -10,7 +10,7 @@ import type { NodeContext } from '../node-context.js';
 import { admitRequest } from '../pipeline/requests.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { PendingAnswers } from '../transports/backlog.js';
-import type { WebSocketDoor } from '../transports/websocket.js';
+import type { WebSocketProtocol } from '../transports/websocket.js';
 import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { StaticFiles } from './files.js';
 import type { Call, OpenCall, PortParts } from './handlers.js';
@@ -28,7 +28,7 @@ export class Router {
   readonly #context: NodeContext;
   readonly #scope: Scope;
   readonly #port: PortParts;
-  readonly #doors: readonly WebSocketDoor[];
+  readonly #protocols: readonly WebSocketProtocol[];
   /** By connection: the answers that the client has not read yet. */
   readonly #pending = new WeakMap<Socket, PendingAnswers>();
   /** By the path up to its first parameter, such as `/v1/history/`, then by method. */
@@ -39,9 +39,9 @@ export class Router {
     scope: Scope,
     sockets: SocketGateway | null,
     keeper: SocketKeeper,
-    doors: readonly WebSocketDoor[],
+    protocols: readonly WebSocketProtocol[],
   ) {
-    this.#doors = doors;
+    this.#protocols = protocols;
     this.#context = context;
     this.#scope = scope;
     this.#port = { keeper, sockets, metrics: new Metrics(context) };
@@ -133,12 +133,12 @@ export class Router {
     return methods === undefined ? undefined : { methods, rest: path.slice(slash + 1) };
   }
 
-  /** A path that is not one of halod's calls may belong to a door, or be that of a file. */
+  /** A path that is not one of halod's calls may belong to a protocol, or be that of a file. */
   async #serveOther(request: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
-    if (target.path === PEER_PATH || this.#doors.some(({ path }) => path === target.path))
+    if (target.path === PEER_PATH || this.#protocols.some(({ path }) => path === target.path))
       throw new HalodError('bad-request', `${target.path} is for WebSockets`);
-    for (const door of this.#doors) {
-      const served = door.serve?.(response, target, this.#context, this.#port.keeper);
+    for (const protocol of this.#protocols) {
+      const served = protocol.serve?.(response, target, this.#context, this.#port.keeper);
       if (served !== undefined) return served;
     }
     const isRead = request.method === 'GET' || request.method === 'HEAD';

@@ -181,11 +181,14 @@ function mustRelay(reader: Reader, context: NodeContext): boolean {
 }
 
 /** Whether the other node would not know the reader. Only a token that nodes require is moved into the URL of a redirect. */
-function losesCredentials({ request: { headers }, access }: Reader, { authenticator, gate }: NodeContext): boolean {
+function losesCredentials(
+  { request: { headers }, access }: Reader,
+  { authenticator, authorizer }: NodeContext,
+): boolean {
   // a page of another origin must not send cookies after a redirect, even if it has none yet
-  if (gate.authenticates) return (headers.authorization ?? headers.cookie ?? headers.origin) !== undefined;
+  if (authorizer.authenticates) return (headers.authorization ?? headers.cookie ?? headers.origin) !== undefined;
   // otherwise a reader without the API key may read the same
-  return access.grants.isApp === true && (authenticator.requiresTokens || gate.authorizes);
+  return access.grants.isApp === true && (authenticator.requiresTokens || authorizer.authorizes);
 }
 
 /**

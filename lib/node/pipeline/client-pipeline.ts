@@ -1,6 +1,6 @@
 /**
- * The gate for connections on which a client sends commands. It identifies and admits the client, asks the app, runs the publish
- * hook, charges the quotas and renews tokens, and keeps the order of the commands while it waits. A door turns its frames into
+ * The pipeline for connections on which a client sends commands. It identifies and admits the client, asks the app, runs the publish
+ * hook, charges the quotas and renews tokens, and keeps the order of the commands while it waits. A protocol turns its frames into
  * commands for `accept`, and each command into calls of `identify`, `request` and `renew`.
  */
 
@@ -25,7 +25,7 @@ let messagesRead = 0;
 /** Commands that may wait while a token is being checked: one read of 64 KiB holds this many of the shortest JSON messages. */
 const HELD_COMMANDS_MAX = 4_096;
 
-export abstract class ClientGate<Command> extends ClientConnection implements Pausable {
+export abstract class ClientPipeline<Command> extends ClientConnection implements Pausable {
   /** The commands that have arrived during `waitFor`; null at other times. */
   #held: { readonly commands: Command[]; readonly isLong: boolean } | null = null;
   /** Null unless the app is being asked about a message. */
@@ -212,7 +212,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
   #ask(message: ClientMessage, turns: Turns): Promise<ClientMessage | HalodError> | null {
     if (!this.#needsApp(message)) return null;
     const session = this.session!;
-    const { gate, publishChecks, boundary } = this.context;
+    const { authorizer, publishChecks, boundary } = this.context;
     const refusalOf = (error: unknown): HalodError => boundary.handleError(error);
     if (message.type === 'publish')
       return publishChecks
@@ -220,7 +220,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
         .then((messages) => ({ ...message, messages }), refusalOf);
     const { channel } = message as ClientMessageOf<'subscribe' | 'history' | 'presence'>;
     // if the app forbids the channel, the session refuses the message
-    const decide = async (): Promise<unknown> => this.isClosed || gate.ask(session, 'subscribe', [channel]);
+    const decide = async (): Promise<unknown> => this.isClosed || authorizer.ask(session, 'subscribe', [channel]);
     return turns.run(channel, decide).then(() => message, refusalOf);
   }
 

@@ -201,7 +201,7 @@ export abstract class ClientConnection
         session.regrant(session.grants);
         context.requestFlush();
       };
-      context.gate.refresh(session, context.boundary.guard(regrant, terminate));
+      context.authorizer.refresh(session, context.boundary.guard(regrant, terminate));
     };
     setImmediate(context.boundary.guard(ask, terminate));
   }

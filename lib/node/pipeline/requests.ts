@@ -1,4 +1,4 @@
-/** The gate for single requests, such as those over HTTP: who sends one, what it costs, and what it may read and publish. */
+/** The pipeline for single requests, such as those over HTTP: who sends one, what it costs, and what it may read and publish. */
 import type { IncomingMessage } from 'node:http';
 import { plainError } from '../../base/error-meanings.js';
 import type { ClientAccess } from '../../core/clients/access/revocations.js';
@@ -39,7 +39,7 @@ export async function allowReading(
   channels: readonly string[],
   context: NodeContext,
 ): Promise<void> {
-  await context.gate.ask(client, 'subscribe', channels);
+  await context.authorizer.ask(client, 'subscribe', channels);
   for (const channel of channels) checkMayRead(client, channel, context);
 }
 

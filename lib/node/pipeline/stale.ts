@@ -1,4 +1,4 @@
-/** Finds the writes that have waited through a stall or a cut while the gate held them back. */
+/** Finds the writes that have waited through a stall or a cut while the pipeline held them back. */
 import type { NodeContext } from '../node-context.js';
 
 /**

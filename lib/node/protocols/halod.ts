@@ -1,4 +1,4 @@
-/** The door for halod's own protocol over WebSocket (docs/protocol.md), whose messages are those of the session. */
+/** halod's own protocol over WebSocket (docs/protocol.md), whose messages are those of the session. */
 import type { IncomingMessage } from 'node:http';
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
@@ -14,9 +14,9 @@ import { pageFrame } from '../patterns/page-frame.js';
 import { SocketReads } from '../patterns/socket-reads.js';
 import { closeCodeOf, frameOf, serverFrame } from '../transports/frames.js';
 import { startPositionsOf } from '../transports/start-positions.js';
-import { type OpenedSocket, WebSocketConnection, type WebSocketDoor } from '../transports/websocket.js';
+import { type OpenedSocket, WebSocketConnection, type WebSocketProtocol } from '../transports/websocket.js';
 
-export const HALOD_DOOR: WebSocketDoor = {
+export const HALOD_PROTOCOL: WebSocketProtocol = {
   path: '/v1/ws',
   subprotocols: SUBPROTOCOLS,
   admit(request, { query }, context) {
@@ -38,7 +38,7 @@ function readUpgrade(request: IncomingMessage, query: URLSearchParams, context: 
   const channels = channelsFrom(query);
   const namesReader = !context.authenticator.requiresTokens && (query.has('user') || channels.length > 0);
   return {
-    request: context.gate.authenticates ? request : null,
+    request: context.authorizer.authenticates ? request : null,
     credentials,
     /** The client need not send `connect`. */
     isIdentified: credentials.token !== '' || credentials.bearer !== '' || namesReader,

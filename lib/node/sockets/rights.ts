@@ -27,11 +27,11 @@ export class SocketRights {
     request: IncomingMessage,
     context: NodeContext,
   ): Promise<SocketRights> {
-    const { authenticator, gate, origins } = context;
-    const isRestricted = authenticator.acceptsTokens || gate.authorizes;
+    const { authenticator, authorizer, origins } = context;
+    const isRestricted = authenticator.acceptsTokens || authorizer.authorizes;
     if (!isRestricted && !authenticator.isApiKey(credentials.bearer)) origins.checkSameOrigin(request);
     const rights = new SocketRights(name, await authenticator.authenticate(credentials, request), context);
-    await gate.ask(rights.#access, 'subscribe', [name]);
+    await authorizer.ask(rights.#access, 'subscribe', [name]);
     rights.check();
     return rights;
   }
@@ -50,9 +50,9 @@ export class SocketRights {
 
   /** If the user was refreshed since the app has decided, asks it again, and calls `done` once it has answered. */
   refresh(done: () => void): void {
-    const { core, gate } = this.#context;
+    const { core, authorizer } = this.#context;
     // later, because the core may be running, and the app may call it
-    if (core.permissions.hasOutdatedDecisions(this.#access)) setImmediate(() => gate.refresh(this.#access, done));
+    if (core.permissions.hasOutdatedDecisions(this.#access)) setImmediate(() => authorizer.refresh(this.#access, done));
   }
 
   /** @throws HalodError if the token is refused */
@@ -61,9 +61,9 @@ export class SocketRights {
   }
 
   #forSockets(access: Access, decisions = access.grants.decisions): Access {
-    const { authenticator, gate } = this.#context;
+    const { authenticator, authorizer } = this.#context;
     // where tokens decide, leaving the token out must not give a client more rights
-    const needsToken = authenticator.acceptsTokens && !gate.authorizes && !access.grants.isApp;
+    const needsToken = authenticator.acceptsTokens && !authorizer.authorizes && !access.grants.isApp;
     const subscribe = access.sockets ?? (needsToken ? [] : 'all');
     return { ...access, grants: { ...access.grants, subscribe, ...(decisions && { decisions }) } };
   }

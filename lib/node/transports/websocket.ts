@@ -12,14 +12,14 @@ import type { Target } from '../http/request.js';
 import type { SocketKeeper } from '../http/sockets.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
-import { ClientGate } from '../pipeline/client-pipeline.js';
+import { ClientPipeline } from '../pipeline/client-pipeline.js';
 import type { ClientConnection, SessionPlace } from '../pipeline/connection.js';
 import type { ClientSocket, FrameReceiver } from './client-socket.js';
 import { type ClientFrame, closeReason, isBinaryFrame, isPong, PING_FRAME, payloadOf, pongFrame } from './frames.js';
 import { bypassesWs, limitPayload, socketOf, unreadInputBytes } from './ws-internals.js';
 
 /** A protocol over WebSocket. */
-export interface WebSocketDoor {
+export interface WebSocketProtocol {
   readonly path: string;
   readonly subprotocols: readonly string[];
   /** Reads an upgrade request. Returns what to call once the handshake is done. @throws HalodError to refuse it */
@@ -42,7 +42,7 @@ export interface OpenedSocket {
 
 const EMPTY_PONG = pongFrame(Buffer.alloc(0));
 
-export abstract class WebSocketConnection<Command> extends ClientGate<Command> implements FrameReceiver {
+export abstract class WebSocketConnection<Command> extends ClientPipeline<Command> implements FrameReceiver {
   readonly #ws: ClientSocket;
   readonly #keeper: SocketKeeper;
   #bytesReadAtPing = 0;

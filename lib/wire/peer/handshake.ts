@@ -89,8 +89,8 @@ export interface Hello {
 export const WIRE_VERSIONS = { wire: 4, oldestWire: 1 } as const;
 /** A node that has stored a key or an edit links only with nodes of at least this version. */
 export const WIRE_WITH_KEYS = 2;
-/** Nodes of this version or a later one read the parts `census`, `survivors` and `ids` of a push. */
-export const WIRE_WITH_CENSUS = 3;
+/** Nodes of this version or a later one read the parts `summary`, `survivors` and `ids` of a push. */
+export const WIRE_WITH_SUMMARY = 3;
 /** Nodes of this version or a later one read `slackMs` in a push. */
 export const WIRE_WITH_SLACK = 3;
 

@@ -48,7 +48,7 @@ const MESSAGES = {
     { ...ofTable, stream: uint, opening: nullable(record({ choice, after: uint })), closeAt: uint, limit: uint },
   ],
   /**
-   * The sender has now sent all its items up to the stamp `upTo`. `deletions` are sent ahead of their turn. `ghosts` are the places of
+   * The sender has now sent all its items up to the stamp `upTo`. `deletions` are sent ahead of their turn. `supersededPlaces` are the places of
    * entries that have arrived late, and so are items at later places. Gaps up to the stamp `gapsUpTo` may follow for entries
    * that this page has passed. Readers before the stamp `missedUpTo` get a gap for all channels.
    */
@@ -62,7 +62,7 @@ const MESSAGES = {
       missedUpTo: uint,
       items,
       deletions: items,
-      ghosts: listOf(place),
+      supersededPlaces: listOf(place),
     },
   ],
   /** The stream has a new item. */

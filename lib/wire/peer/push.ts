@@ -16,7 +16,7 @@
  * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
  *
  *   survivors head  (name  stamp)*
- *   census    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
+ *   slot summary    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
  *             What the sender has had of a slot, after any number of `survivors` with what it still has (core/log/storage/keys/slot-summary.ts).
  *   ids       head  slot  stamp  hash*
  *             Ids of messages that retention has just removed. `stamp` was the slot's highest at that time.
@@ -35,7 +35,7 @@ import type { Generation, LogId, NodeId, Slot } from '../ids.js';
 const HAS_WRITER = 4;
 const HEAD_BYTES = 4;
 /** The flags that distinguish the parts of the kind `removed`. */
-const FACTS = { removed: 0, survivors: 4, census: 8, ids: 12, notes: 16 } as const;
+const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16 } as const;
 const FACTS_MASK = 28;
 export const NOTE_NAME_BYTES_MAX = 96;
 /** Room for a number. */
@@ -96,7 +96,7 @@ export interface SeenLog {
   readonly forgottenStamp: number;
 }
 
-export interface CensusPart {
+export interface SummaryPart {
   readonly slot: Slot;
   /** All kept entries of the slot were sent before this part. */
   readonly followsAllValues: boolean;
@@ -109,7 +109,7 @@ export interface CensusPart {
 export type Facts =
   | ({ readonly type: 'removed' } & Removed)
   | { readonly type: 'survivors'; readonly survivors: readonly Survivor[] }
-  | ({ readonly type: 'census' } & CensusPart)
+  | ({ readonly type: 'summary' } & SummaryPart)
   | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] }
   | { readonly type: 'notes'; readonly notes: readonly Note[] };
 
@@ -167,7 +167,7 @@ export class PartWriter extends ByteWriter {
     return this.#close(start, PART.removed | FACTS.survivors);
   }
 
-  census({ slot, followsAllValues, unlistedUpTo, logs }: CensusPart): number {
+  summary({ slot, followsAllValues, unlistedUpTo, logs }: SummaryPart): number {
     const start = this.#open(0);
     this.#numbers([slot, Number(followsAllValues), unlistedUpTo]);
     for (const { id, end, purgedUpTo, forgottenStamp } of logs) {
@@ -175,7 +175,7 @@ export class PartWriter extends ByteWriter {
       this.logId(id);
       this.#numbers([end, purgedUpTo, forgottenStamp]);
     }
-    return this.#close(start, PART.removed | FACTS.census);
+    return this.#close(start, PART.removed | FACTS.summary);
   }
 
   ids(slot: Slot, stamp: number, hashes: readonly number[]): number {
@@ -257,7 +257,7 @@ class PartReader extends ByteReader {
       purgedUpTo: this.uint(),
       forgottenStamp: this.uint(),
     }));
-    return { type: 'census', slot, followsAllValues, unlistedUpTo, logs };
+    return { type: 'summary', slot, followsAllValues, unlistedUpTo, logs };
   }
 
   /** The items that fill the rest of the part. */

@@ -80,7 +80,7 @@ const MESSAGES = {
   /** The sender has readers of the channel and asks for its entries after a position or `now`. */
   interest: [43, { ...stream, after: position }],
   'interest-drop': [44, stream],
-  /** Renews the leases of all interests together. The owner answers `feed-end` for those it does not know. */
+  /** Renews all interests together. The owner answers `feed-end` for those it does not know. */
   'interest-renew': [45, { items: listOf(record(stream)) }],
   /**
    * The answer to `interest`, before the entries. `recovered`: no entries after the requested position are missing. `hasEnded`:

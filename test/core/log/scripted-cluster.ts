@@ -197,7 +197,7 @@ export class ScriptedCluster {
       slotOf: (channel) => table.slotOf(channel),
       hasReaders: () => true,
       presenceOf: () => 'unknown',
-      wasTroubledWithin: () => false,
+      hadFaultWithin: () => false,
       isRefusing: (peer) => !this.#nodes.get(peer)!.isUp,
       isSuspected: () => false,
       deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),

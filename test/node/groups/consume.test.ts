@@ -30,7 +30,7 @@ async function withWork(t: ExecutionContext, texts: readonly string[]): Promise<
   return node;
 }
 
-function gate(): { opened: Promise<void>; open: () => void } {
+function latch(): { opened: Promise<void>; open: () => void } {
   let open!: () => void;
   return { opened: new Promise((resolve) => (open = resolve)), open };
 }
@@ -51,7 +51,7 @@ for (const where of ['publisher', 'node'] as const) {
 
   test(`${where}: channels run at once, and close finishes what has begun and returns the rest`, async (t) => {
     const node = await withWork(t, ['a1', 'a2', 'b1']);
-    const [begun, { opened, open }] = [[] as unknown[], gate()];
+    const [begun, { opened, open }] = [[] as unknown[], latch()];
     const worker = hostOf(t, node).consume('work', ORDERS, ({ data }) => begun.push(data) && opened);
     await until(() => begun.length === 2);
     const closed = worker.close();
@@ -77,7 +77,7 @@ test.serial('a handler that hangs fails alone, and the rest is acknowledged', as
   const node = await withWork(t, ['a1', 'b1']);
   const [got, errors] = [[] as unknown[], [] as unknown[]];
   const onError = (error: Error) => errors.push((error as HalodError).code);
-  node.consume('work', ORDERS, ({ data }) => got.push(data) === 1 && gate().opened, { lease: 2, onError });
+  node.consume('work', ORDERS, ({ data }) => got.push(data) === 1 && latch().opened, { lease: 2, onError });
   await until(() => got.length === 3);
   t.deepEqual([got, errors], [['a1', 'b1', 'a1'], ['timeout']]);
 });
@@ -119,7 +119,7 @@ test('a worker that is refused says so, and stops', async (t) => {
 
 test('a node that closes lets its workers finish and acknowledge', async (t) => {
   const [node, other] = (await startCluster(t, 2, { apiKey })) as [Node, Node];
-  const [begun, { opened, open }] = [gate(), gate()];
+  const [begun, { opened, open }] = [latch(), latch()];
   await node.consume('work', ORDERS, () => Promise.all([begun.open(), opened])).ready();
   await node.publish('order:a', 1);
   await begun.opened;

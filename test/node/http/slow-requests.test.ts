@@ -9,7 +9,7 @@ import { Revocations } from '../../../lib/core/clients/access/revocations.js';
 import type { AppendRequest } from '../../../lib/core/log/append.js';
 import { Slices } from '../../../lib/core/runtime/slices.js';
 import { Authenticator } from '../../../lib/node/auth/authenticator.js';
-import { AppGate } from '../../../lib/node/auth/authorizer.js';
+import { Authorizer } from '../../../lib/node/auth/authorizer.js';
 import { Boundary } from '../../../lib/node/boundary.js';
 import { ClientMistakes } from '../../../lib/node/client-mistakes.js';
 import { HttpListener } from '../../../lib/node/http/http-listener.js';
@@ -36,8 +36,8 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
   const publishes: AppendRequest[] = [];
   const options = completeOptions({});
   const permissions = new Permissions(new Revocations(Date.now, 0));
-  const gate = new AppGate({}, { warn: () => {}, permissions: () => permissions });
-  const authenticator = new Authenticator(options, gate, {
+  const authorizer = new Authorizer({}, { warn: () => {}, permissions: () => permissions });
+  const authenticator = new Authenticator(options, authorizer, {
     stats,
     expiry: new TokenExpiry(() => new Slices(() => {})),
     permissions: () => permissions,

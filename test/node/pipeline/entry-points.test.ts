@@ -18,7 +18,7 @@ interface Message {
 }
 
 /** Resolves with `stored`, or with the code of the refusal. */
-type Door = (message: Message) => Promise<string>;
+type EntryPoint = (message: Message) => Promise<string>;
 
 function nested(levels: number): unknown {
   return JSON.parse(`${'['.repeat(levels)}1${']'.repeat(levels)}`);
@@ -44,16 +44,16 @@ async function socketTo(t: ExecutionContext, node: Node, format: 'json' | 'msgpa
     await until(() => answer() !== undefined, 'an answer');
     return answer()!;
   };
-  const door: Door = async (message) => {
+  const entryPoint: EntryPoint = async (message) => {
     const answer = await ask({ type: 'publish', messages: [message] });
     const result = answer.type === 'published' ? answer.results[0]! : answer;
     return 'error' in result ? result.error.code : 'stored';
   };
-  return { socket, send, ask, door };
+  return { socket, send, ask, entryPoint };
 }
 
-/** The doors that take values of JavaScript. */
-function programDoors(t: ExecutionContext, node: Node): Record<string, Door> {
+/** The entry points that take values of JavaScript. */
+function programEntryPoints(t: ExecutionContext, node: Node): Record<string, EntryPoint> {
   const options = { relay: true };
   const targets = {
     node,
@@ -63,19 +63,19 @@ function programDoors(t: ExecutionContext, node: Node): Record<string, Door> {
   };
   t.teardown(() => Promise.all([targets.websocket.close(), targets.poll.close(), targets.publisher.close()]));
   return Object.fromEntries(
-    Object.entries(targets).map(([name, target]): [string, Door] => [
+    Object.entries(targets).map(([name, target]): [string, EntryPoint] => [
       name,
       ({ channel, data, id }) => outcomeOf(() => target.publish(channel, data, { id })),
     ]),
   );
 }
 
-async function allDoors(t: ExecutionContext, node: Node): Promise<Record<string, Door>> {
+async function allEntryPoints(t: ExecutionContext, node: Node): Promise<Record<string, EntryPoint>> {
   return {
-    ...programDoors(t, node),
+    ...programEntryPoints(t, node),
     http: async (message) => (await post(node, '/v1/publish', message)).body.error?.code ?? 'stored',
-    json: (await socketTo(t, node, 'json')).door,
-    msgpack: (await socketTo(t, node, 'msgpack')).door,
+    json: (await socketTo(t, node, 'json')).entryPoint,
+    msgpack: (await socketTo(t, node, 'msgpack')).entryPoint,
   };
 }
 
@@ -122,27 +122,31 @@ const oddData = fc
   // JSON has no -0
   .map((value): unknown => JSON.parse(JSON.stringify(value)));
 
-test('all doors agree about a message, and another node returns it unchanged in every format', async (t) => {
+test('all entry points agree about a message, and another node returns it unchanged in every format', async (t) => {
   const [first, second, third] = (await startCluster(t, 3, { copies: 2, slots: 64 })) as [Node, Node, Node];
-  const doors = Object.entries({ ...(await allDoors(t, first)), other: programDoors(t, second)['node']! });
+  const entryPoints = Object.entries({
+    ...(await allEntryPoints(t, first)),
+    other: programEntryPoints(t, second)['node']!,
+  });
   const overHttp = connect(third.url, { transports: ['sse'], relay: true });
   t.teardown(() => overHttp.close());
   const { ask } = await socketTo(t, third, 'msgpack');
   const outcomes = new Set<string>();
   const property = fc.asyncProperty(oddName, oddName, oddData, async (channel, name, data) => {
     const run = runs++;
-    // a name that is valid as a channel or an id stays so with this suffix, or is too long for all doors alike
-    const idOf = (door: number): string => (name === '' ? '' : `${name}${String(run).padStart(3, '0')}${door}`);
+    // a name that is valid as a channel or an id stays so with this suffix, or is too long for all entry points alike
+    const idOf = (entryPoint: number): string =>
+      name === '' ? '' : `${name}${String(run).padStart(3, '0')}${entryPoint}`;
     const results = await Promise.all(
-      doors.map(([, door], i) => within(door({ channel, id: idOf(i), data }), 'a door')),
+      entryPoints.map(([, entryPoint], i) => within(entryPoint({ channel, id: idOf(i), data }), 'a entryPoint')),
     );
     for (const result of results) outcomes.add(result);
     const isStored = results[0] === 'stored';
     for (const [i, result] of results.entries()) {
-      if (!(isStored ? /^stored$/ : /^bad-/).test(result)) throw new Error(`${doors[i]![0]} answers ${result}`);
+      if (!(isStored ? /^stored$/ : /^bad-/).test(result)) throw new Error(`${entryPoints[i]![0]} answers ${result}`);
     }
     if (!isStored) return;
-    const limit = doors.length;
+    const limit = entryPoints.length;
     const readers = [
       third.history(channel, { limit }),
       overHttp.history(channel, { limit }),
@@ -150,7 +154,7 @@ test('all doors agree about a message, and another node returns it unchanged in 
     ];
     for (const { messages } of (await Promise.all(readers)) as unknown as { messages: Message[] }[]) {
       const seen = messages.map((each) => JSON.stringify([each.channel, each.id, each.data])).sort();
-      t.deepEqual(seen, doors.map((_, i) => JSON.stringify([channel, idOf(i), data])).sort());
+      t.deepEqual(seen, entryPoints.map((_, i) => JSON.stringify([channel, idOf(i), data])).sort());
     }
   });
   let runs = 0;
@@ -165,10 +169,10 @@ test('all doors agree about a message, and another node returns it unchanged in 
 
 test('half a surrogate pair is refused in every name', async (t) => {
   const node = await startNode(t);
-  const { msgpack: _cannotHoldIt, ...doors } = await allDoors(t, node);
-  for (const [name, door] of Object.entries(doors)) {
-    t.is(await door({ channel: 'a\ud83d', id: '1', data: 1 }), 'bad-channel', name);
-    t.is(await door({ channel: 'a', id: '\ude00', data: 1 }), 'bad-id', name);
+  const { msgpack: _cannotHoldIt, ...entryPoints } = await allEntryPoints(t, node);
+  for (const [name, entryPoint] of Object.entries(entryPoints)) {
+    t.is(await entryPoint({ channel: 'a\ud83d', id: '1', data: 1 }), 'bad-channel', name);
+    t.is(await entryPoint({ channel: 'a', id: '\ude00', data: 1 }), 'bad-id', name);
   }
   t.is(await outcomeOf(() => node.publish('a', 1, { as: '\ud83d' })), 'bad-request');
   t.is(await outcomeOf(() => node.revoke({ id: '\ud83d' })), 'bad-request');
@@ -179,7 +183,7 @@ test('a value that JSON would lose is refused, and one with a JSON form arrives 
   const node = await startNode(t);
   const cycle: unknown[] = [];
   cycle.push(cycle);
-  const writable: Door = ({ data }) => outcomeOf(() => node.writable(`out:${streams++}`).getWriter().write(data));
+  const writable: EntryPoint = ({ data }) => outcomeOf(() => node.writable(`out:${streams++}`).getWriter().write(data));
   let streams = 0;
   const inside = [
     Number.NaN,
@@ -197,9 +201,9 @@ test('a value that JSON would lose is refused, and one with a JSON form arrives 
     cycle,
     { toJSON: () => nested(33) },
   ];
-  for (const [name, door] of Object.entries({ ...programDoors(t, node), writable })) {
+  for (const [name, entryPoint] of Object.entries({ ...programEntryPoints(t, node), writable })) {
     for (const data of [undefined, () => 1, Symbol('a'), nested(20_000), ...inside.map((value) => ({ value }))]) {
-      t.is(await door({ channel: 'a', id: name, data }), 'bad-request', name);
+      t.is(await entryPoint({ channel: 'a', id: name, data }), 'bad-request', name);
     }
   }
   await node.publish('a', { at: new Date(0), left: undefined, url: new URL('http://a/') });
@@ -251,11 +255,11 @@ test('text that JSON.parse would change reaches readers as it was written', asyn
 
 test('MessagePack keeps long integers, and refuses what JSON cannot hold', async (t) => {
   const node = await startNode(t);
-  const { door, socket } = await socketTo(t, node, 'msgpack');
-  t.is(await door({ channel: 'a', id: '1', data: [2n ** 63n + 1n] }), 'stored');
+  const { entryPoint, socket } = await socketTo(t, node, 'msgpack');
+  t.is(await entryPoint({ channel: 'a', id: '1', data: [2n ** 63n + 1n] }), 'stored');
   t.regex(await (await fetch(`${node.url}/v1/history/a`)).text(), /"data":\[9223372036854775809\]/);
   for (const data of [[Number.NaN], { bytes: Uint8Array.of(1) }])
-    t.is(await door({ channel: 'a', id: '2', data }), 'bad-request');
+    t.is(await entryPoint({ channel: 'a', id: '2', data }), 'bad-request');
   const latin1 = Buffer.from(clientMsgpack({ type: 'subscribe', channel: 'Z_rich' }));
   socket.ws.send(latin1.fill(0xfc, latin1.indexOf('_'), latin1.indexOf('_') + 1));
   t.is((await socket.waitForClose()).code, 4400);

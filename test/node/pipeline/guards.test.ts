@@ -1,9 +1,9 @@
-/** Every guard of a node holds at every door. A new door is one more row in visitors.ts, and a new guard one more entry here. */
+/** Every guard of a node holds over every protocol. A new protocol is one more row in visitors.ts, and a new guard one more entry here. */
 import test, { type ExecutionContext } from 'ava';
 import { type CreateNodeOptions, createNode, createToken, type NewToken } from '../../../lib/index.js';
 import type { Node } from '../../../lib/node/node.js';
 import { call, post, until } from '../running.js';
-import { DOORS, type Visitor } from './visitors.js';
+import { PROTOCOLS, type Visitor } from './visitors.js';
 
 const SECRET = 'a secret of the tests that is long enough';
 const API_KEY = 'a key of the tests that is long enough';
@@ -13,8 +13,8 @@ const NOT_ONE = {
 
 interface Scene {
   readonly node: Node;
-  readonly door: string;
-  /** Ann comes through the door of the test. */
+  readonly protocol: string;
+  /** Ann comes through the protocol of the test. */
   enter(claims?: Partial<NewToken>, origin?: string): Promise<Visitor>;
 }
 
@@ -34,12 +34,12 @@ async function stored(node: Node): Promise<unknown[]> {
 }
 
 function stopsAfter(act: (node: Node) => Promise<unknown>): Guard[1] {
-  return async (t, { node, door, enter }) => {
+  return async (t, { node, protocol, enter }) => {
     const ann = await enter();
     t.true(await ann.read('room'));
     await act(node);
     // a read of a pattern that already waits learns of it with its next page
-    if (door.includes('pattern')) await node.publish('room', 'too late');
+    if (protocol.includes('pattern')) await node.publish('room', 'too late');
     await until(ann.wasStopped, 'the end of the subscription');
     t.deepEqual(ann.received(), []);
   };
@@ -51,12 +51,12 @@ let isMember = true;
 const GUARDS: Readonly<Record<string, Guard>> = {
   'a valid token reads and publishes, as its user': [
     {},
-    async (t, { node, door, enter }) => {
+    async (t, { node, protocol, enter }) => {
       const ann = await enter();
       t.deepEqual(await rightsIn('room', ann), [true, true, true]);
       await until(() => ann.received().length > 0, 'the message');
       t.deepEqual([ann.received(), await stored(node)], [['hi'], [['ann', 'hi']]]);
-      t.deepEqual((await node.presence('room')).users, door.includes('pattern') ? [] : ['ann']);
+      t.deepEqual((await node.presence('room')).users, protocol.includes('pattern') ? [] : ['ann']);
     },
   ],
   'a token with another signature allows nothing': [
@@ -155,17 +155,17 @@ async function startGuarded(t: ExecutionContext, options: CreateNodeOptions): Pr
   return node;
 }
 
-for (const [door, enterAt] of Object.entries(DOORS)) {
+for (const [protocol, enterAt] of Object.entries(PROTOCOLS)) {
   for (const [guard, [options, check]] of Object.entries(GUARDS)) {
-    test.serial(`${door}: ${guard}`, async (t) => {
+    test.serial(`${protocol}: ${guard}`, async (t) => {
       const node = await startGuarded(t, options);
       const enter: Scene['enter'] = async (claims, origin) =>
         enterAt(t, node, { token: await tokenOf(claims), ...(origin && { origin }) });
-      await check(t, { node, door, enter });
+      await check(t, { node, protocol, enter });
     });
   }
-  for (const [guard, claims] of door.includes('POST') ? [] : Object.entries(RENEWALS)) {
-    test.serial(`${door}: ${guard}`, async (t) => {
+  for (const [guard, claims] of protocol.includes('POST') ? [] : Object.entries(RENEWALS)) {
+    test.serial(`${protocol}: ${guard}`, async (t) => {
       const ann = await enterAt(t, await startGuarded(t, {}), { token: await tokenOf() });
       t.true(await ann.read('room'));
       ann.renew!(await tokenOf(claims));

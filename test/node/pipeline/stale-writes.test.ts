@@ -1,4 +1,4 @@
-/** A write that the gate holds back through a stall is not taken for new, and none is tried again for a caller that has gone. */
+/** A write that the pipeline holds back through a stall is not taken for new, and none is tried again for a caller that has gone. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';

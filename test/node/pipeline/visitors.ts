@@ -1,4 +1,4 @@
-/** A plain client for each door of a node, all with the same few methods. */
+/** A plain client for each protocol of a node, all with the same few methods. */
 import type { ExecutionContext } from 'ava';
 import type { Node } from '../../../lib/node/node.js';
 import type { ProtocolCommand } from '../../../lib/node/protocols/centrifugo/schema.js';
@@ -172,7 +172,7 @@ function patternsOver(transport: 'websocket' | 'poll'): Enter {
   };
 }
 
-export const DOORS: Readonly<Record<string, Enter>> = {
+export const PROTOCOLS: Readonly<Record<string, Enter>> = {
   'WebSocket with JSON': overWebSocket('json'),
   'WebSocket with MessagePack': overWebSocket('msgpack'),
   'SSE and POST': overSse('channel'),

@@ -63,17 +63,17 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     seeds: [39, 53],
   },
   {
-    name: 'a census is ignored',
+    name: 'a slot summary is ignored',
     edit: inLog('replication/gone', 'if (missed.length > 0) {', 'if (false) {'),
     seeds: [469],
   },
   {
-    name: 'a census also removes the values that its sender keeps',
-    edit: inLog('storage/keys/slot-summary', '!this.#survivors.has(censusName(entry.channel, key))', 'true'),
+    name: 'a slot summary also removes the values that its sender keeps',
+    edit: inLog('storage/keys/slot-summary', '!this.#survivors.has(summaryName(entry.channel, key))', 'true'),
     seeds: [72],
   },
   {
-    name: 'a census also removes entries that its sender has never had',
+    name: 'a slot summary also removes entries that its sender has never had',
     edit: inLog('storage/keys/slot-summary', 'wasSeen && ', ''),
     seeds: [6, 72],
   },

@@ -5,13 +5,20 @@ import type { Core } from '../../../lib/core/core.js';
 import { historyAnswer } from '../../../lib/core/delivery/history/history-answer.js';
 import type { AppendResult } from '../../../lib/wire/entry/entry.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
-import { type Door, itemOf, NO_CONNECTION, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
+import {
+  type ChannelApi,
+  itemOf,
+  NO_CONNECTION,
+  READ_LIMIT,
+  type ReadKind,
+  type WriteAnswer,
+} from '../model/callers.js';
 import { textsIn, type Write } from '../model/history.js';
 import type { World } from '../world.js';
 
 const DELAY_MS = 0.5;
 
-export class NodeDoor implements Door {
+export class NodeApi implements ChannelApi {
   readonly #world: World;
   readonly #host: number;
 

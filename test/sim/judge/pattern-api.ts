@@ -8,8 +8,8 @@ import type { ResultCallback } from '../../../lib/core/runtime/result.js';
 import { wireMessageOf } from '../../../lib/wire/client/codec-json.js';
 import type { PatternItem } from '../../../lib/wire/peer/pattern-items.js';
 import { formatPlace } from '../../../lib/wire/position/pattern-position.js';
-import { eventsOf, LEASE_MS, type ManyDoor, type SeenItem, WAIT_MS } from '../model/many-readers.js';
-import { NodeDoor } from './node-api.js';
+import { eventsOf, LEASE_MS, type PatternApi, type SeenItem, WAIT_MS } from '../model/many-readers.js';
+import { NodeApi } from './node-api.js';
 
 type Many = Parameters<Parameters<Core['many']>[0]>[0];
 
@@ -23,8 +23,8 @@ function seen(item: PatternItem): SeenItem {
   return { channel: item.channel, position: formatPlace(item), events };
 }
 
-export class SimulatedManyDoor extends NodeDoor implements ManyDoor {
-  readPattern(match: string, after: string, done: Parameters<ManyDoor['readPattern']>[2]): void {
+export class SimulatedPatternApi extends NodeApi implements PatternApi {
+  readPattern(match: string, after: string, done: Parameters<PatternApi['readPattern']>[2]): void {
     const query = { choice: matching(match), after, limit: PAGE_ITEMS, waitMs: WAIT_MS };
     const convert = ({ items, position }: PatternPage) => ({ items: items.map(seen), position });
     this.#ask(({ reads }, answer) => reads.read(query, answer), convert, done);
@@ -39,7 +39,7 @@ export class SimulatedManyDoor extends NodeDoor implements ManyDoor {
     );
   }
 
-  next(limit: number, done: Parameters<ManyDoor['next']>[1]): void {
+  next(limit: number, done: Parameters<PatternApi['next']>[1]): void {
     const convert = ({ items, receipt }: WorkBatch) => ({ items: items.map(seen), receipt });
     this.#ask(({ groupCalls }, answer) => groupCalls.next(GROUP, limit, WAIT_MS, answer), convert, done);
   }

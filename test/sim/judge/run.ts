@@ -17,9 +17,9 @@ import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 import { SeededRandom } from '../world-random.js';
-import { NodeDoor } from './node-api.js';
+import { NodeApi } from './node-api.js';
 import { PageProgram } from './page-program.js';
-import { SimulatedManyDoor } from './pattern-api.js';
+import { SimulatedPatternApi } from './pattern-api.js';
 import {
   type CutKind,
   type JudgeFault,
@@ -81,7 +81,7 @@ class JudgeRun {
       now: () => this.#time,
       after: (ms, run) => world.at(world.now + ms, run),
       client: (user) => world.hosts[NODES_MAX + USERS.indexOf(user as 'ann')]!.process!.program as UserProgram,
-      node: (number) => new NodeDoor(world, this.#members[number % this.#members.length]!),
+      node: (number) => new NodeApi(world, this.#members[number % this.#members.length]!),
     });
   }
 
@@ -125,7 +125,7 @@ class JudgeRun {
     const ports = {
       now: () => this.#time,
       after: (ms: number, run: () => void) => world.at(world.now + ms, run),
-      door: (number: number) => new SimulatedManyDoor(world, this.#members[number % this.#members.length]!),
+      api: (number: number) => new SimulatedPatternApi(world, this.#members[number % this.#members.length]!),
     };
     const random = new SeededRandom(seed, 11);
     const many = new ManyReaders(ports, this.#callers.history, random, 'room*', channels);
@@ -223,7 +223,7 @@ class JudgeRun {
     const outage = this.#begin(how === 'drain' ? 'unreachable' : 'down', [host]);
     // a node that still reads its journal has nothing to hand over, and ends at once
     const program = world.hosts[host]!.process?.program as DeliveryNodeProgram | undefined;
-    if (how === 'drain' && !program?.isReadingJournal) new NodeDoor(world, host).call((core, now) => core.drain(now));
+    if (how === 'drain' && !program?.isReadingJournal) new NodeApi(world, host).call((core, now) => core.drain(now));
     else world.stop(host, 'kill');
     if (how === 'wipe') world.hosts[host]!.disk = new Map();
     const restart = (): void => {
@@ -339,7 +339,7 @@ class JudgeRun {
     const calledAt = this.#time;
     const textsOf = (records: Iterable<Uint8Array>) => [...records].flatMap((r) => textsIn(Buffer.from(r)));
     for (const host of this.#members) {
-      new NodeDoor(this.#world, host).call((core) => {
+      new NodeApi(this.#world, host).call((core) => {
         const by = `node ${host}`;
         const files = journalFilesOn(this.#world.hosts[host]!);
         this.#callers.addRead({ kind: 'backup', by, calledAt, texts: textsOf(core.channels.backup()) });

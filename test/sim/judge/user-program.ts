@@ -4,7 +4,7 @@ import { ClientCore } from '../../../lib/client/core/core.js';
 import { KeyValues } from '../../../lib/client/core/key-values.js';
 import type { ServerMessageOf, WireMessage } from '../../../lib/wire/messages.js';
 import { ConnectedProgram } from '../delivery/client-connections.js';
-import { type ClientDoor, itemOf, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
+import { type ClientApi, itemOf, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
 import { type ReaderRecord, textsIn, type Write } from '../model/history.js';
 import type { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
@@ -20,7 +20,7 @@ interface Room {
 
 const RELOAD_MS = 1_000;
 
-export class UserProgram extends ConnectedProgram implements Program, ClientDoor {
+export class UserProgram extends ConnectedProgram implements Program, ClientApi {
   protected readonly core: ClientCore;
   readonly #world: World;
   readonly #rooms = new Map<string, Room>();

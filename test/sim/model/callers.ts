@@ -7,12 +7,12 @@ export type WriteAnswer = { readonly id: string } | { readonly code: string; rea
 export type ReadKind = 'history' | 'state';
 
 /** The calls of a client of the library, or of one node over HTTP. An answer may never come; a read that fails gives none. */
-export interface Door {
+export interface ChannelApi {
   write(write: Write, done: (answer: WriteAnswer) => void): void;
   read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void;
 }
 
-export interface ClientDoor extends Door {
+export interface ClientApi extends ChannelApi {
   /** Subscribes, and fills in the reading. */
   join(reading: ReaderRecord, after: string): void;
   leave(channel: string): void;
@@ -23,12 +23,12 @@ export interface ClientDoor extends Door {
 export interface CallerPorts {
   now(): number;
   after(ms: number, run: () => void): void;
-  client(user: string, channel: string): ClientDoor;
+  client(user: string, channel: string): ClientApi;
   /** Any whole number stands for some node. */
-  node(number: number): Door;
+  node(number: number): ChannelApi;
 }
 
-/** The answer of a door that could not even connect. */
+/** The answer of an API that could not even connect. */
 export const NO_CONNECTION: WriteAnswer = { code: 'no-connection', retry: true };
 
 /** The most that one read returns. */
@@ -73,9 +73,9 @@ export class Callers {
       case 'history':
       case 'state': {
         const { kind } = operation;
-        const door = node === undefined ? this.#ports.client(user, channel) : this.#ports.node(node);
+        const api = node === undefined ? this.#ports.client(user, channel) : this.#ports.node(node);
         const by = node === undefined ? user : `HTTP (node ${node})`;
-        return door.read(kind, channel, (texts) => this.addRead({ kind, by, channel, calledAt, texts }));
+        return api.read(kind, channel, (texts) => this.addRead({ kind, by, channel, calledAt, texts }));
       }
       default:
         this.#write(operation);

@@ -158,8 +158,8 @@ export class ChannelModel {
     }
     const { calledAt, returnedAt } = removal;
     // the first attempt of a set may be on a node that has failed with it
-    const mayHaveGhost = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
-    const mayBeUnseen = mayHaveGhost || this.#timeline.isDivided(calledAt, returnedAt);
+    const mayHaveStrayAttempt = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
+    const mayBeUnseen = mayHaveStrayAttempt || this.#timeline.isDivided(calledAt, returnedAt);
     if (mayBeUnseen && mayBeCrowdedOut && removal.kind !== 'clear') return true;
     const rememberedMs = removal.kind === 'clear' ? CHANNEL_KEPT_MS : TOMBSTONE_MS;
     const isOver = at - set.calledAt >= rememberedMs;

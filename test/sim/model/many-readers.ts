@@ -16,7 +16,7 @@ export interface SeenItem {
 }
 
 /** The calls to one node. `done` gets undefined after an error, and may never be called. */
-export interface ManyDoor {
+export interface PatternApi {
   readPattern(match: string, after: string, done: (page?: { items: SeenItem[]; position: string }) => void): void;
   putGroup(match: string, done: (isStored?: true) => void): void;
   next(limit: number, done: (batch?: { items: SeenItem[]; receipt: string }) => void): void;
@@ -27,10 +27,10 @@ export interface ManyPorts {
   now(): number;
   after(ms: number, run: () => void): void;
   /** Any whole number stands for some node. */
-  door(number: number): ManyDoor;
+  api(number: number): PatternApi;
 }
 
-/** Doors create the group with this lease, and let calls wait this long for messages. */
+/** APIs create the group with this lease, and let calls wait this long for messages. */
 export const LEASE_MS = 4_000;
 export const WAIT_MS = 2_000;
 const ATTEMPT_MS = WAIT_MS + 2_000;
@@ -73,7 +73,7 @@ export class ManyReaders {
   addGroup(): void {
     const readings = this.#begin('group');
     this.#ask<true>(
-      (door, done) => door.putGroup(this.#match, done),
+      (api, done) => api.putGroup(this.#match, done),
       () => {
         for (const reading of readings) reading.subscribedAt = this.#ports.now();
         for (let i = 0; i < WORKERS; i++) this.#work(readings);
@@ -103,9 +103,9 @@ export class ManyReaders {
     const random = this.#random;
     let askedAt = 0;
     this.#ask<{ items: SeenItem[]; position: string }>(
-      (door, done) => {
+      (api, done) => {
         askedAt = this.#ports.now();
-        door.readPattern(this.#match, after, done);
+        api.readPattern(this.#match, after, done);
       },
       ({ items, position }) => {
         for (const reading of readings) reading.subscribedAt = Math.min(reading.subscribedAt, this.#ports.now());
@@ -125,9 +125,9 @@ export class ManyReaders {
     const again = (): void => this.#work(readings);
     let askedAt = 0;
     this.#ask<{ items: SeenItem[]; receipt: string }>(
-      (door, done) => {
+      (api, done) => {
         askedAt = this.#ports.now();
-        door.next(random.pick([1, 3, 100]), done);
+        api.next(random.pick([1, 3, 100]), done);
       },
       ({ items, receipt }) => {
         if (items.length === 0) return again();
@@ -137,7 +137,7 @@ export class ManyReaders {
         this.#record(readings, items, askedAt - GROUP_STALE_MS);
         for (const channel of new Set(items.map((item) => item.channel)))
           this.#history.jobs.push({ channel, from, to: Math.min(from + workMs, askedAt + LEASE_MS) });
-        this.#ports.after(workMs, () => this.#ask<true>((door, done) => door.acknowledge(receipt, done), again));
+        this.#ports.after(workMs, () => this.#ask<true>((api, done) => api.acknowledge(receipt, done), again));
       },
     );
   }
@@ -152,7 +152,7 @@ export class ManyReaders {
   }
 
   /** Asks one node after the other until one answers. */
-  #ask<T>(call: (door: ManyDoor, done: (answer?: T) => void) => void, then: (answer: T) => void): void {
+  #ask<T>(call: (api: PatternApi, done: (answer?: T) => void) => void, then: (answer: T) => void): void {
     if (this.#hasEnded) return;
     let isOver = false;
     const done = (answer?: T): void => {
@@ -163,7 +163,7 @@ export class ManyReaders {
       this.#ports.after(RETRY_MS, () => this.#ask(call, then));
     };
     this.#ports.after(ATTEMPT_MS, done);
-    call(this.#ports.door(this.#node), done);
+    call(this.#ports.api(this.#node), done);
   }
 }
 

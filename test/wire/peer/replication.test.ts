@@ -4,7 +4,7 @@
  */
 import test from 'ava';
 import { Packr } from 'msgpackr';
-import { censusName } from '../../../lib/core/log/storage/keys/slot-summary.js';
+import { summaryName } from '../../../lib/core/log/storage/keys/slot-summary.js';
 import { newEntry, placeEntry, roomFor } from '../../../lib/wire/entry/entry-bytes.js';
 import { EntryReader } from '../../../lib/wire/entry/entry-reader.js';
 import type { LogId, NodeId } from '../../../lib/wire/ids.js';
@@ -79,11 +79,11 @@ test('the encoding of the parts of a push that are not entries is unchanged', (t
   t.like(earlier, { producers: removed.producers, removedStamp: 0, clearedStamp: 0 }, 'without the last two numbers');
 });
 
-test('the encoding of a census and of removed ids is unchanged', (t) => {
+test('the encoding of a slot summary and of removed ids is unchanged', (t) => {
   const logs = [{ id: log, end: 300, purgedUpTo: 7, forgottenStamp: 0 }];
-  const census = { slot: 300, followsAllValues: true, unlistedUpTo: 9, logs };
+  const summary = { slot: 300, followsAllValues: true, unlistedUpTo: 9, logs };
   const parts = new PartWriter();
-  const starts = [parts.survivors([[1_000, 8]]), parts.census(census), parts.ids(300, 9, [1, 2]), parts.length];
+  const starts = [parts.survivors([[1_000, 8]]), parts.summary(summary), parts.ids(300, 9, [1, 2]), parts.length];
   t.is(
     parts.bytes.toString('hex', 0, parts.length),
     '07700000e807080b400100ac0201094162436445663031ac0207000f900000ac02090102',
@@ -92,9 +92,9 @@ test('the encoding of a census and of removed ids is unchanged', (t) => {
     starts.slice(0, -1).map((start, i) => readFacts(parts.bytes, start, starts[i + 1]! - start)),
     [
       { type: 'survivors', survivors: [[1_000, 8]] },
-      { type: 'census', ...census },
+      { type: 'summary', ...summary },
       { type: 'ids', slot: 300, stamp: 9, hashes: [1, 2] },
     ],
   );
-  t.is(censusName('room', 'topic'), 1_074_776_812_361_981);
+  t.is(summaryName('room', 'topic'), 1_074_776_812_361_981);
 });

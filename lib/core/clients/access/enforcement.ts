@@ -4,12 +4,12 @@
  */
 import { CLOSE, HalodError } from '../../../base/errors.js';
 import type { Revocation } from '../../../wire/peer/revocations.js';
-import type { Basics } from '../../host/base-parts.js';
+import type { BaseParts } from '../../host/base-parts.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import type { Session } from '../session/session.js';
 import type { Permissions } from './permissions.js';
 
-export interface EnforcementParts extends Basics {
+export interface EnforcementParts extends BaseParts {
   readonly permissions: Permissions;
   readonly sessions: { all(): readonly Session[]; ofUser(user: string): readonly Session[] };
 }

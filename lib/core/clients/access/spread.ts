@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../../wire/ids.js';
 import { encodeRevocations, type Revocation, type RevocationMessage } from '../../../wire/peer/revocations.js';
-import type { ClusterParts } from '../../delivery/parts.js';
+import type { DeliveryParts } from '../../delivery/parts.js';
 import type { Enforcement } from './enforcement.js';
 import type { RevocationRequest, Revocations } from './revocations.js';
 
@@ -20,7 +20,7 @@ export interface RevocationResult {
   readonly missing: number;
 }
 
-export interface SpreadParts extends ClusterParts {
+export interface SpreadParts extends DeliveryParts {
   readonly revocations: Revocations;
   readonly enforcement: Enforcement;
 }

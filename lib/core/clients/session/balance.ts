@@ -10,7 +10,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { type ClientsReport, CROWDS_MAX } from '../../../wire/peer/load-report.js';
 import type { Home } from '../../cluster/directory.js';
-import type { ClusterParts } from '../../delivery/parts.js';
+import type { DeliveryParts } from '../../delivery/parts.js';
 import type { NodeState } from '../../host/ports.js';
 import { type NodeLoad, Shares } from './shares.js';
 
@@ -25,7 +25,7 @@ const HOME_ROOM_MIN = 8;
 /** The shortest time between two reports is this for each peer, which keeps them to a few percent of a core. */
 const REPORT_PAUSE_MS_PER_PEER = 1;
 
-export interface BalanceParts extends ClusterParts {
+export interface BalanceParts extends DeliveryParts {
   readonly sessions: { readonly admitted: { readonly size: number }; readonly admissionQueueLength: number };
   readonly lifecycle: { readonly state: NodeState };
 }

@@ -7,7 +7,7 @@
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { Home } from '../../cluster/directory.js';
-import type { ClusterParts } from '../../delivery/parts.js';
+import type { DeliveryParts } from '../../delivery/parts.js';
 import type { NodeState } from '../../host/ports.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import type { ClientBalance } from './balance.js';
@@ -38,7 +38,7 @@ export const MOVE_TIMES = {
  */
 const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
 
-export interface MovesParts extends ClusterParts {
+export interface MovesParts extends DeliveryParts {
   readonly balance: ClientBalance;
   readonly sessions: Sessions;
   readonly lifecycle: { readonly state: NodeState };

@@ -18,7 +18,7 @@ import type { Grants } from '../../delivery/grants.js';
 import type { HistoryResult } from '../../delivery/history/history-answer.js';
 import { historyAnswer } from '../../delivery/history/history-answer.js';
 import type { HistoryQueries } from '../../delivery/history/history-queries.js';
-import type { ClusterParts } from '../../delivery/parts.js';
+import type { DeliveryParts } from '../../delivery/parts.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ChannelPresence } from '../../features/presence/presence.js';
 import type { PresenceResult } from '../../features/presence/types.js';
@@ -37,7 +37,7 @@ const EARLY_MESSAGES_MAX = 8;
 export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
 
 /** What a session calls in the rest of the core. */
-export interface SessionParts extends ClusterParts {
+export interface SessionParts extends DeliveryParts {
   readonly permissions: Permissions;
   readonly presence: ChannelPresence;
   readonly balance: ClientBalance;

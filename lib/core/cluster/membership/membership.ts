@@ -195,7 +195,7 @@ export class Membership {
   }
 
   /** If the table is outdated, makes the next one due without waiting for further changes. */
-  hurryTable(now: number): void {
+  adoptTableNow(now: number): void {
     if (this.isTableOutdated) this.#tableSchedule.onChange(now, true);
   }
 

@@ -25,7 +25,7 @@ export class ReaderCatchUp {
   readonly #aheadOfOwner = new WeakMap<Feed, number>();
   /** Feeds whose readers continue in slices. */
   readonly #continuing = new Set<Feed>();
-  /** Where readers from `now` start that were waiting when the feed got its source, and have their turn in a later slice. */
+  /** Where readers from `now` start that were waiting when the feed got its upstream, and have their turn in a later slice. */
   readonly #starts = new WeakMap<Feed, Position | 'unknown'>();
   /** The numbers of the reads from owners that are in flight. */
   readonly #remoteReads = new Map<FeedReader, number>();
@@ -36,7 +36,7 @@ export class ReaderCatchUp {
     this.#feeds = feeds;
   }
 
-  /** The feed has got its source. */
+  /** The feed has got its upstream. */
   onEstablished(feed: Feed): void {
     this.#starts.delete(feed);
     this.continueAll(feed);
@@ -79,7 +79,7 @@ export class ReaderCatchUp {
       return feed.addLive(reader, feed.cursor);
     }
     reader.catchUpFrom(reader.after);
-    if (feed.state.kind === 'remote') return this.#readFromOwner(feed, reader, feed.state.tenure.owner);
+    if (feed.state.kind === 'remote') return this.#readFromOwner(feed, reader, feed.state.epoch.owner);
     const { localReads, slices } = this.#parts;
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
       if (!this.#onRead(feed, reader, localReads.read(feed.channel, nextRead(reader, slices.now), slices.now), true))
@@ -110,7 +110,7 @@ export class ReaderCatchUp {
     const onEnd = (result: ReadResult): void => {
       this.#remoteReads.delete(reader);
       // if the node that answered also streams the feed, the read ends at the feed's cursor, because links keep the order
-      const endsAtCursor = feed.state.kind === 'remote' && feed.state.tenure.owner === owner;
+      const endsAtCursor = feed.state.kind === 'remote' && feed.state.epoch.owner === owner;
       if (this.#onRead(feed, reader, result, endsAtCursor)) this.continue(feed, reader);
     };
     const { remoteReads, slices } = this.#parts;

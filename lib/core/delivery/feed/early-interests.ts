@@ -4,7 +4,7 @@
  */
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { Placement } from '../../cluster/placement.js';
-import type { Basics } from '../../host/base-parts.js';
+import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
 import { COST } from '../../runtime/slices.js';
 import type { Interest, PeerReaders } from './peer-readers.js';
@@ -17,9 +17,9 @@ const RECHECK_MS = 100;
 /** Up to this many streams start at once when their channels become readable. The others follow in slices. */
 const STREAMS_AT_ONCE = 8;
 
-export interface EarlyInterestsParts extends Pick<Basics, 'self' | 'slices'> {
+export interface EarlyInterestsParts extends Pick<BaseParts, 'self' | 'slices'> {
   readonly placement: Pick<Placement, 'slotOf' | 'nextTable'>;
-  readonly channels: Pick<Channels, 'owns' | 'serves' | 'isReadable' | 'hurry'>;
+  readonly channels: Pick<Channels, 'owns' | 'serves' | 'isReadable' | 'prioritize'>;
   readonly peerReaders: Pick<PeerReaders, 'onInterest'>;
   readonly presence: { onInterest(from: NodeId, channel: string, isResumed: boolean, now: number): void };
 }
@@ -56,7 +56,7 @@ export class EarlyInterests {
     this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest, since: now }));
     this.#size++;
     if (!this.#isTakingOver(slot)) this.#busy.add(slot);
-    this.#parts.channels.hurry(slot, now);
+    this.#parts.channels.prioritize(slot, now);
   }
 
   /** Links keep the order, so whatever waits is older than the peer's drop. */
@@ -102,7 +102,7 @@ export class EarlyInterests {
         yield* this.#releaseSlot(slot);
         if (ofSlot.size === 0) this.#waiting.delete(slot);
         // a request may have come before the table that gave this node the slot
-        else this.#parts.channels.hurry(slot, this.#parts.slices.now);
+        else this.#parts.channels.prioritize(slot, this.#parts.slices.now);
       }
     }
   }

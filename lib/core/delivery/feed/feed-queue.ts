@@ -72,7 +72,7 @@ export class FeedQueue {
   take(now: number): Feed | undefined {
     const [oldest] = this.#unanswered;
     const request = oldest?.state;
-    if (request?.kind === 'requested' && request.tenure.owner === this.#patientOwner) {
+    if (request?.kind === 'requested' && request.epoch.owner === this.#patientOwner) {
       const busySince = request.answerDueAt - FEED_TIMES.answerMs + BUSY_AFTER_MS;
       this.#patient.pause(Math.max(this.#checkedAt, busySince), now);
     }

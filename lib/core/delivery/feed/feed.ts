@@ -1,5 +1,5 @@
 /**
- * One channel's stream of committed messages on this node: its source (this node, or the owner that streams it here), its
+ * One channel's stream of committed messages on this node: its upstream (this node, or the owner that streams it here), its
  * position, and its readers. A feed exists while it has readers, and keeps no history. Most feeds are of users' own channels,
  * with one reader and no messages yet. They create no map and no set, which saves half a kilobyte for each idle user.
  */
@@ -16,7 +16,7 @@ import {
   shortened,
   withoutLost,
 } from '../../../wire/position/position.js';
-import type { Tenure } from '../../cluster/ownership-epochs.js';
+import type { OwnershipEpoch } from '../../cluster/ownership-epochs.js';
 import type { Gap } from '../../log/append.js';
 import { hashOfId } from '../../runtime/memory/known-ids.js';
 import { Audience, type FanOut } from '../audience.js';
@@ -24,7 +24,7 @@ import type { DeliveredIds } from './delivered-ids.js';
 import type { FeedReader } from './reader.js';
 
 /** Where a feed gets its entries, or has asked for them. `streamId` distinguishes the owner's messages from those of earlier streams. */
-type Source = { readonly tenure: Tenure } & (
+type Upstream = { readonly epoch: OwnershipEpoch } & (
   | { readonly kind: 'local' }
   | { readonly kind: 'requested'; readonly streamId: number; readonly answerDueAt: number; readonly backoffMs: number }
   | { readonly kind: 'remote'; readonly streamId: number }
@@ -32,8 +32,8 @@ type Source = { readonly tenure: Tenure } & (
 
 /** `backoffMs` is the wait after the next failure. */
 export type FeedState =
-  | Source
-  /** `idle`: not opened yet, or closed. `orphaned`: the tenure of its source has ended. `queued`: see feed-queue.ts. */
+  | Upstream
+  /** `idle`: not opened yet, or closed. `orphaned`: the ownership epoch of its upstream has ended. `queued`: see feed-queue.ts. */
   | { readonly kind: 'idle' | 'orphaned' | 'queued' }
   | { readonly kind: 'retrying'; readonly since: number; readonly retryAt: number; readonly backoffMs: number };
 
@@ -79,18 +79,18 @@ export class Feed {
     this.#deliveredIds = deliveredIds;
   }
 
-  /** A feed is orphaned as soon as the tenure of its source ends, so no entry passes while it waits to be opened again. */
+  /** A feed is orphaned as soon as the ownership epoch of its upstream ends, so no entry passes while it waits to be opened again. */
   get state(): FeedState {
     const state = this.#state;
-    return 'tenure' in state && state.tenure.state !== 'current' ? ORPHANED : state;
+    return 'epoch' in state && state.epoch.state !== 'current' ? ORPHANED : state;
   }
 
-  /** The present source, or the former one of an orphaned feed. */
-  get source(): Source | undefined {
-    return 'tenure' in this.#state ? this.#state : undefined;
+  /** The present upstream, or the former one of an orphaned feed. */
+  get upstream(): Upstream | undefined {
+    return 'epoch' in this.#state ? this.#state : undefined;
   }
 
-  /** When the feed last lost its source, or failed to get one. */
+  /** When the feed last lost its upstream, or failed to get one. */
   get interruptedAt(): number {
     return this.#interruptedAt;
   }

@@ -8,7 +8,7 @@ import type { Entry } from '../../../wire/entry/entry.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { RoutingMessage } from '../../../wire/peer/routing.js';
 import { formatPosition, type Position, parsePosition } from '../../../wire/position/position.js';
-import { Tenures } from '../../cluster/ownership-epochs.js';
+import { OwnershipEpochs } from '../../cluster/ownership-epochs.js';
 import type { Gap } from '../../log/append.js';
 import { EphemeralRates } from '../../log/storage/rate.js';
 import { renewInSteps } from '../../runtime/renewals.js';
@@ -29,7 +29,7 @@ export class Feeds {
   readonly ephemeralRates = new EphemeralRates();
   readonly #parts: FeedParts;
   readonly #feeds = new Map<string, Feed>();
-  readonly #tenures = new Tenures();
+  readonly #epochs = new OwnershipEpochs();
   /** Feeds to check again later: those that wait for a retry, and those with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
   /** Feeds that wait for the owner's answer, in the order in which they have asked. */
@@ -112,12 +112,12 @@ export class Feeds {
     return feed === undefined ? 0 : feed.liveReaders.size + feed.laggingReaders.size;
   }
 
-  /** Renews the leases of all streams from other nodes. */
-  renewLeases(): Generator<number, void> {
+  /** Renews all streams from other nodes. */
+  renewInterests(): Generator<number, void> {
     return renewInSteps<Feed, { channel: string; streamId: number }>(this.#feeds.values(), {
       cost: COST.check,
       visit: ({ channel, state }, add) => {
-        if (state.kind === 'remote') add(state.tenure.owner, { channel, streamId: state.streamId });
+        if (state.kind === 'remote') add(state.epoch.owner, { channel, streamId: state.streamId });
       },
       send: (owner, items) => this.#parts.network.sendRouting(owner, { type: 'interest-renew', items }),
     });
@@ -165,17 +165,17 @@ export class Feeds {
   }
 
   /** A node wants to know who reads the channel, so its feed must not wait in the queue. */
-  hurry(channel: string): void {
+  prioritize(channel: string): void {
     const feed = this.#feeds.get(channel);
     if (feed?.state.kind === 'queued') this.#open(feed);
   }
 
   // changes of the table and of peers
 
-  /** Feeds whose channel has moved lose their source at once. They look for the new owner from the next `tick` on. */
+  /** Feeds whose channel has moved lose their upstream at once. They look for the new owner from the next `tick` on. */
   onTable(): void {
     const { self, channels, placement } = this.#parts;
-    this.#tenures.end('moved', (slot, owner) =>
+    this.#epochs.end('moved', (slot, owner) =>
       owner === self ? !channels.serves(slot) : placement.ownerOf(slot) !== owner,
     );
     this.#needsOwners = true;
@@ -183,7 +183,7 @@ export class Feeds {
 
   /** The link to the peer broke or is new, so its streams must be requested again. */
   onPeerReset(peer: NodeId): void {
-    if (this.#tenures.end('broken', (_, owner) => owner === peer)) this.#needsOwners = true;
+    if (this.#epochs.end('broken', (_, owner) => owner === peer)) this.#needsOwners = true;
   }
 
   onMessage(from: NodeId, m: FeedMessage): void {
@@ -191,12 +191,12 @@ export class Feeds {
     if (feed === undefined) return;
     const { state } = feed;
     if (state.kind !== 'requested' && state.kind !== 'remote') return;
-    if (state.tenure.owner !== from || state.streamId !== m.streamId) return;
+    if (state.epoch.owner !== from || state.streamId !== m.streamId) return;
     // the answer makes room for the next request
     if (state.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued(COST_PER_SHARE);
     switch (m.type) {
       case 'feed-start':
-        this.#enter(feed, { kind: 'remote', tenure: state.tenure, streamId: m.streamId });
+        this.#enter(feed, { kind: 'remote', epoch: state.epoch, streamId: m.streamId });
         feed.beginStream(from, parsePosition(m.position), m.hasEnded === true);
         return this.#catchUp.onEstablished(feed);
       case 'feed-entries':
@@ -241,7 +241,7 @@ export class Feeds {
     if (this.#queue.size > 0) this.#openQueued(COST_PER_SHARE);
   }
 
-  // finding the source
+  // finding the upstream
 
   #findOwnersInSteps(): Iterable<number, void> {
     this.#needsOwners = false;
@@ -313,13 +313,13 @@ export class Feeds {
     if (state.kind === 'requested' || feed.isEmpty) return;
     if (channels.serves(slot)) return this.#openLocal(feed);
     const owner = placement.ownerOf(slot);
-    channels.hurry(slot, slices.now);
+    channels.prioritize(slot, slices.now);
     // the slot has no owner, or this node is still taking it over
     if (owner === undefined || owner === self) return this.#retryLater(feed, FEED_TIMES.retryMs);
     const streamId = ++this.#lastStreamId;
     const backoffMs = state.kind === 'retrying' ? state.backoffMs : 0;
     const answerDueAt = slices.now + FEED_TIMES.answerMs;
-    this.#enter(feed, { kind: 'requested', tenure: this.#tenures.of(slot, owner), streamId, answerDueAt, backoffMs });
+    this.#enter(feed, { kind: 'requested', epoch: this.#epochs.of(slot, owner), streamId, answerDueAt, backoffMs });
     const after = feed.liveReaders.size === 0 ? 'now' : formatPosition(feed.cursor);
     network.sendRouting(owner, { type: 'interest', channel, streamId, after });
   }
@@ -327,15 +327,15 @@ export class Feeds {
   #openLocal(feed: Feed): void {
     const { self, localReads, presence } = this.#parts;
     const { channel, slot } = feed;
-    this.#enter(feed, { kind: 'local', tenure: this.#tenures.of(slot, self) });
+    this.#enter(feed, { kind: 'local', epoch: this.#epochs.of(slot, self) });
     feed.beginLocal(localReads.head(channel), localReads.hasEnded(channel), () => void this.#toRevisit.add(feed));
     this.#catchUp.onEstablished(feed);
     if (feed.interruptedAt >= 0) presence.onFeedMovedHere(channel);
   }
 
-  /** Gives up the feed's source. The feed is opened again after `waitMs`. */
+  /** Gives up the feed's upstream. The feed is opened again after `waitMs`. */
   #interrupt(feed: Feed, waitMs: number): void {
-    const hadOwnChannel = feed.source?.tenure.owner === this.#parts.self;
+    const hadOwnChannel = feed.upstream?.epoch.owner === this.#parts.self;
     this.#dropStream(feed);
     this.#retryLater(feed, waitMs);
     if (!hadOwnChannel || this.#parts.channels.serves(feed.slot)) return;
@@ -344,9 +344,13 @@ export class Feeds {
   }
 
   /** Tells the node that streams to the feed, if any, to stop. If the link has broken, it has stopped already. */
-  #dropStream({ channel, source }: Feed): void {
-    if (source === undefined || source.kind === 'local' || source.tenure.state === 'broken') return;
-    this.#parts.network.sendRouting(source.tenure.owner, { type: 'interest-drop', channel, streamId: source.streamId });
+  #dropStream({ channel, upstream }: Feed): void {
+    if (upstream === undefined || upstream.kind === 'local' || upstream.epoch.state === 'broken') return;
+    this.#parts.network.sendRouting(upstream.epoch.owner, {
+      type: 'interest-drop',
+      channel,
+      streamId: upstream.streamId,
+    });
   }
 
   #retryLater(feed: Feed, waitMs: number): void {

@@ -3,16 +3,16 @@ import type { Entry } from '../../../wire/entry/entry.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { Placement } from '../../cluster/placement.js';
-import type { Basics } from '../../host/base-parts.js';
+import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
 import type { LocalReads } from '../history/local-reads.js';
 import type { RemoteReads } from '../history/remote-reads.js';
 
-export interface FeedParts extends Pick<Basics, 'self' | 'slices'> {
+export interface FeedParts extends Pick<BaseParts, 'self' | 'slices'> {
   readonly clock: Pick<ClusterClock, 'atPeer'>;
   readonly network: Pick<PeerNetwork, 'sendRouting'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf' | 'isHolder'>;
-  readonly channels: Pick<Channels, 'serves' | 'hurry' | 'isReadable'>;
+  readonly channels: Pick<Channels, 'serves' | 'prioritize' | 'isReadable'>;
   readonly localReads: Pick<LocalReads, 'read' | 'head' | 'hasNews' | 'hasEnded'>;
   readonly remoteReads: RemoteReads;
   readonly heavyKeyUsers: { take(message: Entry): boolean };

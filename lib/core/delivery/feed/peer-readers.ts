@@ -1,6 +1,6 @@
 /**
  * Streams channels of this node to the feeds on other nodes, with one reader for each peer and channel. A reader ends with its
- * lease or its link, and sends all entries of one turn of the event loop in one message.
+ * TTL or its link, and sends all entries of one turn of the event loop in one message.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -17,11 +17,11 @@ import { FeedReader } from './reader.js';
 
 export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
-export const LEASE = {
-  /** How often a peer renews its leases. */
+export const INTEREST_TIMES = {
+  /** How often a peer renews its interests. */
   renewMs: 10_000,
-  /** A lease that was not renewed for this long ends. */
-  endsMs: 30_000,
+  /** An interest that was not renewed for this long ends. */
+  ttlMs: 30_000,
 } as const;
 
 export interface PeerReadersParts extends FeedParts {
@@ -110,11 +110,11 @@ export class PeerReaders {
   readonly toFlush: PeerReader[] = [];
   readonly #links = new Map<NodeId, LinkStreams>();
   #checkAt = 0;
-  readonly #checkLeases: (budget: number) => void;
+  readonly #checkInterests: (budget: number) => void;
 
   constructor(parts: PeerReadersParts) {
     this.parts = parts;
-    this.#checkLeases = parts.slices.job(() => this.#renewAndExpire(parts.slices.now));
+    this.#checkInterests = parts.slices.job(() => this.#renewAndExpire(parts.slices.now));
   }
 
   onInterest(from: NodeId, m: Interest, now: number): void {
@@ -176,15 +176,15 @@ export class PeerReaders {
 
   tick(now: number): void {
     if (now < this.#checkAt) return;
-    this.#checkAt = now + LEASE.renewMs;
-    this.#checkLeases(100 * COST.check);
+    this.#checkAt = now + INTEREST_TIMES.renewMs;
+    this.#checkInterests(100 * COST.check);
   }
 
   *#renewAndExpire(now: number): Generator<number, void> {
-    yield* this.parts.feeds.renewLeases();
+    yield* this.parts.feeds.renewInterests();
     for (const { readers } of this.#links.values()) {
       for (const reader of [...readers.values()]) {
-        if (now > reader.renewedAt + LEASE.endsMs) this.detach(reader);
+        if (now > reader.renewedAt + INTEREST_TIMES.ttlMs) this.detach(reader);
         yield COST.check;
       }
     }

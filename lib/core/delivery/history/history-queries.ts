@@ -11,7 +11,7 @@ import type { RoutingMessage } from '../../../wire/peer/routing.js';
 import { parseAfter, parseBefore, parseState } from '../../../wire/position/after.js';
 import { formatPosition, parsePosition } from '../../../wire/position/position.js';
 import type { ResultCallback } from '../../runtime/result.js';
-import type { ClusterParts } from '../parts.js';
+import type { DeliveryParts } from '../parts.js';
 import type { HistoryResult, QueryOptions } from './history-answer.js';
 import { type ReadResult, UNREADABLE } from './read-result.js';
 import { answerTo } from './remote-reads.js';
@@ -67,13 +67,13 @@ type Read = Extract<RoutingMessage, { type: 'read' }>;
 type WireRequest = Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>;
 
 export class HistoryQueries {
-  readonly #parts: ClusterParts;
+  readonly #parts: DeliveryParts;
   readonly #queries = new Set<HistoryQuery>();
   #delayed: DelayedRead[] = [];
   /** When to answer reads that `ANSWER_BATCH_BYTES` delayed. */
   #continueAt = Number.POSITIVE_INFINITY;
 
-  constructor(parts: ClusterParts) {
+  constructor(parts: DeliveryParts) {
     this.#parts = parts;
   }
 
@@ -112,7 +112,7 @@ export class HistoryQueries {
   // another node asks this one
 
   onRead(from: NodeId, m: Read, now: number): void {
-    this.#parts.channels.hurry(this.#parts.placement.slotOf(m.channel), now);
+    this.#parts.channels.prioritize(this.#parts.placement.slotOf(m.channel), now);
     this.#whenDelivered(from, m.channel, (readAt, isBehind) => this.#answerRead(from, m, readAt, isBehind), now);
   }
 
@@ -180,7 +180,7 @@ export class HistoryQueries {
         now,
       );
     }
-    this.#parts.channels.hurry(slot, now);
+    this.#parts.channels.prioritize(slot, now);
     const owner = this.#parts.placement.ownerOf(slot);
     // no owner, or this node is still taking over the slot
     if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);

@@ -66,7 +66,7 @@ export interface RouterParts {
   readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'> & { readonly lease: Pick<Lease, 'isLost'> };
   readonly feeds: Pick<Feeds, 'onEphemeral'>;
   readonly patterns: {
-    readonly sources: { onEntries(channel: { readonly name: string }, entries: readonly Entry[]): void };
+    readonly scans: { onEntries(channel: { readonly name: string }, entries: readonly Entry[]): void };
   };
   readonly earlyInterests: Pick<EarlyInterests, 'onPublish'>;
 }
@@ -266,7 +266,7 @@ export class PublishRouter {
     const isDeliveredHere = toNode === null ? this.#parts.channels.owns(slot) : toNode === this.#parts.self;
     if (isDeliveredHere) {
       const message = withTime(entry, Math.floor(this.#parts.clock.at(now)));
-      if (toNode === null) this.#parts.patterns.sources.onEntries({ name: entry.channel }, [message]);
+      if (toNode === null) this.#parts.patterns.scans.onEntries({ name: entry.channel }, [message]);
       return this.#parts.feeds.onEphemeral(message, toNode !== null);
     }
     const to = toNode ?? this.#parts.placement.ownerOf(slot);

@@ -6,7 +6,7 @@
 import type { AppendResult } from '../../../wire/entry/entry.js';
 import { newEntry } from '../../../wire/entry/entry-bytes.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
-import type { Basics } from '../../host/base-parts.js';
+import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
 import { isShown } from '../../log/storage/keys/keys.js';
 import { entryOfValue } from '../../log/storage/keys/values.js';
@@ -23,7 +23,7 @@ interface Values {
   readonly ledger: SavedLedger;
 }
 
-export interface StorageParts extends Basics {
+export interface StorageParts extends BaseParts {
   readonly channels: Channels;
 }
 

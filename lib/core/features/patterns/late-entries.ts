@@ -21,7 +21,7 @@ interface LateRecord {
   /** '' for all channels. */
   readonly channel: string;
   /** The place that the entry's own stamp gives it; null if entries are missing, so that readers get a gap. */
-  readonly ghost: PatternPlace | null;
+  readonly supersededPlace: PatternPlace | null;
 }
 
 export class LateEntries {
@@ -40,34 +40,38 @@ export class LateEntries {
   add(channel: Channel, address: number | undefined, now: number): void {
     const { entries, closed } = this.#store;
     const rank = channel.slot.number;
-    const ghost = address === undefined ? null : { stamp: entries.stampOf(address), rank };
+    const supersededPlace = address === undefined ? null : { stamp: entries.stampOf(address), rank };
     // only a reader that has changed sides in a split can lack the earlier entry of a duplicate, and it gets a gap
     if (address !== undefined && entries.at(address).isDuplicate) return;
     // readers have had the message at the place of its retry, if its publisher has sent it again to this node
     const others = address === undefined ? [] : channel.otherEntriesOf(address);
-    const retry = others.find((other) => entries.stampOf(other) > ghost!.stamp);
-    if (ghost !== null && retry === undefined && ghost.stamp > closed.of(rank)) return;
+    const retry = others.find((other) => entries.stampOf(other) > supersededPlace!.stamp);
+    if (supersededPlace !== null && retry === undefined && supersededPlace.stamp > closed.of(rank)) return;
     const place =
       retry === undefined
         ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + RANKS.late }
         : { stamp: entries.stampOf(retry), rank };
-    this.#records.push({ place, channel: channel.name, ghost });
+    this.#records.push({ place, channel: channel.name, supersededPlace });
     this.#notes.onLate(place.stamp);
     if (this.#records.length < RECORDS_MAX) return;
     const dropped = this.#records.splice(0, RECORDS_MAX / 2);
     const stamp = Math.max(...dropped.map((record) => record.place.stamp));
-    this.#records.unshift({ place: { stamp, rank: RANKS.ofAll }, channel: '', ghost: null });
+    this.#records.unshift({ place: { stamp, rank: RANKS.ofAll }, channel: '', supersededPlace: null });
   }
 
-  /** The items with stamps above `after` and up to `upTo`, and the ghosts of all that follow `after`. */
-  between(selection: Selection, after: number, upTo: number): { items: PatternItem[]; ghosts: PatternPlace[] } {
+  /** The items with stamps above `after` and up to `upTo`, and the superseded places of all that follow `after`. */
+  between(
+    selection: Selection,
+    after: number,
+    upTo: number,
+  ): { items: PatternItem[]; supersededPlaces: PatternPlace[] } {
     const records = this.#records
       .filter(({ place, channel }) => place.stamp > after && (channel === '' || selection.includes(channel)))
       // a node that no longer holds the slot hears of no deletions, so it can only report a gap
-      .map((record) => (this.#holds(record) ? record : { ...record, ghost: null }));
+      .map((record) => (this.#holds(record) ? record : { ...record, supersededPlace: null }));
     return {
       items: records.filter(({ place }) => place.stamp <= upTo).flatMap((record) => this.#itemsOf(record)),
-      ghosts: records.flatMap(({ ghost }) => ghost ?? []),
+      supersededPlaces: records.flatMap(({ supersededPlace }) => supersededPlace ?? []),
     };
   }
 
@@ -75,11 +79,12 @@ export class LateEntries {
     return this.#copies.isHolder(this.#copies.self.id, slotOfPlace(place));
   }
 
-  #itemsOf({ place, channel: name, ghost }: LateRecord): PatternItem[] {
+  #itemsOf({ place, channel: name, supersededPlace }: LateRecord): PatternItem[] {
     const store = this.#store;
     const channel = store.channel(name);
     const isRetry = place.rank < RANKS.late;
-    const [address] = channel && ghost ? store.entries.between(channel, ghost.stamp, ghost.stamp) : [];
+    const [address] =
+      channel && supersededPlace ? store.entries.between(channel, supersededPlace.stamp, supersededPlace.stamp) : [];
     // of a retry that is gone, its owner reports the gap
     if (address === undefined)
       return isRetry ? [] : [gapItem(place.stamp, place.rank, name, channel?.removalReason ?? 'size')];

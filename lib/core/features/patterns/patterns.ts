@@ -8,11 +8,11 @@ import { type NoteParts, PatternNotes } from './notes.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
 import { PatternReads, type ReadParts } from './reads.js';
 import { PatternRequests } from './requests.js';
-import { PatternSources, type SourceParts } from './scans.js';
+import { PatternScans, type ScanParts } from './scans.js';
 
 export class Patterns {
   /** This node as the owner of channels. */
-  readonly sources: PatternSources;
+  readonly scans: PatternScans;
   /** This node as that of readers and workers. */
   readonly reads: PatternReads;
   readonly questions: PatternQuestions;
@@ -21,12 +21,12 @@ export class Patterns {
   readonly #notes: PatternNotes;
   readonly #requests: PatternRequests;
 
-  constructor(parts: NoteParts & SourceParts & ReadParts & QuestionParts & GroupParts) {
+  constructor(parts: NoteParts & ScanParts & ReadParts & QuestionParts & GroupParts) {
     const requests = new PatternRequests(parts, (message) => this.onMessage(parts.self, message));
     this.#requests = requests;
     this.#notes = new PatternNotes(parts, requests);
-    this.sources = new PatternSources(parts, requests, this.#notes);
-    this.reads = new PatternReads(parts, requests, this.sources);
+    this.scans = new PatternScans(parts, requests, this.#notes);
+    this.reads = new PatternReads(parts, requests, this.scans);
     this.questions = new PatternQuestions(parts, requests);
     this.#groups = new Groups(parts, requests, this.reads);
     this.groupCalls = new GroupCalls(parts, requests, this.reads, this.questions);
@@ -35,12 +35,12 @@ export class Patterns {
   onMessage(from: NodeId, m: PatternMessage): void {
     switch (m.type) {
       case 'pattern-pull':
-        return this.sources.onPull(from, m);
+        return this.scans.onPull(from, m);
       case 'pattern-close':
-        return this.sources.onClose(from, m.stream);
+        return this.scans.onClose(from, m.stream);
       case 'pattern-count':
       case 'pattern-list':
-        return this.sources.onQuestion(from, m);
+        return this.scans.onQuestion(from, m);
       case 'pattern-notes':
         return this.#notes.onNotes(m.notes);
       case 'pattern-wake':
@@ -64,7 +64,7 @@ export class Patterns {
 
   onTable(): void {
     this.#notes.sendAgain();
-    this.sources.endStreams();
+    this.scans.endStreams();
     this.reads.closeStreams();
     this.#groups.dropOutdated();
   }
@@ -72,7 +72,7 @@ export class Patterns {
   /** Frames to and from the peer may be lost, or it has failed. */
   onPeerReset(peer: NodeId): void {
     this.#notes.sendAgain();
-    this.sources.endStreams(peer);
+    this.scans.endStreams(peer);
     this.#groups.onPeerReset(peer);
     this.#requests.onPeerReset(peer);
     if (this.#requests.owners().includes(peer)) this.reads.closeStreams();
@@ -80,7 +80,7 @@ export class Patterns {
 
   tick(now: number): void {
     this.#requests.tick(now);
-    this.sources.tick(now);
+    this.scans.tick(now);
     this.reads.tick(now);
     this.#groups.tick(now);
   }

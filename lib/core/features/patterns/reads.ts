@@ -22,7 +22,7 @@ import { FairShares } from '../../runtime/memory/fair-shares.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { COST } from '../../runtime/slices.js';
 import { ASK_AGAIN, NO_ANSWER, type PatternRequests, RETRY_MS, type RequestParts } from './requests.js';
-import type { PatternSources } from './scans.js';
+import type { PatternScans } from './scans.js';
 import { Selection } from './selection.js';
 import { PatternStream } from './stream.js';
 
@@ -112,7 +112,7 @@ interface Readers {
 export class PatternReads {
   readonly #parts: ReadParts;
   readonly #requests: PatternRequests;
-  readonly #sources: Pick<PatternSources, 'streamCount'>;
+  readonly #scans: Pick<PatternScans, 'streamCount'>;
   readonly #shares = new FairShares(LIMITS.patternStreamsMax);
   /** By the key of their selection. */
   readonly #readers = new Map<string, Readers>();
@@ -126,8 +126,8 @@ export class PatternReads {
   readonly #checks = new Map<number, Set<Readers>>();
   #checkAt = Number.POSITIVE_INFINITY;
 
-  constructor(parts: ReadParts, requests: PatternRequests, sources: Pick<PatternSources, 'streamCount'>) {
-    this.#sources = sources;
+  constructor(parts: ReadParts, requests: PatternRequests, scans: Pick<PatternScans, 'streamCount'>) {
+    this.#scans = scans;
     this.#parts = parts;
     this.#requests = requests;
     this.#serveDue = parts.slices.job(() => this.#serveAll());
@@ -239,7 +239,7 @@ export class PatternReads {
 
   /** Owners do not know the users, so the reader's node decides who may open a stream. The app is only limited by the owners. */
   #refuseHeavyUsers(parked: Set<Read>): void {
-    const streams = Math.max(this.#served.size, this.#sources.streamCount);
+    const streams = Math.max(this.#served.size, this.#scans.streamCount);
     for (const read of [...parked]) {
       if (read.user === '' || this.#shares.admits(read.user, 1, streams)) continue;
       if (parked.delete(read)) read.answer({ ok: false, error: SHARE_USED });

@@ -11,7 +11,7 @@ import {
 } from '../../../wire/peer/patterns.js';
 import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { Placement } from '../../cluster/placement.js';
-import type { Basics } from '../../host/base-parts.js';
+import type { BaseParts } from '../../host/base-parts.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { COST, type Work } from '../../runtime/slices.js';
@@ -41,7 +41,7 @@ export const NO_ANSWER = new HalodError(
   'a node does not answer, or cannot confirm yet what it holds',
 ).toBody();
 
-export interface RequestParts extends Basics {
+export interface RequestParts extends BaseParts {
   readonly network: PeerNetwork;
   readonly placement: Placement;
 }

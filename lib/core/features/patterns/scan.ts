@@ -14,9 +14,9 @@ import type { Selection } from './selection.js';
 const RECENT_BYTES_MAX = 2 * 1024 * 1024;
 const DELETIONS_MAX = 10_000;
 
-export type SourcePage = Omit<PatternMessageOf<'pattern-page'>, 'type' | 'req' | 'missedUpTo'>;
+export type ScanPage = Omit<PatternMessageOf<'pattern-page'>, 'type' | 'req' | 'missedUpTo'>;
 
-export class PatternSource {
+export class PatternScan {
   readonly selection: Selection;
   readonly #channels: Channels;
   readonly #late: LateEntries;
@@ -62,7 +62,7 @@ export class PatternSource {
   }
 
   /** The next page. `closed`: a closed stamp up to which all entries are delivered. With a `limit` of 0 it has no items. */
-  *read(closed: number, limit: number, now: number): Generator<number, SourcePage> {
+  *read(closed: number, limit: number, now: number): Generator<number, ScanPage> {
     const after = this.#sentUpTo;
     let next = { items: [] as PatternItem[], upTo: after };
     if (limit > 0 && this.#backlog === null && this.#recentAfter > after) {
@@ -76,7 +76,14 @@ export class PatternSource {
     const late = this.#late.between(this.selection, after, upTo);
     const items = next.items.concat(late.items);
     const deletions = this.#deletions.splice(0);
-    return { upTo, hasMore: upTo < closed, gapsUpTo: this.#gapsUpTo, items, deletions, ghosts: late.ghosts };
+    return {
+      upTo,
+      hasMore: upTo < closed,
+      gapsUpTo: this.#gapsUpTo,
+      items,
+      deletions,
+      supersededPlaces: late.supersededPlaces,
+    };
   }
 
   #takeRecent(upTo: number): { items: PatternItem[]; upTo: number } {

@@ -16,7 +16,7 @@ import { RANKS } from './items.js';
 import { LateEntries } from './late-entries.js';
 import type { PatternNotes } from './notes.js';
 import type { PatternRequests, RequestParts } from './requests.js';
-import { PatternSource } from './scan.js';
+import { PatternScan } from './scan.js';
 import { type SearchedChannel, Selection, SelectionIndex } from './selection.js';
 
 /** A stream that is not pulled for this long is dropped. Readers cause a pull more often, even if they only wait. */
@@ -24,7 +24,7 @@ const IDLE_MS = 90_000;
 const NAMES_PER_ANSWER = 100;
 const TOO_MANY = new HalodError('too-many', `at most ${LIMITS.patternStreamsMax} patterns can be read at once`);
 
-export interface SourceParts extends RequestParts {
+export interface ScanParts extends RequestParts {
   readonly channels: Channels;
 }
 
@@ -32,7 +32,7 @@ interface Stream {
   readonly from: NodeId;
   readonly id: number;
   readonly selection: Selection;
-  readonly source: PatternSource;
+  readonly scan: PatternScan;
   readonly openedAt: number;
   pulledAt: number;
   /** The reader's node knows that there is news. */
@@ -45,8 +45,8 @@ interface WaitingPull {
   closed: number | null;
 }
 
-export class PatternSources {
-  readonly #parts: SourceParts;
+export class PatternScans {
+  readonly #parts: ScanParts;
   readonly #requests: PatternRequests;
   readonly #notes: PatternNotes;
   readonly #late: LateEntries;
@@ -56,7 +56,7 @@ export class PatternSources {
   readonly #waiting = new Map<Stream, WaitingPull>();
   #sweepAt = 0;
 
-  constructor(parts: SourceParts, requests: PatternRequests, notes: PatternNotes) {
+  constructor(parts: ScanParts, requests: PatternRequests, notes: PatternNotes) {
     this.#parts = parts;
     this.#requests = requests;
     this.#notes = notes;
@@ -83,7 +83,7 @@ export class PatternSources {
       const stamp = isStored ? stampOf(entry) : store.closed.take(stampOf(entry));
       const isLate = stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn;
       const item = entryItem(stamp, isStored ? slot : slot + RANKS.notStored, channel.name, entry);
-      for (const stream of streams) stream.source.add(item, isLate);
+      for (const stream of streams) stream.scan.add(item, isLate);
     }
     this.#wake(streams);
   }
@@ -124,8 +124,8 @@ export class PatternSources {
   #open(from: NodeId, id: number, selection: Selection, after: number): void {
     this.onClose(from, id);
     const { channels, slices } = this.#parts;
-    const source = new PatternSource(channels, this.#late, selection, after);
-    const stream = { from, id, selection, source, openedAt: slices.now, pulledAt: slices.now, isAwake: true };
+    const scan = new PatternScan(channels, this.#late, selection, after);
+    const stream = { from, id, selection, scan, openedAt: slices.now, pulledAt: slices.now, isAwake: true };
     this.#streams.set(`${from} ${id}`, stream);
     this.#index.add(stream);
   }
@@ -165,14 +165,14 @@ export class PatternSources {
     const uncommittedFrom = channels.oldestUncommittedStamp;
     for (const [stream, pull] of this.#waiting) {
       // another node may have owned the slots meanwhile
-      if (channels.lease.lapsedAt >= stream.openedAt || stream.source.isOverrun) {
+      if (channels.lease.lapsedAt >= stream.openedAt || stream.scan.isOverrun) {
         this.#drop(stream);
         continue;
       }
       if (pull.closed === null) {
         this.#notes.onRead(now);
         pull.closed = channels.closeStamps(pull.request.closeAt, now);
-        stream.source.onClosed(pull.closed);
+        stream.scan.onClosed(pull.closed);
         stream.isAwake = false;
       }
       if (uncommittedFrom <= pull.closed) continue;
@@ -182,8 +182,8 @@ export class PatternSources {
   }
 
   *#answerPull(stream: Stream, { req, limit }: PatternMessageOf<'pattern-pull'>, closed: number): Work {
-    const { from, id, source } = stream;
-    const page = yield* source.read(closed, Math.min(limit, LIMITS.patternPageMax), this.#parts.slices.now);
+    const { from, id, scan } = stream;
+    const page = yield* scan.read(closed, Math.min(limit, LIMITS.patternPageMax), this.#parts.slices.now);
     const hasEnded = this.#streams.get(`${from} ${id}`) !== stream;
     if (hasEnded) this.#requests.refuse(from, req);
     else this.#requests.send(from, { type: 'pattern-page', req, ...page, missedUpTo: this.#notes.missedUpTo });

@@ -42,7 +42,7 @@ export class PatternStream {
   readonly #settings: StreamSettings;
   readonly #owners: ReadonlyMap<NodeId, Owner>;
   /** The places of entries that are left out, because they come again at a later place. */
-  readonly #ghosts = new Set<string>();
+  readonly #supersededPlaces = new Set<string>();
   /** Null for a stream that begins now, until its first round has found out when that is. */
   #window: ItemWindow | null;
   #gapsUpTo = 0;
@@ -159,7 +159,7 @@ export class PatternStream {
       this.#gapsUpTo = Math.max(this.#gapsUpTo, page.gapsUpTo);
       this.#missedUpTo = Math.max(this.#missedUpTo, page.missedUpTo);
       for (const deletion of page.deletions) this.#window.addDeletion(deletion);
-      for (const ghost of page.ghosts) this.#ghosts.add(formatPlace(ghost));
+      for (const supersededPlace of page.supersededPlaces) this.#supersededPlaces.add(formatPlace(supersededPlace));
     }
     if (this.agreedUpTo > this.#window.upTo) this.#merge(this.#window, this.agreedUpTo);
   }
@@ -177,8 +177,9 @@ export class PatternStream {
     // several nodes may report the same gap, or the same retry of a late entry
     const isRepeat = (item: PatternItem, i: number): boolean =>
       i > 0 && compareItems(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
-    const isGhost = (item: PatternItem): boolean => this.#ghosts.size > 0 && this.#ghosts.has(formatPlace(item));
-    const merged = items.filter((item, i) => !isRepeat(item, i) && !isGhost(item));
+    const isSuperseded = (item: PatternItem): boolean =>
+      this.#supersededPlaces.size > 0 && this.#supersededPlaces.has(formatPlace(item));
+    const merged = items.filter((item, i) => !isRepeat(item, i) && !isSuperseded(item));
     window.append(this.#gapsUpTo < after ? merged : merged.map((item) => this.positionAt(item)), upTo);
   }
 }

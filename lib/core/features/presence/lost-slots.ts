@@ -68,7 +68,7 @@ export class LostSlots {
       const to = this.#parts.placement.ownerOf(told.slot) ?? this.#parts.self;
       if (to === prepared) continue;
       this.#parts.send(to, told);
-      this.#handedOver.push({ told, to, until: now + PRESENCE_TIMES.leaseMs });
+      this.#handedOver.push({ told, to, until: now + PRESENCE_TIMES.ttlMs });
     }
   }
 

@@ -117,7 +117,7 @@ export class PresenceObserver {
       const known = this.#channelsIn(slot)?.get(channel);
       if (known !== undefined) this.#parts.views.askIfMoved(channel);
       const observed = known ?? this.#follow(channel, true);
-      observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      observed.followedUntil = now + PRESENCE_TIMES.ttlMs;
       const earlier = this.#doubts.get(observed);
       // The owner's list replaces this node's doubts. But a former owner cannot know what the app has accepted from this node.
       if (this.#served.has(slot)) this.#repairSoon(now);
@@ -130,7 +130,7 @@ export class PresenceObserver {
   onTold({ slot, channels }: Told, now: number): void {
     for (const { channel, unconfirmed } of channels) {
       const observed = this.#find(channel) ?? this.#follow(channel, true);
-      observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      observed.followedUntil = now + PRESENCE_TIMES.ttlMs;
       for (const user of unconfirmed) this.#doubt(observed, { user });
     }
     const told = new Map(channels.map(({ channel, subjects }) => [channel, subjects]));
@@ -220,7 +220,7 @@ export class PresenceObserver {
         unconfirmed.push(...observed.subjects);
       for (const user of unconfirmed) this.#doubt(observed, { user });
       for (const queue of this.#queues) queue.dropChannel(observed.channel);
-      observed.followedUntil = lostAt + PRESENCE_TIMES.leaseMs;
+      observed.followedUntil = lostAt + PRESENCE_TIMES.ttlMs;
       return { channel: observed.channel, subjects: observed.subjects, unconfirmed };
     });
     this.#toRepair.delete(slot);

@@ -3,11 +3,11 @@
 import type { NodeId } from '../../../wire/ids.js';
 import type { PresenceMessage } from '../../../wire/peer/presence.js';
 import type { PeerReaders } from '../../delivery/feed/peer-readers.js';
-import type { ClusterParts } from '../../delivery/parts.js';
+import type { DeliveryParts } from '../../delivery/parts.js';
 import type { PresenceBacklog } from './presence-backlog.js';
 import type { ReaderStates } from './reader-states.js';
 
-export interface CoreParts extends ClusterParts {
+export interface CoreParts extends DeliveryParts {
   readonly peerReaders: PeerReaders;
   readonly lifecycle: { readonly hasJoined: boolean };
 }

@@ -169,8 +169,8 @@ export class ChannelPresence {
     return presence === 'present' || this.#backlog.handledUpTo >= reportsUntil ? presence : 'unknown';
   }
 
-  wasTroubledWithin(ms: number): boolean {
-    return this.#rosters.wasTroubledWithin(ms);
+  hadFaultWithin(ms: number): boolean {
+    return this.#rosters.hadFaultWithin(ms);
   }
 
   /** Whether the channel's feed must find a new owner soon, because the owner only asks nodes with a stream who reads there. */
@@ -238,7 +238,7 @@ export class ChannelPresence {
       case 'told':
         return this.#observer?.onTold(m, now);
       case 'readers-ask':
-        this.#parts.feeds.hurry(m.channel);
+        this.#parts.feeds.prioritize(m.channel);
         return this.#queries.onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
         return this.#queries.onAnswer(from, m);
@@ -326,7 +326,7 @@ export class ChannelPresence {
     this.#isSendingDue = false;
   }
 
-  /** Repeats all requests to other nodes, and deletes the state whose lease had run out at `beganAt`. */
+  /** Repeats all requests to other nodes, and deletes the state whose TTL had run out at `beganAt`. */
   *#renewAll(beganAt: number): Generator<number, void> {
     for (const steps of [this.#observer?.renew(beganAt) ?? [], this.#views.renew(), this.#rosters.renew(beganAt)]) {
       for (const cost of steps) {

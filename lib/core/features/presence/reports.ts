@@ -90,7 +90,7 @@ export class Reports {
     // A user between two long-polls may send the next one to another node, which a new owner only hears of with that poll.
     // So this node goes on reporting such users until the new owner's roster has settled.
     if (version === 0) local.keepLeavingUntil(tableChangedAt + PRESENCE_TIMES.settleMs);
-    local.trackFor(from, slices.now + PRESENCE_TIMES.leaseMs);
+    local.trackFor(from, slices.now + PRESENCE_TIMES.ttlMs);
     // an owner with wire version 1 takes the first part for the whole report, so the others must come with it
     const isAtOnce = from !== self && network.hasOldPeer;
     if (isAtOnce) local.count(Number.POSITIVE_INFINITY);

@@ -7,7 +7,7 @@
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../../wire/peer/presence.js';
-import type { Tenure } from '../../cluster/ownership-epochs.js';
+import type { OwnershipEpoch } from '../../cluster/ownership-epochs.js';
 import type { UserPresence } from '../../log/ports.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
@@ -19,8 +19,8 @@ export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers
 /** A user as one node last reported it. */
 interface UserReport {
   readonly node: NodeId;
-  /** The roster's `#epoch` when the report came. */
-  readonly epoch: number;
+  /** The roster's `#round` when the report came. */
+  readonly round: number;
   readonly member: PresentUser;
 }
 
@@ -36,7 +36,7 @@ interface NodeReport {
   readonly anonymous: number;
   /** Its complete report has further parts. */
   readonly hasMore: boolean;
-  /** Once the last part has come, this node's reports of users from before this epoch are outdated. 0 if it has none. */
+  /** Once the last part has come, this node's reports of users from before this round are outdated. 0 if it has none. */
   readonly replacesBefore: number;
 }
 
@@ -50,7 +50,7 @@ export interface RosterParts extends Pick<PresenceParts, 'slices' | 'backlog' | 
   /** Until this time, nodes with readers of moved channels may still be on their way to this owner. */
   streamsComeUntil(): number;
   /** A user whose connection ends now may be looking for another node, and be held up by a fault. */
-  isTroubled(): boolean;
+  hasRecentFault(): boolean;
 }
 
 export class Roster {
@@ -61,7 +61,7 @@ export class Roster {
   readonly #asked = new Set<NodeId>();
   /** Keys that last while their user is there need the roster until then, even if no node watches it. */
   #neededUntil = 0;
-  readonly #tenure: Tenure;
+  readonly #epoch: OwnershipEpoch;
   readonly #parts: RosterParts;
   readonly #sources = new Map<NodeId, NodeReport>();
   readonly #users = new Map<string, RosterUser>();
@@ -70,7 +70,7 @@ export class Roster {
   /** Some changes were applied without being sent. */
   #hasSkippedChanges = false;
   /** Rises whenever all earlier reports of a node become outdated. They are then removed in slices, and told from new ones by this number. */
-  #epoch = 0;
+  #round = 0;
   /** How many searches for outdated reports are under way. */
   #sweeps = 0;
   /** Users of a lost node, and until when watchers go on seeing them unchanged, earliest first. */
@@ -96,9 +96,9 @@ export class Roster {
   #isSettled = false;
 
   /** `settledAt`: before this time, nodes with readers may not have found this owner yet. */
-  constructor(channel: string, tenure: Tenure, parts: RosterParts, now: number, settledAt: number) {
+  constructor(channel: string, epoch: OwnershipEpoch, parts: RosterParts, now: number, settledAt: number) {
     this.channel = channel;
-    this.#tenure = tenure;
+    this.#epoch = epoch;
     this.#parts = parts;
     this.#gatherUntil = now + PRESENCE_TIMES.gatherMs;
     this.#settledAt = settledAt;
@@ -107,7 +107,7 @@ export class Roster {
 
   /** This node has lost the slot. The roster sends nothing more, even if the slot comes back. */
   get hasEnded(): boolean {
-    return this.#tenure.state !== 'current';
+    return this.#epoch.state !== 'current';
   }
 
   isNeeded(now: number): boolean {
@@ -166,7 +166,7 @@ export class Roster {
     if (m.type === 'readers-changed' && source?.version !== m.after) return false;
     // a complete report replaces all that the node has reported before
     const isReplacement = m.type === 'readers' && source !== undefined;
-    const replacesBefore = isReplacement ? ++this.#epoch : (source?.replacesBefore ?? 0);
+    const replacesBefore = isReplacement ? ++this.#round : (source?.replacesBefore ?? 0);
     if (m.type === 'readers-changed') for (const user of m.left) this.#remove(from, user);
     for (const member of m.users) this.#add(from, member);
     if (m.hasMore) {
@@ -193,13 +193,13 @@ export class Roster {
       this.#lost.delete(user);
       this.#lost.set(user, until);
     };
-    this.#parts.slices.start(this.#sweep(node, ++this.#epoch, onRemoved));
+    this.#parts.slices.start(this.#sweep(node, ++this.#round, onRemoved));
     return true;
   }
 
-  /** Removes the node's reports from before this epoch. */
-  *#sweep(node: NodeId, epoch: number, onRemoved: (user: string) => void): Work {
-    const isOutdated = (report: UserReport): boolean => report.node === node && report.epoch < epoch;
+  /** Removes the node's reports from before this round. */
+  *#sweep(node: NodeId, round: number, onRemoved: (user: string) => void): Work {
+    const isOutdated = (report: UserReport): boolean => report.node === node && report.round < round;
     this.#sweeps++;
     yield* visitInSteps(entriesOf(this.#users), ([user, rosterUser]) => {
       if (!rosterUser.reports.some(isOutdated)) return COST.check;
@@ -214,7 +214,7 @@ export class Roster {
   onWatch(node: NodeId, version: string, now: number): boolean {
     // send pending changes to the other watchers first; the new one gets them with the roster
     const isPending = this.sendDue(now);
-    this.#watchers.set(node, now + PRESENCE_TIMES.leaseMs);
+    this.#watchers.set(node, now + PRESENCE_TIMES.ttlMs);
     if (this.#version !== '' && version !== this.#version) this.#sendRoster([node]);
     return isPending;
   }
@@ -244,7 +244,7 @@ export class Roster {
 
   #add(from: NodeId, member: PresentUser): void {
     const { user } = member;
-    const report = { node: from, epoch: this.#epoch, member };
+    const report = { node: from, round: this.#round, member };
     const rosterUser = this.#users.get(user);
     if (rosterUser === undefined) this.#users.set(user, { reports: [report], shown: null });
     else if (!rosterUser.reports.some(({ node }) => node === from))
@@ -266,7 +266,7 @@ export class Roster {
   #onLeft(user: string): void {
     const isElsewhere = this.#users.get(user)!.reports.length > 0;
     this.#change(user);
-    if (this.#neededUntil === 0 || isElsewhere || this.#parts.isTroubled()) return;
+    if (this.#neededUntil === 0 || isElsewhere || this.#parts.hasRecentFault()) return;
     this.#left = (this.#left ?? new Set<string>()).add(user);
     if (this.#left.size > CHANGES_MAX) this.#left.delete(this.#left.values().next().value!);
   }

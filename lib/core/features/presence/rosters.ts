@@ -2,7 +2,7 @@
 import type { NodeId } from '../../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../../wire/peer/presence.js';
 import type { Member } from '../../cluster/membership/types.js';
-import { Tenures } from '../../cluster/ownership-epochs.js';
+import { OwnershipEpochs } from '../../cluster/ownership-epochs.js';
 import { FEED_TIMES } from '../../delivery/feed/times.js';
 import type { UserPresence } from '../../log/ports.js';
 import { renewInSteps } from '../../runtime/renewals.js';
@@ -25,14 +25,14 @@ export class Rosters {
   #movedAt = Number.NEGATIVE_INFINITY;
   #tableAt = Number.NEGATIVE_INFINITY;
   #streamsComeUntil = Number.NEGATIVE_INFINITY;
-  readonly #tenures = new Tenures();
+  readonly #epochs = new OwnershipEpochs();
 
   constructor(parts: PresenceParts) {
     this.#parts = parts;
     this.#rosterParts = {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
       streamsComeUntil: () => this.#streamsComeUntil,
-      isTroubled: () => this.wasTroubledWithin(PRESENCE_TIMES.troubledMs),
+      hasRecentFault: () => this.hadFaultWithin(PRESENCE_TIMES.recentFaultMs),
       ...parts,
     };
     this.#versionPrefix = parts.ports.random.name(6);
@@ -68,7 +68,7 @@ export class Rosters {
       roster = this.#create(channel, now);
       this.#pending.add(roster);
     }
-    roster.keepUntil(now + PRESENCE_TIMES.leaseMs);
+    roster.keepUntil(now + PRESENCE_TIMES.ttlMs);
     return roster.presenceOf(user);
   }
 
@@ -76,7 +76,7 @@ export class Rosters {
    * A node is silent or out of reach, or one has stalled, failed or come back within this time. One that refuses connections holds
    * no client up.
    */
-  wasTroubledWithin(ms: number): boolean {
+  hadFaultWithin(ms: number): boolean {
     const { channels, membership, network, slices } = this.#parts;
     const since = slices.now - ms;
     const mayHoldUp = ({ id, state }: Member): boolean =>
@@ -126,7 +126,7 @@ export class Rosters {
   onTable(now: number): void {
     this.#tableAt = now;
     this.#movedAt = now;
-    this.#tenures.end('moved', (slot) => !this.#parts.channels.serves(slot));
+    this.#epochs.end('moved', (slot) => !this.#parts.channels.serves(slot));
   }
 
   sendDue(now: number): Iterable<number, void> {
@@ -139,7 +139,7 @@ export class Rosters {
 
   /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */
   renew(now: number): Generator<number, void> {
-    // a lease must not expire while its renewal waits in the backlog
+    // a roster must not expire while its renewal waits in the backlog
     const handledAt = this.#parts.backlog.handledUpTo;
     return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
       cost: COST.update,
@@ -160,8 +160,8 @@ export class Rosters {
 
   #create(channel: string, now: number): Roster {
     const { placement, self } = this.#parts;
-    const tenure = this.#tenures.of(placement.slotOf(channel), self);
-    const roster = new Roster(channel, tenure, this.#rosterParts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
+    const epoch = this.#epochs.of(placement.slotOf(channel), self);
+    const roster = new Roster(channel, epoch, this.#rosterParts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
     this.#rosters.set(channel, roster);
     this.#ask(roster, this.#nodesReading(channel));
     return roster;

@@ -11,7 +11,7 @@ export const PRESENCE_TIMES = {
   /** After slots have moved, the new owner waits this long for reports before it treats missing users as gone. */
   settleMs: 3_000,
   /** For this long after a node has stalled, failed or come back, a user whose connection ends is only missing, and has not left. */
-  troubledMs: 5_000,
+  recentFaultMs: 5_000,
   /** A stall this long restarts the grace period of disconnected users. */
   stallMs: 1_000,
   /** The first list waits at most this long for the nodes that were asked who reads the channel. */
@@ -19,7 +19,7 @@ export const PRESENCE_TIMES = {
   /** How often nodes repeat their requests. */
   renewMs: 5_000,
   /** A request that is not repeated for this long expires. That leaves time for a repeat to be lost, or to come late from a busy node. */
-  leaseMs: 16_000,
+  ttlMs: 16_000,
   /** A request without an answer is repeated after this time. */
   retryMs: 500,
   /** For a room that is too large to list, a query's result is reused for this long per reader, so queries cost 2 % of a core. */

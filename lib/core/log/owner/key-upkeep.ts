@@ -35,7 +35,7 @@ type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 export interface UpkeepPorts
   extends Pick<
     ChannelsPorts,
-    'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'wasTroubledWithin' | 'warn'
+    'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'hadFaultWithin' | 'warn'
   > {
   readonly lease: Pick<Lease, 'isValid'>;
   isReadable(channel: string): boolean;
@@ -137,8 +137,7 @@ export class KeyUpkeep {
     const graceEndsAt = this.#now - this.#ageOf(stamp) + BOUND_GRACE_MS;
     const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
     if (presence === 'unknown' || (presence === 'present' && !isHidden)) return false;
-    const isWhole =
-      this.#copies.isWholeFor(USERS_RETURN_MS, this.#now) && !this.#ports.wasTroubledWithin(USERS_RETURN_MS);
+    const isWhole = this.#copies.isWholeFor(USERS_RETURN_MS, this.#now) && !this.#ports.hadFaultWithin(USERS_RETURN_MS);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
     if (presence === 'present') this.#repeat(keys, value, { hidden: false });
     else if (presence === 'left' || isWhole || isOverdue) this.#remove(keys, value);
@@ -198,7 +197,7 @@ export class KeyUpkeep {
   }
 
   /**
-   * A copy that has missed a removal learns of it from the census (census.ts). A tombstone only has to outrank values that this
+   * A copy that has missed a removal learns of it from the slot summary (slot-summary.ts). A tombstone only has to outrank values that this
    * node has never seen, and there are none once the cluster has been whole for a while.
    */
   *#forgetTombstones(): Generator<number, void> {

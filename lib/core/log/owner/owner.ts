@@ -47,7 +47,7 @@ interface OwnerPorts {
   /** This node has just taken over the slot, and other nodes are still sending what it lacks. */
   awaitsEntries(slot: Slot): boolean;
   /** A publish waits for the slot. */
-  hurry(slot: Slot, now: number): void;
+  prioritize(slot: Slot, now: number): void;
 }
 
 export class Owner {
@@ -87,7 +87,7 @@ export class Owner {
   }
 
   #enqueue(request: EntryRequest, slot: Slot, now: number): void {
-    this.#ports.hurry(slot, now);
+    this.#ports.prioritize(slot, now);
     const queue = this.#queues.get(slot) ?? { requests: [], shares: new QueueShares(LIMITS.slotQueueMax) };
     if (!queue.shares.tryAdd(request.entry, queue.requests.length)) return request.done(OVERLOADED);
     queue.requests.push(request);

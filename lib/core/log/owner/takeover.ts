@@ -60,7 +60,7 @@ export class Takeover {
   #askedAt = 0;
   /** By this time the peers must have been asked about all gained slots. */
   #askAllBy = 0;
-  readonly #hurried = new Set<Slot>();
+  readonly #prioritized = new Set<Slot>();
   #lastStep: Round | null = null;
   #askAt = Number.POSITIVE_INFINITY;
   /** Slots whose round has ended, and that are about to be served. */
@@ -104,18 +104,18 @@ export class Takeover {
   }
 
   /** Asks about the slot in the next flush, ahead of its round. Has no effect during `takeoverDelayMs`. */
-  hurry(slot: Slot, now: number): void {
-    if (now >= this.#askedAt && this.#gained.has(slot)) this.#hurried.add(slot);
+  prioritize(slot: Slot, now: number): void {
+    if (now >= this.#askedAt && this.#gained.has(slot)) this.#prioritized.add(slot);
   }
 
   get hasWork(): boolean {
-    return this.#hurried.size > 0;
+    return this.#prioritized.size > 0;
   }
 
   flush(now: number): void {
     if (!this.hasWork) return;
-    const slots = [...this.#hurried].filter((slot) => this.#gained.delete(slot));
-    this.#hurried.clear();
+    const slots = [...this.#prioritized].filter((slot) => this.#gained.delete(slot));
+    this.#prioritized.clear();
     if (slots.length > 0) this.#askAll(slots, now);
   }
 
@@ -130,7 +130,7 @@ export class Takeover {
   }
 
   #askForGained(now: number): void {
-    // `hurry` has no effect during `takeoverDelayMs`, so slots with queued publishes go first
+    // `prioritize` has no effect during `takeoverDelayMs`, so slots with queued publishes go first
     const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
     const dueShare = now >= this.#askAllBy ? 1 : (now - this.#askedAt) / (this.#askAllBy - this.#askedAt);
     const slotsMax = slots.length + Math.max(ROUNDS.slots, this.#gained.size * dueShare);

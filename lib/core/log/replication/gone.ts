@@ -6,11 +6,11 @@
 import { LIMITS } from '../../../base/limits.js';
 import { malformed } from '../../../wire/bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
-import type { CensusPart, Removed, SeenLog, Survivor } from '../../../wire/peer/push.js';
+import type { Removed, SeenLog, SummaryPart, Survivor } from '../../../wire/peer/push.js';
 import { Contradiction } from '../../runtime/errors.js';
 import type { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
-import { Census, censusName } from '../storage/keys/slot-summary.js';
+import { SlotSummary, summaryName } from '../storage/keys/slot-summary.js';
 import type { SlotState } from '../storage/slot.js';
 import type { ChannelStore } from '../storage/store.js';
 
@@ -52,25 +52,25 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   store.deduplicator.learnRemoved(channel, removed.producers, now);
 }
 
-/** Writes a census of the slot (census.ts). `followsAllValues`: the peer has been sent all kept values of the slot. */
-export function writeCensus(store: ChannelStore, slot: SlotState, followsAllValues: boolean, pieces: Pieces): void {
+/** Writes a summary of the slot (slot-summary.ts). `followsAllValues`: the peer has been sent all kept values of the slot. */
+export function writeSummary(store: ChannelStore, slot: SlotState, followsAllValues: boolean, pieces: Pieces): void {
   const survivors: Survivor[] = [];
   for (const channel of slot.channels)
-    if (channel.length > 0) survivors.push([censusName(channel.name), store.entries.stampOf(channel.at(0)!)]);
-  for (const kept of store.keys.keptIn(slot.number)) survivors.push([kept.censusName, 0]);
-  if (survivors.length > LIMITS.censusNamesMax) return;
+    if (channel.length > 0) survivors.push([summaryName(channel.name), store.entries.stampOf(channel.at(0)!)]);
+  for (const kept of store.keys.keptIn(slot.number)) survivors.push([kept.summaryName, 0]);
+  if (survivors.length > LIMITS.summaryNamesMax) return;
   const logs = new Map<string, SeenLog>();
   for (const [id, { end, stamp }] of slot.forgottenLogs)
     logs.set(id, { id, end, purgedUpTo: end, forgottenStamp: stamp });
   for (const { id, end, purgedUpTo } of slot.logs) logs.set(id, { id, end, purgedUpTo, forgottenStamp: 0 });
   const { number, unlistedUpTo } = slot;
-  pieces.addCensus({ slot: number, followsAllValues, unlistedUpTo, logs: [...logs.values()] }, survivors);
+  pieces.addSummary({ slot: number, followsAllValues, unlistedUpTo, logs: [...logs.values()] }, survivors);
 }
 
-/** Applies the census if this node lacks an entry that the sender has forgotten. `from`: the sender; null for the journal. */
-export function learnCensus(
+/** Applies the slot summary if this node lacks an entry that the sender has forgotten. `from`: the sender; null for the journal. */
+export function learnSummary(
   store: ChannelStore,
-  part: CensusPart,
+  part: SummaryPart,
   survivors: readonly Survivor[],
   from: NodeId | null,
   now: number,
@@ -79,13 +79,13 @@ export function learnCensus(
   const missed = part.logs.filter(({ id, purgedUpTo }) => purgedUpTo > (slot.seenUpTo(id) ?? 0));
   let hasLostValues = false;
   if (missed.length > 0) {
-    const census = new Census(part, survivors, now);
-    for (const channel of [...slot.channels]) removeFromChannel(store, channel, census, now);
-    for (const channel of store.keys.forgetWhere(slot.number, (value) => census.isGone(value))) {
+    const summary = new SlotSummary(part, survivors, now);
+    for (const channel of [...slot.channels]) removeFromChannel(store, channel, summary, now);
+    for (const channel of store.keys.forgetWhere(slot.number, (value) => summary.isGone(value))) {
       store.onValuesGone(channel, now);
       hasLostValues = true;
     }
-    slot.addCensus(from, census);
+    slot.addSummary(from, summary);
   }
   for (const { id, purgedUpTo } of missed.filter(({ forgottenStamp }) => forgottenStamp === 0)) {
     const log = slot.findLog(id) ?? store.addLog(id, slot, null, now);
@@ -100,10 +100,10 @@ export function learnCensus(
 }
 
 /** Retention removes only the beginning of a channel, so all entries before the last one that is gone go with it. */
-function removeFromChannel(store: ChannelStore, channel: Channel, census: Census, now: number): void {
+function removeFromChannel(store: ChannelStore, channel: Channel, summary: SlotSummary, now: number): void {
   const { entries } = store;
-  for (let i = entries.indexOfStamp(channel, census.heldFrom(channel.name)) - 1; i >= 0; i--) {
+  for (let i = entries.indexOfStamp(channel, summary.heldFrom(channel.name)) - 1; i >= 0; i--) {
     const entry = entries.at(channel.at(i)!);
-    if (census.isRemoved(entry)) return store.removeUpTo(channel, entry.stamp, now);
+    if (summary.isRemoved(entry)) return store.removeUpTo(channel, entry.stamp, now);
   }
 }

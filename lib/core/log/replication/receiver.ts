@@ -18,7 +18,7 @@ import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Delivery } from './commits.js';
 import type { Copies } from './copies.js';
-import { learnCensus, learnRemoved } from './gone.js';
+import { learnRemoved, learnSummary } from './gone.js';
 import type { Peer } from './peer.js';
 
 /** Every part of a push begins with its length and kind, in this many bytes. */
@@ -52,7 +52,7 @@ export class Receiver {
   #run: OpenRun | null = null;
   /** Slots whose further entries in this push are refused. */
   #refused = new Set<Slot>();
-  /** What the next census in this push lists. */
+  /** What the next slot summary in this push lists. */
   #survivors: readonly Survivor[] = [];
   #twoOwners = 0;
   #acceptsHoles = false;
@@ -227,8 +227,8 @@ export class Receiver {
       case 'survivors':
         this.#survivors = this.#survivors.concat(facts.survivors);
         return;
-      case 'census':
-        learnCensus(this.#store, facts, this.#survivors, peer?.id ?? null, now);
+      case 'summary':
+        learnSummary(this.#store, facts, this.#survivors, peer?.id ?? null, now);
         this.#survivors = [];
         return;
       case 'ids':

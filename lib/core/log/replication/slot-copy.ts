@@ -5,13 +5,13 @@
  */
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { NodeId } from '../../../wire/ids.js';
-import { WIRE_WITH_CENSUS } from '../../../wire/peer/handshake.js';
+import { WIRE_WITH_SUMMARY } from '../../../wire/peer/handshake.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
 import type { ReplicaProgress } from '../storage/log.js';
 import type { SlotState } from '../storage/slot.js';
 import type { ChannelStore } from '../storage/store.js';
-import { writeCensus, writeRemoved } from './gone.js';
+import { writeRemoved, writeSummary } from './gone.js';
 import { Peer } from './peer.js';
 
 /** A step of a long copy has about this many bytes. With the shortest entries it then has this cost (../slices.ts). */
@@ -103,10 +103,10 @@ export function copySlot(
   const hasHoles = numbers > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
   if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
-  if (peer.wire >= WIRE_WITH_CENSUS) {
-    const needsCensus = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsCensus);
-    if (needsCensus) writeCensus(store, slot, isFirstPush, pieces);
-    if (needsCensus) for (const ofLog of lagging) ofLog.onCensusSent();
+  if (peer.wire >= WIRE_WITH_SUMMARY) {
+    const needsSummary = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsSummary);
+    if (needsSummary) writeSummary(store, slot, isFirstPush, pieces);
+    if (needsSummary) for (const ofLog of lagging) ofLog.onSummarySent();
     if (hasHoles && ids.left > 0) {
       const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * numbers, ids.left));
       ids.left -= hashes.length;
@@ -138,7 +138,7 @@ function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: n
     if (kept.number <= last) continue;
     last = kept.number;
     const entry = keys.read(kept);
-    const isUnreadable = entry.isDeletion && peer.wire < WIRE_WITH_CENSUS;
+    const isUnreadable = entry.isDeletion && peer.wire < WIRE_WITH_SUMMARY;
     if (!isUnreadable && (ofOwnLog === undefined || !hasValue(ofOwnLog, entry)))
       pieces.addBytes(kept.bytes, 0, kept.bytes.length);
     if (pieces.length >= until) break;

@@ -145,11 +145,11 @@ export class Retention {
   /** Forgets empty logs after a while. Then readers whose position names one may get a needless gap notice. */
   forgetLogs(slot: SlotState, now: number): void {
     const { emptyChannelTtlMs } = this.#store.options;
-    slot.forgetCensuses(now);
+    slot.forgetSummaries(now);
     // by then the logs have followed their values, if they ever do
     if (now - (this.#store.withUnknownLogs.get(slot) ?? now) >= CHECK_ALL_MS) this.countOldValuesAsSeen(slot, now);
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
-    // kept values and the census are only sent to a peer that lacks a log of their slot, so the newest log has to stay
+    // kept values and the slot summary are only sent to a peer that lacks a log of their slot, so the newest log has to stay
     const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);
     const carrier = written.reduce((a, b) => (isLater(b, a!) ? b : a), written[0]);
     for (const log of [...slot.logs]) {

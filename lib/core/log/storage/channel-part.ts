@@ -11,7 +11,7 @@ export class ChannelPart {
   constructor(log: SlotLog) {
     this.log = log;
     // This node may have forgotten the channel, with entries up to here. They count as removed: readers who lack them get a gap.
-    // After a census, what other nodes have forgotten may reach beyond entries that are still to come.
+    // After a slot summary, what other nodes have forgotten may reach beyond entries that are still to come.
     this.#last = Math.min(log.forgottenUpTo, log.end);
     this.#removedUpTo = this.#last;
     this.#deliveredUpTo = this.#last;

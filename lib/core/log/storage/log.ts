@@ -100,7 +100,7 @@ export class SlotLog {
     return this.#forgottenUpTo;
   }
 
-  /** This node may have forgotten what the entries up to here deleted, so a copy that lacks one needs a census (census.ts). */
+  /** This node may have forgotten what the entries up to here deleted, so a copy that lacks one needs a slot summary (slot-summary.ts). */
   get purgedUpTo(): number {
     return this.#purgedUpTo;
   }
@@ -241,7 +241,7 @@ export class ReplicaProgress {
   #isMatchKnown: boolean;
   #knowsWriter = false;
   #keptUpTo = 0;
-  #censusUpTo = 0;
+  #summaryUpTo = 0;
 
   constructor(log: SlotLog, peer: Replica, following: ReplicaProgress | null) {
     this.following = following;
@@ -282,14 +282,14 @@ export class ReplicaProgress {
     return this.#keptUpTo;
   }
 
-  /** The peer may lack an entry that this node has forgotten, and has had no census since. */
-  get needsCensus(): boolean {
-    return this.log.purgedUpTo >= this.next && this.log.purgedUpTo > this.#censusUpTo;
+  /** The peer may lack an entry that this node has forgotten, and has had no slot summary since. */
+  get needsSummary(): boolean {
+    return this.log.purgedUpTo >= this.next && this.log.purgedUpTo > this.#summaryUpTo;
   }
 
-  onCensusSent(): void {
+  onSummarySent(): void {
     this.#refresh();
-    this.#censusUpTo = this.log.purgedUpTo;
+    this.#summaryUpTo = this.log.purgedUpTo;
   }
 
   onKeptSent(number: number): void {
@@ -314,7 +314,7 @@ export class ReplicaProgress {
     this.#isMatchKnown = true;
     this.#knowsWriter = false;
     this.#keptUpTo = 0;
-    this.#censusUpTo = 0;
+    this.#summaryUpTo = 0;
     this.#match = s;
     this.#next = s + 1;
   }
@@ -332,6 +332,6 @@ export class ReplicaProgress {
     this.#next = this.#match + 1;
     this.#knowsWriter = false;
     this.#keptUpTo = 0;
-    this.#censusUpTo = 0;
+    this.#summaryUpTo = 0;
   }
 }

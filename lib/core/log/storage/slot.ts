@@ -7,7 +7,7 @@ import type { HeldLog } from '../../../wire/peer/replication.js';
 import { isNewerLog } from '../../../wire/position/log-name.js';
 import { appended } from '../../runtime/memory/appended.js';
 import type { Channel } from './channel.js';
-import type { Census } from './keys/slot-summary.js';
+import type { SlotSummary } from './keys/slot-summary.js';
 import type { ParentSlot, Replica, ReplicaProgress, SlotLog } from './log.js';
 
 /** A log whose entries are all removed: its last number, and a stamp that none of them exceeds. */
@@ -17,9 +17,9 @@ interface ForgottenLog {
 }
 
 const NO_LOGS: ReadonlyMap<LogId, ForgottenLog> = new Map();
-const NO_CENSUSES: ReadonlyMap<NodeId | null, Census> = new Map();
-/** A census is dropped after this time even if the entries that it has counted have not come, because its sender has failed. */
-const CENSUS_KEPT_MS = 10 * 60_000;
+const NO_SUMMARIES: ReadonlyMap<NodeId | null, SlotSummary> = new Map();
+/** A slot summary is dropped after this time even if the entries that it has counted have not come, because its sender has failed. */
+const SUMMARY_KEPT_MS = 10 * 60_000;
 
 export class SlotState implements ParentSlot {
   readonly number: Slot;
@@ -35,8 +35,8 @@ export class SlotState implements ParentSlot {
   #longerLog: HeldLog | null = null;
   #forgottenLogs = NO_LOGS;
   #unlistedUpTo = 0;
-  /** The last census from each node, or the journal, until this node has had all that it counts. */
-  #censuses = NO_CENSUSES;
+  /** The last slot summary from each node, or the journal, until this node has had all that it counts. */
+  #summaries = NO_SUMMARIES;
 
   constructor(number: Slot, isServed: (slot: Slot) => boolean) {
     this.number = number;
@@ -151,21 +151,21 @@ export class SlotState implements ParentSlot {
     if (stamp > this.#unlistedUpTo) this.#unlistedUpTo = stamp;
   }
 
-  addCensus(from: NodeId | null, census: Census): void {
-    this.#censuses = new Map(this.#censuses).set(from, census);
+  addSummary(from: NodeId | null, summary: SlotSummary): void {
+    this.#summaries = new Map(this.#summaries).set(from, summary);
   }
 
   /** While one node fills this one, another may send it entries that are gone. */
-  hasCensusThat(test: (census: Census) => boolean): boolean {
-    return this.#censuses !== NO_CENSUSES && [...this.#censuses.values()].some(test);
+  hasSummaryThat(test: (summary: SlotSummary) => boolean): boolean {
+    return this.#summaries !== NO_SUMMARIES && [...this.#summaries.values()].some(test);
   }
 
-  forgetCensuses(now: number): void {
-    if (this.#censuses === NO_CENSUSES) return;
-    const isNeeded = ({ logs, receivedAt }: Census): boolean =>
-      now - receivedAt < CENSUS_KEPT_MS && [...logs].some(({ id, end }) => end > (this.seenUpTo(id) ?? 0));
-    const needed = [...this.#censuses].filter(([, census]) => isNeeded(census));
-    this.#censuses = needed.length === 0 ? NO_CENSUSES : new Map(needed);
+  forgetSummaries(now: number): void {
+    if (this.#summaries === NO_SUMMARIES) return;
+    const isNeeded = ({ logs, receivedAt }: SlotSummary): boolean =>
+      now - receivedAt < SUMMARY_KEPT_MS && [...logs].some(({ id, end }) => end > (this.seenUpTo(id) ?? 0));
+    const needed = [...this.#summaries].filter(([, summary]) => isNeeded(summary));
+    this.#summaries = needed.length === 0 ? NO_SUMMARIES : new Map(needed);
   }
 
   /** Makes it as if this node had never had a log of the slot. The slot must have no channels. */
@@ -173,7 +173,7 @@ export class SlotState implements ParentSlot {
     for (const log of [...this.#logs]) this.removeLog(log);
     this.#forgottenLogs = NO_LOGS;
     this.#unlistedUpTo = 0;
-    this.#censuses = NO_CENSUSES;
+    this.#summaries = NO_SUMMARIES;
   }
 
   // logs and channels

@@ -70,7 +70,7 @@ export class ChannelStore {
   readonly closed: ClosedStamps;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
-  /** When a census last removed values of a channel. Other nodes may have forgotten it, with entries that never came here. */
+  /** When a slot summary last removed values of a channel. Other nodes may have forgotten it, with entries that never came here. */
   readonly valuesGoneAt = new WeakMap<Channel, number>();
   readonly #ports: StorePorts;
   /** The slots, in the order in which they were created. */
@@ -250,7 +250,7 @@ export class ChannelStore {
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     const slot = this.slot(log.slot.number);
-    if (entry.stamp > channel.removedStamp && !slot.hasCensusThat((census) => census.isRemoved(entry))) {
+    if (entry.stamp > channel.removedStamp && !slot.hasSummaryThat((summary) => summary.isRemoved(entry))) {
       if (channel.producers.hasForgotten && entry.stamp < this.stampAt(now - this.options.publisherTtlMs / 2))
         this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
@@ -292,7 +292,7 @@ export class ChannelStore {
   /** Returns whether it is now the newest entry of its key, with its data. */
   #tryToKeep(entry: EntryReader, now: number): boolean {
     const slot = this.slot(entry.slot);
-    if (keptNameOf(entry) === undefined || slot.hasCensusThat((census) => census.isGone(entry))) return false;
+    if (keptNameOf(entry) === undefined || slot.hasSummaryThat((summary) => summary.isGone(entry))) return false;
     const channel = this.#channelOf(slot, entry, now);
     // the sender has removed all earlier entries; if this node kept one, it could outlive the tombstone that outranks it
     if (!slot.hasSeen(entry)) {
@@ -490,7 +490,7 @@ export class ChannelStore {
     if (hadUndelivered) this.#ports.onGap(channel, now);
   }
 
-  /** A census has removed values of the channel. Readers get a gap, and so load the state again. */
+  /** A slot summary has removed values of the channel. Readers get a gap, and so load the state again. */
   onValuesGone(name: string, now: number): void {
     const slot = this.slot(this.#ports.slotOf(name));
     this.deletions.onDiscarded();
@@ -502,7 +502,7 @@ export class ChannelStore {
 
   // forgetting
 
-  /** A tombstone of the channel was forgotten, so a copy that has missed entries of the channel now needs a census. */
+  /** A tombstone of the channel was forgotten, so a copy that has missed entries of the channel now needs a slot summary. */
   #onPurged(name: string): void {
     for (const { log, last } of this.channel(name)?.parts ?? []) log.raisePurgedUpTo(last);
   }

@@ -4,11 +4,11 @@
  */
 import type { Slot } from '../../../wire/ids.js';
 import {
-  type CensusPart,
   PartWriter,
   type Removed,
   type Run,
   SURVIVORS_PER_PART,
+  type SummaryPart,
   type Survivor,
 } from '../../../wire/peer/push.js';
 import { offsetOf, type Segments } from './segments.js';
@@ -41,10 +41,10 @@ export class Pieces {
     this.#addPart((parts) => parts.removed(removed));
   }
 
-  addCensus(census: CensusPart, survivors: readonly Survivor[]): void {
+  addSummary(summary: SummaryPart, survivors: readonly Survivor[]): void {
     for (let i = 0; i < survivors.length; i += SURVIVORS_PER_PART)
       this.#addPart((parts) => parts.survivors(survivors.slice(i, i + SURVIVORS_PER_PART)));
-    this.#addPart((parts) => parts.census(census));
+    this.#addPart((parts) => parts.summary(summary));
   }
 
   addIds(slot: Slot, stamp: number, hashes: readonly number[]): void {

@@ -86,7 +86,7 @@ const HAS_TYPE: Readonly<Record<Extract<FieldType, string>, (value: unknown) => 
 
 /**
  * The data of a publish as halod stores it. Protobuf carries bytes: those that are JSON are stored as such, so that readers at other
- * doors get a value. They stay as they are, except that an object or a list is put on one line.
+ * protocols get a value. They stay as they are, except that an object or a list is put on one line.
  * @throws HalodError `bad-request`, `too-large`
  */
 export function dataOf(sent: Data | typeof TOO_DEEP | undefined): Data {

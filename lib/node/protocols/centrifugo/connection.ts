@@ -1,4 +1,4 @@
-/** A client of Centrifugo's protocol: turns its commands into requests at the gate, and what its session says into replies. */
+/** A client of Centrifugo's protocol: turns its commands into requests at the pipeline, and what its session says into replies. */
 import type { IncomingMessage } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HalodError } from '../../../base/errors.js';

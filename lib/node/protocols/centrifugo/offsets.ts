@@ -1,5 +1,5 @@
 /**
- * Translates between halod's positions and the offsets and epochs of Centrifugo's clients (docs/design/doors.md).
+ * Translates between halod's positions and the offsets and epochs of Centrifugo's clients (docs/design/protocols.md).
  *
  *   epoch  = the text of a position
  *   offset = the sum of the numbers in a position × 2^21 + a checksum

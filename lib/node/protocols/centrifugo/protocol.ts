@@ -1,4 +1,4 @@
-/** The door for Centrifugo's clients and its server API. A node loads this folder only with `--centrifugo`. */
+/** The protocol for Centrifugo's clients and its server API. A node loads this folder only with `--centrifugo`. */
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -9,7 +9,7 @@ import { announcedBytes, credentialsFrom, readBody } from '../../http/request.js
 import { sendJson } from '../../http/respond.js';
 import { keepWhileAnswering } from '../../http/sockets.js';
 import { admitRequest } from '../../pipeline/requests.js';
-import type { WebSocketDoor } from '../../transports/websocket.js';
+import type { WebSocketProtocol } from '../../transports/websocket.js';
 import { callApi } from './api/api.js';
 import { CommandQueue } from './api/command-queue.js';
 import { API_CALLERS } from './api/methods.js';
@@ -27,17 +27,20 @@ const queues = new WeakMap<Socket, { readonly bearer: string; readonly queue: Co
 
 const ignore = (): void => undefined;
 
-export const CENTRIFUGO_DOOR: WebSocketDoor = {
+export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
   path: '/connection/websocket',
   subprotocols: [PROTOBUF, 'centrifuge-json'],
 
-  admit(request, { query }, { core, gate }) {
+  admit(request, { query }, { core, authorizer }) {
     // these clients follow no redirect, so they have to try their address again
     if (core.state === 'draining') throw plainError('draining');
     if (core.balance.isFull) throw core.balance.refusal();
     // the Python client sends this header empty for JSON, which ws would refuse
     if (request.headers['sec-websocket-protocol'] === '') delete request.headers['sec-websocket-protocol'];
-    const upgrade = { credentials: credentialsFrom(request, query), request: gate.authenticates ? request : null };
+    const upgrade = {
+      credentials: credentialsFrom(request, query),
+      request: authorizer.authenticates ? request : null,
+    };
     const asksForProtobuf = (query.get('format') ?? query.get('cf_protocol')) === 'protobuf';
     return (opened) => {
       const codec = asksForProtobuf || opened.ws.protocol === PROTOBUF ? PROTOBUF_CODEC : JSON_CODEC;

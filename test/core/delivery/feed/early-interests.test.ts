@@ -11,7 +11,7 @@ const OTHER_PARTS = {
 };
 
 function requestAt(now: number) {
-  const node = { isTakingOver: false, isReadable: false, hurriedAt: -1, handledAt: -1 };
+  const node = { isTakingOver: false, isReadable: false, prioritizedAt: -1, handledAt: -1 };
   const slices = new Slices(() => undefined);
   const interests = new EarlyInterests({
     slices,
@@ -20,7 +20,7 @@ function requestAt(now: number) {
       owns: () => true,
       serves: () => !node.isTakingOver,
       isReadable: () => node.isReadable,
-      hurry: (_slot, at) => void Object.assign(node, { hurriedAt: at }),
+      prioritize: (_slot, at) => void Object.assign(node, { prioritizedAt: at }),
     },
     peerReaders: { onInterest: (_from, _interest, at) => void Object.assign(node, { handledAt: at }) },
   });
@@ -39,11 +39,11 @@ function requestAt(now: number) {
   return { node, interests, tickUntil, recheckAt };
 }
 
-test('a request that came before the table hurries its slot, and is handled once the channel is readable', (t) => {
+test('a request that came before the table prioritizes its slot, and is handled once the channel is readable', (t) => {
   const { node, tickUntil, recheckAt } = requestAt(10);
   node.isTakingOver = true;
   recheckAt(12);
-  t.is(node.hurriedAt, 12);
+  t.is(node.prioritizedAt, 12);
   tickUntil(700);
   t.is(node.handledAt, -1);
   Object.assign(node, { isTakingOver: false, isReadable: true });
@@ -69,7 +69,7 @@ test('of thousands of requests, those of a slot with new entries wait at most on
       owns: () => true,
       serves: () => !isTakingOver,
       isReadable: (channel) => channel !== '5000' || isReadable,
-      hurry: () => undefined,
+      prioritize: () => undefined,
     },
     peerReaders: { onInterest: (_from, { channel }) => void handled.push(channel) },
   });

@@ -74,7 +74,7 @@ export class FeedHarness {
       remoteReads: this.reads,
       network: this.#network,
       placement: { slotOf: () => 0, ownerOf: () => this.owner, isHolder: () => this.holdsCopy },
-      channels: { hurry: () => {}, serves: () => this.owner === ME, isReadable: () => this.owner === ME },
+      channels: { prioritize: () => {}, serves: () => this.owner === ME, isReadable: () => this.owner === ME },
       heavyKeyUsers: { take: () => false },
       presence: { isTracked: () => false, onFeedMovedHere: () => {} },
       localReads: {

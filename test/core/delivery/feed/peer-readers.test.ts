@@ -1,7 +1,7 @@
 /** The streams of an owner to the feeds on other nodes, and their leases. */
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
-import { LEASE } from '../../../../lib/core/delivery/feed/peer-readers.js';
+import { INTEREST_TIMES } from '../../../../lib/core/delivery/feed/peer-readers.js';
 import { newEntry } from '../../../../lib/wire/entry/entry-bytes.js';
 
 import { A, B, entry, FeedHarness, MESSAGE, OWNER, PEER, TestReader, takePerTurn } from './harness.js';
@@ -59,10 +59,10 @@ test('a peer that catches up learns the position after duplicates, which it does
 test('the stream to a peer ends when its lease is not renewed', (t) => {
   const harness = new FeedHarness();
   harness.peers.onInterest(PEER, { type: 'interest', channel: 'c', streamId: 3, after: 'now' }, 0);
-  harness.slices.setTime(LEASE.endsMs - LEASE.renewMs);
+  harness.slices.setTime(INTEREST_TIMES.ttlMs - INTEREST_TIMES.renewMs);
   harness.peers.tick(harness.slices.now);
   t.is(harness.feeds.size, 1);
-  harness.slices.setTime(LEASE.endsMs + LEASE.renewMs);
+  harness.slices.setTime(INTEREST_TIMES.ttlMs + INTEREST_TIMES.renewMs);
   harness.peers.tick(harness.slices.now);
   t.is(harness.feeds.size, 0);
 });

@@ -62,7 +62,7 @@ class RouterHarness {
       lease: { isLost: () => this.isOutOfTouch },
       append: (request) => void this.appended.push(request),
     },
-    patterns: { sources: { onEntries: () => undefined } },
+    patterns: { scans: { onEntries: () => undefined } },
     feeds: {
       onEphemeral: ({ explicitId }, isHereOnly) => {
         (isHereOnly ? this.toReadersHere : this.toAllReaders).push(explicitId);

@@ -80,7 +80,7 @@ test('a lease does not expire while its renewal waits in the backlog', (t) => {
   owner.catchUp(0);
   for (let i = 0; i < 1_000; i++) owner.watch(`other${i}`, '', PRESENCE_TIMES.renewMs);
   owner.watch('room', owner.rosters[0]!.version, PRESENCE_TIMES.renewMs);
-  owner.tick(PRESENCE_TIMES.leaseMs);
-  owner.catchUp(PRESENCE_TIMES.leaseMs);
+  owner.tick(PRESENCE_TIMES.ttlMs);
+  owner.catchUp(PRESENCE_TIMES.ttlMs);
   t.is(owner.rosters.filter(({ channel }) => channel === 'room').length, 1);
 });

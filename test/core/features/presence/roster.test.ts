@@ -25,7 +25,7 @@ function createRoom() {
       slices,
       newVersion: () => `v${nextVersion()}`,
       streamsComeUntil: () => 0,
-      isTroubled: () => false,
+      hasRecentFault: () => false,
       backlog: new PresenceBacklog(slices, () => {}),
       send: toWatcher,
     },
@@ -52,7 +52,7 @@ function createRoom() {
   /** Each part takes longer than any timeout of presence. */
   const finish = (local: LocalReaders, afterPart = () => {}) => {
     for (let parts = 0; parts < 20; parts++) {
-      clock.now += PRESENCE_TIMES.leaseMs;
+      clock.now += PRESENCE_TIMES.ttlMs;
       slices.setTime(clock.now);
       roster.sendDue(clock.now);
       afterPart();

@@ -1,4 +1,4 @@
-/** The commands of Centrifugo's client protocol on one node. test/node/pipeline/guards.test.ts has the guards that all doors share. */
+/** The commands of Centrifugo's client protocol on one node. test/node/pipeline/guards.test.ts has the guards that all protocols share. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -14,7 +14,7 @@ import { PlainClient, type ProtocolEncoding } from './plain-client.js';
 const SECRET = 'a secret of the tests that is long enough';
 const HOUR_S = 3_600;
 
-async function startDoor(t: ExecutionContext, options: CreateNodeOptions = {}): Promise<Node> {
+async function startCentrifugo(t: ExecutionContext, options: CreateNodeOptions = {}): Promise<Node> {
   const node = await createNode({ ...(options.server ? {} : { port: 0 }), centrifugo: true, ...options });
   node.on('warning', () => undefined);
   t.teardown(() => node.close({ drain: false }));
@@ -45,7 +45,7 @@ async function dataOf(client: PlainClient, count: number): Promise<unknown[]> {
 
 for (const encoding of ['json', 'protobuf'] as const) {
   test(`${encoding}: a client recovers what it has missed, from any of its offsets`, async (t) => {
-    const node = await startDoor(t);
+    const node = await startCentrifugo(t);
     const first = await connected(t, node, '', encoding);
     const { epoch, offset } = (await first.ask({ subscribe: { channel: 'room' } })).subscribe!;
     for (const n of [1, 2, 3]) await node.publish('room', n);
@@ -60,7 +60,7 @@ for (const encoding of ['json', 'protobuf'] as const) {
   });
 
   test(`${encoding}: history pages forwards and backwards`, async (t) => {
-    const node = await startDoor(t);
+    const node = await startCentrifugo(t);
     for (const n of [1, 2, 3, 4]) await node.publish('room', n);
     const client = await connected(t, node, '', encoding);
     const page = async (request: object) => (await client.ask({ history: { channel: 'room', ...request } })).history!;
@@ -79,7 +79,7 @@ for (const encoding of ['json', 'protobuf'] as const) {
 }
 
 test('a client that has missed more than the history keeps is told so, and goes on with new messages', async (t) => {
-  const node = await startDoor(t, { history: 2 });
+  const node = await startCentrifugo(t, { history: 2 });
   const first = await connected(t, node);
   const { epoch } = (await first.ask({ subscribe: { channel: 'room' } })).subscribe!;
   for (const n of [1, 2, 3, 4, 5]) await node.publish('room', n);
@@ -100,7 +100,7 @@ test('a client that has missed more than the history keeps is told so, and goes 
 });
 
 test('a long recovery arrives completely, in frames that every client accepts', async (t) => {
-  const node = await startDoor(t, { historyBytes: 2 ** 24 });
+  const node = await startCentrifugo(t, { historyBytes: 2 ** 24 });
   const numbers = Array.from({ length: 60 }, (_, n) => n);
   for (const n of numbers) await node.publish('room', [n, 'x'.repeat(50_000)]);
   const client = await connected(t, node);
@@ -118,7 +118,7 @@ test('a long recovery arrives completely, in frames that every client accepts', 
 });
 
 test('keys and edits arrive with tags, deletions not at all, and messages that are not kept without an offset', async (t) => {
-  const node = await startDoor(t);
+  const node = await startCentrifugo(t);
   const client = await connected(t, node);
   const { epoch } = (await client.ask({ subscribe: { channel: 'room' } })).subscribe!;
   await node.publish('room', 'first', { id: 'a', as: 'ann' });
@@ -144,12 +144,12 @@ test('keys and edits arrive with tags, deletions not at all, and messages that a
 });
 
 test('a client may send an empty list of subprotocols', async (t) => {
-  const client = new PlainClient(t, (await startDoor(t)).url, 'json', { 'sec-websocket-protocol': '' });
+  const client = new PlainClient(t, (await startCentrifugo(t)).url, 'json', { 'sec-websocket-protocol': '' });
   t.truthy((await client.ask({ connect: {} })).connect);
 });
 
 test('a channel without history is not recoverable', async (t) => {
-  const node = await startDoor(t, { channels: { typing: { history: 0 } } });
+  const node = await startCentrifugo(t, { channels: { typing: { history: 0 } } });
   const client = await connected(t, node);
   t.deepEqual((await client.ask({ subscribe: { channel: 'typing', recover: true } })).subscribe, {});
   await node.publish('typing', 1);
@@ -158,8 +158,8 @@ test('a channel without history is not recoverable', async (t) => {
   t.is((await client.ask({ history: { channel: 'typing' } })).error?.code, 108);
 });
 
-test('Protobuf data that is JSON reaches other doors as a value, and other bytes stay as they are', async (t) => {
-  const node = await startDoor(t);
+test('Protobuf data that is JSON reaches other protocols as a value, and other bytes stay as they are', async (t) => {
+  const node = await startCentrifugo(t);
   const client = await connected(t, node, '', 'protobuf');
   const sent = ['{\n"a": 1}', ' 1', '\n1', '{', '\ufeff1'].map((text) => Buffer.from(text));
   for (const data of [...sent, Buffer.of(255)])
@@ -172,7 +172,7 @@ test('Protobuf data that is JSON reaches other doors as a value, and other bytes
 });
 
 test('the server subscribes a client to its own channel and to those that its token names, with recovery', async (t) => {
-  const node = await startDoor(t, { tokenSecret: SECRET });
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
   const token = await sign({ channels: ['news', 'room:*', 'mine'], subs: { 'room:1': {}, secret: {} } });
   const first = new PlainClient(t, node.url);
   t.truthy((await first.ask({ connect: { token } }, { subscribe: { channel: 'mine' } })).subscribe);
@@ -192,7 +192,7 @@ test('the server subscribes a client to its own channel and to those that its to
 });
 
 test("a client that subscribes to its user's channel as it connects gets that subscription, and none by the server", async (t) => {
-  const node = await startDoor(t, { tokenSecret: SECRET });
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
   const client = new PlainClient(t, node.url);
   t.truthy((await client.ask({ connect: { token: await sign() } }, { subscribe: { channel: '@ann' } })).subscribe);
   await node.publish('@ann', 1);
@@ -200,14 +200,14 @@ test("a client that subscribes to its user's channel as it connects gets that su
 });
 
 test('a frame of Protobuf with very many fields closes its connection', async (t) => {
-  const client = await connected(t, await startDoor(t), '', 'protobuf');
+  const client = await connected(t, await startCentrifugo(t), '', 'protobuf');
   // a command of 2^16 bytes, all of them the field `id` with the value 0
   client.ws.send(Buffer.concat([Buffer.of(0x80, 0x80, 4), Buffer.alloc(2 ** 16, Buffer.of(8, 0))]));
   t.is(await client.waitForClose(), 3501);
 });
 
-test('a token for one channel allows reading that channel on a connection of its user, and nothing else at any door', async (t) => {
-  const node = await startDoor(t, { tokenSecret: SECRET });
+test('a token for one channel allows reading that channel on a connection of its user, and nothing else over any protocol', async (t) => {
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
   const client = await connected(t, node, await sign({ channels: [] }));
   const token = await sign({ channel: 'private' });
   const refusalOf = async (channel: string, token: string) =>
@@ -231,7 +231,7 @@ test('a token for one channel allows reading that channel on a connection of its
 });
 
 test('a subscription ends when its token expires or is revoked, and a connection when its own expires', async (t) => {
-  const node = await startDoor(t, { tokenSecret: SECRET });
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
   const client = await connected(t, node, await sign({ channels: [] }, 3 * HOUR_S));
   for (const channel of ['expires', 'renewed', 'revoked'])
     await client.ask({ subscribe: { channel, token: await sign({ channel, jti: channel }) } });
@@ -255,7 +255,7 @@ test('a subscription ends when its token expires or is revoked, and a connection
 });
 
 test('an expired token gets the error that makes a client fetch a new one, whatever follows in its frame', async (t) => {
-  const client = new PlainClient(t, (await startDoor(t, { tokenSecret: SECRET })).url);
+  const client = new PlainClient(t, (await startCentrifugo(t, { tokenSecret: SECRET })).url);
   const asked = client.ask({ connect: { token: await sign({}, -60) } }, { subscribe: { channel: 'room' } });
   await until(() => client.replies.length > 0, 'the reply');
   client.ws.close(1000);
@@ -263,8 +263,8 @@ test('an expired token gets the error that makes a client fetch a new one, whate
   t.like(client.replies, [{ id: 1, error: { code: 109 } }]);
 });
 
-test('a client that asks for them hears of joins and leaves, also of readers at other doors', async (t) => {
-  const node = await startDoor(t, { tokenSecret: SECRET });
+test('a client that asks for them hears of joins and leaves, also of readers over other protocols', async (t) => {
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
   const ann = await connected(t, node, await sign());
   await ann.ask({ subscribe: { channel: 'room', join_leave: true } });
   const bob = new TestSocket(t, `${node.url}/v1/ws?channel=room&token=${await sign({ sub: 'bob', info: 7 })}`);
@@ -289,7 +289,7 @@ test('a client that asks for them hears of joins and leaves, also of readers at 
 });
 
 test('commands that follow each other in one frame each get their own reply, however long the app takes', async (t) => {
-  const node = await startDoor(t, { authorize: async (_who, _action, channel) => channel === 'room' });
+  const node = await startCentrifugo(t, { authorize: async (_who, _action, channel) => channel === 'room' });
   await node.publish('room', 1);
   const client = new PlainClient(t, node.url);
   const [subscribe, unsubscribe] = [{ subscribe: { channel: 'room' } }, { unsubscribe: { channel: 'room' } }];
@@ -309,7 +309,7 @@ test('commands that follow each other in one frame each get their own reply, how
 });
 
 test('what halod leaves out is not available, and what breaks the protocol closes the connection', async (t) => {
-  const node = await startDoor(t, { clientChannels: 1 });
+  const node = await startCentrifugo(t, { clientChannels: 1 });
   const client = await connected(t, node);
   for (const command of [
     { rpc: {} },
@@ -328,11 +328,11 @@ test('what halod leaves out is not available, and what breaks the protocol close
   await t.throwsAsync(new PlainClient(t, node.url).ask({ rpc: {} }), { message: 'closed with 3501' });
 });
 
-test("the door and the server API are below the path of a node in an app's server, with the app's identities", async (t) => {
+test("the protocol and the server API are below the path of a node in an app's server, with the app's identities", async (t) => {
   const server = createServer().listen(0, '127.0.0.1');
   t.teardown(() => void server.close());
   await once(server, 'listening');
-  const node = await startDoor(t, {
+  const node = await startCentrifugo(t, {
     server,
     apiKey: SECRET,
     authenticate: ({ headers }) => ({ user: headers.cookie! }),
@@ -348,8 +348,8 @@ test("the door and the server API are below the path of a node in an app's serve
   t.is(client.publications()[0]!.offset, body.result.offset);
 });
 
-test('without the option, a node loads nothing of the door, and has neither of its paths', async (t) => {
-  const hook = `export const load = (url, context, next) => url.includes('/centrifugo/') ? Promise.reject(new Error('loaded the door')) : next(url, context)`;
+test('without the option, a node loads nothing of the protocol, and has neither of its paths', async (t) => {
+  const hook = `export const load = (url, context, next) => url.includes('/centrifugo/') ? Promise.reject(new Error('loaded the protocol')) : next(url, context)`;
   const run = (centrifugo: boolean) =>
     promisify(execFile)(process.execPath, [
       '--input-type=module',
@@ -361,5 +361,5 @@ test('without the option, a node loads nothing of the door, and has neither of i
        await node.close();`,
     ]);
   t.is((await run(false)).stdout, '404\n404\n');
-  await t.throwsAsync(run(true), { message: /Error: loaded the door/ });
+  await t.throwsAsync(run(true), { message: /Error: loaded the protocol/ });
 });

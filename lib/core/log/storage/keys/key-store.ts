@@ -13,7 +13,7 @@ import type { UserBytes } from '../../../runtime/memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../../../runtime/slices.js';
 import type { ChannelsOptions, KeyLimits } from '../../options.js';
 import { type Kept, Keys, keptNameOf, type Newest, nameOfDeletion } from './keys.js';
-import { censusName } from './slot-summary.js';
+import { summaryName } from './slot-summary.js';
 import { Tombstones } from './tombstones.js';
 import { ValueBudget } from './value-budget.js';
 
@@ -317,7 +317,7 @@ export class KeyStore {
       id,
       bytes,
       number,
-      censusName: censusName(channel, key),
+      summaryName: summaryName(channel, key),
     };
     this.#change(keys, key, () => keys.keep(kept));
     this.#slots.get(keys.slot)!.kept.add(kept);

@@ -42,7 +42,7 @@ export interface Kept {
   readonly bytes: Buffer;
   /** Counts the entries that this node has kept, so that a peer is sent only those after the last one that it got. */
   readonly number: number;
-  readonly censusName: number;
+  readonly summaryName: number;
 }
 
 const NONE_BOUND: ReadonlySet<Newest> = new Set();

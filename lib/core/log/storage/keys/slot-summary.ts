@@ -1,26 +1,26 @@
 /**
  * A node cannot remember forever what was deleted. So a copy that has missed something which the sender has forgotten since gets
- * a census of the slot: how far the sender has had each log, and what it still has. Whatever the copy holds that the sender has
+ * a summary of the slot: how far the sender has had each log, and what it still has. Whatever the copy holds that the sender has
  * had, and has no more, is gone. This is how an observed-remove set does without tombstones (Bieniusa et al. 2012).
  */
 import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { LogId } from '../../../../wire/ids.js';
-import type { CensusPart, SeenLog, Survivor } from '../../../../wire/peer/push.js';
+import type { SeenLog, SummaryPart, Survivor } from '../../../../wire/peer/push.js';
 import { hashOfId } from '../../../runtime/memory/known-ids.js';
 import { keptNameOf } from './keys.js';
 
-/** The name of a channel in a census, or with `key` that of one of its keys. */
-export function censusName(channel: string, key = ''): number {
+/** The name of a channel in a slot summary, or with `key` that of one of its keys. */
+export function summaryName(channel: string, key = ''): number {
   return hashOfId('', '', `${channel}\n${key}`);
 }
 
-export class Census {
+export class SlotSummary {
   readonly receivedAt: number;
   readonly #logs: ReadonlyMap<LogId, SeenLog>;
   readonly #unlistedUpTo: number;
   readonly #survivors: ReadonlyMap<number, number>;
 
-  constructor({ logs, unlistedUpTo }: CensusPart, survivors: readonly Survivor[], now: number) {
+  constructor({ logs, unlistedUpTo }: SummaryPart, survivors: readonly Survivor[], now: number) {
     this.receivedAt = now;
     this.#logs = new Map(logs.map((log) => [log.id, log]));
     this.#unlistedUpTo = unlistedUpTo;
@@ -33,7 +33,7 @@ export class Census {
 
   /** The stamp of the oldest entry that the sender holds of the channel; infinity if it holds none. */
   heldFrom(channel: string): number {
-    return this.#survivors.get(censusName(channel)) ?? Number.POSITIVE_INFINITY;
+    return this.#survivors.get(summaryName(channel)) ?? Number.POSITIVE_INFINITY;
   }
 
   /** The sender has had the entry in its channel, and has removed it from there. */
@@ -46,6 +46,6 @@ export class Census {
   /** The sender has removed the entry, and keeps nothing for its key either. */
   isGone(entry: EntryReader): boolean {
     const key = keptNameOf(entry);
-    return this.isRemoved(entry) && (key === undefined || !this.#survivors.has(censusName(entry.channel, key)));
+    return this.isRemoved(entry) && (key === undefined || !this.#survivors.has(summaryName(entry.channel, key)));
   }
 }

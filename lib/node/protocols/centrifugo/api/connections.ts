@@ -1,5 +1,5 @@
 /**
- * `disconnect` and `unsubscribe`. Where they mean all connections of a user, they apply at every door. Only this door knows client
+ * `disconnect` and `unsubscribe`. Where they mean all connections of a user, they apply over every protocol. Only this protocol knows client
  * ids and close codes of the app, so for those its connections get a notice, on all nodes.
  */
 import { CLOSE, HalodError } from '../../../../base/errors.js';

@@ -10,8 +10,8 @@ import {
   type Subscription,
 } from '../../../lib/client/index.js';
 import {
-  type ClientDoor,
-  type Door,
+  type ChannelApi,
+  type ClientApi,
   itemOf,
   NO_CONNECTION,
   READ_LIMIT,
@@ -32,7 +32,7 @@ function publishOf(write: Write) {
 const textsOf = ({ messages }: { readonly messages: readonly { readonly data: unknown }[] }): string[] =>
   messages.flatMap(({ data }) => textsIn(data));
 
-export class LibraryDoor implements ClientDoor {
+export class LibraryApi implements ClientApi {
   readonly client: Client;
   readonly #subscriptions = new Map<string, Subscription>();
 
@@ -80,7 +80,7 @@ export class LibraryDoor implements ClientDoor {
   }
 }
 
-export class HttpDoor implements Door {
+export class HttpApi implements ChannelApi {
   readonly #url: string;
 
   constructor(url: string) {

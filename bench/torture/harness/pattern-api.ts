@@ -1,7 +1,7 @@
 /** The calls of the model's pattern readers and workers (test/sim/model/many-readers.ts) to a real node, with plain HTTP. */
 import type { GroupBatch } from '../../../lib/wire/client/groups.js';
 import { itemsOf, type PageAnswer } from '../../../lib/wire/client/pattern-pages.js';
-import { eventsOf, LEASE_MS, type ManyDoor, type SeenItem, WAIT_MS } from '../../../test/sim/model/many-readers.js';
+import { eventsOf, LEASE_MS, type PatternApi, type SeenItem, WAIT_MS } from '../../../test/sim/model/many-readers.js';
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const WAIT_S = WAIT_MS / 1_000;
@@ -11,7 +11,7 @@ function seen(item: ReturnType<typeof itemsOf>[number]): SeenItem {
   return { channel: item.channel, position: item.position, events };
 }
 
-export class HttpManyDoor implements ManyDoor {
+export class HttpPatternApi implements PatternApi {
   readonly #url: string;
   readonly #group: string;
 
@@ -20,7 +20,7 @@ export class HttpManyDoor implements ManyDoor {
     this.#group = `groups/${group}`;
   }
 
-  readPattern(match: string, after: string, done: Parameters<ManyDoor['readPattern']>[2]): void {
+  readPattern(match: string, after: string, done: Parameters<PatternApi['readPattern']>[2]): void {
     const query = new URLSearchParams({ match, after, wait: String(WAIT_S) });
     this.#call<PageAnswer>('GET', `poll?${query}`).then((page) =>
       done(page && { items: itemsOf(page).map(seen), position: page.position }),
@@ -31,7 +31,7 @@ export class HttpManyDoor implements ManyDoor {
     this.#call('PUT', this.#group, { match, lease: LEASE_MS / 1_000 }).then((answer) => done(answer && true));
   }
 
-  next(limit: number, done: Parameters<ManyDoor['next']>[1]): void {
+  next(limit: number, done: Parameters<PatternApi['next']>[1]): void {
     this.#call<GroupBatch>('POST', `${this.#group}/next`, { limit, wait: WAIT_S }).then((batch) => {
       if (batch === undefined) return done();
       const gaps = (batch.gaps ?? []).map(({ channel, reason }) => ({ channel: channel ?? '', reason, position: '' }));
