@@ -17,3 +17,11 @@ export class Contradiction extends Error {
 export class JournalError extends Error {
   override readonly name: string = 'JournalError';
 }
+
+/**
+ * Checks an invariant of this node's own state, also in production. Input from a client, a peer or a disk must never be able to
+ * break it: invalid input is refused, or is a `Contradiction`.
+ */
+export function assert(holds: boolean, invariant: string): asserts holds {
+  if (!holds) throw new InvariantBroken(`broken invariant: ${invariant}`);
+}
