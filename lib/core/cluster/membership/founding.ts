@@ -77,8 +77,8 @@ export class Founding {
     this.#sizeChangedAt += ms;
   }
 
-  onSeedAnswered(seed: string | undefined): void {
-    if (seed !== undefined && this.#seeds.has(seed)) this.#seeds.set(seed, 'answered');
+  onSeedAnswered(seed: string): void {
+    if (this.#seeds.has(seed)) this.#seeds.set(seed, 'answered');
   }
 
   onDialFailed(seed: string, why: DialFailure): void {

@@ -1,10 +1,10 @@
 /**
- * The members of the cluster as this node sees them: SWIM with Lifeguard. Invariants: only a member creates its record; versions
- * never decrease; a silent member has time to answer before it is declared failed; the same news leads to the same
- * view.
+ * The members of the cluster as this node sees them: SWIM with Lifeguard (docs/design/membership.md). This class connects the components in this folder, and passes each input to the one that handles it.
  */
+
 import type { Generation, NodeId } from '../../../wire/ids.js';
 import type { MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
+import { assert } from '../../runtime/errors.js';
 import type { TableMember } from '../table/types.js';
 import { AntiEntropy } from './anti-entropy.js';
 import { Founding } from './founding.js';
@@ -32,7 +32,9 @@ export class Membership {
   readonly #ports: MembershipPorts;
   readonly #view: MembershipView;
   readonly #ownRecord: OwnRecord;
+  /** This node's entry in the view. Invariant: it has the state that this node signed, because claims against it are refuted, never applied. */
   readonly #self: MemberEntry;
+  /** Never contains this node's own id, even if another process with the same key has connected. */
   readonly #links = new LinkedPeers();
   readonly #health: LocalHealth;
   readonly #neighbours: Neighbours;
@@ -45,12 +47,14 @@ export class Membership {
   readonly #founding: Founding;
   readonly #unmet: UnmetMembers;
   readonly #tableSchedule: TableSchedule;
+  /** The time of the last `#beginInput`, for callbacks that are not given the time. */
   #now = 0;
   #hasHadLink = false;
   /** When the earliest timer of any component is due, not counting the table's schedule. */
   #tickAt = Number.POSITIVE_INFINITY;
-  /** True before `start`, and after a newer process has replaced this one. Inputs are then ignored, and nothing is sent. */
+  /** True before `start`, and after a newer process has replaced this one. Ticks, links and messages are then ignored. */
   #isStopped = true;
+  /** The view has changed during the current input. `#endInput` reports that once. */
   #hasViewChanged = false;
 
   constructor(options: MembershipOptions, ports: MembershipPorts) {
@@ -91,7 +95,7 @@ export class Membership {
       notifySuspect: (entry) => this.#suspicions.notifySuspect(entry),
       onProbeFailed: (entry, now) => this.#suspicions.onProbeFailed(entry, now),
       onProbeAnswered: (entry, now) => this.#suspicions.onProbeAnswered(entry, now),
-      onReachedByHelper: (entry, by) => this.#unmet.onReachedByOther(entry, by, this.#now),
+      onReachedByHelper: (entry, by) => this.#unmet.onReachedByHelper(entry, by, this.#now),
       onContactRestored: (unreached) => this.#suspicions.onContactRestored(unreached, this.#now),
     });
     this.#unmet = new UnmetMembers(this.#view, this.#self, options.meetsAll ?? false, {
@@ -137,6 +141,7 @@ export class Membership {
   }
 
   start(now: number): void {
+    assert(this.#isStopped, 'a running membership is not started again');
     this.#now = now;
     this.#isStopped = false;
     this.#tableSchedule.reset();
@@ -153,7 +158,7 @@ export class Membership {
     return this.#view.entries;
   }
 
-  /** The members that were forgotten lately, the earliest first. */
+  /** The members that were removed from the view in the last `tombstoneMs`, the earliest first. */
   forgotten(): Iterable<{ readonly record: MemberRecord; readonly forgottenAt: number }> {
     return this.#view.tombstones.values();
   }
@@ -174,7 +179,7 @@ export class Membership {
     return this.#view.entries.filter((entry) => entry.live && entry.record.url === member.record.url).length;
   }
 
-  /** Whether the member has failed, and one later member has its URL. Workers that share a URL do not replace each other. */
+  /** Whether the member has failed, and exactly one live member, which started later, has its URL. Several live members at one URL are workers that share it, not replacements. */
   isReplaced(id: NodeId): boolean {
     const member = this.#view.get(id);
     if (member === undefined || member.live) return false;
@@ -191,7 +196,7 @@ export class Membership {
 
   /** Whether the members for the table have changed since it was last rebuilt. */
   get isTableOutdated(): boolean {
-    return this.#tableSchedule.dueAt !== Number.POSITIVE_INFINITY;
+    return this.#tableSchedule.hasChanges;
   }
 
   /** If the table is outdated, makes the next one due without waiting for further changes. */
@@ -216,7 +221,7 @@ export class Membership {
     return this.#founding.mayFinishJoining(this.#antiEntropy.agreedAt, now) && this.#unmet.isWaitOver(now);
   }
 
-  /** Sizes of all collections that could grow, for metrics and checkers. */
+  /** Sizes of all collections that could grow, and the local health score, for metrics and the simulator. */
   sizes() {
     return {
       members: this.#view.size,
@@ -269,25 +274,28 @@ export class Membership {
       this.#ownRecord.onDuplicateIdentity(generation);
       return this.#endInput();
     }
-    if (seed !== undefined) this.#reconnector.onSeedAnswered(seed, peer);
-    this.#founding.onSeedAnswered(seed);
+    if (seed !== undefined) {
+      this.#reconnector.onSeedAnswered(seed, peer);
+      this.#founding.onSeedAnswered(seed);
+    }
     this.#links.add(peer);
     const known = this.#view.get(peer);
     if (known) this.#unmet.onMet(known);
     const isKnownAlive = known?.live && !known.suspicion && known.record.generation === generation;
     if (!isKnownAlive) this.#send(peer, this.#suspicions.greeting(peer, generation));
+    // A new node fetches the members over its first link, without waiting for digests to differ.
     if (!this.#hasHadLink) this.#antiEntropy.beginComparison(peer, now);
     this.#hasHadLink = true;
     this.#endInput();
   }
 
-  /** The link has ended, or could not be opened. `idle`: this node no longer needed it, so the peer may be fine. */
+  /** The link has ended, or could not be opened. */
   onLinkDown(peer: NodeId, why: LinkDownReason, now: number): void {
     if (this.#isStopped) return;
     this.#beginInput(now);
     this.#links.delete(peer);
     this.#antiEntropy.onLinkDown(peer);
-    const entry = peer === this.#self.id ? undefined : this.#view.get(peer);
+    const entry = this.#otherMember(peer);
     if (why === 'refused') {
       this.#prober.onRefused(peer);
       if (entry) this.#suspicions.onConnectionRefused(entry, now);
@@ -297,7 +305,7 @@ export class Membership {
 
   /** This node sent the peer a frame a while ago, and nothing has arrived from it since. */
   onLinkQuiet(peer: NodeId, now: number): void {
-    const entry = this.#view.get(peer);
+    const entry = this.#otherMember(peer);
     if (!this.#isStopped && entry?.live) this.#prober.probeNow(entry, now);
     this.#endInput();
   }
@@ -359,6 +367,12 @@ export class Membership {
     this.#endInput();
   }
 
+  /** A peer has this node's own id if it is another process with the same key. Such a peer is never probed. */
+  #otherMember(peer: NodeId): MemberEntry | undefined {
+    return peer === this.#self.id ? undefined : this.#view.get(peer);
+  }
+
+  /** Detects a blocked event loop: an input that arrives long after a tick was due. */
   #beginInput(now: number): void {
     // If the previous input came after `#tickAt`, the event loop still ran then, so only the time since that input counts.
     const lateMs = now - Math.max(this.#tickAt, this.#now);
@@ -368,7 +382,7 @@ export class Membership {
 
   /**
    * The event loop was blocked. Answers may have arrived that are not read yet, so timeouts that are due now do not count. Every
-   * deadline moves by the lost time, plus some time to read these answers. After a long stall, all probes in flight are void.
+   * deadline moves by the lost time, plus some time to read these answers. After a long stall, all probes in flight are discarded.
    */
   #extendDeadlines(now: number, blockedMs: number): void {
     const stalled = blockedMs > this.#timing.stallMs;
@@ -379,7 +393,9 @@ export class Membership {
     this.#founding.extendDeadlines(ms);
   }
 
+  /** Schedules the next tick, and reports a change of the view. */
   #endInput(): void {
+    assert(this.#self.state === this.#self.record.state, 'a node never suspects itself or declares itself failed');
     this.#tickAt = this.#isStopped
       ? Number.POSITIVE_INFINITY
       : Math.min(
@@ -411,7 +427,8 @@ export class Membership {
     if (isUnmet && !this.#unmet.hasRoom) return;
     if (!this.#ownRecord.isAuthentic(record)) return this.#ports.ban(from, `forged record of ${record.id}`);
     const oldGeneration = known?.record.generation;
-    if (this.#view.merge(record, now, 'record') !== 'newer') return;
+    const result = this.#view.merge(record, now, 'record');
+    if (result !== 'newer') return;
     const hasRestarted = oldGeneration !== undefined && oldGeneration < record.generation;
     // The link to a restarted member is dead, unless the record came from the new process itself.
     if (hasRestarted && from !== record.id && this.#links.has(record.id)) this.#ports.close(record.id);

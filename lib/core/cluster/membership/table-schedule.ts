@@ -15,6 +15,10 @@ export class TableSchedule {
     this.#maxMs = maxMs;
   }
 
+  get hasChanges(): boolean {
+    return this.dueAt !== Number.POSITIVE_INFINITY;
+  }
+
   onChange(now: number, atOnce: boolean): void {
     this.#firstAt = Math.min(this.#firstAt, now);
     const at = atOnce ? now : Math.min(now + this.#quietMs, this.#firstAt + this.#maxMs);

@@ -80,7 +80,7 @@ export class UnmetMembers {
   }
 
   /** The member did not answer this node's own probe, but answered an indirect probe through the node `by`. */
-  onReachedByOther(entry: MemberEntry, by: NodeId, now: number): void {
+  onReachedByHelper(entry: MemberEntry, by: NodeId, now: number): void {
     const unmet = this.#unmet.get(entry);
     if (unmet === undefined) return this.#onIndirectAnswer(entry, now);
     unmet.reachedBy.add(by);
