@@ -42,6 +42,7 @@ import type { CoreOptions } from './host/options.js';
 import type { NodePorts } from './host/ports.js';
 import { kindOfStart, Lifecycle } from './lifecycle.js';
 import { Channels } from './log/channels.js';
+import type { ClusterHealth } from './log/health.js';
 import type { ChannelsPorts } from './log/ports.js';
 import { Handover } from './log/replication/handover.js';
 import { Slices } from './runtime/slices.js';
@@ -60,6 +61,7 @@ export class Parts implements DeliveryParts {
   readonly placement: Placement;
   readonly directory: Directory;
   readonly channels: Channels;
+  readonly health: ClusterHealth;
   readonly lostLogs: LostLogs;
   readonly localReads: LocalReads;
   readonly handover: Handover;
@@ -110,7 +112,8 @@ export class Parts implements DeliveryParts {
       this.#channelsPorts(startsAlone),
     );
     const { store, copies } = this.channels;
-    this.lostLogs = new LostLogs(store, copies, isFirstNode);
+    this.health = this.channels.health;
+    this.lostLogs = new LostLogs(this.channels, isFirstNode);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
     this.remoteReads = new RemoteReads(this.network);
     this.queries = new HistoryQueries(this);
@@ -192,7 +195,8 @@ export class Parts implements DeliveryParts {
       slotOf: (channel) => slotOf(channel, this.options.table.slots),
       hasReaders: (channel) => this.feeds.hasReaders(channel) || this.patterns.scans.isRead(channel),
       presenceOf: (...args) => this.presence.presenceOf(...args),
-      hadFaultWithin: (ms) => this.presence.hadFaultWithin(ms),
+      hadFaultSince: (time) => this.network.hadFaultSince(time),
+      mayHaveOldFrames: (peer, now) => this.network.mayHaveOldFrames(peer, now),
       isRefusing: (peer) => this.network.isRefusing(peer),
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
       isReplaced: (peer) => this.membership.isReplaced(peer),

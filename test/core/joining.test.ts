@@ -1,5 +1,6 @@
 import test from 'ava';
 import { buildTable } from '../../lib/core/cluster/table/table.js';
+import { ClusterHealth } from '../../lib/core/log/health.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
 import { Copies } from '../../lib/core/log/replication/copies.js';
 import { Handover } from '../../lib/core/log/replication/handover.js';
@@ -7,8 +8,7 @@ import { ChannelStore } from '../../lib/core/log/storage/store.js';
 import { Slices } from '../../lib/core/runtime/slices.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { WIRE_VERSIONS } from '../../lib/wire/peer/handshake.js';
-
-const ALL_WELL = { isRefusing: () => false, isSuspected: () => false };
+import { HEALTHY_PEERS } from './log/healthy-peers.js';
 
 test('a joining node waits for every live member, also before it has adopted a table with them', (t) => {
   const [self, a, b, failed] = ['self', 'a', 'b', 'failed'] as [NodeId, NodeId, NodeId, NodeId];
@@ -19,7 +19,7 @@ test('a joining node waits for every live member, also before it has adopted a t
     isReadable: () => false,
     onGap: () => undefined,
   });
-  const copies = new Copies(CHANNELS_DEFAULTS, { id: self, generation: 1 }, ALL_WELL);
+  const copies = new Copies(CHANNELS_DEFAULTS, { id: self, generation: 1 }, HEALTHY_PEERS);
   const handover = new Handover(store, copies, ports.slices, ports.timeAt);
   const members = [self, a, b, failed].map((id) => ({ id, weight: 1, zone: '', live: id !== failed }));
   handover.prepare(buildTable({ slots: 16, copies: 3, loadTolerance: 0 }, members), 0);
@@ -35,14 +35,15 @@ test('a joining node waits for every live member, also before it has adopted a t
 
 test('a joining node that this one has not met yet does not count as a lost holder', (t) => {
   const [self, joiner] = ['self', 'joiner'] as [NodeId, NodeId];
-  const copies = new Copies({ ...CHANNELS_DEFAULTS, copies: 1, acks: 1 }, { id: self, generation: 1 }, ALL_WELL);
+  const options = { ...CHANNELS_DEFAULTS, copies: 1, acks: 1 };
+  const copies = new Copies(options, { id: self, generation: 1 }, HEALTHY_PEERS);
+  const health = new ClusterHealth(options, copies, {} as never, HEALTHY_PEERS);
   const tableOf = (...ids: NodeId[]) =>
     buildTable(
       { slots: 16, copies: 1, loadTolerance: 0 },
       ids.map((id) => ({ id, weight: 1, zone: '', live: id === self })),
     );
-  const lostSlots = () =>
-    Array.from({ length: 16 }, (_, slot) => slot).filter((slot) => copies.hasLostHolders(slot, []));
+  const lostSlots = () => Array.from({ length: 16 }, (_, slot) => slot).filter((slot) => health.hasLostHolders(slot));
   copies.adopt(tableOf(self), [copies.self], 0, 1);
   copies.setNextTable(tableOf(joiner, self));
   t.deepEqual(lostSlots(), []);

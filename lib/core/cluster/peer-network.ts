@@ -12,7 +12,7 @@ import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../../w
 import type { Slices } from '../runtime/slices.js';
 import type { ClusterClock } from './clock.js';
 import type { Membership } from './membership/membership.js';
-import type { LinkDownReason, MemberState } from './membership/types.js';
+import type { LinkDownReason, Member, MemberState } from './membership/types.js';
 import { PeerOutbox } from './peer-outbox.js';
 import type { Placement } from './placement.js';
 
@@ -29,7 +29,7 @@ export interface NetworkParts {
   readonly core: { loadMessage(now: number): LoadMessage; requestFlush(): void };
   readonly slices: Slices;
   readonly clock: ClusterClock;
-  readonly membership: Pick<Membership, 'get' | 'digest'>;
+  readonly membership: Pick<Membership, 'get' | 'members' | 'digest'>;
   readonly placement: Pick<Placement, 'table'>;
   /** Sessions may move to a peer once it can be reached again. */
   readonly sessionMoves: { rescan(): void };
@@ -67,9 +67,15 @@ export class PeerNetwork {
     return this.#linked;
   }
 
-  /** When a peer was last suspected, declared failed, or found to be back. */
-  get faultAt(): number {
-    return this.#faultAt;
+  /**
+   * Whether a member is silent or unreachable now, or has been suspected, declared failed or found to be back since then. A member that
+   * refuses connections does not count as silent, because its clients go elsewhere at once.
+   */
+  hadFaultSince(time: number): boolean {
+    const isSilent = ({ id, state }: Member): boolean =>
+      (state === 'suspect' || state === 'failed' || (state !== 'left' && this.isUnreachable(id))) &&
+      !this.isRefusing(id);
+    return this.#faultAt > time || this.#parts.membership.members().some(isSilent);
   }
 
   get unreachable(): Iterable<NodeId> {
@@ -139,7 +145,7 @@ export class PeerNetwork {
   }
 
   /** The peer was declared failed or has long been silent, so what comes from it now may have waited in the link through a cut. */
-  wasAway(peer: NodeId, now: number): boolean {
+  mayHaveOldFrames(peer: NodeId, now: number): boolean {
     if (this.#parts.membership.get(peer)?.state === 'failed') return true;
     return now < (this.#heard.get(peer)?.resumedAt ?? Number.NEGATIVE_INFINITY) + WAITING_REQUESTS_MS;
   }

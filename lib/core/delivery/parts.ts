@@ -7,6 +7,7 @@ import type { Placement } from '../cluster/placement.js';
 import type { ClusterLoad } from '../cluster/scaling/cluster-load.js';
 import type { BaseParts } from '../host/base-parts.js';
 import type { Channels } from '../log/channels.js';
+import type { ClusterHealth } from '../log/health.js';
 import type { Feeds } from './feed/feeds.js';
 import type { LocalReads } from './history/local-reads.js';
 import type { RemoteReads } from './history/remote-reads.js';
@@ -18,6 +19,7 @@ export interface DeliveryParts extends BaseParts {
   readonly directory: Directory;
   readonly load: ClusterLoad;
   readonly channels: Channels;
+  readonly health: ClusterHealth;
   readonly localReads: LocalReads;
   readonly remoteReads: RemoteReads;
   readonly feeds: Feeds;

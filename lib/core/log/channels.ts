@@ -10,6 +10,7 @@ import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Table } from '../cluster/table/table.js';
 import { COST_PER_SHARE } from '../runtime/slices.js';
 import type { EntryRequest } from './append.js';
+import { ClusterHealth } from './health.js';
 import { forgetDamage, judgeDamage, noteDamage } from './journal/damage.js';
 import { Journal } from './journal/journal.js';
 import type { ChannelsOptions } from './options.js';
@@ -58,6 +59,7 @@ export class Channels {
   readonly store: ChannelStore;
   readonly copies: Copies;
   readonly lease: Lease;
+  readonly health: ClusterHealth;
   readonly limitChanges: LimitChanges;
   readonly #ports: ChannelsPorts;
   readonly #delivery: Delivery;
@@ -95,6 +97,8 @@ export class Channels {
       onRegained: (now) => this.#takeover.askAgain(now),
       idleMs: ports.idleMs,
     });
+    const health = new ClusterHealth(options, this.copies, this.lease, ports);
+    this.health = health;
     const isReadable = (channel: string): boolean => this.isReadable(channel);
     this.store = new ChannelStore(options, {
       ...ports,
@@ -111,16 +115,16 @@ export class Channels {
     this.#delivery = new Delivery(this.store, this.copies, this.#retention, this.#barrier, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
-      lease: this.lease,
+      health,
       prioritize: (slot, now) => this.prioritize(slot, now),
       awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
     });
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
     this.#sender = new Sender(this.store, this.copies, this.#barrier, ports);
-    this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
+    this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, { ...ports, health });
     this.#eviction = new Eviction(this.store, ports);
-    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });
-    this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices, () =>
+    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, health, isReadable });
+    this.#formerSlots = new FormerSlots(this.store, this.copies, health, ports.slices, () =>
       this.#journal?.compaction.eraseSoon(),
     );
   }

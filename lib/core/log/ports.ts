@@ -4,13 +4,26 @@ import type { Entry } from '../../wire/entry/entry.js';
 import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Position } from '../../wire/position/position.js';
+import type { PeerNetwork } from '../cluster/peer-network.js';
 import type { Random } from '../runtime/random.js';
 import type { Slices } from '../runtime/slices.js';
 import type { Gap } from './append.js';
 import type { JournalFile } from './journal/journal-layout.js';
 import type { Channel } from './storage/channel.js';
 
-export interface ChannelsPorts {
+/** What membership and the links know about other nodes. */
+export interface PeerFacts {
+  /** The node's address refuses connections, so its process is not running. */
+  isRefusing(peer: NodeId): boolean;
+  /** The node does not answer, but is not declared failed yet. */
+  isSuspected(peer: NodeId): boolean;
+  /** The node has failed, and a later one with another identity has its address, as after the loss of its disk. */
+  isReplaced(peer: NodeId): boolean;
+  readonly mayHaveOldFrames: PeerNetwork['mayHaveOldFrames'];
+  readonly hadFaultSince: PeerNetwork['hadFaultSince'];
+}
+
+export interface ChannelsPorts extends PeerFacts {
   /** Messages to a peer arrive in order. If the link breaks, the last ones may be lost; then `Channels.onPeerDown` is called. */
   send(to: NodeId, message: ReplicationMessage): void;
   readonly random: Random;
@@ -18,7 +31,7 @@ export interface ChannelsPorts {
   /** Absent if the node keeps its history in memory only. */
   readonly journal?: JournalPort | undefined;
   readonly commits?: CommitWatcher | undefined;
-  /** The cluster's time, in ms since 1970 (../clock.ts). */
+  /** The cluster's time, in ms since 1970 (../cluster/clock.ts). */
   timeAt(now: number): number;
   /** How far the clock of another node is ahead of that, at most. */
   aheadMs?(): number;
@@ -34,14 +47,6 @@ export interface ChannelsPorts {
    * `reportsUntil`. Asking makes the node find out.
    */
   presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
-  /** A node has stalled, failed or come back within this time, and so may have kept users away. */
-  hadFaultWithin(ms: number): boolean;
-  /** The node's address refuses connections, so its process is not running. */
-  isRefusing(peer: NodeId): boolean;
-  /** The node does not answer, but is not declared failed yet. */
-  isSuspected(peer: NodeId): boolean;
-  /** The node has failed, and a later one with another identity has its address, as after the loss of its disk. */
-  isReplaced?(peer: NodeId): boolean;
   /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */
   onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */

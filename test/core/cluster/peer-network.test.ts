@@ -40,7 +40,7 @@ test('what a peer sends just after a long silence may have waited in the link, b
   network.onLinkUp(peer, 3, 0);
   const isSuspectAt = (now: number): boolean => {
     network.onHeard(peer, now, Number.NEGATIVE_INFINITY);
-    return network.wasAway(peer, now);
+    return network.mayHaveOldFrames(peer, now);
   };
   t.deepEqual([2_000, 4_000, 8_000, 8_100, 8_500].map(isSuspectAt), [false, false, true, true, false]);
 });
@@ -50,7 +50,7 @@ test('so may what it sends first after the lease of this node has lapsed, howeve
   network.onLinkUp(A, 3, 0);
   const isSuspectAt = (now: number): boolean => {
     network.onHeard(A, now, 1_900);
-    return network.wasAway(A, now);
+    return network.mayHaveOldFrames(A, now);
   };
   t.deepEqual([2_000, 2_100, 2_500].map(isSuspectAt), [true, true, false]);
 });

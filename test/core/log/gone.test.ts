@@ -137,8 +137,8 @@ test('a known id is not taken for a repeat while the other side of a split, whic
   cluster.set('key', 'old', { explicitId: 'a' });
   cluster.isolate(owner, cluster.live.find((node) => node !== owner)!);
   const { channels } = owner.core;
-  cluster.runUntil(() => channels.copies.mayBeSplitting && channels.lease.isValid(cluster.now), 10_000);
-  t.false(channels.copies.mayLackEntries);
+  cluster.runUntil(() => channels.health.mayBeSplitting && channels.lease.isValid(cluster.now), 10_000);
+  t.false(channels.health.mayLackEntries);
   t.like(cluster.set('key', 'new', { explicitId: 'a' }, owner), { code: 'copies' });
 });
 
@@ -345,10 +345,10 @@ test('a reader that has missed a clearing gets the gap `reset`, and one that has
 
 test('an owner knows that nodes are away although its next table is from before they were members', (t) => {
   const cluster = new KeyedCluster(2);
-  const { copies } = cluster.live[0]!.core.channels;
+  const { copies, health } = cluster.live[0]!.core.channels;
   const outdated = copies.table!;
   for (const node of [cluster.add(), cluster.add()]) cluster.kill(node);
   cluster.run(10_000);
   cluster.live[0]!.core.channels.setNextTable(outdated, cluster.now);
-  t.true(copies.mayLackEntries);
+  t.true(health.mayLackEntries);
 });

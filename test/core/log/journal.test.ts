@@ -12,6 +12,7 @@ import { lengthAt } from '../../../lib/wire/entry/entry-head.js';
 import type { Generation, NodeId } from '../../../lib/wire/ids.js';
 import { importOf, MemoryJournal } from '../../sim/memory-journal.js';
 import { SeededRandom } from '../../sim/world-random.js';
+import { HEALTHY_PEERS } from './healthy-peers.js';
 
 const SELF = { id: 'n1' as NodeId, generation: 1 as Generation };
 const TABLE = buildTable({ slots: 256, copies: 1, loadTolerance: 0 }, [
@@ -34,9 +35,7 @@ function startNode(journal = new MemoryJournal(), options: Partial<ChannelsOptio
     slotOf: (channel) => TABLE.slotOf(channel),
     hasReaders: () => false,
     presenceOf: () => 'unknown',
-    hadFaultWithin: () => false,
-    isRefusing: () => false,
-    isSuspected: () => false,
+    ...HEALTHY_PEERS,
     deliver: () => undefined,
     gapFound: () => undefined,
     positionMoved: () => undefined,

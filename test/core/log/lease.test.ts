@@ -96,11 +96,11 @@ test('a change of a group that may have waited in a link counts only if its call
   const caller = cluster.live.find((node) => node !== cluster.ownerOf(`${GROUP_PREFIX}work`))!;
   const settings = { choice: { names: ['room'], isLiteral: true }, leaseMs: 0 };
   const outcomes: boolean[] = [];
-  const { wasAway } = PeerNetwork.prototype;
-  PeerNetwork.prototype.wasAway = (peer) => peer === caller.core.id;
+  const { mayHaveOldFrames } = PeerNetwork.prototype;
+  PeerNetwork.prototype.mayHaveOldFrames = (peer) => peer === caller.core.id;
   caller.core.many(({ groupCalls }) => groupCalls.put('work', settings, ({ ok }) => outcomes.push(ok)), cluster.now);
   cluster.run(1_000);
-  PeerNetwork.prototype.wasAway = wasAway;
+  PeerNetwork.prototype.mayHaveOldFrames = mayHaveOldFrames;
   t.deepEqual(outcomes, []);
   cluster.run(1_000);
   t.deepEqual(outcomes, [true]);

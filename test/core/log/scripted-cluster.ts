@@ -19,6 +19,7 @@ import type { ReplicationMessage } from '../../../lib/wire/peer/replication.js';
 import { formatPosition, type Position, parsePosition } from '../../../lib/wire/position/position.js';
 import { MemoryJournal } from '../../sim/memory-journal.js';
 import { SeededRandom } from '../../sim/world-random.js';
+import { HEALTHY_PEERS } from './healthy-peers.js';
 
 const NODES = ['n1', 'n2', 'n3'] as const;
 const PARAMETERS = { slots: 16, copies: 2, loadTolerance: 0 };
@@ -178,9 +179,8 @@ export class ScriptedCluster {
     const self = { id: name as NodeId, generation: generation as Generation };
     const ports = this.#portsOf(name, journal);
     const channels = new Channels(options, self, ports);
-    const { store, copies } = channels;
     const isFounder = false;
-    const reads = new LocalReads(channels, new LostLogs(store, copies, isFounder), { at: (now) => now });
+    const reads = new LocalReads(channels, new LostLogs(channels, isFounder), { at: (now) => now });
     this.#nodes.set(name, { channels, reads, slices: ports.slices, generation, isUp: true, journal });
     if (previous !== undefined) channels.restore(journal.records(), this.#now);
   }
@@ -197,9 +197,8 @@ export class ScriptedCluster {
       slotOf: (channel) => table.slotOf(channel),
       hasReaders: () => true,
       presenceOf: () => 'unknown',
-      hadFaultWithin: () => false,
+      ...HEALTHY_PEERS,
       isRefusing: (peer) => !this.#nodes.get(peer)!.isUp,
-      isSuspected: () => false,
       deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),
       gapFound: (_, { reason }) => this.#say(`${name} reports a gap to readers (${reason})`),
       positionMoved: (_, position) => this.#say(`${name} moves readers to ${this.#textOf(position)}`),

@@ -34,7 +34,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
       ...inLog('channels', '!this.lease.isHeld || this.#owner.isPaused', 'false'),
       alsoEdit: {
         file: 'core/delivery/history/local-reads',
-        find: 'this.#channels.lease.isValid(now)',
+        find: 'this.#channels.health.lease.isValid(now)',
         replace: 'true',
       },
     },

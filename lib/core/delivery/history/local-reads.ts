@@ -52,14 +52,14 @@ const EVICTED_LOG = lostName('evicted_' as LogId);
 const DAMAGED_LOG = lostName('damaged_' as LogId);
 
 export class LocalReads {
-  readonly #channels: Pick<Channels, 'isReadable' | 'lease'>;
+  readonly #channels: Pick<Channels, 'isReadable' | 'health'>;
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #lostLogs: LostLogs;
   readonly #clock: Pick<ClusterClock, 'at'>;
 
   constructor(
-    channels: Pick<Channels, 'store' | 'copies' | 'isReadable' | 'lease'>,
+    channels: Pick<Channels, 'store' | 'copies' | 'isReadable' | 'health'>,
     lostLogs: LostLogs,
     clock: Pick<ClusterClock, 'at'>,
   ) {
@@ -88,7 +88,7 @@ export class LocalReads {
 
   /** False if other nodes may have replaced this one, which it may not have noticed yet after a stall. */
   hasLease(now: number): boolean {
-    return this.#channels.lease.isValid(now);
+    return this.#channels.health.lease.isValid(now);
   }
 
   hasEnded(name: string): boolean {
@@ -207,7 +207,7 @@ export class LocalReads {
     const { logs = [], longerLog = null } = this.#store.findSlot(slot) ?? {};
     // if a peer has more of a log than this node, this copy is incomplete, and does not prove that the slot's history has survived
     const isIncomplete = longerLog !== null && this.#store.lacks(longerLog);
-    return this.#copies.hasLostHolders(slot, isIncomplete ? [] : logs);
+    return this.#channels.health.hasLostHolders(slot, isIncomplete ? [] : logs);
   }
 
   /** Whether a node that was short of memory may have evicted the channel, and with it its first messages. */

@@ -10,6 +10,8 @@ import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
 import type { GapReason } from '../../../wire/messages.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { isLostName, lostName, originalName, type Position, readUpTo } from '../../../wire/position/position.js';
+import type { Channels } from '../../log/channels.js';
+import type { ClusterHealth } from '../../log/health.js';
 import type { Copies } from '../../log/replication/copies.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
@@ -48,14 +50,16 @@ export interface PositionCheck {
 export class LostLogs {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
+  readonly #health: ClusterHealth;
   /** By log. A client can make up any number of logs, so beyond `logSearchesMax` the logs of a slot share one search. */
   readonly #searches = new Map<LogId | Slot, Search>();
   /** This node was started without seeds or stored members. */
   readonly #isFounder: boolean;
 
-  constructor(store: ChannelStore, copies: Copies, isFounder: boolean) {
+  constructor({ store, copies, health }: Channels, isFounder: boolean) {
     this.#store = store;
     this.#copies = copies;
+    this.#health = health;
     this.#isFounder = isFounder;
   }
 
@@ -103,8 +107,8 @@ export class LostLogs {
         if (!this.#isSearchOver(id, slot, now)) {
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
           // what is here may be older than a deletion that the reader has got from the nodes that are away
-          const mayBeDeleted = mayBeOutdated && this.#copies.mayLackEntries;
-          searchOn((isRecent || mayBeDeleted) && !this.#copies.hasLostOnlyHolder(slot));
+          const mayBeDeleted = mayBeOutdated && this.#health.mayLackEntries;
+          searchOn((isRecent || mayBeDeleted) && !this.#health.hasLostOnlyHolder(slot));
           continue;
         }
         reason = end < 0 ? 'unknown' : 'lost';

@@ -32,6 +32,7 @@ import {
   TIMED_OUT,
 } from '../../log/append.js';
 import type { Channels } from '../../log/channels.js';
+import type { ClusterHealth } from '../../log/health.js';
 import type { Lease } from '../../log/replication/lease.js';
 import { QueueShares } from '../../runtime/memory/fair-shares.js';
 import { NumberedList } from '../../runtime/memory/numbered-list.js';
@@ -61,9 +62,10 @@ const INVALID_DATA = refusal(
 export interface RouterParts {
   readonly self: NodeId;
   readonly clock: Pick<ClusterClock, 'at'>;
-  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'hasOldPeer' | 'wasAway'>;
+  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'hasOldPeer'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
-  readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'> & { readonly lease: Pick<Lease, 'isLost'> };
+  readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'>;
+  readonly health: Pick<ClusterHealth, 'mayBeOutdatedFrom'> & { readonly lease: Pick<Lease, 'isLost'> };
   readonly feeds: Pick<Feeds, 'onEphemeral'>;
   readonly patterns: {
     readonly scans: { onEntries(channel: { readonly name: string }, entries: readonly Entry[]): void };
@@ -237,7 +239,7 @@ export class PublishRouter {
     if ((request.key ?? request.replaces) !== undefined && this.#parts.network.hasOldPeer)
       return request.done(NOT_UPGRADED);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
-    if (this.#parts.channels.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
+    if (this.#parts.health.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
     if (!this.#shares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
     const slot = this.#parts.placement.slotOf(request.channel);
     const { firstTriedAt } = request;
@@ -278,7 +280,7 @@ export class PublishRouter {
   /** @throws Error if the bytes are malformed: the link is then closed */
   onForwards(from: NodeId, bytes: Uint8Array, now: number): void {
     const forwards = new ForwardsReader(bytes);
-    const isStale = this.#parts.channels.lease.isLost(now) || this.#parts.network.wasAway(from, now);
+    const isStale = this.#parts.health.mayBeOutdatedFrom(from, now);
     for (let next = forwards.next(); next !== null; next = forwards.next()) this.#onForward(from, next, isStale, now);
   }
 

@@ -1,4 +1,5 @@
 /** The calls of apps and workers about groups. Any node takes them, and passes them to the node that owns the group. */
+
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
@@ -8,7 +9,7 @@ import type { PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { parsePlace } from '../../../wire/position/pattern-position.js';
 import { isOfSource } from '../../delivery/grants.js';
-import type { Channels } from '../../log/channels.js';
+import type { ClusterHealth } from '../../log/health.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import type { PatternQuestions } from '../patterns/questions.js';
 import type { PatternReads } from '../patterns/reads.js';
@@ -49,7 +50,7 @@ export interface Acknowledgement {
   readonly failed?: readonly number[] | undefined;
 }
 
-type CallParts = RequestParts & { readonly channels: Pick<Channels, 'lease'> };
+type CallParts = RequestParts & { readonly health: ClusterHealth };
 type GroupRequest = Extract<PatternRequest, { group: string }>;
 type GroupAnswer = PatternMessageOf<'group-answer'>;
 
@@ -164,8 +165,8 @@ export class GroupCalls {
 
   /** The caller of a change that has waited through a stall or a cut may have made later ones at another node. */
   #unlessStale(askedAt: number, request: GroupRequest): () => GroupRequest | null {
-    const { channels, slices } = this.#parts;
-    return () => (channels.lease.isStale(askedAt, slices.now) || channels.lease.isLost(slices.now) ? null : request);
+    const { health, slices } = this.#parts;
+    return () => (health.mayBeOutdated(askedAt, slices.now) ? null : request);
   }
 
   #call(requestNow: () => GroupRequest | null, answer: ResultCallback<GroupAnswer>, waitMs = 0): void {

@@ -14,8 +14,8 @@ import type { PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
-import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
+import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
@@ -36,7 +36,7 @@ export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setA
 export interface GroupParts extends StorageParts {
   readonly clock: ClusterClock;
   readonly publishRouter: PublishRouter;
-  readonly network: Pick<PeerNetwork, 'wasAway'>;
+  readonly health: ClusterHealth;
 }
 
 export interface GroupPorts {

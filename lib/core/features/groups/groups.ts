@@ -28,7 +28,7 @@ export class Groups {
     const storage = new GroupStorage(parts, name);
     // a change may have waited in the link through a cut; if its caller still waits, it comes again
     const isChange = request.type === 'group-put' || request.type === 'group-delete';
-    if (!storage.isOwned || (isChange && parts.network.wasAway(from, parts.slices.now)))
+    if (!storage.isOwned || (isChange && parts.health.mayBeOutdatedFrom(from, parts.slices.now)))
       return requests.refuse(from, req);
     if (request.type === 'group-put') return this.#put(from, request, storage);
     const group = this.#load(name, storage);

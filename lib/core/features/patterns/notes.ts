@@ -91,10 +91,11 @@ export class PatternNotes {
     if (!owners.includes(self) || !channels.areAllReadable(now)) return;
     this.#judgeOwnReturn(owners, now);
     if (!isNewTable) return;
-    const { away, mayBeSplit } = copies;
+    const { away } = copies;
     const returned = owners.filter((id) => this.#splitOff.delete(id));
     if (returned.length > 0) this.#addGap(now);
-    if (mayBeSplit || away.length >= store.options.copies) for (const id of away) this.#splitOff.add(id);
+    if (channels.health.mayBeSplit || away.length >= store.options.copies)
+      for (const id of away) this.#splitOff.add(id);
     this.#judgeAbsences(store.options.copies, now);
     this.#closedUnder = copies.table!.iteration;
     const closed = channels.closeStamps(0, now);

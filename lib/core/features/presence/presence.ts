@@ -169,10 +169,6 @@ export class ChannelPresence {
     return presence === 'present' || this.#backlog.handledUpTo >= reportsUntil ? presence : 'unknown';
   }
 
-  hadFaultWithin(ms: number): boolean {
-    return this.#rosters.hadFaultWithin(ms);
-  }
-
   /** Whether the channel's feed must find a new owner soon, because the owner only asks nodes with a stream who reads there. */
   isTracked(channel: string): boolean {
     // an owner of an earlier release does not wait for late streams

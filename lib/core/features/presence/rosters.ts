@@ -1,7 +1,6 @@
 /** A roster (user list) for each channel owned by this node and watched by any node's clients. */
 import type { NodeId } from '../../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../../wire/peer/presence.js';
-import type { Member } from '../../cluster/membership/types.js';
 import { OwnershipEpochs } from '../../cluster/ownership-epochs.js';
 import { FEED_TIMES } from '../../delivery/feed/times.js';
 import type { UserPresence } from '../../log/ports.js';
@@ -32,7 +31,7 @@ export class Rosters {
     this.#rosterParts = {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
       streamsComeUntil: () => this.#streamsComeUntil,
-      hasRecentFault: () => this.hadFaultWithin(PRESENCE_TIMES.recentFaultMs),
+      hasRecentFault: () => parts.health.hadFaultWithin(PRESENCE_TIMES.recentFaultMs, parts.slices.now),
       ...parts,
     };
     this.#versionPrefix = parts.ports.random.name(6);
@@ -70,19 +69,6 @@ export class Rosters {
     }
     roster.keepUntil(now + PRESENCE_TIMES.ttlMs);
     return roster.presenceOf(user);
-  }
-
-  /**
-   * A node is silent or out of reach, or one has stalled, failed or come back within this time. One that refuses connections holds
-   * no client up.
-   */
-  hadFaultWithin(ms: number): boolean {
-    const { channels, membership, network, slices } = this.#parts;
-    const since = slices.now - ms;
-    const mayHoldUp = ({ id, state }: Member): boolean =>
-      (state === 'suspect' || state === 'failed' || (state !== 'left' && network.isUnreachable(id))) &&
-      !network.isRefusing(id);
-    return Math.max(channels.lease.lapsedAt, network.faultAt) > since || membership.members().some(mayHoldUp);
   }
 
   onUnwatch(from: NodeId, channel: string): void {

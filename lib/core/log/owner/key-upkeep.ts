@@ -7,9 +7,9 @@ import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/en
 import { newEntry, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { laterVersion, stampOfVersion, versionAfter } from '../../../wire/entry/entry-head.js';
 import { COST } from '../../runtime/slices.js';
+import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Copies } from '../replication/copies.js';
-import type { Lease } from '../replication/lease.js';
 import { newestEdit } from '../storage/edits.js';
 import { claimedValueOf } from '../storage/keys/claims.js';
 import type { Dispute } from '../storage/keys/key-store.js';
@@ -33,11 +33,8 @@ const REMOVALS_FORGOTTEN =
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
 export interface UpkeepPorts
-  extends Pick<
-    ChannelsPorts,
-    'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'hadFaultWithin' | 'warn'
-  > {
-  readonly lease: Pick<Lease, 'isValid'>;
+  extends Pick<ChannelsPorts, 'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'warn'> {
+  readonly health: ClusterHealth;
   isReadable(channel: string): boolean;
 }
 
@@ -64,7 +61,7 @@ export class KeyUpkeep {
     if (!wasUsed && oldestTombstone === undefined) return;
     this.#run(0);
     this.#warnIfNearlyFull(now);
-    if (this.#store.keys.takeWasCrowded() && this.#copies.mayLackEntries) this.#ports.warn?.(REMOVALS_FORGOTTEN);
+    if (this.#store.keys.takeWasCrowded() && this.#ports.health.mayLackEntries) this.#ports.warn?.(REMOVALS_FORGOTTEN);
   }
 
   get #now(): number {
@@ -74,9 +71,9 @@ export class KeyUpkeep {
   *#work(): Generator<number, void> {
     const { keys } = this.#store;
     // absent nodes may have deleted a disputed value, and its repeat would come after that deletion
-    if (this.#copies.mayLackEntries) this.#lackedEntriesAt = this.#now;
+    if (this.#ports.health.mayLackEntries) this.#lackedEntriesAt = this.#now;
     // after a stall, no node may have had the time to settle a dispute
-    if (!this.#ports.lease.isValid(this.#now)) this.#lackedEntriesAt = this.#now;
+    if (!this.#ports.health.lease.isValid(this.#now)) this.#lackedEntriesAt = this.#now;
     for (const [name, dispute] of keys.disputes) {
       const waitedMs = this.#now - Math.max(dispute.since, this.#lackedEntriesAt);
       if (!this.#copies.table || waitedMs < DISPUTE_WAIT_MS) continue;
@@ -137,7 +134,9 @@ export class KeyUpkeep {
     const graceEndsAt = this.#now - this.#ageOf(stamp) + BOUND_GRACE_MS;
     const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
     if (presence === 'unknown' || (presence === 'present' && !isHidden)) return false;
-    const isWhole = this.#copies.isWholeFor(USERS_RETURN_MS, this.#now) && !this.#ports.hadFaultWithin(USERS_RETURN_MS);
+    const isWhole =
+      this.#ports.health.isWholeFor(USERS_RETURN_MS, this.#now) &&
+      !this.#ports.health.hadFaultWithin(USERS_RETURN_MS, this.#now);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
     if (presence === 'present') this.#repeat(keys, value, { hidden: false });
     else if (presence === 'left' || isWhole || isOverdue) this.#remove(keys, value);
@@ -203,7 +202,7 @@ export class KeyUpkeep {
   *#forgetTombstones(): Generator<number, void> {
     const { keys, options } = this.#store;
     const shortMs = 2 * options.formerHolderMs;
-    const isWhole = this.#copies.isWholeFor(shortMs, this.#now);
+    const isWhole = this.#ports.health.isWholeFor(shortMs, this.#now);
     const keptMs = Math.min(options.removedKeyTtlMs, isWhole ? shortMs : Number.POSITIVE_INFINITY);
     for (let oldest = keys.oldestTombstone; oldest !== undefined; oldest = keys.oldestTombstone) {
       if (this.#ageOf(keys.read(oldest).stamp) < keptMs) return;

@@ -14,10 +14,10 @@ import { formatPosition } from '../../../wire/position/position.js';
 import { QueueShares } from '../../runtime/memory/fair-shares.js';
 import type { Random } from '../../runtime/random.js';
 import { type EntryRequest, OVERLOADED, refusal, SLOT_MOVED, TIMED_OUT } from '../append.js';
+import type { ClusterHealth } from '../health.js';
 import type { Journal } from '../journal/journal.js';
 import type { Delivery } from '../replication/commits.js';
 import { type Copies, ROLE } from '../replication/copies.js';
-import type { Lease } from '../replication/lease.js';
 import { WaitingPublish } from '../replication/waiting-publish.js';
 import type { Channel } from '../storage/channel.js';
 import type { ChannelPart } from '../storage/channel-part.js';
@@ -43,7 +43,7 @@ const NONE_BOUND: readonly Entry[] = [];
 
 interface OwnerPorts {
   readonly random: Random;
-  readonly lease: Pick<Lease, 'isValid'>;
+  readonly health: ClusterHealth;
   /** This node has just taken over the slot, and other nodes are still sending what it lacks. */
   awaitsEntries(slot: Slot): boolean;
   /** A publish waits for the slot. */
@@ -80,7 +80,7 @@ export class Owner {
     // without a table this node owns no slot, so any number will do
     const slot = channel?.slot.number ?? this.#copies.table?.slotOf(request.entry.channel) ?? 0;
     const role = this.#copies.role(slot);
-    if (role === ROLE.serving && !this.#isPaused && this.#ports.lease.isValid(now))
+    if (role === ROLE.serving && !this.#isPaused && this.#ports.health.lease.isValid(now))
       this.#accept(request, channel, slot, now);
     else if (role === ROLE.none) request.done(SLOT_MOVED);
     else this.#enqueue(request, slot, now);
@@ -209,7 +209,7 @@ export class Owner {
       // a plain message can be stored again, because history hides it unless such a clearing turns up
       const isPlain = (kind ?? key ?? replaces) === undefined;
       // a former holder has missed all that was committed since, so its readers may have the clearing already
-      const isFormerHolder = this.#copies.hasLostHolders(channel.slot.number, []);
+      const isFormerHolder = this.#ports.health.hasLostHolders(channel.slot.number);
       return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_FREED;
     }
     if (!ifAbsent) return 'duplicate';
@@ -220,8 +220,8 @@ export class Owner {
 
   /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
   #mayBeFreed(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
-    const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#copies;
-    if ((!mayLackEntries && !mayBeSplitting) || this.#copies.expectsNoReturn) return false;
+    const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#ports.health;
+    if ((!mayLackEntries && !mayBeSplitting) || this.#ports.health.expectsNoReturn) return false;
     // while this node has been the owner, only the other side of a split can have cleared the channel unseen
     const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
     if (known === 'removed') return channel.parts.some(mayMissClearing);
@@ -282,7 +282,7 @@ export class Owner {
 
   #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, slot: Slot, now: number): AppendResult | null {
     if (entry.seq > 1) {
-      const cannotCome = this.#copies.hasLostOnlyHolder(slot) || this.#copies.hasAllEntries(now);
+      const cannotCome = this.#ports.health.hasLostOnlyHolder(slot) || this.#ports.health.hasAllEntries(now);
       // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
       return cannotCome && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
     }

@@ -4,9 +4,11 @@
  * that it considers the owner (rule R3 in docs/design/channels.md). But reads and keys wait longer for them: until a
  * silent owner's lease (lease.ts) has ended.
  */
+
 import type { Slot } from '../../../wire/ids.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { COST } from '../../runtime/slices.js';
+import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Delivery } from '../replication/commits.js';
 import { type Copies, ROLE } from '../replication/copies.js';
@@ -47,12 +49,14 @@ const SERVE_AT_ONCE_BUDGET = 100;
  */
 const ROUNDS = { slots: 64, restFactor: 2, stepMs: 40, plannedMs: 1_500, failedMs: 120 } as const;
 
+type TakeoverPorts = ChannelsPorts & { readonly health: ClusterHealth };
+
 export class Takeover {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #delivery: Delivery;
   readonly #owner: Owner;
-  readonly #ports: ChannelsPorts;
+  readonly #ports: TakeoverPorts;
   readonly #rounds = new Map<number, Round>();
   /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`. */
   readonly #gained = new Set<Slot>();
@@ -70,7 +74,7 @@ export class Takeover {
   /** Rounds that ended without all answers. */
   readonly #unanswered = new Map<number, Unanswered>();
 
-  constructor(store: ChannelStore, copies: Copies, delivery: Delivery, owner: Owner, ports: ChannelsPorts) {
+  constructor(store: ChannelStore, copies: Copies, delivery: Delivery, owner: Owner, ports: TakeoverPorts) {
     this.#store = store;
     this.#copies = copies;
     this.#delivery = delivery;
@@ -169,7 +173,7 @@ export class Takeover {
 
   /** A node that was cut off may wrongly consider others failed. If those could hold entries alone, it waits for the deadline. */
   #endIfAnswered(round: Round, now: number): void {
-    const waitsForAbsent = this.#owner.isPaused && this.#copies.mayLackEntries;
+    const waitsForAbsent = this.#owner.isPaused && this.#ports.health.mayLackEntries;
     if (round.waitingFor.size === 0 && !waitsForAbsent) this.#endRound(round, now);
   }
 

@@ -21,7 +21,7 @@ const ONE_ZONE_LEFT =
   'this node reaches no other zone, so it acknowledges messages that only its own zone holds; ' +
   'check the nodes in the other zones, and the network between the zones';
 
-type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected' | 'isReplaced' | 'warn'>;
+type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'warn'>;
 
 export class Copies {
   readonly self: LivePeer;
@@ -39,7 +39,6 @@ export class Copies {
   #requiredHolders = 1;
   #refusesPublishes = false;
   #lastRequest = 0;
-  /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
   readonly #missing = new Map<NodeId, number>();
   readonly #ports: CopiesPorts;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
@@ -197,7 +196,7 @@ export class Copies {
     return slot < this.#roles.length;
   }
 
-  // what other nodes may hold or do
+  // facts about the members, from which ../health.ts draws its conclusions
 
   get hasOtherMembers(): boolean {
     return this.#table?.members.some(({ id }) => id !== this.self.id) ?? false;
@@ -218,8 +217,13 @@ export class Copies {
     return (this.#table?.members ?? []).filter(({ live }) => !live).map(({ id }) => id);
   }
 
-  get #isLinkedWithAll(): boolean {
-    return this.livePeers().every(({ isUp }) => isUp);
+  /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
+  get missingSince(): ReadonlyMap<NodeId, number> {
+    return this.#missing;
+  }
+
+  isLive(id: NodeId): boolean {
+    return this.#peers.get(id)?.isLive === true;
   }
 
   /**
@@ -233,39 +237,7 @@ export class Copies {
     return this.isMember || running.length === 0 ? needed : Math.max(1, needed);
   }
 
-  /**
-   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are away to hold one alone, and neither table
-   * nor links have changed for a while. With `acks` 1, messages may be lost with their node anyway, so dead members do not matter,
-   * and a tenth of the wait is enough.
-   */
-  hasAllEntries(now: number): boolean {
-    const { acks, lostLogSearchMs } = this.#options;
-    const waitMs = acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs;
-    if (this.#table === null || now - this.#changedAt < waitMs || !this.#isLinkedWithAll) return false;
-    return acks === 1 || (this.away.length < acks && !this.mayBeSplit);
-  }
-
-  /** Enough nodes are away to commit entries, and they may still be running. */
-  get mayBeSplit(): boolean {
-    return this.#mayCommitAlone(this.away, this.#requiredHolders);
-  }
-
-  /** The same with those that are only suspected, because one side of a split gives up on the other first. */
-  get mayBeSplitting(): boolean {
-    const silent = (this.#table?.members ?? []).filter(({ id, live }) => !live || this.#ports.isSuspected(id));
-    const ids = silent.map(({ id }) => id);
-    return this.#mayCommitAlone(ids, Math.max(2, this.#options.acks));
-  }
-
-  #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {
-    return nodes.length >= needed && !nodes.every((id) => this.#ports.isRefusing(id));
-  }
-
-  /** No node is away, not even one that is no longer a member, and neither the table nor a link has changed for this long. */
-  isWholeFor(ms: number, now: number): boolean {
-    if (now - this.#changedAt < ms || this.away.length > 0 || !this.#isLinkedWithAll) return false;
-    return [...this.#missing.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
-  }
+  // which nodes hold a slot
 
   /** The node holds the slot by the table, or by the next one. */
   isHolder(id: NodeId, slot: Slot): boolean {
@@ -288,43 +260,6 @@ export class Copies {
       const former = others.filter(({ id }) => !this.isHolder(id, slot.number));
       if (former.length > 0) log.removePeers(new Set(former));
     }
-  }
-
-  /** Whether all nodes that held the slot have failed, and this node has nothing that they wrote. Its history may be lost then. */
-  hasLostHolders(slot: Slot, logs: readonly SlotLog[]): boolean {
-    const { copies } = this.#options;
-    // not from the next table, in which a joining node is not live either until this node has met it
-    const failed = new Set(this.#table?.members.filter(({ live }) => !live).map(({ id }) => id));
-    if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
-    // while a whole cluster starts again, only the next table has all its members, and so names the former holders
-    const hasOnlyFailedHolders = (table: Table | null) =>
-      table
-        ?.orderOf(slot)
-        .slice(0, copies)
-        .every((id) => failed.has(id));
-    return [this.#table, this.#nextTable].some(hasOnlyFailedHolders);
-  }
-
-  /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
-  get mayLackEntries(): boolean {
-    const live = new Set(this.#table?.members.filter(({ live }) => live).map(({ id }) => id));
-    // the next table has the members that are coming back, but may be older than this one until it is computed again
-    const members = [...(this.#table?.members ?? []), ...(this.#nextTable?.members ?? [])];
-    const away = new Set(members.map(({ id }) => id).filter((id) => !live.has(id)));
-    return away.size >= Math.max(2, this.#options.acks);
-  }
-
-  /** Each member that is away has been replaced by a new node, so what only they held will not come back. */
-  get expectsNoReturn(): boolean {
-    const members = [...(this.#table?.members ?? []), ...(this.#nextTable?.members ?? [])];
-    const isHere = (id: NodeId): boolean =>
-      id === this.self.id || (this.#peers.get(id)?.isLive === true && !this.#ports.isSuspected(id));
-    return members.every(({ id }) => isHere(id) || this.#ports.isReplaced?.(id) === true);
-  }
-
-  /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
-  hasLostOnlyHolder(slot: Slot): boolean {
-    return this.#options.copies === 1 && this.hasLostHolders(slot, []);
   }
 
   /** Who gets what this node holds of the slot: the other holders if it is the owner, else the owner; and any extra copies. */

@@ -1,5 +1,7 @@
 /** A former holder of a slot hears of no deletions, so it gives the slot up, and must be sent all of it if it is a holder again. */
+
 import { COST, type Slices } from '../../runtime/slices.js';
+import type { ClusterHealth } from '../health.js';
 import type { SlotState } from '../storage/slot.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Copies } from './copies.js';
@@ -10,6 +12,7 @@ const CHECKS = 5;
 export class FormerSlots {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
+  readonly #health: ClusterHealth;
   readonly #slices: Pick<Slices, 'now'>;
   readonly #checkAll: (budget: number) => void;
   #checkAt = 0;
@@ -19,9 +22,16 @@ export class FormerSlots {
   #leaving: SlotState | null = null;
 
   /** `onGivenUp` is called after each round of checks in which slots were given up. */
-  constructor(store: ChannelStore, copies: Copies, slices: Pick<Slices, 'now' | 'job'>, onGivenUp: () => void) {
+  constructor(
+    store: ChannelStore,
+    copies: Copies,
+    health: ClusterHealth,
+    slices: Pick<Slices, 'now' | 'job'>,
+    onGivenUp: () => void,
+  ) {
     this.#store = store;
     this.#copies = copies;
+    this.#health = health;
     this.#slices = slices;
     this.#checkAll = slices.job(
       () => this.#checkInSteps(onGivenUp),
@@ -87,7 +97,7 @@ export class FormerSlots {
     if (this.#quiet.get(slot)?.lastStamp !== lastStamp) this.#quiet.set(slot, { since: now, lastStamp });
     const hasWaited = now - this.#quiet.get(slot)!.since >= this.#store.options.formerHolderMs;
     if (!hasWaited) return false;
-    if (this.#copies.hasAllEntries(now) && this.#copies.hasHandedOver(slot)) return true;
+    if (this.#health.hasAllEntries(now) && this.#copies.hasHandedOver(slot)) return true;
     this.#checkAt = Math.min(this.#checkAt, now + this.#store.options.syncIntervalMs);
     return false;
   }

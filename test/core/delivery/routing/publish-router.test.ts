@@ -46,7 +46,6 @@ class RouterHarness {
     earlyInterests: { onPublish: () => {} },
     network: {
       hasOldPeer: false,
-      wasAway: () => false,
       nextHopTo: (owner) => this.nextHop ?? owner,
       forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),
       answer: (to, req, result, isDelegated) => {
@@ -59,9 +58,9 @@ class RouterHarness {
     channels: {
       isStored: (_slot, logId, s) => logId === 'AAAAAAAA' && s <= this.heldUpTo,
       owns: () => this.owner === ME,
-      lease: { isLost: () => this.isOutOfTouch },
       append: (request) => void this.appended.push(request),
     },
+    health: { lease: { isLost: () => this.isOutOfTouch }, mayBeOutdatedFrom: () => this.isOutOfTouch },
     patterns: { scans: { onEntries: () => undefined } },
     feeds: {
       onEphemeral: ({ explicitId }, isHereOnly) => {

@@ -1,0 +1,126 @@
+/**
+ * The one view of the cluster's health. A part that has to know whether entries may be missing, whether another node may be writing,
+ * or whether a request may be outdated asks here. The class has no state of its own: it combines the table, the links and the lease.
+ * test/core/log/health.test.ts has a table of situations with the answer to each question.
+ */
+import type { NodeId, Slot } from '../../wire/ids.js';
+import type { Table } from '../cluster/table/table.js';
+import type { ChannelsOptions } from './options.js';
+import type { PeerFacts } from './ports.js';
+import type { Copies } from './replication/copies.js';
+import type { Lease } from './replication/lease.js';
+import type { SlotLog } from './storage/log.js';
+
+export class ClusterHealth {
+  /** Says whether this node itself is in touch with the cluster. */
+  readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt'>;
+  readonly #options: ChannelsOptions;
+  readonly #copies: Copies;
+  readonly #peers: PeerFacts;
+
+  constructor(options: ChannelsOptions, copies: Copies, lease: ClusterHealth['lease'], peers: PeerFacts) {
+    this.#options = options;
+    this.#copies = copies;
+    this.lease = lease;
+    this.#peers = peers;
+  }
+
+  // may entries be missing?
+
+  /**
+   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are down to hold an entry by themselves, and
+   * neither table nor links have changed for a while. With `acks` 1, messages may be lost with their node anyway, so failed members do
+   * not matter, and a tenth of the wait is enough.
+   */
+  hasAllEntries(now: number): boolean {
+    const { acks, lostLogSearchMs } = this.#options;
+    if (this.#copies.table === null || !this.#isStableFor(acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs, now))
+      return false;
+    return acks === 1 || (this.#copies.away.length < acks && !this.mayBeSplit);
+  }
+
+  /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
+  get mayLackEntries(): boolean {
+    const down = this.#presentAndNextMembers();
+    for (const { id, live } of this.#copies.table?.members ?? []) if (live) down.delete(id);
+    return down.size >= Math.max(2, this.#options.acks);
+  }
+
+  /** Every member that is down has been replaced by a new node, so entries that only those members held will not come back. */
+  get expectsNoReturn(): boolean {
+    const isUp = (id: NodeId): boolean =>
+      id === this.#copies.self.id || (this.#copies.isLive(id) && !this.#peers.isSuspected(id));
+    return [...this.#presentAndNextMembers()].every((id) => isUp(id) || this.#peers.isReplaced(id));
+  }
+
+  /** Whether all nodes that held the slot have failed, and none of them wrote one of `logs`. The slot's history may then be lost. */
+  hasLostHolders(slot: Slot, logs: readonly SlotLog[] = []): boolean {
+    const { copies } = this.#options;
+    const failed = new Set(this.#copies.away);
+    if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
+    const hasOnlyFailedHolders = (table: Table | null): boolean => {
+      const holders = table?.orderOf(slot).slice(0, copies);
+      return holders?.every((id) => failed.has(id)) ?? false;
+    };
+    // while a whole cluster restarts, only the next table has all its members, and so names the former holders
+    return [this.#copies.table, this.#copies.nextTable].some(hasOnlyFailedHolders);
+  }
+
+  /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
+  hasLostOnlyHolder(slot: Slot): boolean {
+    return this.#options.copies === 1 && this.hasLostHolders(slot);
+  }
+
+  /** The next table also lists the members that are coming back. */
+  #presentAndNextMembers(): Set<NodeId> {
+    const { table, nextTable } = this.#copies;
+    return new Set([...(table?.members ?? []), ...(nextTable?.members ?? [])].map(({ id }) => id));
+  }
+
+  // may the other side of a partition be committing?
+
+  /** The failed members are enough to commit entries, and they may still be running. */
+  get mayBeSplit(): boolean {
+    return this.#mayCommitAlone(this.#copies.away, this.#copies.requiredHolders);
+  }
+
+  /** Like `mayBeSplit`, but suspected members count too, because the other side may already have declared this side failed. */
+  get mayBeSplitting(): boolean {
+    const silent = (this.#copies.table?.members ?? []).filter(({ id, live }) => !live || this.#peers.isSuspected(id));
+    const ids = silent.map(({ id }) => id);
+    return this.#mayCommitAlone(ids, Math.max(2, this.#options.acks));
+  }
+
+  #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {
+    return nodes.length >= needed && !nodes.every((id) => this.#peers.isRefusing(id));
+  }
+
+  // has the cluster been free of faults?
+
+  /** No node is down, not even one that is no longer a member, and neither the table nor a link has changed for this long. */
+  isWholeFor(ms: number, now: number): boolean {
+    if (this.#copies.away.length > 0 || !this.#isStableFor(ms, now)) return false;
+    return [...this.#copies.missingSince.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
+  }
+
+  /** Within this time a node has stalled, failed, been unreachable or come back, which may have kept its users from connecting. */
+  hadFaultWithin(ms: number, now: number): boolean {
+    return this.lease.lapsedAt > now - ms || this.#peers.hadFaultSince(now - ms);
+  }
+
+  #isStableFor(ms: number, now: number): boolean {
+    return now - this.#copies.changedAt >= ms && this.#copies.livePeers().every(({ isUp }) => isUp);
+  }
+
+  // may a request be outdated? After a stall or a partition, its caller may have given up, and written newer data at another node
+
+  /** For a request that this node read from a client or an app at `readAt`. */
+  mayBeOutdated(readAt: number, now: number): boolean {
+    return this.lease.isStale(readAt, now) || this.lease.isLost(now);
+  }
+
+  /** For a request that arrives from this peer now. */
+  mayBeOutdatedFrom(peer: NodeId, now: number): boolean {
+    return this.lease.isLost(now) || this.#peers.mayHaveOldFrames(peer, now);
+  }
+}

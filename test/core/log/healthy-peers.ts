@@ -1,0 +1,9 @@
+import type { PeerFacts } from '../../../lib/core/log/ports.js';
+
+export const HEALTHY_PEERS: PeerFacts = {
+  isRefusing: () => false,
+  isSuspected: () => false,
+  isReplaced: () => false,
+  mayHaveOldFrames: () => false,
+  hadFaultSince: () => false,
+};
