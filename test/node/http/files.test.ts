@@ -45,7 +45,7 @@ test('the console is served with the client that it imports, under a strict cont
   const client = await call(node, '/console/client/index.js');
   t.is(client.status, 200);
   t.regex(client.headers.get('content-type')!, /javascript/);
-  t.is((await call(node, '/console/wire/position.js')).status, 200);
+  t.is((await call(node, '/console/wire/position/position.js')).status, 200);
   t.regex(client.headers.get('content-security-policy')!, /default-src 'self'.*frame-ancestors 'none'/);
   t.is(client.headers.get('x-content-type-options'), 'nosniff');
   const again = await call(node, '/console/client/index.js', {
