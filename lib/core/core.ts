@@ -105,7 +105,7 @@ export class Core {
         ports.onEvent({ type: 'member', id, from, to, because });
         if (id === this.id) return;
         parts.memberMemory.onTransition(record, to, parts.lifecycle.state === 'draining');
-        parts.network.onTransition(id, from, to, record.version);
+        parts.network.onTransition(id, from, to);
       },
       loadMessage: (now) => this.#loadMessage(now),
       newId: () => this.newId(),
@@ -318,7 +318,6 @@ export class Core {
   setKeyAsOwner(request: AppendRequest, now: number): void {
     this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
-    if (this.#parts.network.hasOldPeer) return request.done(refusal('not-upgraded'));
     if (this.channels.lease.isLost(now)) return request.done(SLOT_MOVED);
     this.channels.append({ ...request, entry: newEntry(request) }, now);
     this.#requestFlush();

@@ -10,7 +10,7 @@ import { TABLE_VERSION } from '../core/cluster/table/table.js';
 import { SOURCE_PREFIX } from '../core/delivery/grants.js';
 import type { CoreOptions } from '../core/host/options.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../core/log/options.js';
-import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../wire/peer/handshake.js';
+import { WIRE_VERSIONS } from '../wire/peer/handshake.js';
 import type { Identity } from './identity.js';
 import { connectionLimits, descriptorLimit } from './limits/descriptors.js';
 import type { LocalNode } from './links/handshake.js';
@@ -101,14 +101,10 @@ export function localNode(
   identity: Identity,
   url: string,
   secrets: readonly Uint8Array[],
-  hasKeys: () => boolean = () => false,
 ): LocalNode {
   const { cluster, slots, copies, acks, clusterSecret } = options;
   const settings = {
-    wire: WIRE_VERSIONS.wire,
-    get oldestWire(): number {
-      return hasKeys() ? WIRE_WITH_KEYS : WIRE_VERSIONS.oldestWire;
-    },
+    ...WIRE_VERSIONS,
     release: VERSION,
     cluster,
     slots,

@@ -374,8 +374,7 @@ export class Node extends AppCalls {
 
   #createLinks(): PeerLinks {
     const step = this.#step.bind(this);
-    const hasKeys = (): boolean => this.#core.channels.store.keys.wasUsed;
-    const self = localNode(this.options, this.#identity, this.#url, this.#secrets, hasKeys);
+    const self = localNode(this.options, this.#identity, this.#url, this.#secrets);
     const warnings = new LinkWarnings(self, this.options.bootstrap, this.#isWorker, {
       core: () => this.#core,
       warn: (text, key) => this.#warnings.warnOfCluster(text, key),

@@ -1,10 +1,13 @@
-/** Releases before the last one: their clients work with today's nodes, and so do their nodes as far back as `oldestWire`. */
+/** Earlier releases: their clients work with today's nodes, and so do their nodes as far back as `oldestWire`. */
+import { spawn } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as currentLibrary from '../../lib/client/index.js';
 import type * as currentEntry from '../../lib/index.js';
-import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../../lib/wire/peer/handshake.js';
-import { call, post, startNode, until } from '../node/running.js';
+import { WIRE_VERSIONS } from '../../lib/wire/peer/handshake.js';
+import { run } from '../cli/running.js';
+import { call, startNode, until } from '../node/running.js';
 import { testWithHistory } from './history.js';
 import { buildRelease, RELEASES, type Release } from './releases.js';
 import { readChannel } from './stored.js';
@@ -15,7 +18,7 @@ async function load<Module>(release: Release, path: string): Promise<Module> {
   return import(pathToFileURL(join(await buildRelease(release), 'dist/lib', path)).href);
 }
 
-for (const release of RELEASES.slice(0, -1)) {
+for (const release of RELEASES) {
   testWithHistory(`a client of ${release.commit} publishes and reads at today's nodes`, async (t) => {
     const { connect } = await load<typeof currentLibrary>(release, 'client/index.js');
     const node = await startNode(t);
@@ -40,19 +43,43 @@ for (const release of RELEASES.slice(0, -1)) {
       for (const channel of CHANNELS) {
         for (const [data, node] of nodes.entries()) await node.publish(channel, data, { id: `from-${data}` });
         t.like(await call(nodes[1], `/v1/history/${channel}/from-0`, { method: 'DELETE' }), { status: 200 });
+        for (const node of nodes) await t.throwsAsync(node.publish(channel, 0, { id: 'from-0' }), { code: 'deleted' });
         for (const node of nodes)
           t.deepEqual(
             (await readChannel(node, channel)).messages.map(({ id }) => id),
             ['from-1'],
           );
       }
-      if (release.wire >= WIRE_WITH_KEYS) return;
-      for (const fields of [{ key: 'a' }, { key: 'a', keep: false }, { replaces: 'from-1' }]) {
-        const { body } = await post(nodes[1], '/v1/publish', { channel: CHANNELS[0], data: 1, ...fields });
-        t.is(body.error?.code, 'not-upgraded');
-      }
-      for (const channel of CHANNELS)
-        t.deepEqual((await call(nodes[1], `/v1/history/${channel}?after=state`)).body.messages, []);
     },
   );
+}
+
+const WAY_TO_UPGRADE = 'upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first';
+
+for (const release of RELEASES.filter(({ wire }) => wire === 1)) {
+  testWithHistory(`today's node exits beside a seed of ${release.commit}, and says how to upgrade`, async (t) => {
+    const { createNode } = await load<typeof currentEntry>(release, 'index.js');
+    const old = await createNode({ port: 0 });
+    t.teardown(() => old.close({ drain: false }));
+    const { code, stderr } = await run(['--port', '0', '--seed', old.url, '--bootstrap']);
+    t.not(code, 0);
+    t.true(stderr.includes(`runs 1.0.0-rc.1, which is too old for this release; ${WAY_TO_UPGRADE}`), stderr);
+  });
+
+  testWithHistory(`today's node refuses a node of ${release.commit}, and both say how to upgrade`, async (t) => {
+    const node = await startNode(t);
+    const warnings: string[] = [];
+    node.on('warning', (text) => warnings.push(text));
+    const folder = await buildRelease(release);
+    const { bin } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
+    const old = spawn(process.execPath, [join(folder, bin.halod), '--port', '0', '--seed', node.url]);
+    t.teardown(() => void old.kill('SIGKILL'));
+    let output = '';
+    old.stderr.on('data', (chunk) => {
+      output += chunk;
+    });
+    await until(() => output.includes(WAY_TO_UPGRADE), 'the warning of the old node');
+    await until(() => warnings.some((text) => text.includes(WAY_TO_UPGRADE)), "the warning of today's node");
+    t.is(node.core.cluster().nodes.length, 1);
+  });
 }

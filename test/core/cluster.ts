@@ -109,7 +109,6 @@ export class TestCluster {
       slots?: number;
       weight?: number;
       zone?: string;
-      release?: string;
       sessionsPerSecond?: number;
       clientsMax?: number;
       drainTimeoutMs?: number;
@@ -136,7 +135,7 @@ export class TestCluster {
           url,
           weight: options.weight ?? 1,
           zone: options.zone ?? '',
-          version: options.release ?? '0',
+          version: '0',
           seeds: (options.seeds ?? []).map((i) => this.nodes[i]!.url),
           timing: TIMINGS.local,
         },

@@ -6,7 +6,6 @@
 import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { Forward } from '../../wire/peer/forwards.js';
-import { WIRE_WITH_KEYS } from '../../wire/peer/handshake.js';
 import { encodeFrame } from '../../wire/peer/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../../wire/peer/routing.js';
 import type { Slices } from '../runtime/slices.js';
@@ -19,8 +18,6 @@ import type { Placement } from './placement.js';
 /** After a stall or a cut, it takes at least this long to read the requests that have waited in sockets. */
 export const WAITING_REQUESTS_MS = 250;
 export const REPORT_INTERVAL_MS = 2_000;
-/** The only release that speaks a wire version below `WIRE_WITH_KEYS` and links with this one. */
-const RELEASE_WITHOUT_KEYS = '1.0.0-rc.1';
 
 type LoadMessage = Extract<RoutingMessage, { type: 'load' }>;
 
@@ -47,8 +44,6 @@ export class PeerNetwork {
   readonly #connections = new Map<NodeId, number>();
   /** The wire version of each peer's latest link. */
   readonly #wires = new Map<NodeId, number>();
-  /** Peers with a wire version below `WIRE_WITH_KEYS`, by their latest link or else by their release. */
-  readonly #oldPeers = new Set<NodeId>();
   /** New members, which need this node's time and load again: what it sent before they were members was dropped. */
   readonly #newMembers = new Set<NodeId>();
   /** When each linked peer was last heard, and when it last began to speak after a long silence. */
@@ -82,17 +77,6 @@ export class PeerNetwork {
     return this.#unreachable.keys();
   }
 
-  /** Whether a linked node, or a member that may link again, speaks a version of the protocol without keys and edits. */
-  get hasOldPeer(): boolean {
-    if (this.#oldPeers.size === 0) return false;
-    return [...this.#oldPeers].some((peer) => this.#linked.has(peer) || this.#mayReturn(peer));
-  }
-
-  /** A member that has failed may come back, but not one that has left. */
-  #mayReturn(peer: NodeId): boolean {
-    return (this.#parts.membership.get(peer)?.state ?? 'left') !== 'left';
-  }
-
   /** Undefined if the peer is not a member, or not yet. */
   #urlOf(peer: NodeId): string | undefined {
     return this.#parts.membership.get(peer)?.record.url;
@@ -100,8 +84,6 @@ export class PeerNetwork {
 
   /** `wasAway`: this node was lately out of touch, so the peer may have given up the frames that have waited for the link. */
   onLinkUp(peer: NodeId, wire: number, now: number, wasAway = false): void {
-    if (wire < WIRE_WITH_KEYS) this.#oldPeers.add(peer);
-    else this.#oldPeers.delete(peer);
     this.#wires.set(peer, wire);
     this.#linked.add(peer);
     this.#heard.set(peer, { at: now, resumedAt: wasAway ? now : Number.NEGATIVE_INFINITY });
@@ -118,22 +100,17 @@ export class PeerNetwork {
     if (this.#urlOf(peer) === undefined) {
       this.#connections.delete(peer);
       this.#wires.delete(peer);
-      this.#oldPeers.delete(peer);
     } else if (why !== 'idle') this.#unreachable.set(peer, why);
   }
 
   /** A member has a new state; `from` is undefined if it is a new member. */
-  onTransition(peer: NodeId, from: MemberState | undefined, to: MemberState, release: string): void {
+  onTransition(peer: NodeId, from: MemberState | undefined, to: MemberState): void {
     // clocks are compared immediately, so that a node with a wrong date does not store messages with that date
     if (from === undefined) this.#newMembers.add(peer);
     if (from === 'suspect' && to === 'alive') this.#parts.sessionMoves.rescan();
     if (to === 'forgotten') this.#forget(peer);
     else if ([from, to].some((state) => state === 'suspect' || state === 'failed'))
       this.#faultAt = this.#parts.slices.now;
-    // a member may fail before this node has ever had a link with it, so its release has to show its version
-    if (this.#linked.has(peer)) return;
-    if (release === RELEASE_WITHOUT_KEYS && to !== 'forgotten') this.#oldPeers.add(peer);
-    else this.#oldPeers.delete(peer);
   }
 
   /** Call it before the frame is handled. `lapsedAt`: when this node was last out of touch; links come back one by one after that. */

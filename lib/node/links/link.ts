@@ -16,6 +16,7 @@ import {
 import {
   HandshakeError,
   joinBytes,
+  parseCloseReason,
   type Refusal,
   type RefusalCode,
   type Role,
@@ -25,7 +26,6 @@ import { escapeControls } from '../log.js';
 import { binaryHead } from '../transports/frames.js';
 import { bypassesWs, limitPayload, readWholeMessages, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';
-import { frameFromV1, frameToV1 } from './legacy-v1.js';
 import type { LinkCipher } from './link-cipher.js';
 
 /**
@@ -149,12 +149,11 @@ export class PeerLink {
 
   send(frame: Uint8Array): void {
     if (!this.isUp) return;
-    const bytes = this.peer!.wire === 1 ? frameToV1(frame) : frame;
     if (this.#awaitingSince === 0) {
       this.#awaitingSince = performance.now();
       this.#owner.onAwaitingAnswer();
     }
-    this.#send(this.#isEncrypted ? this.#cipher!.seal(bytes) : bytes);
+    this.#send(this.#isEncrypted ? this.#cipher!.seal(frame) : frame);
     if (this.#socket.bufferedAmount > LIMITS.peerQueueBytesMax) {
       this.#setEnd('closed', '', `it reads too slowly: ${this.#socket.bufferedAmount} bytes are queued`);
       this.#socket.terminate();
@@ -273,7 +272,7 @@ export class PeerLink {
     const opened = this.#isEncrypted ? this.#cipher!.open(data) : data;
     if (opened === null) return this.reject({ code: 'protocol', text: 'could not decrypt a frame' });
     if (opened[0] === ANNOUNCEMENT_MARK) return this.#onAnnouncement(opened.subarray(1));
-    this.#owner.onFrame(this, this.peer!.wire === 1 ? frameFromV1(opened) : opened);
+    this.#owner.onFrame(this, opened);
   }
 
   #onAnnouncement(bytes: Uint8Array): void {
@@ -299,10 +298,7 @@ export class PeerLink {
   }
 
   #onClose(code: number, reason: string): void {
-    const colon = reason.indexOf(': ');
-    // the other side can send any reason, so this may be an unknown code
-    const refusalCode = (colon > 0 ? reason.slice(0, colon) : '') as RefusalCode;
-    const text = reason.slice(colon > 0 ? colon + 2 : 0);
+    const { code: refusalCode, text } = parseCloseReason(reason);
     // WebSocket close codes from 4000 are defined by the application
     if (code >= 4_000) this.#setEnd('rejected', refusalCode, text, false);
     else this.#setEnd('closed', refusalCode, text || `closed with ${code}`, false);

@@ -28,6 +28,11 @@ const RELEASE = /^\d+\.\d+\.\d+[\w.+-]*$/;
 const RELEASE_CHARS_MAX = 32;
 /** The text of each refusal because of an incompatible release begins with this, which is how both sides recognise one. */
 const OTHER_RELEASE = 'the other node runs ';
+/** Only 1.0.0-rc.1 speaks wire version 1. The two releases after it link both with it and with this one. */
+const UPGRADE_FROM_WIRE_1 = 'upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first';
+const PEER_HAS_WIRE_1 = `${OTHER_RELEASE}1.0.0-rc.1, which is too old for this release; ${UPGRADE_FROM_WIRE_1}`;
+/** How a listener of 1.0.0-rc.1 refuses this node: "this node supports protocol versions 2 to 4, the other one 1 to 1; …". */
+const REFUSED_BY_WIRE_1 = /, the other (one )?1 to 1\b/;
 const NONCE_BYTES = 32;
 const KEY_BYTES = 32;
 const SIGNATURE_BYTES = 64;
@@ -82,13 +87,11 @@ export interface Hello {
 }
 
 /**
- * The version of the protocol between nodes, and the oldest version that this release still supports: the version of the
+ * The version of the protocol between nodes, and the oldest version that this release still supports. That includes at least the
  * previous release, so that a cluster can be upgraded node by node. Each change of a message between nodes raises `wire`, and
  * the new form is sent only to nodes that know it.
  */
-export const WIRE_VERSIONS = { wire: 4, oldestWire: 1 } as const;
-/** A node that has stored a key or an edit links only with nodes of at least this version. */
-export const WIRE_WITH_KEYS = 2;
+export const WIRE_VERSIONS = { wire: 4, oldestWire: 2 } as const;
 /** Nodes of this version or a later one read the parts `summary`, `survivors` and `ids` of a push. */
 export const WIRE_WITH_SUMMARY = 3;
 /** Nodes of this version or a later one read `slackMs` in a push. */
@@ -218,12 +221,13 @@ export function decodeIntroduction(bytes: Uint8Array): Introduction {
 
 /** Says which setting differs, so that an operator knows what to change; null if the two nodes can work together. */
 export function compareSettings(own: ClusterSettings, theirs: ClusterSettings): Refusal | null {
+  if (theirs.wire === 1) {
+    const textForPeer = `${OTHER_RELEASE}${describeRelease(own)}; ${UPGRADE_FROM_WIRE_1}`;
+    return { code: 'differs', text: PEER_HAS_WIRE_1, textForPeer };
+  }
   if (theirs.wire < own.oldestWire || own.wire < theirs.oldestWire) {
-    const isForKeys =
-      Math.max(own.oldestWire, theirs.oldestWire) === WIRE_WITH_KEYS && Math.min(own.wire, theirs.wire) > 0;
-    const advice = isForKeys ? 'keys in use need the newer release' : 'upgrade one release at a time';
     const say = (here: ClusterSettings, there: ClusterSettings): string =>
-      `${OTHER_RELEASE}${describeRelease(there)}, this one ${describeRelease(here)}; ${advice}`;
+      `${OTHER_RELEASE}${describeRelease(there)}, this one ${describeRelease(here)}; upgrade one release at a time`;
     return { code: 'differs', text: say(own, theirs), textForPeer: say(theirs, own) };
   }
   for (const name of ['cluster', 'slots', 'copies', 'acks', 'table'] as const) {
@@ -242,6 +246,16 @@ export function refusalReason(refusal: Refusal): string {
   const reason = `${refusal.code}: ${refusal.textForPeer ?? refusal.text}`.slice(0, REASON_BYTES_MAX);
   const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(REASON_BYTES_MAX));
   return reason.slice(0, read);
+}
+
+/** The reverse of `refusalReason`. The other side can send any reason, so the code may be unknown, or '' if there is none. */
+export function parseCloseReason(reason: string): { readonly code: RefusalCode | ''; readonly text: string } {
+  const colon = reason.indexOf(': ');
+  if (colon <= 0) return { code: '', text: reason };
+  const code = reason.slice(0, colon) as RefusalCode;
+  const text = reason.slice(colon + 2);
+  // a listener refuses before it introduces itself, so only its wording shows that it runs 1.0.0-rc.1
+  return { code, text: code === 'differs' && REFUSED_BY_WIRE_1.test(text) ? PEER_HAS_WIRE_1 : text };
 }
 
 export function joinBytes(...parts: readonly Uint8Array[]): Uint8Array {

@@ -58,7 +58,7 @@ const MESSAGES = {
   track: [102, { items: listOf(tracked) }],
   /**
    * Everyone who reads the channel through the sender. `anonymous` counts the readers without a user. `hasMore`: the list continues
-   * in `readers-changed` messages, up to the first without it. Wire version 1 ignores that field.
+   * in `readers-changed` messages, up to the first without it.
    */
   readers: [103, { channel, version: uint, users, anonymous: uint, hasMore: flag }],
   /** What changed since the report with the version `after`: new or changed users, and names of those who left. */

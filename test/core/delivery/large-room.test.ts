@@ -4,7 +4,6 @@ import { CLOSE } from '../../../lib/base/errors.js';
 import { LIMITS } from '../../../lib/base/limits.js';
 import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
 import { decodeFrame } from '../../../lib/wire/peer/peer-frame.js';
-import { decodePresence } from '../../../lib/wire/peer/presence.js';
 import { type RecordingSink, TestCluster, type TestNode } from '../cluster.js';
 
 const SIZE = 3_000;
@@ -138,24 +137,4 @@ test('a node reports a large room in parts, and no list is complete before the l
     complete.map(({ count }) => count),
     [SIZE + 1],
   );
-});
-
-test('an owner with wire version 1 gets all parts of a report in one frame, and the first part is not empty', (t) => {
-  const { cluster, owner, host, enter } = createRoom(2, { size: 2_500 });
-  host.core.onLinkUp(owner.core.id, owner.core.generation, cluster.now, undefined, 1);
-  cluster.run(1_000);
-  const partSizesByFrame: number[][] = [];
-  cluster.onOutput = (from, frame) => {
-    if (from !== host || frame === null) return;
-    const sizes = decodeFrame(frame)
-      .messages.filter(([type]) => type === 103 || type === 104)
-      .map(decodePresence)
-      .map((m) => ('users' in m ? m.users!.length : 0));
-    if (sizes.length > 0) partSizesByFrame.push(sizes);
-  };
-  const { sink } = enter(owner, 'watcher', true);
-  cluster.run(2_000);
-  // such an owner takes the first part for the whole report, so after an empty one it would call the room empty
-  t.deepEqual(partSizesByFrame, [[1_000, 1_000, 500]]);
-  t.like(sink.ofType('members').at(-1), { complete: true, count: 2_501 });
 });

@@ -239,15 +239,6 @@ test('old removals are forgotten, and with the last one the channel', (t) => {
   t.is(cluster.nodes[0]!.core.channels.store.bytes, 0);
 });
 
-test('keys are refused while an old node has only failed', (t) => {
-  const cluster = new KeyedCluster(2);
-  const old = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16, release: '1.0.0-rc.1' });
-  cluster.runUntil(() => cluster.agreed(3), 20_000);
-  cluster.kill(old);
-  cluster.runUntil(() => cluster.agreed(2), 20_000);
-  for (const node of [cluster.add(), ...cluster.live]) t.is(codeOf(cluster.set('a', 1, {}, node)), 'not-upgraded');
-});
-
 for (const [what, isPartial, ageMs] of [
   ['all of a lost log', false, 3_600_000],
   ['a part of a lost log', true, 3_600_000],

@@ -163,9 +163,9 @@ test('messages for an app name options as the app writes them', (t) => {
   );
 });
 
-test('an old node that is refused because keys are in use learns that, within the length of a close reason', (t) => {
+test('a node of wire version 1 learns how to upgrade, within the length of a close reason', (t) => {
   const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
-  const own = { ...settings, wire: 2, oldestWire: 2, release: '1.0.0-rc.2' };
+  const own = { ...settings, wire: 4, oldestWire: 2, release: '10.10.10-beta.10' };
   const refusal = compareSettings(own, { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.1' })!;
-  t.regex(refusalReason(refusal), /; keys in use need the newer release$/);
+  t.regex(refusalReason(refusal), /; upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first$/);
 });

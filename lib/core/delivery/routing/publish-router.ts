@@ -49,7 +49,6 @@ export const ROUTING_LIMITS = {
   hopsMax: 2,
 } as const;
 
-const NOT_UPGRADED = refusal('not-upgraded');
 const OUT_OF_TOUCH = refusal(
   'copies',
   'this node was stalled, or reaches fewer than `acks` nodes; the message was rejected',
@@ -62,7 +61,7 @@ const INVALID_DATA = refusal(
 export interface RouterParts {
   readonly self: NodeId;
   readonly clock: Pick<ClusterClock, 'at'>;
-  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'hasOldPeer'>;
+  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
   readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'>;
   readonly health: Pick<ClusterHealth, 'mayBeOutdatedFrom'> & { readonly lease: Pick<Lease, 'isLost'> };
@@ -236,8 +235,6 @@ export class PublishRouter {
 
   /** A publish from a client or app of this node. */
   publish(request: AppendRequest, now: number): void {
-    if ((request.key ?? request.replaces) !== undefined && this.#parts.network.hasOldPeer)
-      return request.done(NOT_UPGRADED);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
     if (this.#parts.health.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
     if (!this.#shares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);

@@ -399,9 +399,7 @@ export class PresenceObserver {
   #doubtsForNextOwner(observed: ObservedChannel): string[] {
     const unconfirmed = this.#unconfirmedIn(observed);
     // A new follower of a room that is too large to list cannot see whom the app knows there, so it gets all those users as doubts.
-    // But a node with wire version 1 would take them all for gone.
-    if (observed.isUnlisted && !this.#parts.network.hasOldPeer)
-      return [...new Set([...unconfirmed, ...observed.users])];
+    if (observed.isUnlisted) return [...new Set([...unconfirmed, ...observed.users])];
     if (!this.#toRepair.has(observed.slot)) return unconfirmed;
     // users whom this node only knows from the last owner may be gone, and a new follower would never see them
     const inherited = observed.subjects.filter((subject) => !this.#parts.rosters.isReported(observed.channel, subject));

@@ -171,8 +171,7 @@ export class ChannelPresence {
 
   /** Whether the channel's feed must find a new owner soon, because the owner only asks nodes with a stream who reads there. */
   isTracked(channel: string): boolean {
-    // an owner of an earlier release does not wait for late streams
-    return this.#observer !== null || this.#reports.isTracked(channel) || this.#parts.network.hasOldPeer;
+    return this.#observer !== null || this.#reports.isTracked(channel);
   }
 
   /** This node now serves a channel that had readers here before. */

@@ -77,7 +77,7 @@ export class Reports {
 
   /** The owner of the channel asks who reads it here. `version`: of the last report that it has. */
   onTrack(from: NodeId, { channel, version }: TrackedChannel, tableChangedAt: number): void {
-    const { self, placement, feeds, network, states, send, slices } = this.#parts;
+    const { placement, feeds, states, send, slices } = this.#parts;
     // a former owner that still asks must not divert the reports from the new one
     if (placement.ownerOf(placement.slotOf(channel)) !== from) return;
     let local = this.#tracked.get(channel);
@@ -91,11 +91,7 @@ export class Reports {
     // So this node goes on reporting such users until the new owner's roster has settled.
     if (version === 0) local.keepLeavingUntil(tableChangedAt + PRESENCE_TIMES.settleMs);
     local.trackFor(from, slices.now + PRESENCE_TIMES.ttlMs);
-    // an owner with wire version 1 takes the first part for the whole report, so the others must come with it
-    const isAtOnce = from !== self && network.hasOldPeer;
-    if (isAtOnce) local.count(Number.POSITIVE_INFINITY);
     local.syncOwner(version, send);
-    while (isAtOnce && local.hasWork) local.report(slices.now, send);
     this.#finishLater(local);
   }
 

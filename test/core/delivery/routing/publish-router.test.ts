@@ -45,7 +45,6 @@ class RouterHarness {
     clock: { at: (now) => now },
     earlyInterests: { onPublish: () => {} },
     network: {
-      hasOldPeer: false,
       nextHopTo: (owner) => this.nextHop ?? owner,
       forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),
       answer: (to, req, result, isDelegated) => {
