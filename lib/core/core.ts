@@ -2,6 +2,7 @@
  * The node core. It passes inputs from clients, apps, peers and timers to its parts (parts.ts), and sends their output at the
  * end of each turn of the event loop. It is pure, so production, tests and the simulator run the same class: every call passes
  * `now`, a monotonic time in ms, and its effects are synchronous calls of `NodePorts`, which must not call back into the core.
+ * Each input, also to a session, requests the flush that it needs through `flushSoon`, so callers never have to.
  */
 
 import { HalodError, MalformedFrame } from '../base/errors.js';
@@ -10,6 +11,7 @@ import { newEntry } from '../wire/entry/entry-bytes.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import { WIRE_VERSIONS } from '../wire/peer/handshake.js';
 import { encodeMembership } from '../wire/peer/membership.js';
+import type { ChannelChoice } from '../wire/peer/patterns.js';
 import { decodeFrame } from '../wire/peer/peer-frame.js';
 import { ROUTING_FROM } from '../wire/peer/routing.js';
 import type { Question } from '../wire/peer/surveys.js';
@@ -22,9 +24,12 @@ import type { ChannelLocation, ClusterInfo } from './cluster/cluster-info.js';
 import type { Home } from './cluster/directory.js';
 import { countMachines, type DialFailure, isLive, type LinkDownReason } from './cluster/membership/types.js';
 import type { HistoryQueries } from './delivery/history/history-queries.js';
-import type { Patterns } from './features/patterns/patterns.js';
+import type { Acknowledgement, GroupStatus, WorkBatch } from './features/groups/calls.js';
+import type { GroupSettings } from './features/groups/storage.js';
+import type { PatternStatePage } from './features/patterns/questions.js';
+import type { PatternPage, PatternQuery } from './features/patterns/reads.js';
 import type { EventQueue } from './features/presence/event-queue.js';
-import type { PresenceResult } from './features/presence/types.js';
+import type { BatchOutcome, PresenceResult } from './features/presence/types.js';
 import type { CoreCallbacks } from './host/base-parts.js';
 import type { CoreOptions } from './host/options.js';
 import type { NodePorts, NodeState } from './host/ports.js';
@@ -329,25 +334,48 @@ export class Core {
    * @throws HalodError `overloaded`, or `unavailable` right after a stall
    */
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
-    this.slices.setTime(now);
     if (this.channels.lease.isStale(now, now))
       throw new HalodError('unavailable', 'this node was stalled, so the request may be outdated; send it again');
-    this.#parts.revocationSpread.revoke(request, answer, now);
-    this.#afterCall();
+    this.#call(now, () => this.#parts.revocationSpread.revoke(request, answer, now));
   }
 
   history(...query: Parameters<HistoryQueries['history']>): void {
-    this.slices.setTime(query[4]);
-    this.#parts.queries.history(...query);
-    this.#afterCall();
+    this.#call(query[4], () => this.#parts.queries.history(...query));
   }
 
-  /** Makes a call about many channels at once: `reads` and `questions` for a pattern, or `groupCalls`. Returns its result. */
-  many<T>(call: (patterns: Pick<Patterns, 'reads' | 'questions' | 'groupCalls'>) => T, now: number): T {
-    this.slices.setTime(now);
-    const result = call(this.#parts.patterns);
-    this.#afterCall();
-    return result;
+  /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
+  readPattern(query: PatternQuery, answer: ResultCallback<PatternPage>, now: number): () => void {
+    return this.#call(now, () => this.#parts.patterns.reads.read(query, answer));
+  }
+
+  /** A page of the keys of all chosen channels. `cursor` is '' for the first. @throws HalodError `bad-position` */
+  readPatternState(choice: ChannelChoice, cursor: string, answer: ResultCallback<PatternStatePage>, now: number): void {
+    this.#call(now, () => this.#parts.patterns.questions.state(choice, cursor, answer));
+  }
+
+  /** `GroupCalls` describes this call and the other calls about groups. */
+  putGroup(group: string, settings: GroupSettings, answer: ResultCallback<void>, now: number): void {
+    this.#call(now, () => this.#parts.patterns.groupCalls.put(group, settings, answer));
+  }
+
+  deleteGroup(group: string, answer: ResultCallback<void>, now: number): void {
+    this.#call(now, () => this.#parts.patterns.groupCalls.delete(group, answer));
+  }
+
+  nextBatch(group: string, limit: number, waitMs: number, answer: ResultCallback<WorkBatch>, now: number): () => void {
+    return this.#call(now, () => this.#parts.patterns.groupCalls.next(group, limit, waitMs, answer));
+  }
+
+  acknowledgeBatch(group: string, acknowledgement: Acknowledgement, answer: ResultCallback<void>, now: number): void {
+    this.#call(now, () => this.#parts.patterns.groupCalls.acknowledge(group, acknowledgement, answer));
+  }
+
+  groupStatus(group: string, answer: ResultCallback<GroupStatus>, now: number): void {
+    this.#call(now, () => this.#parts.patterns.groupCalls.status(group, answer));
+  }
+
+  groupNames(answer: ResultCallback<string[]>, now: number): void {
+    this.#call(now, () => this.#parts.patterns.groupCalls.names(answer));
   }
 
   /** The streams that this node serves for readers of patterns, on any node. */
@@ -357,34 +385,31 @@ export class Core {
 
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
   observePresence(...args: Parameters<Parts['presence']['observe']>): void {
-    this.slices.setTime(args[1]);
-    this.#parts.presence.observe(...args);
+    this.#call(args[1], () => this.#parts.presence.observe(...args));
   }
 
   /** The same, but events stay queued until their receiver confirms them. `onWaiting`: there may be a new batch, to be taken once the core has returned. */
   openEventFeed(onWaiting: () => void, now: number): EventQueue {
-    this.slices.setTime(now);
-    return this.#parts.presence.openFeed(onWaiting, now);
+    return this.#call(now, () => this.#parts.presence.openFeed(onWaiting, now));
+  }
+
+  /** Reports how the receiver has answered the batch that it took from `feed`. */
+  settleEvents(feed: EventQueue, outcome: BatchOutcome, now: number): void {
+    this.#call(now, () => feed.settle(outcome, now));
   }
 
   presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
-    this.slices.setTime(now);
-    this.#parts.presence.ask(channel, answer, now);
-    this.#afterCall();
+    this.#call(now, () => this.#parts.presence.ask(channel, answer, now));
   }
 
   /** Asks all nodes. `answer` is called when all have answered, or with an error. */
   survey(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
-    this.slices.setTime(now);
-    this.#parts.surveys.ask(question, answer, now);
-    this.#afterCall();
+    this.#call(now, () => this.#parts.surveys.ask(question, answer, now));
   }
 
   /** Passes a question to the port `inspect` of all nodes but `skipped`. The answer names the nodes that it lacks. */
   inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
-    this.slices.setTime(now);
-    this.#parts.surveys.inspect(question, skipped, answer, now);
-    this.#afterCall();
+    this.#call(now, () => this.#parts.surveys.inspect(question, skipped, answer, now));
   }
 
   /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
@@ -434,10 +459,13 @@ export class Core {
     this.#requestFlush();
   }
 
-  /** A node that has stopped gets no more answers from its peers, so a call must not wait for them. */
-  #afterCall(): void {
+  #call<T>(now: number, start: () => T): T {
+    this.slices.setTime(now);
+    const result = start();
+    // a node that has stopped gets no more answers from its peers, so a call must not wait for them
     if (this.#isStopped) this.stop();
     else this.#requestFlush();
+    return result;
   }
 
   #onViewChange(now: number): void {

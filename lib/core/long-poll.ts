@@ -47,8 +47,6 @@ export interface LongPollPorts<M> {
   readonly core: Pick<Core, 'history' | 'openSession' | 'permissions'>;
   now(): number;
   render(entry: Entry): M;
-  /** The core needs a `flush` after this turn. */
-  requestFlush(): void;
   /** Must call `onTimer` after this time, and replaces an earlier timer. */
   setTimer(ms: number): void;
   /** Must call `finish(null)`, but not before the end of this turn, so that all its messages go into one answer. */
@@ -147,7 +145,7 @@ export class LongPoll<M> implements SessionSink {
   /** Calls `then` once `results` has these channels, unless the poll has ended meanwhile. */
   #read(channels: readonly string[], limit: number, results: Map<string, HistoryResult>, then: () => void): void {
     const { positions, after, starts } = this.#request;
-    const { core, now, requestFlush } = this.#ports;
+    const { core, now } = this.#ports;
     let unanswered = channels.length;
     for (const channel of channels) {
       const from = starts?.get(channel) ?? (isStartWord(after) ? after : positions.positionOf(channel)!);
@@ -162,7 +160,6 @@ export class LongPoll<M> implements SessionSink {
       };
       core.history(channel, from, limit, onResult, now(), { isCatchingUp: true });
     }
-    requestFlush();
   }
 
   /** Keeps the user present while the reads are slow, with a session whose messages are dropped. */
@@ -237,7 +234,6 @@ export class LongPoll<M> implements SessionSink {
       const request = presence === undefined ? {} : { presence };
       this.#session.onMessage({ type: 'subscribe', channel, after: startOf(channel), ...request }, now());
     }
-    this.#ports.requestFlush();
   }
 
   entry(entry: Entry): void {
@@ -350,7 +346,6 @@ export class LongPoll<M> implements SessionSink {
   /** `pollsAgain`: the client is still there, and gets no error. */
   release(pollsAgain: boolean): void {
     this.#session?.onClosed(this.#ports.now(), pollsAgain);
-    this.#ports.requestFlush();
   }
 
   #finishSoon(): void {

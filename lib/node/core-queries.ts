@@ -1,19 +1,52 @@
-/** Queries history, state and presence from the core, for HTTP handlers and for the app in whose process the node runs. */
+/**
+ * The bridge from the core's callbacks to promises: `query` for calls that answer with a result, and `append` for writes. Also the
+ * queries that HTTP handlers, protocols and the embedding app share.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { HalodError } from '../base/errors.js';
 import type { SurveyResult } from '../core/clients/surveys.js';
+import type { Core } from '../core/core.js';
 import type { HistoryResult } from '../core/delivery/history/history-answer.js';
 import type { PresenceResult } from '../core/features/presence/types.js';
+import type { AppendRequest } from '../core/log/append.js';
 import type { ResultCallback } from '../core/runtime/result.js';
-import { type Entry, shownFieldsOf } from '../wire/entry/entry.js';
+import { type AppendResult, type Entry, shownFieldsOf } from '../wire/entry/entry.js';
 import type { After } from '../wire/messages.js';
 import type { Question } from '../wire/peer/surveys.js';
 import type { Presence } from '../wire/queries.js';
 import { areInDebt, type Quota } from './limits/quota.js';
-import type { NodeContext } from './node-context.js';
 
 /** Approximate size of a message in an answer, without its data. */
 const FIELDS_BYTES = 200;
+
+export interface CoreAccess {
+  readonly core: Core;
+  now(): number;
+}
+
+export type CoreCall<T> = (core: Core, answer: ResultCallback<T>, now: number) => void;
+
+/**
+ * Rejects with a HalodError if the core answers with an error or throws one.
+ * @example await query<string[]>(context, (core, answer, now) => core.groupNames(answer, now))
+ */
+export function query<T>(context: CoreAccess, ask: CoreCall<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const answer: ResultCallback<T> = (result) =>
+      result.ok ? resolve(result.value) : reject(new HalodError(result.error.code, result.error.message));
+    ask(context.core, answer, context.now());
+  });
+}
+
+/** Makes one attempt to store a message. Resolves with a refusal too, because callers retry many of them. */
+export function append(
+  context: CoreAccess,
+  message: Omit<AppendRequest, 'done' | 'firstTriedAt'>,
+  firstTriedAt: number,
+  method: 'publish' | 'setKeyAsOwner' = 'publish',
+): Promise<AppendResult> {
+  return new Promise((done) => context.core[method]({ firstTriedAt, done, ...message }, context.now()));
+}
 
 /**
  * Charges each answer to the quotas before passing it on, because the core may answer hundreds of queries in one turn, and must
@@ -21,13 +54,13 @@ const FIELDS_BYTES = 200;
  * @throws HalodError
  */
 export function readHistory(
-  context: NodeContext,
+  context: CoreAccess,
   channel: string,
   after: After,
   limit: number,
   quotas: readonly Quota[] = [],
 ): Promise<HistoryResult> {
-  return query(context, (answer) => {
+  return query(context, (core, answer, now) => {
     const chargeAndAnswer: typeof answer = (result) => {
       const entries = result.ok ? result.value.entries : [];
       const bytes = entries.reduce((sum, { data }) => sum + data.length + FIELDS_BYTES, 0);
@@ -35,7 +68,7 @@ export function readHistory(
       answer(result);
     };
     const mayContinue = (): boolean => !areInDebt(quotas);
-    context.core.history(channel, after, limit, chargeAndAnswer, context.now(), { mayContinue });
+    core.history(channel, after, limit, chargeAndAnswer, now, { mayContinue });
   });
 }
 
@@ -44,7 +77,7 @@ export function readHistory(
  * @throws HalodError
  */
 export async function readState(
-  context: NodeContext,
+  context: CoreAccess,
   channel: string,
   quotas: readonly Quota[] = [],
 ): Promise<HistoryResult> {
@@ -62,27 +95,14 @@ export async function readState(
 }
 
 /** @throws HalodError */
-export async function readPresence(context: NodeContext, channel: string): Promise<Presence> {
-  const { members, count, anonymous } = await query<PresenceResult>(context, (answer) =>
-    context.core.presence(channel, answer, context.now()),
+export async function readPresence(context: CoreAccess, channel: string): Promise<Presence> {
+  const { members, count, anonymous } = await query<PresenceResult>(context, (core, answer, now) =>
+    core.presence(channel, answer, now),
   );
   return { users: members.map(({ user }) => user), count, members, anonymous };
 }
 
 /** Asks all nodes about their clients. @throws HalodError */
-export function survey(context: NodeContext, question: Question): Promise<SurveyResult> {
-  return query(context, (answer) => context.core.survey(question, answer, context.now()));
-}
-
-export function query<T>(
-  context: Pick<NodeContext, 'requestFlush'>,
-  ask: (answer: ResultCallback<T>) => void,
-): Promise<T> {
-  return new Promise((resolve, reject) => {
-    ask((result) => {
-      if (result.ok) resolve(result.value);
-      else reject(new HalodError(result.error.code, result.error.message));
-    });
-    context.requestFlush();
-  });
+export function survey(context: CoreAccess, question: Question): Promise<SurveyResult> {
+  return query(context, (core, answer, now) => core.survey(question, answer, now));
 }

@@ -58,7 +58,7 @@ export interface NodeContext {
   readonly sources: SourceList | null;
   /** The core's monotonic clock, in milliseconds. */
   now(): number;
-  /** Call it after each call to the core, so that the core's output is sent at the end of this turn of the event loop. */
+  /** Flushes the core at the end of this turn of the event loop. Calls of the core and of its sessions do so by themselves. */
   requestFlush(): void;
   /** Returns true once after a long stall of the event loop. Input that arrived meanwhile is too old to handle. */
   wasStalled(): boolean;

@@ -492,7 +492,6 @@ export class Node extends AppCalls {
     const left = whenLeft(this, this.options.drainTimeoutMs + DRAIN_GRACE_MS);
     this.#listeners.closeAfterAnswers();
     this.#core.drain(this.#scheduler.now());
-    this.#scheduler.requestFlush();
     if (this.#core.state !== 'left') await left;
     await this.#listeners.finishRequests();
     await this.#mayEndDrain;

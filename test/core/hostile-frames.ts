@@ -90,23 +90,29 @@ function useAllNodes(cluster: TestCluster, random: SeededRandom, round: number):
     core.publish({ ...numbered, firstTriedAt: cluster.now, done: () => undefined }, cluster.now);
     core.history(channel, 'start', 10, () => undefined, cluster.now);
     core.presence(channel, () => undefined, cluster.now);
-    core.many((many) => useMany(many, round), cluster.now);
+    usePatterns(core, cluster, round);
     cluster.run(20);
     if (random.chance(0.7)) session.onClosed(cluster.now);
   }
 }
 
 /** A reader of a pattern and a worker make each of their calls. */
-function useMany({ reads, questions, groupCalls }: Parameters<Parameters<Core['many']>[0]>[0], round: number): void {
+function usePatterns(core: Core, cluster: TestCluster, round: number): void {
   const ignore = (): void => undefined;
   const choice = { names: ['room:*'], isLiteral: false };
   const group = `group${round % 8}`;
-  reads.read({ choice, after: round % 2 === 0 ? 'start' : 'now', limit: 10, waitMs: 100 }, ignore);
-  questions.state(choice, '', ignore);
-  groupCalls.put(group, { choice, leaseMs: 1_000 }, ignore);
-  groupCalls.next(group, 10, 100, (batch) => batch.ok && groupCalls.acknowledge(group, batch.value, ignore));
-  groupCalls.status(group, ignore);
-  if (round % 7 === 0) groupCalls.delete(group, ignore);
+  core.readPattern({ choice, after: round % 2 === 0 ? 'start' : 'now', limit: 10, waitMs: 100 }, ignore, cluster.now);
+  core.readPatternState(choice, '', ignore, cluster.now);
+  core.putGroup(group, { choice, leaseMs: 1_000 }, ignore, cluster.now);
+  core.nextBatch(
+    group,
+    10,
+    100,
+    (batch) => batch.ok && core.acknowledgeBatch(group, batch.value, ignore, cluster.now),
+    cluster.now,
+  );
+  core.groupStatus(group, ignore, cluster.now);
+  if (round % 7 === 0) core.deleteGroup(group, ignore, cluster.now);
 }
 
 /** The frames that `member` sends while clients use all nodes. */

@@ -26,7 +26,6 @@ function startPoll(cluster: TestCluster) {
       },
       now: () => cluster.now,
       render: (entry) => entry,
-      requestFlush: () => (node.needsFlush = true),
       setTimer: (ms) => timers.push(ms),
       finishSoon() {},
       onFinished() {},

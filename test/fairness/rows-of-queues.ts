@@ -51,7 +51,7 @@ export const ROWS_OF_QUEUES: readonly StoreRow[] = [
       const read = (user: string, pattern: string): void => {
         const query = { choice: matching(pattern), after: 'now', limit: 1, waitMs: 0, user };
         const onAnswer = ({ ok }: { readonly ok: boolean }): void => void isRead.set(pattern, ok);
-        cluster.nodes[0]!.core.many(({ reads }) => reads.read(query, onAnswer), cluster.now);
+        cluster.nodes[0]!.core.readPattern(query, onAnswer, cluster.now);
       };
       for (let i = 0; i < streams; i++) read('eve', `room${i}:*`);
       cluster.runUntil(() => isRead.size === streams, 5_000);

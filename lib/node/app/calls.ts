@@ -100,7 +100,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   #observePresence(): void {
-    const { core, now, requestFlush } = this.context;
+    const { core, now } = this.context;
     // a node that had to start again has a new core
     if (!this.#wantsPresence || core === this.#observedCore) return;
     this.#observedCore = core;
@@ -110,7 +110,6 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
       now(),
       (snapshot) => void setImmediate(() => this.emit('snapshot', snapshot)),
     );
-    requestFlush();
   }
 
   protected abstract get context(): NodeContext;

@@ -9,12 +9,12 @@ import { ceilingMs } from '../../base/retry.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { AppendRequest } from '../../core/log/append.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/client/key-fields.js';
-import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import { kindOf } from '../../wire/message-kind.js';
 import type { PublishedResult } from '../../wire/messages.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
+import { append } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 
 export interface AppPublishOptions extends KeyFields {
@@ -105,11 +105,4 @@ async function store(context: NodeContext, message: Draft, connection?: Duplex):
     await delay(waitMs);
     if (connection?.destroyed) throw plainError('timeout');
   }
-}
-
-function append(context: NodeContext, message: Draft, firstTriedAt: number): Promise<AppendResult> {
-  return new Promise((done) => {
-    context.core.publish({ firstTriedAt, done, ...message }, context.now());
-    context.requestFlush();
-  });
 }

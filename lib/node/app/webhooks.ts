@@ -76,12 +76,11 @@ export class Webhooks {
   }
 
   #observe(): void {
-    const { core, now, requestFlush } = this.#context();
+    const { core, now } = this.#context();
     // a node that had to start again has a new core
     if (core === this.#core) return;
     this.#core = core;
     this.#feed = core.openEventFeed(() => void (this.#isSending || this.#sendAll()), now());
-    requestFlush();
   }
 
   async #sendAll(): Promise<void> {
@@ -90,13 +89,13 @@ export class Webhooks {
     await nextTurn();
     let request: (Request & { readonly batch: EventBatch }) | undefined;
     for (let waitMs = FIRST_RETRY_DELAY_MS; ; ) {
+      const core = this.#core!;
       const feed = this.#feed;
       const batch = feed.next();
       if (batch === null) break;
       if (request?.batch !== batch) request = { batch, ...requestOf(bodyOf(batch)) };
       const outcome = await this.#deliver(request, batch.events.length > 0 ? 'events' : 'snapshots');
-      feed.settle(outcome, this.#context().now());
-      this.#context().requestFlush();
+      core.settleEvents(feed, outcome, this.#context().now());
       if (outcome !== 'accepted' && this.#isClosed) break;
       if (outcome === 'failed' && batch.events.length > 0) {
         await pause(waitMs * (0.5 + Math.random() / 2), undefined, { ref: false });

@@ -3,10 +3,8 @@
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
-import type { Core } from '../../core/core.js';
-import type { GroupCalls, GroupStatus, WorkBatch } from '../../core/features/groups/calls.js';
+import type { GroupStatus, WorkBatch } from '../../core/features/groups/calls.js';
 import { entryOf } from '../../core/features/patterns/items.js';
-import type { ResultCallback } from '../../core/runtime/result.js';
 import { Consumer, type GroupLink, waitAtMost } from '../../reader/consumer.js';
 import { wireMessageOf } from '../../wire/client/codec-json.js';
 import type {
@@ -18,14 +16,12 @@ import type {
   WorkHandler,
 } from '../../wire/client/groups.js';
 import type { PatternItem } from '../../wire/peer/pattern-items.js';
+import { type CoreAccess, type CoreCall, query } from '../core-queries.js';
 import type { Stats } from '../stats.js';
 import { acknowledgementFrom, nextFrom, receiptOf, settingsFrom } from './fields.js';
 
-interface ServiceContext {
-  readonly core: Core;
+interface ServiceContext extends CoreAccess {
   readonly stats: Stats;
-  now(): number;
-  requestFlush(): void;
 }
 
 export class GroupService {
@@ -42,11 +38,11 @@ export class GroupService {
   }
 
   put(name: string, fields: object): Promise<void> {
-    return this.#ask((calls, answer) => calls.put(name, settingsFrom(fields), answer));
+    return this.#ask((core, answer, now) => core.putGroup(name, settingsFrom(fields), answer, now));
   }
 
   delete(name: string): Promise<void> {
-    return this.#ask((calls, answer) => calls.delete(name, answer));
+    return this.#ask((core, answer, now) => core.deleteGroup(name, answer, now));
   }
 
   /** `signal`: the worker has gone. */
@@ -54,8 +50,8 @@ export class GroupService {
     const { limit, waitMs } = nextFrom(fields);
     if (this.#isLeaving || signal.aborted) throw plainError('draining');
     let withdraw = (): void => {};
-    const batch = await this.#ask<WorkBatch>((calls, answer) => {
-      const cancel = calls.next(name, limit, waitMs, answer);
+    const batch = await this.#ask<WorkBatch>((core, answer, now) => {
+      const cancel = core.nextBatch(name, limit, waitMs, answer, now);
       withdraw = () => {
         cancel();
         answer({ ok: false, error: plainError('draining').toBody() });
@@ -75,19 +71,19 @@ export class GroupService {
   }
 
   ack(name: string, fields: object): Promise<void> {
-    return this.#ask((calls, answer) => calls.acknowledge(name, acknowledgementFrom(fields), answer));
+    return this.#ask((core, answer, now) => core.acknowledgeBatch(name, acknowledgementFrom(fields), answer, now));
   }
 
   async info(name: string): Promise<GroupInfo> {
-    const { choice, leaseMs, node, lag, leased, setAside } = await this.#ask<GroupStatus>((calls, answer) =>
-      calls.status(name, answer),
+    const { choice, leaseMs, node, lag, leased, setAside } = await this.#ask<GroupStatus>((core, answer, now) =>
+      core.groupStatus(name, answer, now),
     );
     const reads = choice.isLiteral ? { channels: choice.names } : { match: choice.names[0]! };
     return { name, ...reads, lease: leaseMs / 1_000, node, lag, leased, setAside };
   }
 
   async list(): Promise<GroupInfo[]> {
-    const names = await this.#ask<string[]>((calls, answer) => calls.names(answer));
+    const names = await this.#ask<string[]>((core, answer, now) => core.groupNames(answer, now));
     const unlessDeleted = (error: HalodError) => (error.code === 'not-found' ? [] : Promise.reject(error));
     return (await Promise.all(names.map((name) => this.info(name).catch(unlessDeleted)))).flat();
   }
@@ -125,14 +121,8 @@ export class GroupService {
     this.#hasStopped = true;
   }
 
-  #ask<T>(call: (calls: GroupCalls, answer: ResultCallback<T>) => void): Promise<T> {
+  #ask<T>(call: CoreCall<T>): Promise<T> {
     if (this.#hasStopped) return Promise.reject(new HalodError('aborted', 'the node was closed'));
-    const { core, now, requestFlush } = this.#context();
-    return new Promise((resolve, reject) => {
-      const answer: ResultCallback<T> = (result) =>
-        result.ok ? resolve(result.value) : reject(new HalodError(result.error.code, result.error.message));
-      core.many(({ groupCalls }) => call(groupCalls, answer), now());
-      requestFlush();
-    });
+    return query(this.#context(), call);
   }
 }

@@ -33,7 +33,7 @@ export const ROWS_MAX = 1_000;
 /** These figures are sums over all nodes. So each node names its first `ROWS_MAX`, however few the caller wants. */
 const SUMMED = ['readers', 'connections', 'backlog'];
 
-type Context = Pick<NodeContext, 'core' | 'trend' | 'now' | 'requestFlush'>;
+type Context = Pick<NodeContext, 'core' | 'trend' | 'now'>;
 
 /** Each method throws a HalodError if an argument is not valid, or the node is starting. */
 export class Inspector {
@@ -123,10 +123,9 @@ export class Inspector {
 
   /** Does not wait again for a node that is already missing. */
   async #ask<T extends Topic>(topic: T, argument: ArgumentOf<T>): Promise<AnswerOf<T>[]> {
-    const { core, now } = this.#context;
     const [question, skipped] = [JSON.stringify([topic, argument]), [...this.#missing.keys()]];
-    const { reports, missing } = await query<SurveyReports>(this.#context, (done) =>
-      core.inspect(question, skipped, done, now()),
+    const { reports, missing } = await query<SurveyReports>(this.#context, (core, answer, now) =>
+      core.inspect(question, skipped, answer, now),
     );
     for (const [node, why] of missing) this.#missing.set(node, why);
     return reports.map((report) => JSON.parse(report) as AnswerOf<T>);

@@ -74,7 +74,7 @@ export async function readPage(
 function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {
   const { context, client, match, waits } = reading;
   const user = accountOf(client.user, client.grants);
-  return query<PatternPage>(context, (answer) => {
+  return query<PatternPage>(context, (core, answer, now) => {
     if (waits.isClosed) throw readerGone();
     const abort = (): void => {
       withdraw();
@@ -85,7 +85,7 @@ function readItems(reading: PatternReading, after: string, waitMs: number, limit
       answer(result);
     };
     const read = { choice: { names: [match], isLiteral: false }, after, limit, waitMs, user };
-    const withdraw = context.core.many(({ reads }) => reads.read(read, done), context.now());
+    const withdraw = core.readPattern(read, done, now);
     waits.add(abort);
   });
 }
@@ -98,8 +98,8 @@ export async function readStatePage(reading: PatternReading, after: string): Pro
   const choice = { names: [match], isLiteral: false };
   const shown: HistoryMessage[] = [];
   for (let cursor = after.replace(STATE, ''); !waits.isClosed; ) {
-    const { entries, next } = await query<PatternStatePage>(context, (answer) =>
-      context.core.many(({ questions }) => questions.state(choice, cursor, answer), context.now()),
+    const { entries, next } = await query<PatternStatePage>(context, (core, answer, now) =>
+      core.readPatternState(choice, cursor, answer, now),
     );
     const named = CURSOR_CHANNEL.exec(next ?? '')?.slice(1) ?? [];
     const allowed = await allowedOf(client, match, [...entries.map(({ channel }) => channel), ...named], context);

@@ -227,7 +227,6 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   #perform(message: ClientMessage): void {
     if (message.type === 'publish') this.context.stats.publishesWs += message.messages.length;
     this.session?.onMessage(message, this.context.now());
-    this.context.requestFlush();
   }
 
   /** The node closes the connection, so nothing that still waits takes effect. */

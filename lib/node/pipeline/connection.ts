@@ -77,7 +77,6 @@ export abstract class ClientConnection
     const request = { user, address, grants, firstConnectedAt, info, ...place };
     this.#session = context.core.openSession(this, request, context.now());
     context.expiry.add(this, access);
-    context.requestFlush();
     return this.#session;
   }
 
@@ -199,7 +198,6 @@ export abstract class ClientConnection
         if (this.session !== session) return;
         // the grants now hold the new decisions of the app
         session.regrant(session.grants);
-        context.requestFlush();
       };
       context.authorizer.refresh(session, context.boundary.guard(regrant, terminate));
     };
@@ -250,6 +248,5 @@ export abstract class ClientConnection
     } catch (error) {
       this.context.boundary.handleError(error);
     }
-    this.context.requestFlush();
   }
 }

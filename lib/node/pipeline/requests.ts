@@ -84,5 +84,4 @@ function store(access: Access, items: readonly PublishItem[], context: NodeConte
     publishInSteps(items, ports, () => context.now()),
     COST_PER_TURN,
   );
-  context.requestFlush();
 }

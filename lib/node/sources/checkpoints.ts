@@ -8,10 +8,9 @@
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { SOURCE_PREFIX } from '../../core/delivery/grants.js';
-import type { AppendResult } from '../../wire/entry/entry.js';
 import type { Data } from '../../wire/messages.js';
 import { ID_BYTES } from '../app/publish.js';
-import { readState } from '../core-queries.js';
+import { append, readState } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 import type { SourceMessage } from './message.js';
 import type { SourceStatus } from './status.js';
@@ -134,17 +133,11 @@ export class Checkpoints {
 }
 
 /** Resolves with the position of the message. */
-function writeKey(context: NodeContext, channel: string, key: string, data: Data): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const now = context.now();
-    const message = { channel, key, data, user: '', explicitId: context.random.name(ID_BYTES), publisher: '', seq: 0 };
-    const done = (result: AppendResult): void => {
-      if (result.ok) resolve(result.position);
-      else reject(result.code === 'moved' ? new Replaced() : new HalodError(result.code, result.message));
-    };
-    context.core.setKeyAsOwner({ ...message, firstTriedAt: now, done }, now);
-    context.requestFlush();
-  });
+async function writeKey(context: NodeContext, channel: string, key: string, data: Data): Promise<string> {
+  const message = { channel, key, data, user: '', explicitId: context.random.name(ID_BYTES), publisher: '', seq: 0 };
+  const result = await append(context, message, context.now(), 'setKeyAsOwner');
+  if (result.ok) return result.position;
+  throw result.code === 'moved' ? new Replaced() : new HalodError(result.code, result.message);
 }
 
 async function readKeys(context: NodeContext, channel: string): Promise<Map<string, Data>> {

@@ -5,6 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ERRORS } from '../../base/errors.js';
 import type { AppendResult } from '../../wire/entry/entry.js';
+import { append } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 import type { Checkpoint, NumberedMessage } from './checkpoints.js';
 import type { SourceMessage } from './message.js';
@@ -102,19 +103,10 @@ export class NumberedPublisher {
   }
 
   #send(publisher: string, messages: readonly NumberedMessage[], firstTriedAt: number): Promise<AppendResult[]> {
-    return new Promise((resolve) => {
-      const { core, now, requestFlush } = this.#context;
-      const results = new Array<AppendResult>(messages.length);
-      const sentAt = now();
-      let open = messages.length;
-      for (const [i, { channel, id, seq, json }] of messages.entries()) {
-        const done = (result: AppendResult): void => {
-          results[i] = result;
-          if (--open === 0) resolve(results);
-        };
-        core.publish({ channel, user: '', explicitId: id, publisher, seq, data: json, firstTriedAt, done }, sentAt);
-      }
-      requestFlush();
-    });
+    return Promise.all(
+      messages.map(({ channel, id, seq, json }) =>
+        append(this.#context, { channel, user: '', explicitId: id, publisher, seq, data: json }, firstTriedAt),
+      ),
+    );
   }
 }

@@ -37,7 +37,6 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           context.unreached.onTaken(user, entry);
           return jsonOf(entry);
         },
-        requestFlush: () => context.requestFlush(),
         setTimer: (ms) => {
           clearTimeout(timer);
           timer = setTimeout(

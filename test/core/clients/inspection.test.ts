@@ -30,7 +30,7 @@ function threeNodes() {
   const nodes = cluster.nodes as [TestNode, TestNode, TestNode];
   const ask = async <T>(question: (inspector: Inspector) => Promise<T>): Promise<T> => {
     let isDone = false;
-    const answer = question(new Inspector({ core: nodes[0].core, trend, now, requestFlush() {} })).finally(() => {
+    const answer = question(new Inspector({ core: nodes[0].core, trend, now })).finally(() => {
       isDone = true;
     });
     for (let ms = 0; !isDone && ms < 10_000; ms += 10) await Promise.resolve(cluster.run(10));

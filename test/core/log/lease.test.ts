@@ -64,7 +64,7 @@ test('after a stall, a node refuses queued revocations and group changes', (t) =
   const outcomes: boolean[] = [];
   const put = (node: TestNode, group: string) => {
     const settings = { choice: { names: ['room'], isLiteral: true }, leaseMs: 0 };
-    node.core.many(({ groupCalls }) => groupCalls.put(group, settings, ({ ok }) => outcomes.push(ok)), cluster.now);
+    node.core.putGroup(group, settings, ({ ok }) => outcomes.push(ok), cluster.now);
   };
   put(other, 'stays');
   cluster.run(500);
@@ -75,18 +75,14 @@ test('after a stall, a node refuses queued revocations and group changes', (t) =
     code: 'unavailable',
   });
   put(owner, 'late');
-  owner.core.many(({ groupCalls }) => groupCalls.delete('stays', ({ ok }) => outcomes.push(ok)), cluster.now);
+  owner.core.deleteGroup('stays', ({ ok }) => outcomes.push(ok), cluster.now);
   cluster.rejoin();
   cluster.run(10_000);
   t.deepEqual(outcomes, [true, false, false]);
   let names: unknown;
-  other.core.many(
-    ({ groupCalls }) =>
-      groupCalls.names((result) => {
-        names = result;
-      }),
-    cluster.now,
-  );
+  other.core.groupNames((result) => {
+    names = result;
+  }, cluster.now);
   cluster.run(500);
   t.deepEqual(names, { ok: true, value: ['stays'] });
 });
@@ -98,7 +94,7 @@ test('a change of a group that may have waited in a link counts only if its call
   const outcomes: boolean[] = [];
   const { mayHaveOldFrames } = PeerNetwork.prototype;
   PeerNetwork.prototype.mayHaveOldFrames = (peer) => peer === caller.core.id;
-  caller.core.many(({ groupCalls }) => groupCalls.put('work', settings, ({ ok }) => outcomes.push(ok)), cluster.now);
+  caller.core.putGroup('work', settings, ({ ok }) => outcomes.push(ok), cluster.now);
   cluster.run(1_000);
   PeerNetwork.prototype.mayHaveOldFrames = mayHaveOldFrames;
   t.deepEqual(outcomes, []);

@@ -319,7 +319,7 @@ test('invalid data that an older node stored or forwards costs only its message'
   let ids = 0;
   const unchecked = (node: Node, data: string): Promise<AppendResult> =>
     new Promise((done) => {
-      const { now, requestFlush } = (node as unknown as { context: NodeContext }).context;
+      const { now } = (node as unknown as { context: NodeContext }).context;
       const message = {
         channel: 'a',
         user: '',
@@ -330,7 +330,6 @@ test('invalid data that an older node stored or forwards costs only its message'
         kind: undefined,
       };
       node.core.publish({ ...message, firstTriedAt: now(), done }, now());
-      requestFlush();
     });
   await owner.publish('a', 'before');
   for (const data of [JSON.stringify(nested(33)), '{"a":', '1\n']) {

@@ -131,7 +131,6 @@ export class HttpCalls {
         // the fields end with the closing brace
         render: (entry) => `{${entryFields(entry)}`,
         // the core itself and `endTurn` ask for every flush that a poll needs
-        requestFlush: () => undefined,
         setTimer: (ms) => {
           open.wakeAt = this.#now + ms;
         },

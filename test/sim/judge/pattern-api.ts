@@ -11,8 +11,6 @@ import { formatPlace } from '../../../lib/wire/position/pattern-position.js';
 import { eventsOf, LEASE_MS, type PatternApi, type SeenItem, WAIT_MS } from '../model/many-readers.js';
 import { NodeApi } from './node-api.js';
 
-type Many = Parameters<Parameters<Core['many']>[0]>[0];
-
 const GROUP = 'work';
 const PAGE_ITEMS = 20;
 
@@ -27,13 +25,13 @@ export class SimulatedPatternApi extends NodeApi implements PatternApi {
   readPattern(match: string, after: string, done: Parameters<PatternApi['readPattern']>[2]): void {
     const query = { choice: matching(match), after, limit: PAGE_ITEMS, waitMs: WAIT_MS };
     const convert = ({ items, position }: PatternPage) => ({ items: items.map(seen), position });
-    this.#ask(({ reads }, answer) => reads.read(query, answer), convert, done);
+    this.#ask((core, answer, now) => core.readPattern(query, answer, now), convert, done);
   }
 
   putGroup(match: string, done: (isStored?: true) => void): void {
     const settings = { choice: matching(match), leaseMs: LEASE_MS };
     this.#ask<void, true>(
-      ({ groupCalls }, answer) => groupCalls.put(GROUP, settings, answer),
+      (core, answer, now) => core.putGroup(GROUP, settings, answer, now),
       () => true,
       done,
     );
@@ -41,19 +39,19 @@ export class SimulatedPatternApi extends NodeApi implements PatternApi {
 
   next(limit: number, done: Parameters<PatternApi['next']>[1]): void {
     const convert = ({ items, receipt }: WorkBatch) => ({ items: items.map(seen), receipt });
-    this.#ask(({ groupCalls }, answer) => groupCalls.next(GROUP, limit, WAIT_MS, answer), convert, done);
+    this.#ask((core, answer, now) => core.nextBatch(GROUP, limit, WAIT_MS, answer, now), convert, done);
   }
 
   acknowledge(receipt: string, done: (isStored?: true) => void): void {
     this.#ask<void, true>(
-      ({ groupCalls }, answer) => groupCalls.acknowledge(GROUP, { receipt }, answer),
+      (core, answer, now) => core.acknowledgeBatch(GROUP, { receipt }, answer, now),
       () => true,
       done,
     );
   }
 
   #ask<T, A>(
-    start: (many: Many, answer: ResultCallback<T>) => void,
+    start: (core: Core, answer: ResultCallback<T>, now: number) => void,
     convert: (value: T) => A,
     done: (answer?: A) => void,
   ): void {
@@ -62,6 +60,6 @@ export class SimulatedPatternApi extends NodeApi implements PatternApi {
       const converted = result.ok ? convert(result.value) : undefined;
       this.later(() => done(converted));
     };
-    this.call((core, now) => core.many((many) => start(many, answer), now));
+    this.call((core, now) => start(core, answer, now));
   }
 }

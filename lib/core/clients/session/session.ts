@@ -196,6 +196,7 @@ export class Session {
     this.#readers = null;
     this.#ownReader = null;
     this.#sessions.remove(this);
+    this.#parts.core.requestFlush();
   }
 
   readers(): SessionReader[] {

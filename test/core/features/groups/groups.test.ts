@@ -183,7 +183,7 @@ test('a group goes on while keys fill their memory, and a new one is refused at 
   t.true(batch.items.length >= 100);
   cluster.ack(batch);
   const settings = { choice: { names: ['room:*'], isLiteral: false }, leaseMs: 1_000 };
-  t.throws(() => cluster.call(({ groupCalls }, answer) => groupCalls.put('other', settings, answer)), {
+  t.throws(() => cluster.call((core, answer, now) => core.putGroup('other', settings, answer, now)), {
     code: 'keys-full',
   });
 });
@@ -194,13 +194,13 @@ test('the same group again changes nothing, another one with its name is refused
   t.is(cluster.status().lag, 1);
   t.throws(() => cluster.putGroup('room:*'), { code: 'exists' });
   t.deepEqual(
-    cluster.call(({ groupCalls }, answer) => groupCalls.names(answer)),
+    cluster.call((core, answer, now) => core.groupNames(answer, now)),
     ['work'],
   );
-  cluster.call(({ groupCalls }, answer) => groupCalls.delete('work', answer));
+  cluster.call((core, answer, now) => core.deleteGroup('work', answer, now));
   t.throws(() => cluster.next(), { code: 'not-found' });
   t.deepEqual(
-    cluster.call(({ groupCalls }, answer) => groupCalls.names(answer)),
+    cluster.call((core, answer, now) => core.groupNames(answer, now)),
     [],
   );
 });

@@ -11,8 +11,6 @@ import type { PatternItem } from '../../../../lib/wire/peer/pattern-items.js';
 import type { TestNode } from '../../cluster.js';
 import { KeyedCluster } from '../../log/keyed-cluster.js';
 
-type Many = Parameters<Parameters<Core['many']>[0]>[0];
-
 export const matching = (pattern: string) => ({ names: [pattern], isLiteral: false });
 
 /** The data of each message, and `gap in <channel>` for each gap. */
@@ -29,9 +27,9 @@ export class PatternCluster extends KeyedCluster {
   }
 
   /** @throws HalodError if that is the answer */
-  call<T>(start: (many: Many, answer: ResultCallback<T>) => unknown, node = this.live[0]!): T {
+  call<T>(start: (core: Core, answer: ResultCallback<T>, now: number) => unknown, node = this.live[0]!): T {
     const results: Parameters<ResultCallback<T>>[0][] = [];
-    node.core.many((many) => start(many, (result) => void results.push(result)), this.now);
+    start(node.core, (result) => void results.push(result), this.now);
     this.runUntil(() => results.length > 0, 90_000);
     const [result] = results;
     if (!result!.ok) throw new HalodError(result!.error.code, result!.error.message);
@@ -40,7 +38,7 @@ export class PatternCluster extends KeyedCluster {
 
   read(pattern: string, after: string, node?: TestNode, limit = 1_000, waitMs = 0): PatternPage {
     return this.call(
-      ({ reads }, answer) => reads.read({ choice: matching(pattern), after, limit, waitMs }, answer),
+      (core, answer, now) => core.readPattern({ choice: matching(pattern), after, limit, waitMs }, answer, now),
       node,
     );
   }
@@ -57,20 +55,20 @@ export class PatternCluster extends KeyedCluster {
   }
 
   putGroup(pattern: string, leaseMs = 30_000, node?: TestNode): void {
-    this.call(({ groupCalls }, answer) => groupCalls.put('work', { choice: matching(pattern), leaseMs }, answer), node);
+    this.call((core, answer, now) => core.putGroup('work', { choice: matching(pattern), leaseMs }, answer, now), node);
   }
 
   next(limit = 100, waitMs = 0, node?: TestNode): WorkBatch {
-    return this.call(({ groupCalls }, answer) => groupCalls.next('work', limit, waitMs, answer), node);
+    return this.call((core, answer, now) => core.nextBatch('work', limit, waitMs, answer, now), node);
   }
 
   ack({ receipt }: WorkBatch, which: { done?: number[]; failed?: number[] } = {}, node?: TestNode): void {
-    this.call(({ groupCalls }, answer) => groupCalls.acknowledge('work', { receipt, ...which }, answer), node);
+    this.call((core, answer, now) => core.acknowledgeBatch('work', { receipt, ...which }, answer, now), node);
   }
 
   status() {
-    return this.call<{ lag: number; leased: number; setAside: number }>(({ groupCalls }, answer) =>
-      groupCalls.status('work', answer),
+    return this.call<{ lag: number; leased: number; setAside: number }>((core, answer, now) =>
+      core.groupStatus('work', answer, now),
     );
   }
 }

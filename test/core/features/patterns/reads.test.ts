@@ -54,10 +54,7 @@ test('a read that waits is answered as soon as a message comes, also one that is
   for (const kind of [undefined, 'ephemeral'] as const) {
     const pages: PatternPage[] = [];
     const query = { choice: matching('order:*'), after: position, limit: 10, waitMs: 25_000 };
-    cluster.live[0]!.core.many(
-      ({ reads }) => reads.read(query, (r) => void (r.ok && pages.push(r.value))),
-      cluster.now,
-    );
+    cluster.live[0]!.core.readPattern(query, (r) => void (r.ok && pages.push(r.value)), cluster.now);
     cluster.run(1_000);
     cluster.publish(cluster.live[1]!, 'order:7', 'hello', undefined, kind);
     cluster.run(50);
@@ -152,7 +149,7 @@ test('a thousand readers that resume together share one stream', (t) => {
   let answered = 0;
   for (const n of numbers(1_000)) {
     const query = { choice: matching('order:*'), after: formatPlace(items[(n * 7) % 199]!), limit: 1_000, waitMs: 0 };
-    cluster.live[0]!.core.many(({ reads }) => reads.read(query, ({ ok }) => void (ok && answered++)), cluster.now);
+    cluster.live[0]!.core.readPattern(query, ({ ok }) => void (ok && answered++), cluster.now);
   }
   cluster.runUntil(() => answered === 1_000, 5_000);
   t.is(cluster.live[2]!.core.patternStreams, 1);
@@ -166,8 +163,8 @@ test('the state of a pattern has the value of each key of each matching channel'
   const names: string[] = [];
   for (let cursor: string | undefined = ''; cursor !== undefined; ) {
     const from: string = cursor;
-    const page = cluster.call<PatternStatePage>(({ questions }, answer) =>
-      questions.state(matching('order:*'), from, answer),
+    const page = cluster.call<PatternStatePage>((core, answer, now) =>
+      core.readPatternState(matching('order:*'), from, answer, now),
     );
     names.push(...page.entries.map(({ channel, key }) => `${channel} ${key}`));
     cursor = page.next;
@@ -207,7 +204,7 @@ test('many readers of a busy pattern share few rounds, and none waits for long',
     };
     if (!reader.isWaiting) {
       Object.assign(reader, { askedAt: cluster.now, isWaiting: true });
-      core.many(({ reads }) => reads.read(query, answer), cluster.now);
+      core.readPattern(query, answer, cluster.now);
     }
     cluster.run(1);
   }

@@ -25,9 +25,6 @@ function poll(cluster: TestCluster, node: TestNode, user: string, positions: Str
       core: node.core,
       now: () => cluster.now,
       render: (entry) => entry,
-      requestFlush: () => {
-        node.needsFlush = true;
-      },
       setTimer: (ms) => ms === TIMEOUTS.pollAbsenceMs || waits(),
       finishSoon: waits,
       onFinished: (error) => void outcomes.push(error),
