@@ -2,7 +2,17 @@
  * The files of `--data`. History is in `history-000012.log` and so on (journal-files.ts). Other files are replaced atomically.
  * A file with unreadable bytes is never deleted or replaced, but set aside.
  */
-import { closeSync, existsSync, fsyncSync, lstatSync, openSync, readdirSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  ftruncateSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  rmSync,
+} from 'node:fs';
 import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readHeader } from './records.js';
@@ -65,6 +75,24 @@ export async function setAside(path: string): Promise<string> {
   for (let number = 2; isNameTaken(aside); number++) aside = `${path}.damaged.${number}`;
   await rename(path, aside);
   return aside;
+}
+
+/** Deletes a file, and frees its room at once. Otherwise a running fsync would keep the room until it closes its descriptor. */
+export function removeAndFree(path: string): void {
+  let fd: number;
+  try {
+    fd = openSync(path, 'r+');
+  } catch {
+    // the file is missing or read-only
+    return rmSync(path, { force: true });
+  }
+  try {
+    rmSync(path);
+    // a hard link, for example in a backup, must keep its content
+    if (fstatSync(fd).nlink === 0) ftruncateSync(fd);
+  } finally {
+    closeSync(fd);
+  }
 }
 
 function isNameTaken(path: string): boolean {

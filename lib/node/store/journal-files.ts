@@ -13,7 +13,15 @@ import { DISK_BUDGET_FACTOR, RESERVE_SHARE } from '../../core/log/journal/compac
 import { obsoleteFiles } from '../../core/log/journal/journal-layout.js';
 import type { JournalPort, Restored } from '../../core/log/ports.js';
 import { JournalError } from '../../core/runtime/errors.js';
-import { checkFormat, journalFile, removeUnfinished, setAside, syncDirectory, syncToDisk } from './directory.js';
+import {
+  checkFormat,
+  journalFile,
+  removeAndFree,
+  removeUnfinished,
+  setAside,
+  syncDirectory,
+  syncToDisk,
+} from './directory.js';
 import { type DiskStats, DiskWatch } from './disk-watch.js';
 import { headerOf, type JournalScope } from './header.js';
 import { findFiles, JournalReader, type StoredFile } from './journal-reader.js';
@@ -26,6 +34,10 @@ import { SnapshotFile } from './snapshot-file.js';
 const SYNC_INTERVAL_MS = 1_000;
 /** Room for the last entries that nodes send each other when they start on full disks. */
 const START_RESERVE_BYTES = 512 * 1024;
+/** Converting imports takes this many times their size: a snapshot of each shard, and a margin. */
+const CONVERSION_FACTOR = 9 / 8;
+/** With less free room than this share of the files, new records could fill the disk before a deletion in the background ends. */
+const SCARCE_ROOM_SHARE = 1 / 2;
 
 /** Writing has failed. */
 export class HistoryError extends JournalError {
@@ -161,8 +173,7 @@ export class JournalFiles implements JournalPort {
   /** The rest of the budget, or room to convert the imports if that is more. */
   #neededBytes(): number {
     const imported = this.#files.reduce((sum, { kind, bytes }) => sum + (kind === 'import' ? bytes : 0), 0);
-    const toConvert =
-      Math.min(imported, this.#historyMemory) * (1 + RESERVE_SHARE) - (this.#stats.diskBytes - imported);
+    const toConvert = Math.min(imported, this.#historyMemory) * CONVERSION_FACTOR - (this.#stats.diskBytes - imported);
     return Math.max(this.#historyMemory * DISK_BUDGET_FACTOR - this.#stats.diskBytes - this.#reserve.bytes, toConvert);
   }
 
@@ -441,6 +452,7 @@ export class JournalFiles implements JournalPort {
     this.#closeLog(number);
     try {
       if (this.#unreadable.delete(path)) await setAside(path);
+      else if (this.freeBytes < this.#stats.diskBytes * SCARCE_ROOM_SHARE) removeAndFree(path);
       else if (isUrgent) rmSync(path, { force: true });
       else await rm(path, { force: true });
     } catch (error) {

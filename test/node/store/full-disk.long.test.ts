@@ -4,8 +4,12 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, statfsSync, statSync, wri
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { RESERVE_SHARE } from '../../../lib/core/log/journal/compaction.js';
+import { SHARDS } from '../../../lib/core/log/journal/journal-layout.js';
 import { createNode } from '../../../lib/index.js';
 import type { Node } from '../../../lib/node/node.js';
+import { Stats } from '../../../lib/node/stats.js';
+import { JournalFiles } from '../../../lib/node/store/journal-files.js';
 import { testsThatNeed } from '../../needs.js';
 import { until } from '../running.js';
 
@@ -82,7 +86,12 @@ testWithMount(
 async function fillWithReserve(node: Node, data: string, bytes: number): Promise<void> {
   await publish(node, bytes);
   const reserve = join(data, 'reserve');
-  await until(() => existsSync(reserve) && statSync(reserve).size >= MEMORY / 8, 'the reserve');
+  await until(() => existsSync(reserve) && statSync(reserve).size >= MEMORY * RESERVE_SHARE, 'the reserve');
+}
+
+function fillDisk(data: string): void {
+  const { bavail, bsize } = statfsSync(data);
+  writeFileSync(join(data, 'other'), Buffer.alloc(bavail * bsize));
 }
 
 testWithMount('a full node whose disk other files have filled makes room itself when it starts', async (t) => {
@@ -90,11 +99,44 @@ testWithMount('a full node whose disk other files have filled makes room itself 
   const first = await start(t, data);
   await fillWithReserve(first.node, data, 2 * MEMORY);
   await first.node.close();
-  const { bavail, bsize } = statfsSync(data);
-  writeFileSync(join(data, 'other'), Buffer.alloc(bavail * bsize));
+  fillDisk(data);
   const { node, failures } = await start(t, data);
   await publish(node, MEMORY);
   t.deepEqual(failures, []);
+});
+
+testWithMount('a full node goes on with its reserve even if its files had just been compacted', async (t) => {
+  const data = mountDisk(t, 3 * MEMORY);
+  const first = await start(t, data);
+  await fillWithReserve(first.node, data, 2 * MEMORY);
+  await first.node.close();
+  // a file without a header counts as an import, which a node deletes once it has rewritten all other files
+  const imported = join(data, 'history-100000.log');
+  writeFileSync(imported, '');
+  const second = await start(t, data);
+  await until(() => !existsSync(imported), 'a round of snapshots');
+  await second.node.close();
+  fillDisk(data);
+  const { node, failures } = await start(t, data);
+  await publish(node, MEMORY);
+  t.deepEqual(failures, []);
+});
+
+testWithMount('on a nearly full disk, a replaced file frees its room even if it is still open', async (t) => {
+  const data = mountDisk(t, 4 * MIB);
+  const options = { cluster: 'default', slots: 64, historyMemory: MIB, fsync: 'second' } as const;
+  const events = { onWarning() {}, onFailure() {}, onSynced() {} };
+  const journal = await JournalFiles.open(data, options, events, new Stats());
+  t.teardown(() => journal.close());
+  journal.append(Buffer.alloc(3 * MIB));
+  // the log file stays open for this fsync, at least until the next turn
+  journal.sync();
+  for (let shard = 0; shard < SHARDS; shard++) {
+    journal.beginSnapshot(shard);
+    journal.endSnapshot();
+    journal.saveSnapshotNow();
+  }
+  t.notThrows(() => journal.append(Buffer.alloc(3 * MIB)));
 });
 
 testWithMount('a node whose history has outgrown its disk goes on with less memory for history', async (t) => {

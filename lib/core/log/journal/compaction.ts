@@ -10,8 +10,13 @@ import { type JournalFile, newestSnapshots, SHARDS, shardOf } from './journal-la
 
 /** The journal never needs more than this many times the memory for history. */
 export const DISK_BUDGET_FACTOR = 2.5;
-/** Of that, this share of the history is set aside for snapshots on a full disk. It is room for two of the usual size. */
-export const RESERVE_SHARE = 2 / SHARDS;
+/**
+ * Of that, this share of the history is reserved for a full disk. It is room for three average snapshots, because it must hold the
+ * largest one, and the new records that arrive during a round of snapshots.
+ */
+export const RESERVE_SHARE = 3 / SHARDS;
+/** Files are worth rewriting for their size if that frees this share of them. */
+const WASTE_SHARE = 1 / 8;
 
 /**
  * All shards get a snapshot before the log files grow to this share of the memory. More would save writes, but a start has to
@@ -39,6 +44,10 @@ const DELETED_KEPT_MS = 10 * 60_000;
 const SHRINK_INTERVAL_MS = 60_000;
 /** Even empty snapshots take a block each. */
 const FREE_BYTES_MIN = 128 * 1024;
+/** History that takes this share of its memory has stopped growing, because new messages evict old ones. */
+const FULL_HISTORY_SHARE = 0.98;
+/** On a nearly full disk, log files are worth a round of snapshots from this share of all files on. */
+const LOGS_SHARE_MIN = 1 / 64;
 /** Each start adds a file. Above this number, snapshots replace them. */
 const FILES_MAX = 4 * SHARDS;
 
@@ -156,7 +165,9 @@ export class Compaction {
     if (now >= this.#retryAt) {
       const peak = this.#peakOf(this.#port.files.filter(({ kind }) => kind !== 'import'));
       if (peak > this.#budget * BLOCKING_SHARE) this.#saveOneNow();
-      for (let i = 0; i < SHARDS && this.#mustMakeRoom && now >= this.#retryAt; i++) this.#saveOneNow();
+      for (let i = 0; i < SHARDS && this.#mustMakeRoom && now >= this.#retryAt; i++) {
+        if (!this.#saveOneNow()) break;
+      }
     }
     if (!this.#isEarly && this.#debt < this.#stepBytes) {
       // no check is needed until the journal has grown noticeably
@@ -165,11 +176,12 @@ export class Compaction {
     else this.#write(added * LATE_BYTES_PER_BYTE);
   }
 
-  /** Blocks until the present snapshot, or a new one, is on the disk. */
-  #saveOneNow(): void {
-    if (this.#snapshot === null && !this.#port.isSavingSnapshot && !this.#begin()) return;
+  /** Blocks until the present snapshot, or a new one, is on the disk. Returns false if none could be begun. */
+  #saveOneNow(): boolean {
+    if (this.#snapshot === null && !this.#port.isSavingSnapshot && !this.#begin()) return false;
     this.#write(NEVER);
     this.#port.saveSnapshotNow();
+    return true;
   }
 
   // when a snapshot is due
@@ -201,31 +213,47 @@ export class Compaction {
     return total + Math.min(this.#store.bytes, largest + total - bytesOf(snapshots));
   }
 
+  /** An upper estimate of the average snapshot. */
+  get #snapshotBytes(): number {
+    return Math.min(this.#store.bytes, bytesOf(this.#port.files)) / SHARDS;
+  }
+
   /** The room that snapshots take before they free any. Nothing can be deleted until every shard has one. */
   get #neededBytes(): number {
-    const { files } = this.#port;
-    const shards = Math.max(1, newestSnapshots(files).filter((number) => number === 0).length);
-    return (Math.min(this.#store.bytes, bytesOf(files)) * shards) / SHARDS;
+    const shardsWithoutSnapshot = newestSnapshots(this.#port.files).filter((number) => number === 0).length;
+    return this.#snapshotBytes * Math.max(1, shardsWithoutSnapshot);
   }
 
-  /** New records are about to take that room. */
+  /** The disk lacks `#neededBytes` plus a margin for new records and for shards above the average. */
   get #lacksRoom(): boolean {
-    return this.#port.freeBytes < this.#neededBytes + Math.max(this.#store.bytes / SHARDS, FREE_BYTES_MIN);
+    return this.#port.freeBytes < this.#neededBytes + Math.max(this.#snapshotBytes, FREE_BYTES_MIN);
   }
 
-  /** The first round of snapshots frees little, but later there would be no room for it. */
+  /** The disk is nearly full, and snapshots would help. */
   get #mustMakeRoom(): boolean {
-    return this.#lacksRoom && (this.#hasWaste || newestSnapshots(this.#port.files).includes(0));
+    if (!this.#lacksRoom) return false;
+    const { files } = this.#port;
+    // the first round of snapshots frees little, but later there would be no room for it
+    if (this.#hasWaste || newestSnapshots(files).includes(0)) return true;
+    // the snapshots of a full history do not grow, so a round of them frees as much as the log files take
+    const logBytes = bytesOf(files.filter(({ kind }) => kind === 'log'));
+    return this.#isHistoryFull && logBytes >= bytesOf(files) * LOGS_SHARE_MIN;
   }
 
-  /** A node whose history outgrows its disk must stop with its reserve, so that it can start with less memory for history. */
+  /**
+   * A history that is still growing would only fill the reserve too. Such a node must stop with its reserve intact, so that it can
+   * start again with less memory for history.
+   */
   #useReserve(): void {
-    if (this.#hasStartedFull && this.#lacksRoom && this.#hasWaste) this.#port.releaseReserve();
+    if (this.#hasStartedFull && this.#lacksRoom && (this.#hasWaste || this.#isHistoryFull)) this.#port.releaseReserve();
   }
 
-  /** Snapshots of all shards would free more than the reserve. */
+  get #isHistoryFull(): boolean {
+    return this.#store.bytes >= this.#store.options.historyBytesPerNode * FULL_HISTORY_SHARE;
+  }
+
   get #hasWaste(): boolean {
-    return this.#store.bytes < bytesOf(this.#port.files) * (1 - RESERVE_SHARE);
+    return this.#store.bytes < bytesOf(this.#port.files) * (1 - WASTE_SHARE);
   }
 
   get #isEarly(): boolean {
@@ -242,7 +270,8 @@ export class Compaction {
   /** Begins with the shard whose snapshot is oldest. Returns false if snapshots would only use up the room that new records need. */
   #begin(): boolean {
     this.#useReserve();
-    if (this.#port.freeBytes < this.#neededBytes) return this.#giveUp();
+    // no pause follows, because the next record may already find room, or a reason to use the reserve
+    if (this.#port.freeBytes < this.#neededBytes) return false;
     const snapshots = newestSnapshots(this.#port.files);
     const shard = snapshots.indexOf(Math.min(...snapshots));
     this.#flushLog();
