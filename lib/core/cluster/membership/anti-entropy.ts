@@ -20,7 +20,7 @@ const SAMPLE_MAX = 200;
 const REPEAT_FACTOR = 5;
 /** This node is far behind if a peer knows more than this many times as many members. */
 const FAR_BEHIND_FACTOR = 1.2;
-/** Comparisons are then this many times as frequent. */
+/** While this node is far behind, comparisons are this many times as frequent. */
 const FAR_BEHIND_SPEEDUP = 6;
 /** A part whose members share this many top bits of their id hash is sent as a list, however many members it has. */
 const LISTED_PART_BITS = 12;
@@ -30,8 +30,6 @@ interface Comparison {
   /** The digests of both views. */
   readonly mine: string;
   readonly theirs: string;
-  /** When the same two views may be compared again. */
-  readonly repeatAt: number;
 }
 
 export interface AntiEntropyPorts {
@@ -44,7 +42,7 @@ export class AntiEntropy {
   readonly #timing: MembershipTiming;
   readonly #view: MembershipView;
   readonly #ports: AntiEntropyPorts;
-  /** The most recent digest of each peer with which a comparison is due, because its view differs. */
+  /** The most recent digest of each peer whose view differs, the latest sender last. Invariant: `dueAt` is finite unless the map is empty. */
   readonly #differingPeers = new Map<NodeId, string>();
   readonly #lastComparisons = new Map<NodeId, Comparison>();
   /** Starts as true, because a new node knows no other member. */
@@ -62,17 +60,13 @@ export class AntiEntropy {
   }
 
   onDigest(from: NodeId, digest: string, now: number): void {
+    if (this.#differingPeers.size > 0) this.#differingPeers.delete(from);
     if (digest === this.#view.digest) {
       this.agreedAt = now;
       this.#isFarBehind = false;
-      if (this.#differingPeers.size > 0) this.#differingPeers.delete(from);
       return;
     }
-    this.#differingPeers.delete(from);
-    const last = this.#lastComparisons.get(from);
-    // Neither view has changed since the last comparison. They can still differ, because one node has declared a member failed
-    // and the other still gives that member time to answer.
-    if (last && now < last.repeatAt && last.theirs === digest && last.mine === this.#view.digest) return;
+    if (this.#wereJustCompared(from, digest, now)) return;
     this.#differingPeers.set(from, digest);
     if (this.dueAt === Number.POSITIVE_INFINITY) this.dueAt = now + this.#randomDelayMs();
   }
@@ -82,6 +76,7 @@ export class AntiEntropy {
     this.#lastComparisons.delete(peer);
   }
 
+  /** Begins one comparison, with the peer whose differing digest arrived last. */
   tick(now: number): void {
     this.dueAt = Number.POSITIVE_INFINITY;
     const mine = this.#view.digest;
@@ -95,20 +90,26 @@ export class AntiEntropy {
     if (this.#differingPeers.size > 0) this.dueAt = now + this.#randomDelayMs();
   }
 
+  /**
+   * Whether neither view has changed since a recent comparison. The views can still differ, because one node has declared a member failed and the other still gives that member time to answer.
+   */
+  #wereJustCompared(peer: NodeId, digest: string, now: number): boolean {
+    const last = this.#lastComparisons.get(peer);
+    if (last?.theirs !== digest || last.mine !== this.#view.digest) return false;
+    return now < last.beganAt + REPEAT_FACTOR * this.#timing.syncDelayMs;
+  }
+
   #compare(peer: NodeId, digest: string, now: number): void {
     if (!this.beginComparison(peer, now)) return;
-    const repeatAt = now + REPEAT_FACTOR * this.#timing.syncDelayMs;
-    this.#lastComparisons.set(peer, { mine: this.#view.digest, theirs: digest, beganAt: now, repeatAt });
+    this.#lastComparisons.set(peer, { mine: this.#view.digest, theirs: digest, beganAt: now });
     this.#differingPeers.delete(peer);
   }
 
   /** Compares views without waiting for gossip to repair the difference, because the nodes already use different slot tables. */
   compareNow(peer: NodeId, digest: string, now: number): void {
-    const mine = this.#view.digest;
-    if (digest === mine) return;
+    if (digest === this.#view.digest || this.#wereJustCompared(peer, digest, now)) return;
     const last = this.#lastComparisons.get(peer);
     if (last && now < last.beganAt + this.#timing.syncDelayMs) return;
-    if (last && now < last.repeatAt && last.theirs === digest && last.mine === mine) return;
     this.#compare(peer, digest, now);
   }
 
@@ -137,11 +138,7 @@ export class AntiEntropy {
    * last record.
    */
   onWant(from: NodeId, ids: readonly NodeId[]): void {
-    const records: MemberRecord[] = [];
-    for (const id of ids) {
-      const record = this.#view.get(id)?.record ?? this.#view.tombstones.get(id)?.record;
-      if (record) records.push(record);
-    }
+    const records = ids.flatMap((id) => this.#view.recordOf(id) ?? []);
     this.#sendRecords(from, records);
   }
 
@@ -151,6 +148,7 @@ export class AntiEntropy {
     return meanMs * (0.5 + this.#ports.random.next());
   }
 
+  /** For each subpart that differs, sends a list of its members if it is small, and otherwise the hashes of its own subparts. */
   #answerParts(from: NodeId, parts: readonly SyncPart[]): void {
     const { hashTree } = this.#view;
     const subparts: SyncPart[] = [];
@@ -180,6 +178,7 @@ export class AntiEntropy {
       this.#ports.send(from, { type: 'sync', count: this.#view.size, parts: subparts, lists });
   }
 
+  /** Sends the records and claims that the peer may lack, and asks for those that this node may lack. */
   #answerLists(from: NodeId, lists: readonly SyncList[]): void {
     const wanted: NodeId[] = [];
     const records: MemberRecord[] = [];
@@ -219,11 +218,7 @@ export class AntiEntropy {
   #sendRecords(to: NodeId, all: readonly MemberRecord[]): void {
     for (let i = 0; i < all.length; i += LIMITS.newsRecordsMax) {
       const records = all.slice(i, i + LIMITS.newsRecordsMax);
-      const claims: Claim[] = [];
-      for (const record of records) {
-        const claim = this.#ports.claimOf(record.id);
-        if (claim) claims.push(claim);
-      }
+      const claims = records.flatMap(({ id }) => this.#ports.claimOf(id) ?? []);
       this.#ports.send(to, { type: 'news', records, claims });
     }
   }

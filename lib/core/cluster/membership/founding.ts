@@ -6,10 +6,10 @@
  * - by more than half of the expected nodes (the seeds, or the members saved before the restart, whichever are more), once
  *   their number has not changed for a moment and another node has the same view. In a partition, two groups can both do
  *   this, because nodes that are not seeds count too;
- * - by two or more nodes, if the others stay away for `MAJORITY_WAIT_MS`;
+ * - by two or more nodes, if the others remain unreachable for `MAJORITY_WAIT_MS`;
  * - by one node, only if it expects no others, or if the operator has set `--bootstrap`.
  *
- * If a partition has led to two clusters, they merge when it heals. Three things hold a node back:
+ * If a partition has led to two clusters, they merge when it heals. A node does not start a cluster in these cases:
  *
  * - Seeds that reject it belong to a running cluster. Unless they are a minority, a second cluster needs `--bootstrap`.
  * - A seed runs a release that cannot work with this one. Two clusters would then share the same clients and never merge.
@@ -45,13 +45,14 @@ export class Founding {
   readonly #bootstrap: boolean;
   /** A group may start a cluster only if its size has not changed for this long, twice the normal time for an answer. */
   readonly #quietMs: number;
+  /** The result of the last dial of each seed. The keys never change. */
   readonly #seeds = new Map<string, SeedState>();
-  /** Includes this node's own URL, if the operator has listed it. */
+  /** The number of seeds, including this node's own URL if the operator has listed it. */
   readonly #seedCount: number;
   /** When this node started, plus the length of all stalls since, because a blocked node cannot meet others. */
   #startedAt = 0;
-  /** When the first other node was met. */
-  #metAt = Number.POSITIVE_INFINITY;
+  /** When the first other node was met; null until then. */
+  #metAt: number | null = null;
   /** The number of live members, including this node, and when it last changed. */
   #size = 1;
   #sizeChangedAt = 0;
@@ -73,7 +74,7 @@ export class Founding {
   /** The event loop was blocked for this long. */
   extendDeadlines(ms: number): void {
     this.#startedAt += ms;
-    this.#metAt += ms;
+    if (this.#metAt !== null) this.#metAt += ms;
     this.#sizeChangedAt += ms;
   }
 
@@ -96,7 +97,7 @@ export class Founding {
     this.#size = size;
     if (this.#countSeeds('incompatible') > 0 || this.#mayBeOutdated) return false;
     if (size === 1) return this.#mayStartAlone(now);
-    this.#metAt = Math.min(this.#metAt, now);
+    this.#metAt ??= now;
     const isViewStable =
       agreedAt !== undefined && agreedAt >= this.#sizeChangedAt && now - this.#sizeChangedAt >= this.#quietMs;
     if (!isViewStable) return false;
@@ -142,7 +143,7 @@ export class Founding {
     return rejecting > 0 && rejecting * 2 >= this.#seedCount;
   }
 
-  /** Whether a member that stayed when this node left is still away. */
+  /** Whether a member that stayed when this node left is still unreachable. */
   get #mayBeOutdated(): boolean {
     if (!this.#saved.hasLeft || this.#bootstrap) return false;
     return this.#expected.some(({ id }) => !this.#parts.view.get(id)?.live);

@@ -7,6 +7,7 @@
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { Claim, MemberRecord, MembershipMessage } from '../../../wire/peer/membership.js';
+import { assert } from '../../runtime/errors.js';
 import type { MembershipTiming } from './options.js';
 
 /** With more than `FEW_ITEMS` in the queue, each is sent in one round fewer; with more than `MANY_ITEMS`, once to one peer. */
@@ -29,14 +30,13 @@ export interface GossipSource {
 export class Gossip {
   readonly #timing: MembershipTiming;
   readonly #source: GossipSource;
-  /** The members whose record or claim is queued, each with the number of rounds it has left. */
+  /** The members whose record or claim is queued, each with the number of rounds it has left, which is at least 1. */
   readonly #records = new Map<NodeId, number>();
   readonly #claims = new Map<NodeId, number>();
   /** For each suspect, when to send the confirmations of the suspicion. */
   readonly #confirmations = new Map<NodeId, number>();
-  /** The earliest time in `#confirmations`; NaN if it must be recomputed after a removal. */
-  #confirmationsDueAt = Number.POSITIVE_INFINITY;
-  #lastFlush = Number.NEGATIVE_INFINITY;
+  #flushedAt = Number.NEGATIVE_INFINITY;
+  /** When to call `flush`. Invariant: it is finite while anything is queued. */
   dueAt = Number.POSITIVE_INFINITY;
 
   constructor(timing: MembershipTiming, source: GossipSource) {
@@ -65,19 +65,18 @@ export class Gossip {
     if (this.#claims.has(id) || this.#confirmations.has(id)) return;
     const due = Math.max(sendAt, now + this.#timing.gossipIntervalMs);
     this.#confirmations.set(id, due);
-    this.#confirmationsDueAt = Math.min(this.#confirmationsDueAt, due);
     this.dueAt = Math.min(this.dueAt, due);
   }
 
   /** The member has refuted the claim. */
   removeClaim(id: NodeId): void {
-    if (this.#claims.size > 0) this.#claims.delete(id);
-    if (this.#confirmations.size > 0 && this.#confirmations.delete(id)) this.#confirmationsDueAt = Number.NaN;
+    this.#claims.delete(id);
+    this.#confirmations.delete(id);
   }
 
   flush(now: number): void {
-    this.#lastFlush = now;
-    if (now >= this.#confirmationsDueAt || Number.isNaN(this.#confirmationsDueAt)) this.#queueConfirmations(now);
+    this.#flushedAt = now;
+    this.#queueConfirmations(now);
     const records = take(this.#records, LIMITS.newsRecordsMax, (id) => this.#source.recordOf(id));
     const claims = take(this.#claims, LIMITS.newsClaimsMax, (id) => this.#source.claimOf(id));
     if (records.length > 0 || claims.length > 0) {
@@ -87,23 +86,21 @@ export class Gossip {
     }
     const left = this.#records.size + this.#claims.size;
     const againMs = left > LIMITS.newsRecordsMax ? FLUSH_INTERVAL_MIN_MS : this.#timing.gossipIntervalMs;
-    this.dueAt = Math.min(left > 0 ? now + againMs : Number.POSITIVE_INFINITY, this.#confirmationsDueAt);
+    this.dueAt = left > 0 ? now + againMs : Number.POSITIVE_INFINITY;
+    for (const due of this.#confirmations.values()) this.dueAt = Math.min(this.dueAt, due);
   }
 
   /** Queues confirmations that were collected for long enough. */
   #queueConfirmations(now: number): void {
-    this.#confirmationsDueAt = Number.POSITIVE_INFINITY;
     for (const [id, due] of this.#confirmations) {
-      if (due > now) this.#confirmationsDueAt = Math.min(this.#confirmationsDueAt, due);
-      else {
-        this.#confirmations.delete(id);
-        if (!this.#claims.has(id)) this.#claims.set(id, this.#source.liveCount() > MANY_MEMBERS ? 1 : 2);
-      }
+      if (due > now) continue;
+      this.#confirmations.delete(id);
+      if (!this.#claims.has(id)) this.#claims.set(id, this.#source.liveCount() > MANY_MEMBERS ? 1 : 2);
     }
   }
 
   /**
-   * The number of rounds for a new item. There is one more when there is little news: without it, one node in 10,000 would miss
+   * The number of rounds for a new item. If there is little news, an item gets one more round. Without that round, one node in 10,000 would miss
    * the suspicion of a single death, and would declare the member failed 1.5 s late.
    */
   #rounds(): number {
@@ -114,11 +111,11 @@ export class Gossip {
 
   #enqueue(queue: Map<NodeId, number>, id: NodeId, now: number): void {
     const rounds = this.#rounds();
-    queue.delete(id);
+    queue.delete(id); // so that the item moves to the back
     queue.set(id, rounds);
     this.dueAt = Math.min(
       this.dueAt,
-      Math.max(now + this.#timing.gossipDelayMs, this.#lastFlush + FLUSH_INTERVAL_MIN_MS),
+      Math.max(now + this.#timing.gossipDelayMs, this.#flushedAt + FLUSH_INTERVAL_MIN_MS),
     );
   }
 }
@@ -130,6 +127,7 @@ function take<T>(queue: Map<NodeId, number>, max: number, content: (id: NodeId) 
   const again: [NodeId, number][] = [];
   for (const [id, rounds] of queue) {
     if (taken.length >= max) break;
+    assert(rounds >= 1, 'queued news has a round left');
     const item = content(id);
     queue.delete(id);
     if (item === undefined) continue;

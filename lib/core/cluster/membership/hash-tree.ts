@@ -2,6 +2,7 @@
  * Groups members into parts by the top bits of their id hash, and keeps the sum of the state hashes in each part. Two
  * nodes compare these sums to find the parts in which their views differ, without visiting all members.
  */
+import { assert } from '../../runtime/errors.js';
 
 /** The members of a leaf, the smallest part whose sum is stored, share this many top bits of their id hash. */
 const LEAF_BITS = 8;
@@ -16,39 +17,33 @@ interface Hashed {
 export class HashTree<Entry extends Hashed> {
   /** The members of each leaf. */
   readonly #members = new Array<Entry[] | undefined>(1 << LEAF_BITS).fill(undefined);
-  /** The sums of the 16 largest parts (4 bits), then of the 256 leaves (8 bits). */
+  /** The sums of the 16 largest parts (4 bits), then of the 256 leaves (8 bits). Invariant: a part's sum is that of its leaves. */
   readonly #sums = new Int32Array(FANOUT + (1 << LEAF_BITS));
-  /** The number of members in each of the 16 largest parts. */
-  readonly #counts = new Uint16Array(FANOUT);
 
   /** Does not change the sums: see `addToSums`. */
   add(entry: Entry): void {
-    const at = entry.idHash >>> (32 - LEAF_BITS);
+    const at = leafOf(entry.idHash);
     const members = this.#members[at];
     if (members) members.push(entry);
     else this.#members[at] = [entry];
-    this.#counts[entry.idHash >>> 28] = (this.#counts[entry.idHash >>> 28] as number) + 1;
   }
 
   delete(entry: Entry): void {
-    const at = entry.idHash >>> (32 - LEAF_BITS);
-    const members = this.#members[at];
-    const index = members?.indexOf(entry) ?? -1;
-    if (!members || index < 0) return;
+    const members = this.#members[leafOf(entry.idHash)] ?? [];
+    const index = members.indexOf(entry);
+    assert(index >= 0, 'each member is in the leaf of its id hash');
     members.splice(index, 1);
-    this.#counts[entry.idHash >>> 28] = (this.#counts[entry.idHash >>> 28] as number) - 1;
   }
 
   /** Adds `change` to the sums of the parts that contain a member with this id hash. */
   addToSums(idHash: number, change: number): void {
-    const leaf = FANOUT + (idHash >>> (32 - LEAF_BITS));
-    this.#sums[idHash >>> 28] = (this.#sums[idHash >>> 28] as number) + change;
-    this.#sums[leaf] = (this.#sums[leaf] as number) + change;
+    this.#sums[largestPartOf(idHash)]! += change;
+    this.#sums[FANOUT + leafOf(idHash)]! += change;
   }
 
   /** Members whose id hash begins with the `bits` top bits of `prefix`, in any order. `bits` is a multiple of 4. */
   membersIn(bits: number, prefix: number): Entry[] {
-    const [from, to] = range(bits, prefix);
+    const [from, to] = leafRange(bits, prefix);
     if (bits === LEAF_BITS) return this.#members[from]?.slice() ?? [];
     const found: Entry[] = [];
     for (let at = from; at < to; at++)
@@ -60,10 +55,9 @@ export class HashTree<Entry extends Hashed> {
   /** The number of members that `membersIn` returns. */
   countIn(bits: number, prefix: number): number {
     if (bits > LEAF_BITS) return this.membersIn(bits, prefix).length;
-    if (bits === LEAF_BITS) return this.#members[prefix >>> (32 - LEAF_BITS)]?.length ?? 0;
-    const [from, to] = bits === 4 ? [prefix >>> 28, (prefix >>> 28) + 1] : [0, FANOUT];
+    const [from, to] = leafRange(bits, prefix);
     let count = 0;
-    for (let at = from; at < to; at++) count += this.#counts[at] as number;
+    for (let at = from; at < to; at++) count += this.#members[at]?.length ?? 0;
     return count;
   }
 
@@ -71,11 +65,12 @@ export class HashTree<Entry extends Hashed> {
   hashesIn(bits: number, prefix: number): number[] {
     const sums = new Array<number>(FANOUT).fill(0);
     if (bits < LEAF_BITS) {
-      const first = bits === 0 ? 0 : FANOUT * (1 + (prefix >>> 28));
+      const first = bits === 0 ? 0 : FANOUT * (1 + largestPartOf(prefix));
       for (let i = 0; i < FANOUT; i++) sums[i] = (this.#sums[first + i] as number) >>> 0;
       return sums;
     }
     for (const { idHash, stateHash } of this.membersIn(bits, prefix)) {
+      // the four bits after the prefix select the smaller part
       const at = (idHash >>> (28 - bits)) & 15;
       sums[at] = ((sums[at] as number) + stateHash) >>> 0;
     }
@@ -83,10 +78,18 @@ export class HashTree<Entry extends Hashed> {
   }
 }
 
+function largestPartOf(hash: number): number {
+  return hash >>> 28;
+}
+
+function leafOf(hash: number): number {
+  return hash >>> (32 - LEAF_BITS);
+}
+
 /** The leaves of a part, or the leaf that contains it. */
-function range(bits: number, prefix: number): readonly [from: number, to: number] {
+function leafRange(bits: number, prefix: number): readonly [from: number, to: number] {
   if (bits === 0) return [0, 1 << LEAF_BITS];
-  if (bits >= LEAF_BITS) return [prefix >>> (32 - LEAF_BITS), (prefix >>> (32 - LEAF_BITS)) + 1];
+  if (bits >= LEAF_BITS) return [leafOf(prefix), leafOf(prefix) + 1];
   const part = prefix >>> (32 - bits);
   return [part << (LEAF_BITS - bits), (part + 1) << (LEAF_BITS - bits)];
 }

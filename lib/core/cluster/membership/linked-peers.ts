@@ -1,8 +1,11 @@
 /** The peers with an open link. Gossip gets them in random order. */
+
 import type { NodeId } from '../../../wire/ids.js';
+import { assert } from '../../runtime/errors.js';
 import { type Random, shuffle } from '../../runtime/random.js';
 
 export class LinkedPeers {
+  /** Invariant: it maps exactly the `#peers`, each to its index there. */
   readonly #index = new Map<NodeId, number>();
   readonly #peers: NodeId[] = [];
   /** Peers that `next` returns before it starts again. */
@@ -25,6 +28,7 @@ export class LinkedPeers {
   delete(peer: NodeId): void {
     const at = this.#index.get(peer);
     if (at === undefined) return;
+    assert(this.#peers[at] === peer, 'a linked peer is at its index');
     const last = this.#peers.pop() as NodeId;
     this.#index.delete(peer);
     if (last === peer) return;

@@ -5,6 +5,7 @@
  */
 export class LocalHealth {
   readonly #max: number;
+  /** Invariant: 0 <= `#score` <= `#max`. */
   #score = 0;
 
   constructor(max: number) {

@@ -38,10 +38,10 @@ export class MemberMemory {
   readonly #self: NodeId;
   readonly #copies: number;
   /**
-   * Members that are draining, or that left while this node was draining. If all nodes stop together, each keeps its own history.
+   * Members that are draining, or that left while this node was draining. They are stored because, if all nodes stop together, none can hand over its history.
    */
   readonly #leaving = new Map<NodeId, MemberRecord>();
-  /** The generations of the members that were leaving when the previous process stopped. */
+  /** The generations of the members that were leaving when this node's previous process stopped. */
   readonly #leftBefore: ReadonlyMap<NodeId, number>;
   /** What was stored last, as text to compare. */
   #stored = '';
@@ -54,7 +54,7 @@ export class MemberMemory {
 
   /**
    * Whether the member was leaving when this node's previous process stopped. Such a member stays in the table for its
-   * history, but is not cut off, so it does not count for `--when-short`.
+   * history, but its absence is not a sign of a partition, so `--when-short` does not count it as missing.
    */
   hasStoppedWithPreviousProcess({ id, record }: Member): boolean {
     return this.#leftBefore.get(id) === record.generation;

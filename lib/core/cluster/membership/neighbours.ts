@@ -4,7 +4,7 @@
  * pairs. The neighbours depend only on which members are live, so a failed one is replaced at once. In a cluster with at most 2K
  * other nodes, a node watches them all, because the rings would link it to most of them anyway.
  */
-import { mix } from './hash.js';
+import { mix32 } from '../../../wire/slot.js';
 import type { MemberEntry, MembershipView } from './view.js';
 
 export class Neighbours {
@@ -12,8 +12,9 @@ export class Neighbours {
   readonly #self: MemberEntry;
   readonly #ringCount: number;
   /** The view's `liveChanges` and `liveGains` at the last check. */
-  #checkedChanges = -1;
-  #checkedGains = -1;
+  #checkedChanges: number | undefined;
+  #checkedGains: number | undefined;
+  /** Invariant: it contains only live members, and not this node, as long as `#checkedChanges` equals the view's count. */
   #watched: MemberEntry[] = [];
 
   constructor(view: MembershipView, self: MemberEntry, ringCount: number) {
@@ -47,12 +48,13 @@ export class Neighbours {
     const chosen = new Set<MemberEntry>();
     for (let ring = 0; ring < this.#ringCount; ring++) {
       const salt = Math.imul(ring + 1, 0x9e3779b9);
-      const ownPlace = mix(this.#self.idHash ^ salt);
+      const ownPlace = mix32(this.#self.idHash ^ salt);
       let next: MemberEntry | undefined;
       let shortest = 0x1_0000_0000;
       for (const entry of others) {
-        const distance = (mix(entry.idHash ^ salt) - ownPlace) >>> 0;
-        if (distance < shortest || (distance === shortest && next && entry.id < next.id)) {
+        const distance = (mix32(entry.idHash ^ salt) - ownPlace) >>> 0;
+        // `others` are in id order, so the lowest id wins a tie
+        if (distance < shortest) {
           shortest = distance;
           next = entry;
         }

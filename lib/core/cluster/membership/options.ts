@@ -119,7 +119,7 @@ export const TIMINGS = {
 } as const satisfies Record<string, MembershipTiming>;
 
 /**
- * For this long after others have answered a node, they cannot declare it failed. The last quarter is a margin for clock drift.
+ * The length of a lease. After peers have answered a node, they do not declare it failed for `suspicionMinMs`. The lease is a quarter shorter, as a margin for clock drift.
  */
 export function leaseMsOf({ suspicionMinMs }: MembershipTiming): number {
   return 0.75 * suspicionMinMs;
@@ -135,6 +135,7 @@ export interface MembershipOptions {
   readonly url: string;
   readonly weight: number;
   readonly zone: string;
+  /** The release of halod that this node runs. */
   readonly version: string;
   /** URLs of nodes to join (reconnector.ts). The node's own URL belongs here only if it may lead to other nodes too. */
   readonly seeds: readonly string[];

@@ -2,8 +2,10 @@
  * This node's own record. Only this class creates and signs it, with a higher incarnation each time that the node
  * changes its state or refutes a claim. A later generation with the same key is another process, which replaces this one.
  */
+
 import type { Generation, NodeId } from '../../../wire/ids.js';
 import type { Claim, MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
+import { assert } from '../../runtime/errors.js';
 import type { Gossip } from './gossip.js';
 import type { MembershipOptions } from './options.js';
 import { compareVersions, signedBytes } from './record.js';
@@ -22,6 +24,7 @@ export interface OwnRecordPorts {
 }
 
 export class OwnRecord {
+  /** Invariant: its record is the last one that this process signed. A record from a peer never replaces it. */
   readonly entry: MemberEntry;
   readonly #options: MembershipOptions;
   readonly #keys: Pick<MembershipPorts, 'sign' | 'verify' | 'nodeIdOf'>;
@@ -41,7 +44,7 @@ export class OwnRecord {
     this.#view = view;
     this.#gossip = gossip;
     this.#ports = ports;
-    view.merge(this.#signed({ state: options.state, incarnation: 0, weight: options.weight }), 0, 'started');
+    view.merge(this.#signed({ state: options.state, incarnation: 0 }), 0, 'started');
     this.entry = view.get(options.id) as MemberEntry;
   }
 
@@ -49,9 +52,11 @@ export class OwnRecord {
     return this.entry.record;
   }
 
+  /** Signs and gossips the next incarnation, even if `change` is empty. */
   update(change: { state?: SignedState }, now: number, because: string): void {
-    const { state, weight, incarnation } = this.record;
-    const record = this.#signed({ state, weight, incarnation: incarnation + 1, ...change });
+    const { state, generation, incarnation } = this.record;
+    assert(generation === this.#options.generation, 'the own record comes from this process');
+    const record = this.#signed({ state, incarnation: incarnation + 1, ...change });
     this.#view.merge(record, now, because);
     this.#gossip.addRecord(record.id, now);
   }
@@ -82,7 +87,7 @@ export class OwnRecord {
   }
 
   /**
-   * A link has opened to another process with the same key. The higher generation stays, and sends its record to the lower one.
+   * A link has opened to another process with the same key. The process with the higher generation keeps running, and sends its record so that the other one stops.
    */
   onDuplicateIdentity(generation: Generation): void {
     const own = this.record;
@@ -101,9 +106,9 @@ export class OwnRecord {
     return isAuthentic;
   }
 
-  #signed(fields: { state: SignedState; incarnation: number; weight: number }): MemberRecord {
-    const { id, key, generation, url, zone, version, cluster } = this.#options;
-    const record = { id, key, generation, url, zone, version, ...fields };
+  #signed(fields: { state: SignedState; incarnation: number }): MemberRecord {
+    const { id, key, generation, url, weight, zone, version, cluster } = this.#options;
+    const record = { id, key, generation, url, weight, zone, version, ...fields };
     return { ...record, signature: this.#keys.sign(signedBytes(cluster, record)) };
   }
 }

@@ -4,12 +4,14 @@
  * node's behalf. A helper that could not reach the target answers with a nack. A helper that does not answer at all suggests that
  * this node has a problem, not the target.
  */
+
 import type { NodeId } from '../../../wire/ids.js';
+import type { MembershipMessage } from '../../../wire/peer/membership.js';
+import { assert } from '../../runtime/errors.js';
 import { type Random, shuffle } from '../../runtime/random.js';
 import type { LocalHealth } from './local-health.js';
 import type { Neighbours } from './neighbours.js';
 import type { MembershipTiming } from './options.js';
-import type { MembershipMessage } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
 
 /** Maximum number of this node's own probes in flight. Above it, members are only probed in their regular turn. */
@@ -21,6 +23,7 @@ const NACK_SHARE = 0.8;
 
 interface Probe {
   readonly target: MemberEntry;
+  /** The target's generation when the probe began. If the target restarts, the probe is discarded. */
   readonly generation: number;
   /** This is the one probe of its interval, not an extra one. */
   readonly isRegular: boolean;
@@ -29,7 +32,7 @@ interface Probe {
   deadline: number;
   /** Empty until helpers are asked. */
   helpers: readonly NodeId[];
-  /** Helpers that have sent a nack. It is a set, because a nack may arrive twice. */
+  /** The nodes that have sent a nack, which may arrive twice. Invariant: all of them are in `helpers`. */
   readonly nacks: Set<NodeId>;
 }
 
@@ -65,12 +68,13 @@ export class Prober {
   readonly #neighbours: Neighbours;
   readonly #health: LocalHealth;
   readonly #ports: ProberPorts;
+  /** Both maps are by the `seq` of the ping that this node sent. No ping is in both, and none goes to this node itself. */
   readonly #probes = new Map<number, Probe>();
   readonly #indirectPings = new Map<number, IndirectPing>();
   #seq = 0;
   /** The members that are still to be probed in the current round. */
   #round: MemberEntry[] = [];
-  #regularProbes = 0;
+  #regularProbeCount = 0;
   /** Members that have failed to answer since any member last answered. */
   readonly #unreached = new Set<MemberEntry>();
   #nextProbeAt = 0;
@@ -108,7 +112,7 @@ export class Prober {
   start(now: number): void {
     this.#nextProbeAt = now + this.#ports.random.next() * this.#timing.probeIntervalMs;
     // A random first value, so that nodes that start together do not all send their random probes at the same moment.
-    this.#regularProbes = this.#ports.random.below(this.#timing.randomProbeEvery);
+    this.#regularProbeCount = this.#ports.random.below(this.#timing.randomProbeEvery);
   }
 
   tick(now: number): void {
@@ -213,6 +217,7 @@ export class Prober {
     now: number,
     { isRegular, askHelpers }: { isRegular: boolean; askHelpers: boolean },
   ): void {
+    assert(target !== this.#self, 'a node never probes itself');
     const seq = this.#nextSeq();
     const factor = this.#health.factor;
     const probe: Probe = {
@@ -268,8 +273,8 @@ export class Prober {
 
   #onTimeout(probe: Probe, now: number): void {
     const silentHelpers = probe.helpers.length - probe.nacks.size;
-    if (probe.helpers.length === 0) this.#health.degrade();
-    else if (silentHelpers > 0) this.#health.degrade(silentHelpers);
+    assert(silentHelpers >= 0, 'only nacks of helpers count');
+    this.#health.degrade(probe.helpers.length === 0 ? 1 : silentHelpers);
     // A nack from a helper shows that this node itself can still send and receive.
     if (probe.nacks.size === 0) this.#unreached.add(probe.target);
     probe.target.missedProbes += 1;
@@ -284,7 +289,7 @@ export class Prober {
 
   #helpersFor(target: MemberEntry): NodeId[] {
     const suitable = this.#neighbours.watched.filter(
-      (e) => e !== target && e !== this.#self && e.live && e.state !== 'suspect',
+      (entry) => entry !== target && entry !== this.#self && entry.live && entry.state !== 'suspect',
     );
     const chosen: NodeId[] = [];
     while (chosen.length < this.#timing.helpers && suitable.length > 0) {
@@ -298,15 +303,14 @@ export class Prober {
 
   /** Goes through all neighbours in rounds, each in a new random order, so that none waits much longer than two rounds. */
   #nextTarget(): MemberEntry | undefined {
-    this.#regularProbes += 1;
-    if (this.#regularProbes % this.#timing.randomProbeEvery === 0) {
+    this.#regularProbeCount += 1;
+    if (this.#regularProbeCount % this.#timing.randomProbeEvery === 0) {
       const entry = this.#view.entries[this.#ports.random.below(this.#view.entries.length)];
       if (entry?.live && entry !== this.#self) return entry;
     }
     // first the rest of the current round, then a new one
     for (let round = 0; round < 2; round++) {
-      for (let next = this.#round.pop(); next; next = this.#round.pop())
-        if (next.live && this.#view.get(next.id) === next) return next;
+      for (let next = this.#round.pop(); next; next = this.#round.pop()) if (next.live) return next;
       this.#round = shuffle(
         this.#neighbours.watched.filter((entry) => entry.live && entry !== this.#self),
         this.#ports.random,

@@ -3,6 +3,7 @@
  * this, so that all nodes forget a member together. A tombstone remains, so that old news does not bring the member back.
  */
 
+import { assert } from '../../runtime/errors.js';
 import type { Gossip } from './gossip.js';
 import type { MembershipTiming } from './options.js';
 import { compareVersions, type RecordVersion } from './record.js';
@@ -21,9 +22,9 @@ export class Reaper {
   readonly #unmet: UnmetMembers;
   dueAt = Number.POSITIVE_INFINITY;
   /** No member can be forgotten before this time, unless a state in the view changes. */
-  #nextExpiryAt = Number.NEGATIVE_INFINITY;
+  #nextExpiryAt = 0;
   /** `stateChanges` of the view at the last check. */
-  #checkedStateChanges = -1;
+  #checkedStateChanges: number | undefined;
 
   constructor(timing: MembershipTiming, view: MembershipView, self: MemberEntry, gossip: Gossip, unmet: UnmetMembers) {
     this.#timing = timing;
@@ -48,13 +49,14 @@ export class Reaper {
     if (now < this.#nextExpiryAt && this.#checkedStateChanges === this.#view.stateChanges) return;
     this.#nextExpiryAt = Number.POSITIVE_INFINITY;
     this.#checkedStateChanges = this.#view.stateChanges;
+    // the number of live members before this node, in id order
     let turn: number | undefined;
     for (const entry of [...this.#view.entries]) {
-      if (entry.state !== 'failed' && entry.state !== 'left') continue;
+      if (entry.live) continue;
       // another node may have invented a member that this node never met
       const isForgottenSoon = entry.state === 'left' || this.#unmet.mayBeInvented(entry);
       const afterMs = isForgottenSoon ? this.#timing.forgetLeftAfterMs : this.#timing.forgetAfterMs;
-      // One check early, so that a rounding error does not delay it.
+      // One interval early, so that a rounding error does not delay the removal.
       this.#nextExpiryAt = Math.min(this.#nextExpiryAt, entry.stateSince + afterMs - CHECK_INTERVAL_MS);
       if (now - entry.stateSince < afterMs || (isCutOff && !isForgottenSoon)) continue;
       turn ??= this.#view.entries.filter((e) => e.live).indexOf(this.#self);
@@ -65,12 +67,11 @@ export class Reaper {
 
   /** Whether to accept another node's claim that the member was forgotten at this version. */
   mayForget(entry: MemberEntry, version: RecordVersion): boolean {
-    if (entry.state !== 'failed' && entry.state !== 'left') return false;
-    if (compareVersions(version, entry.record) < 0) return false;
-    return entry.failed === undefined || entry.state === 'left' || compareVersions(version, entry.failed) >= 0;
+    return !entry.live && compareVersions(version, entry.record) >= 0;
   }
 
   forget(entry: MemberEntry, version: RecordVersion, now: number): void {
+    assert(!entry.live, 'only a member that has failed or left is forgotten');
     this.#view.forget(entry, version, now);
     this.#gossip.addClaim(entry.id, now);
   }

@@ -44,6 +44,7 @@ export class Reconnector {
   readonly #ports: ReconnectorPorts;
   /** The node that last answered at each seed's URL. */
   readonly #seedPeers = new Map<string, NodeId>();
+  /** Invariant: `SEED_RETRY_MIN_MS` <= `#seedRetryMs` <= `SEED_RETRY_MAX_MS`. */
   #seedRetryMs = SEED_RETRY_MIN_MS;
   dueAt = Number.POSITIVE_INFINITY;
 
@@ -66,7 +67,7 @@ export class Reconnector {
   }
 
   start(now: number): void {
-    this.#dialAll();
+    this.#dialSeedsAndFormerMembers();
     this.dueAt = now + SEED_RETRY_MIN_MS * (1 + this.#ports.random.next());
   }
 
@@ -84,7 +85,7 @@ export class Reconnector {
   tick(now: number): void {
     const { random } = this.#ports;
     if (this.#view.liveCount <= 1) {
-      this.#dialAll();
+      this.#dialSeedsAndFormerMembers();
       this.#dialLost(now);
       this.dueAt = now + this.#seedRetryMs * (0.5 + random.next());
       this.#seedRetryMs = Math.min(SEED_RETRY_MAX_MS, this.#seedRetryMs * 2);
@@ -102,7 +103,7 @@ export class Reconnector {
     this.dueAt = now + Math.max(DIAL_INTERVAL_MIN_MS, -Math.log(1 - random.next()) * meanMs);
   }
 
-  #dialAll(): void {
+  #dialSeedsAndFormerMembers(): void {
     for (const url of this.#seeds) this.#ports.dial(url);
     const former = this.#formerMembers.filter(({ url }) => url !== this.#selfUrl && !this.#seeds.includes(url));
     const start = former.length > DIALS_MAX ? this.#ports.random.below(former.length) : 0;
@@ -130,12 +131,13 @@ export class Reconnector {
     return groups;
   }
 
+  /** Dials one random member that has failed or was forgotten. */
   #dialLost(now: number): void {
     const { random } = this.#ports;
     const failed = this.#view.entries.filter((entry) => entry.state === 'failed');
     if (failed.length > 0 && random.below(FORGOTTEN_EVERY) > 0) {
-      const entry = failed[random.below(failed.length)];
-      if (entry) this.#ports.connect(entry.id, entry.record.url);
+      const entry = failed[random.below(failed.length)]!;
+      this.#ports.connect(entry.id, entry.record.url);
       return;
     }
     if (this.#view.tombstones.size === 0) return;

@@ -3,21 +3,23 @@
  * are due are evaluated. All are evaluated if the number of confirmations needed has changed, because their timeouts depend on
  * it. The times are in one array, because scanning it is much cheaper than visiting each suspicion in memory.
  */
+import { assert } from '../../runtime/errors.js';
 import type { Suspicion } from './suspicion.js';
 import type { MemberEntry } from './view.js';
 
 /** The arrays are compacted once more than this many suspicions, and more than half of all, have ended. */
 const COMPACT_AT = 32;
+/** The due time of a suspicion that has ended. */
+const NEVER = Number.POSITIVE_INFINITY;
 
 export class SuspicionDeadlines {
-  /** Three arrays with one item for each suspicion, oldest first. Suspicions that have ended are removed later. */
+  /** Three arrays with one item for each suspicion, oldest first. Invariant: an open suspicion is at its `deadlineIndex` in all three. Those that have ended stay until `#compact`. */
   #entries: MemberEntry[] = [];
   #suspicions: Suspicion[] = [];
-  /** Infinite for a suspicion that has ended. */
   #dueAt: number[] = [];
-  /** Index and time of the suspicion that is due next; -1 if there is none. */
-  #nextIndex = -1;
-  #nextAt = Number.POSITIVE_INFINITY;
+  /** Index and time of the suspicion that is due next. Invariant: while `#isCurrent`, no open suspicion is due before `#nextAt`. */
+  #nextIndex: number | null = null;
+  #nextAt = NEVER;
   /** The number of confirmations for which the times were computed. */
   #confirmationsNeeded = 0;
   /** False if all suspicions must be evaluated at the next check. */
@@ -30,11 +32,12 @@ export class SuspicionDeadlines {
 
   schedule(entry: MemberEntry, suspicion: Suspicion, dueAt: number, confirmationsNeeded: number): void {
     if (suspicion.postponed || confirmationsNeeded !== this.#confirmationsNeeded) this.#isCurrent = false;
-    if (suspicion.deadlineIndex < 0) {
+    if (suspicion.deadlineIndex === null) {
       suspicion.deadlineIndex = this.#dueAt.length;
       this.#entries.push(entry);
       this.#suspicions.push(suspicion);
     }
+    assert(this.#suspicions[suspicion.deadlineIndex] === suspicion, 'an open suspicion is at its deadline index');
     this.#dueAt[suspicion.deadlineIndex] = dueAt;
     this.#updateNext(suspicion.deadlineIndex, dueAt);
   }
@@ -63,22 +66,22 @@ export class SuspicionDeadlines {
     if (mustCheckAll) this.hasPostponed = false;
     this.#isCurrent = true;
     this.#confirmationsNeeded = confirmationsNeeded();
-    this.#nextIndex = -1;
-    this.#nextAt = Number.POSITIVE_INFINITY;
+    this.#nextIndex = null;
+    this.#nextAt = NEVER;
     let ended = 0;
     for (let i = 0; i < this.#dueAt.length; i++) {
       let at = this.#dueAt[i] as number;
-      // before a suspicion becomes the next one that is due, check that it has not ended
-      if (at === Number.POSITIVE_INFINITY) ended += 1;
+      if (at === NEVER) ended += 1;
       else if (mustCheckAll || at <= now || at < this.#nextAt) {
+        // The suspicion is due, or would be the next one that is due, unless it has ended meanwhile.
         const suspicion = this.#suspicions[i] as Suspicion;
         const entry = this.#entries[i] as MemberEntry;
         const hasEnded = entry.suspicion !== suspicion;
-        if (hasEnded) at = Number.POSITIVE_INFINITY;
+        if (hasEnded) at = NEVER;
         else if (mustCheckAll || at <= now) {
           at = check(entry, suspicion);
           if (suspicion.postponed) this.hasPostponed = true;
-          // If this has changed the confirmations needed, newer suspicions are evaluated now, and older ones next time.
+          // A verdict can change the confirmations needed. Then newer suspicions are evaluated now, and older ones next time.
           if (this.#confirmationsNeeded !== confirmationsNeeded()) mustCheckAll = true;
         }
         this.#dueAt[i] = at;
@@ -98,7 +101,7 @@ export class SuspicionDeadlines {
 
   /** Whether the suspicion that was due next has ended, so that another one is due next. */
   get #hasNextEnded(): boolean {
-    return this.#nextIndex >= 0 && this.#entries[this.#nextIndex]?.suspicion !== this.#suspicions[this.#nextIndex];
+    return this.#nextIndex !== null && this.#entries[this.#nextIndex]?.suspicion !== this.#suspicions[this.#nextIndex];
   }
 
   #compact(): void {
@@ -108,11 +111,11 @@ export class SuspicionDeadlines {
     this.#entries = [];
     this.#suspicions = [];
     this.#dueAt = [];
-    this.#nextAt = Number.POSITIVE_INFINITY;
+    this.#nextAt = NEVER;
     for (const [i, suspicion] of suspicions.entries()) {
       const entry = entries[i] as MemberEntry;
       if (entry.suspicion !== suspicion) continue;
-      suspicion.deadlineIndex = -1;
+      suspicion.deadlineIndex = null;
       this.schedule(entry, suspicion, dueAt[i] as number, this.#confirmationsNeeded);
     }
   }

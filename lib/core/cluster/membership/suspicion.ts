@@ -27,9 +27,9 @@ export function suspicionTimeoutMs(confirmed: number, timeout: SuspicionTimeout)
 export class Suspicion {
   /** The suspected version of the member's record. A newer one refutes the suspicion. */
   readonly version: RecordVersion;
-  /** The nodes that suspect the member, earliest first. The array is replaced, never modified, so that claims can share it. */
+  /** Up to `reportersMax` distinct nodes that suspect the member, earliest first. The array is replaced, never modified, so that claims can share it. */
   reporters: readonly NodeId[] = NO_NODES;
-  /** The reporters whose connections to the member were refused. */
+  /** Up to `reportersMax` distinct nodes whose connections to the member were refused. */
   refusedBy: readonly NodeId[] = NO_NODES;
   /** Other nodes have already declared the member failed. */
   failedElsewhere = false;
@@ -47,8 +47,8 @@ export class Suspicion {
   postponed = false;
   /** The member's state after the deadline: `forgotten` if other nodes have already forgotten it. */
   nextState: 'failed' | 'forgotten' = 'failed';
-  /** The index of this suspicion in `SuspicionDeadlines`; -1 if it is not there. */
-  deadlineIndex = -1;
+  /** The index of this suspicion in `SuspicionDeadlines`; null until it is scheduled. */
+  deadlineIndex: number | null = null;
   startedAt: number;
   /** When a claim of another node last added a reporter. */
   reportedAt: number;

@@ -1,11 +1,12 @@
 /**
  * All current suspicions. A suspicion begins with an unanswered probe or with a claim of another node. Its timeout shortens as
- * other nodes confirm it. It ends with a newer record of the member, or when the member is declared failed. Two rules
- * hold: a member gets time to answer, unless its address refuses connections; and a node that may itself be at fault
+ * other nodes confirm it. It ends with a newer record of the member, or with a verdict, which declares the member failed. Two rules apply: a member gets time to answer, unless its address refuses connections; and a node that may itself be at fault
  * waits until others suspect the member too.
  */
+
 import type { NodeId } from '../../../wire/ids.js';
 import type { Claim, MembershipMessage } from '../../../wire/peer/membership.js';
+import { assert } from '../../runtime/errors.js';
 import type { Random } from '../../runtime/random.js';
 import type { Gossip } from './gossip.js';
 import type { LocalHealth } from './local-health.js';
@@ -27,6 +28,8 @@ const CONFIRMERS_WHEN_UNHEALTHY = 2;
 /** If a member refuted suspicions in the last minute, up to this many more probes must fail before it is suspected again. */
 const EXTRA_PROBES_MAX = 5;
 const FLAPPING_WINDOW_MS = 60_000;
+/** A member is declared failed at once if its address refuses connections from this many nodes. */
+const REFUSALS_NEEDED = 2;
 /** Confirmations are collected for this share of `suspicionMinMs` before they are gossiped. */
 const COLLECTED_SHARE = 0.25;
 
@@ -58,6 +61,7 @@ export class Suspicions {
   readonly #reaper: Reaper;
   readonly #ports: SuspicionsPorts;
   dueAt = Number.POSITIVE_INFINITY;
+  /** The suspicions themselves are in the view, at their members' entries. */
   readonly #deadlines = new SuspicionDeadlines();
 
   constructor(timing: MembershipTiming, parts: SuspicionsParts, ports: SuspicionsPorts) {
@@ -92,8 +96,7 @@ export class Suspicions {
       return;
     }
     const current = entry.suspicion;
-    if (current && compareVersions(claim, current.version) < 0) return;
-    const suspicion = current && compareVersions(claim, current.version) === 0 ? current : this.#suspect(entry, now);
+    const suspicion = current ?? this.#suspect(entry, now);
     // A new suspicion, refusal or verdict is passed on at once. Further reporters of a suspicion are first collected.
     let isUrgent = suspicion !== current;
     let hasNewReporters = false;
@@ -103,7 +106,8 @@ export class Suspicions {
         hasNewReporters = true;
         suspicion.reportedAt = now;
       }
-      if (claim.kind === 'refused' && suspicion.addRefusal(reporter)) isUrgent = true;
+      if (claim.kind !== 'refused') continue;
+      if (suspicion.addRefusal(reporter)) isUrgent = true;
     }
     if (claim.kind === 'failed' || claim.kind === 'forgotten') {
       if (!suspicion.failedElsewhere) isUrgent = true;
@@ -163,7 +167,7 @@ export class Suspicions {
 
   /**
    * A member answered, after `unreached` members in a row had not. Suspects whose time is up, but which this node has not yet
-   * declared failed, are probed once more. If it was isolated, all suspects get more time, and the claims are sent again.
+   * declared failed, are probed once more. If this node was isolated, all suspects get more time, and the claims are sent again.
    */
   onContactRestored(unreached: number, now: number): void {
     const wasIsolated = this.#isIsolated(unreached);
@@ -190,15 +194,15 @@ export class Suspicions {
    * The first message on a new link: this node's record and its claim against the peer, if any. If this node knows a later
    * generation of the peer than `generation`, it also sends that record, so that the outdated process notices.
    */
-  greeting(peer: NodeId, generation = Number.POSITIVE_INFINITY): MembershipMessage {
+  greeting(peer: NodeId, generation?: number): MembershipMessage {
     const records = [this.#self.record];
     const known = this.#view.recordOf(peer);
-    if (known && known.generation > generation) records.push(known);
+    if (known && generation !== undefined && known.generation > generation) records.push(known);
     const claim = this.claimOf(peer);
     return { type: 'news', records, claims: claim ? [claim] : [] };
   }
 
-  /** This node's claim about a member, or that of other nodes if they have already declared it failed. */
+  /** The claim to gossip about a member; undefined if it is not suspected, failed or forgotten. It may be another node's verdict. */
   claimOf(id: NodeId): Claim | undefined {
     const entry = this.#view.get(id);
     if (!entry) {
@@ -240,7 +244,7 @@ export class Suspicions {
 
   /** Declares the member failed if its time is up. Returns when to evaluate the suspicion again. */
   #evaluateDue(entry: MemberEntry, suspicion: Suspicion, now: number): number {
-    // a node that has left gets no more gossip, and handing over its history may saturate the link, so a silent peer may be fine
+    // After this node has left, it declares no member failed: it gets no more gossip, and its handover may saturate the links.
     if (this.#self.record.state === 'left') return Number.POSITIVE_INFINITY;
     suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
     if (now >= suspicion.deadline && this.#needsMoreEvidence(suspicion) && now < this.#postponedUntil(suspicion)) {
@@ -261,8 +265,7 @@ export class Suspicions {
   }
 
   /**
-   * Waits until most of the member's neighbours have had time to confirm: one claim with four reporters costs half as
-   * much as four.
+   * Waits until most of the member's neighbours have had time to confirm: one claim with four reporters costs half as much as four separate claims.
    */
   #gossipConfirmations(entry: MemberEntry, suspicion: Suspicion, now: number): void {
     this.#gossip.addConfirmations(entry.id, now, suspicion.startedAt + this.#timing.suspicionMinMs * COLLECTED_SHARE);
@@ -284,7 +287,8 @@ export class Suspicions {
 
   /** Declares the member failed if there is enough evidence. Otherwise updates the deadline, if it may have changed. */
   #evaluate(entry: MemberEntry, suspicion: Suspicion, now: number, hasNewEvidence = true): void {
-    const refusersNeeded = Math.min(2, this.#view.liveCount - 1);
+    assert(entry.suspicion === suspicion, 'only an open suspicion is evaluated');
+    const refusersNeeded = Math.min(REFUSALS_NEEDED, this.#view.liveCount - 1);
     if (suspicion.refusedHere && (suspicion.failedElsewhere || suspicion.refusedBy.length >= refusersNeeded))
       return this.declareFailed(entry, suspicion.version, suspicion.refusedBy[0] as NodeId, now, 'refuses connections');
     if (hasNewEvidence || !this.#deadlines.isCurrent(this.#confirmationsNeeded)) {
@@ -348,15 +352,14 @@ export class Suspicions {
     this.#deadlines.invalidate();
   }
 
-  /** True on the nodes that regularly probe the member, and on about nine random others, in case there are too few of those. */
+  /** True on the nodes that regularly probe the member, and on about 3 × `confirmations` random others, in case too few of the regular probers are left. */
   #shouldProbe(entry: MemberEntry): boolean {
     if (this.#neighbours.watches(entry)) return true;
     return this.#ports.random.next() * this.#view.liveCount < 3 * this.#timing.confirmations;
   }
 
   /**
-   * A member with a bad connection is suspected again and again, and all nodes get each suspicion and its refutation. So a
-   * member that has refuted one lately is probed a few more times first.
+   * A member with a bad connection is suspected again and again, and all nodes get each suspicion and its refutation. So a member that has refuted a suspicion lately is probed a few more times first.
    */
   #extraProbesFor(entry: MemberEntry, now: number): number {
     if (now - entry.refutedAt > FLAPPING_WINDOW_MS) entry.refutations = 0;

@@ -6,8 +6,9 @@
 export class TableSchedule {
   readonly #quietMs: number;
   readonly #maxMs: number;
-  /** Time of the first change since the last rebuild. */
-  #firstAt = Number.POSITIVE_INFINITY;
+  /** Time of the first change since the last rebuild; null if there is none. */
+  #firstAt: number | null = null;
+  /** Invariant: while there are changes, it is at most `#maxMs` after `#firstAt`. */
   dueAt = Number.POSITIVE_INFINITY;
 
   constructor(quietMs: number, maxMs: number) {
@@ -16,19 +17,19 @@ export class TableSchedule {
   }
 
   get hasChanges(): boolean {
-    return this.dueAt !== Number.POSITIVE_INFINITY;
+    return this.#firstAt !== null;
   }
 
   onChange(now: number, atOnce: boolean): void {
-    this.#firstAt = Math.min(this.#firstAt, now);
+    this.#firstAt ??= now;
     const at = atOnce ? now : Math.min(now + this.#quietMs, this.#firstAt + this.#maxMs);
     // a table that is already due is not postponed by another change
-    this.dueAt = this.dueAt <= now ? this.dueAt : at;
+    if (this.dueAt > now) this.dueAt = at;
   }
 
   /** The table is now rebuilt with all changes so far. */
   reset(): void {
-    this.#firstAt = Number.POSITIVE_INFINITY;
+    this.#firstAt = null;
     this.dueAt = Number.POSITIVE_INFINITY;
   }
 }

@@ -1,6 +1,6 @@
 /** The interface between the membership and the rest of the node. */
 import type { NodeId } from '../../../wire/ids.js';
-import type { Claim, MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
+import type { MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
 import type { Random } from '../../runtime/random.js';
 
 /** The member's own state, unless other nodes' claims override it. Members that are `forgotten` are no longer listed. */
@@ -16,14 +16,14 @@ export interface Member {
   readonly met: boolean;
 }
 
-/** Whether other nodes probe the member and send it gossip. */
+/** Whether other nodes probe the member and send it gossip. Suspects are live. */
 export function isLive({ state }: Pick<Member, 'state'>): boolean {
   return state !== 'failed' && state !== 'left' && state !== 'forgotten';
 }
 
 /**
  * Counts each live member as a machine, plus each URL of a failed member that no live member has taken over. Failed
- * members are counted by URL because a node without a stored key leaves one behind with each crash.
+ * members are counted by URL because a node without a stored key restarts with a new id, so each crash adds a failed member.
  */
 export function countMachines(members: readonly Member[]): number {
   const live = members.filter(isLive);
@@ -49,7 +49,7 @@ export interface MembershipPorts {
   dial(url: string): void;
   /** Closes the link to a peer that was declared failed or has restarted. */
   close(peer: NodeId): void;
-  /** Closes the link with a peer that other nodes reach, if it has been silent for a while. Absent if links are short-lived. */
+  /** Closes the link with a peer that other nodes reach, if it has been silent for a while. Optional, because a short-lived link needs no such check. */
   closeIfSilent?(peer: NodeId): void;
   /** Closes the link with a peer that sent a forged record. If this happens repeatedly, the peer is refused for a while. */
   ban(peer: NodeId, why: string): void;
@@ -57,7 +57,7 @@ export interface MembershipPorts {
   verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
   /** The node id that belongs to a public key. */
   nodeIdOf(key: Uint8Array): NodeId;
-  /** Too few peers answer this node, and the others may still be running. */
+  /** Whether this node may be on the small side of a partition: too few peers answer it, and the others may still be running. */
   isCutOff?(now: number): boolean;
   readonly random: Random;
   /** The view changed. Called at most once per input. */
@@ -68,7 +68,7 @@ export interface MembershipPorts {
    * cases, this `Membership` sends nothing from now on.
    */
   onSuperseded(generation: number): void;
-  /** Each change of a member's state, for logs, metrics and checkers. */
+  /** Each change of a member's state, for logs, metrics and the simulator. */
   onTransition?(
     id: NodeId,
     from: MemberState | undefined,
@@ -77,5 +77,3 @@ export interface MembershipPorts {
     because: string,
   ): void;
 }
-
-export type { Claim, MemberRecord, MembershipMessage, SignedState };

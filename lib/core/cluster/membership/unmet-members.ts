@@ -2,9 +2,11 @@
  * Tracks the members that this node only knows from others, and has not met itself. A signed record does not prove that its node
  * exists: one member could invent a hundred others. So this node probes each unmet member at once. The member owns no slots until
  * this node has a link with it, or until two other nodes have reached it on this node's behalf. A joining node connects to all
- * others, so this is rarely needed.
+ * others, so most members are met before any probe.
  */
+
 import type { NodeId } from '../../../wire/ids.js';
+import { assert } from '../../runtime/errors.js';
 import type { MemberEntry, MembershipView } from './view.js';
 
 /** Live members that this node has not met are probed this often. */
@@ -38,6 +40,7 @@ export class UnmetMembers {
   /** If false, all members count as met. */
   readonly #meetsAll: boolean;
   readonly #ports: UnmetMembersPorts;
+  /** Invariant: a member of the view is in this map exactly if its `met` is false. Forgotten members are removed lazily. */
   readonly #unmet = new Map<MemberEntry, Unmet>();
   dueAt = Number.POSITIVE_INFINITY;
 
@@ -69,6 +72,7 @@ export class UnmetMembers {
   /** Other nodes have sent the record of a member that this node did not know and has no link with. */
   onHeardOf(entry: MemberEntry, now: number): void {
     if (!this.#meetsAll) return;
+    assert(entry !== this.#self, 'a node has always met itself');
     this.#view.setMet(entry, false);
     this.#unmet.set(entry, { heardOfAt: now, mayBeInvented: !this.#isJoining, reachedBy: new Set() });
     this.dueAt = Math.min(this.dueAt, now);
@@ -76,7 +80,9 @@ export class UnmetMembers {
 
   /** This node has a link with the member, or enough others have reached it. */
   onMet(entry: MemberEntry): void {
-    if (this.#unmet.delete(entry)) this.#view.setMet(entry, true);
+    const wasUnmet = this.#unmet.delete(entry);
+    assert(wasUnmet !== entry.met, 'exactly the unmet members are tracked');
+    if (wasUnmet) this.#view.setMet(entry, true);
   }
 
   /** The member did not answer this node's own probe, but answered an indirect probe through the node `by`. */

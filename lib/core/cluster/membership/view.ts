@@ -7,6 +7,7 @@
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { MemberRecord } from '../../../wire/peer/membership.js';
+import { assert } from '../../runtime/errors.js';
 import type { TableMember } from '../table/types.js';
 import { combine, hashText, hex32 } from './hash.js';
 import { HashTree } from './hash-tree.js';
@@ -17,14 +18,16 @@ import { isLive, type Member, type MemberState } from './types.js';
 export class MemberEntry implements Member {
   readonly id: NodeId;
   // The fields that every claim needs come first, so that reading them takes few cache lines.
+  /** Invariant: it is only replaced by a newer version. */
   record: MemberRecord;
+  /** Follows from `record`, `failed` and `suspicion` (see `effectiveState`), until the member is forgotten. */
   state: MemberState;
+  /** Invariant: only a live member has one, and it is about the version of `record`. */
   suspicion: Suspicion | undefined = undefined;
-  /** The newest version that was declared failed. */
+  /** The verdict: the newest version that was declared failed. Invariant: it never decreases, and is not newer than `record`. */
   failed: RecordVersion | undefined = undefined;
   failedBy: NodeId | undefined = undefined;
   stateSince: number;
-  /** False while this node knows the member only from others (unmet-members.ts). */
   met = true;
   /**
    * Determines the member's neighbours and its place in the hash tree. Hashes are signed 32-bit numbers, which V8
@@ -87,16 +90,20 @@ export class MembershipView {
   /** In id order, without the members that were added since `entries` was last read. */
   readonly #entries: MemberEntry[] = [];
   #unsorted: MemberEntry[] = [];
+  /** Oldest first. Invariant: an id has an entry or a tombstone, never both. */
   readonly tombstones = new Map<NodeId, Tombstone>();
+  /** Exactly the entries that have a `suspicion`. */
   readonly suspects = new Set<MemberEntry>();
+  /** Invariant: it has the same members as `hashTree`, and as `#entries` and `#unsorted` together. */
   readonly #byId = new Map<NodeId, MemberEntry>();
   /** Finds the members in which two nodes' views differ. */
   readonly hashTree = new HashTree<MemberEntry>();
   readonly #events: ViewEvents;
-  /** The two halves of the digest. */
+  /** The two halves of the digest. Each is a sum of one hash per member, modulo 2^32. */
   #high = 0;
   #low = 0;
   #digest: string | undefined;
+  /** Invariant: `suspects.size` <= `#liveCount` <= `size`. */
   #liveCount = 0;
   /** Counts changes in the set of live members, so that neighbours.ts knows when to choose again. */
   liveChanges = 0;
@@ -126,7 +133,7 @@ export class MembershipView {
   }
 
   get size(): number {
-    return this.#entries.length + this.#unsorted.length;
+    return this.#byId.size;
   }
 
   get liveCount(): number {
@@ -151,7 +158,7 @@ export class MembershipView {
       if (order <= 0) return order === 0 ? 'same' : 'older';
       const { record: previous } = entry;
       entry.record = record;
-      if (entry.suspicion && compareVersions(record, entry.suspicion.version) > 0) {
+      if (entry.suspicion) {
         entry.refutations += 1;
         entry.refutedAt = now;
         this.#endSuspicion(entry);
@@ -175,18 +182,21 @@ export class MembershipView {
   }
 
   suspect(entry: MemberEntry, suspicion: Suspicion, now: number, because: string): void {
+    assert(entry.live && !entry.suspicion, 'only a live member is suspected, and only once at a time');
     entry.suspicion = suspicion;
     this.suspects.add(entry);
     this.#applyChange(entry, entry.record, now, because);
   }
 
   fail(entry: MemberEntry, version: RecordVersion, by: NodeId, now: number, because: string): void {
+    assert(compareVersions(version, entry.record) <= 0, 'a verdict is not newer than the record');
     if (entry.failed === undefined || compareVersions(version, entry.failed) > 0) entry.failed = version;
     entry.failedBy = by;
     this.#endSuspicion(entry);
     this.#applyChange(entry, entry.record, now, because);
   }
 
+  /** Replaces the member's entry by a tombstone. */
   forget(entry: MemberEntry, version: RecordVersion, now: number): void {
     const latest = compareVersions(version, entry.record) > 0 ? version : entry.record;
     const from = entry.state;
@@ -200,7 +210,8 @@ export class MembershipView {
     this.#byId.delete(entry.id);
     this.hashTree.delete(entry);
     if (this.#unsorted.length > 0) this.#insertUnsorted();
-    this.#entries.splice(this.#indexOf(entry.id, this.#entries.length), 1);
+    const [removed] = this.#entries.splice(this.#indexOf(entry.id, this.#entries.length), 1);
+    assert(removed === entry, 'members are in id order');
     this.liveChanges += 1;
     this.stateChanges += 1;
     this.#addTombstone(entry.id, {
@@ -253,6 +264,7 @@ export class MembershipView {
   /** Updates the member's state, the counts and the digest, and notifies listeners. `previous`: the record before the change. */
   #applyChange(entry: MemberEntry, previous: MemberRecord, now: number, because: string): void {
     const from = entry.state;
+    assert(from !== 'forgotten', 'the entry of a forgotten member never changes');
     const wasLive = entry.live;
     const wasProvisioned = isProvisioned(previous);
     this.#updateDigest(entry);
@@ -267,6 +279,7 @@ export class MembershipView {
       this.liveChanges += 1;
       if (entry.live) this.liveGains += 1;
     }
+    assert(this.suspects.size <= this.#liveCount && this.#liveCount <= this.size, 'suspects <= live <= members');
     if (wasProvisioned && entry.provisioned) {
       if (entry.live !== wasLive) this.#events.onTableChange(true);
       else if (entry.record.weight !== previous.weight || entry.record.zone !== previous.zone)
@@ -285,10 +298,7 @@ export class MembershipView {
 
   #addTombstone(id: NodeId, tombstone: Tombstone): void {
     this.tombstones.set(id, tombstone);
-    for (const oldest of this.tombstones.keys()) {
-      if (this.tombstones.size <= LIMITS.tombstonesMax) break;
-      this.tombstones.delete(oldest);
-    }
+    if (this.tombstones.size > LIMITS.tombstonesMax) this.tombstones.delete(this.tombstones.keys().next().value!);
   }
 
   #removeFromDigest(entry: MemberEntry): void {
@@ -314,7 +324,7 @@ export class MembershipView {
     this.#addToDigest(entry, hash);
   }
 
-  /** Merges from the end, so that each existing member moves only once. */
+  /** Merges `#unsorted` into `#entries` from the end, so that each existing member moves only once. */
   #insertUnsorted(): void {
     const all = this.#entries;
     const added = sortById(this.#unsorted);

@@ -195,6 +195,18 @@ test('with ten rings, each of 300 members is probed by at least six others, what
   t.true(Math.min(...watchers.values()) >= 6);
 });
 
+test('a node does not probe or suspect itself if its link with an older process of the same key is quiet or ends', (t) => {
+  const node = new TestMembership();
+  const { id, generation } = node.membership.self;
+  node.membership.onLinkUp(id, generation - 1, 0);
+  node.membership.onLinkQuiet(id, 0);
+  node.advance(10_000);
+  for (const why of ['closed', 'refused'] as const) node.membership.onLinkDown(id, why, node.now);
+  node.advance(10_000);
+  t.false(node.sent.some(({ message }) => message.type === 'ping'));
+  t.is(node.stateOf(node.identity), 'alive');
+});
+
 test('if a member refuses connections, a node waits for a second report, unless all members refuse', (t) => {
   const node = new TestMembership();
   const others = [new TestIdentity(), new TestIdentity(), new TestIdentity()];
