@@ -8,6 +8,7 @@
  * that a double holds exactly, nodes are processed in index order, and no earlier assignment is used, so the result depends
  * only on the input.
  */
+import { assert } from '../../runtime/errors.js';
 import type { Assignment, AssignmentProblem } from './assignment.js';
 import { NodeQueue } from './node-queue.js';
 import { cheapestEntry, tunedPrices } from './prices.js';
@@ -20,7 +21,8 @@ import { ENTRIES_PER_COST, overSlots, type Steps } from './steps.js';
 export function* solveAssignment(input: AssignmentProblem): Steps<Assignment | undefined> {
   const solver = new Solver(input, yield* tunedPrices(input));
   yield* solver.assignCheapest();
-  if (!(yield* solver.pushExcess()) || !solver.provesOptimal()) return undefined;
+  const isBalanced = yield* solver.pushExcess();
+  if (!isBalanced || !solver.provesOptimal()) return undefined;
   return { owners: solver.owners, prices: solver.prices };
 }
 
@@ -32,14 +34,17 @@ const NONE = -1;
  * room. A blank can move from any node to any other through a hub, which is an extra node in the search.
  */
 class Solver {
+  /** Invariant: after each push, every slot is on a candidate with the lowest cost + price. */
   readonly owners: Int16Array;
+  /** Invariant: no price is negative, and prices only rise. */
   readonly prices: Float64Array;
   readonly #input: AssignmentProblem;
   /** The hub's index, which is also the number of nodes. */
   readonly #hub: number;
+  /** By node. Invariant: 0 <= blanks <= blanksMax, which is high − low. */
   readonly #blanks: Int32Array;
   readonly #blanksMax: Int32Array;
-  /** How many more items a node needs; negative if it must push some out. */
+  /** How many more items a node needs; negative if it has too many. Invariant: the sum is 0 once all items are assigned. */
   readonly #room: Int32Array;
   #hubPrice = 0;
   /** The cost of each slot on the node that owns it now. */
@@ -48,12 +53,15 @@ class Solver {
   readonly #first: Int32Array;
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
-  // State of one search. By node: its distance, the slot that would move to it (NONE: a blank), the node before it on the path,
-  // and whether its distance is final. Then the nodes to reset after the search.
+  // The state of one search, by node.
   readonly #distances: Float64Array;
+  /** The slot that would move to the node; NONE for a blank. */
   readonly #via: Int32Array;
+  /** The previous node on the path. */
   readonly #from: Int32Array;
+  /** 1 if the distance is final. */
   readonly #settled: Uint8Array;
+  /** A list of the nodes that the search has reached. */
   readonly #touched: Int32Array;
   #touchedCount = 0;
   readonly #queue = new NodeQueue();
@@ -140,13 +148,15 @@ class Solver {
         const target = this.#search(source);
         if (target === NONE) return false;
         this.#raisePrices(this.#distances[target]!);
-        this.#shift(target, source);
+        this.#moveAlongPath(target, source);
         // the search may have looked at all slots of each node that it reached
         const entries = (this.#touchedCount * slots * depth) / this.#hub;
         this.#resetSearch();
         yield entries / ENTRIES_PER_COST;
       }
     }
+    const isFull = this.#room.every((room) => room === 0);
+    assert(isFull, 'if no node has too many items, none has too few');
     return true;
   }
 
@@ -216,7 +226,7 @@ class Solver {
     return target;
   }
 
-  /** Visits nodes that can take a blank. Those with room come first, because after them most others are too far. */
+  /** Visits nodes that can take a blank. Nodes with room come first, because their distance rules out most others. */
   #searchFromHub(targetBefore: number): number {
     const hub = this.#hub;
     const base = this.#distances[hub]! - this.#hubPrice;
@@ -257,12 +267,13 @@ class Solver {
   }
 
   /** Moves one item along each step of the path that the search found. A blank takes two steps, to the hub and from there. */
-  #shift(target: number, source: number): void {
+  #moveAlongPath(target: number, source: number): void {
     for (let node = target; node !== source; node = this.#from[node]!) {
       const from = this.#from[node]!;
       const slot = this.#via[node]!;
       if (slot !== NONE) this.#move(slot, node);
       else if (node === this.#hub) {
+        assert(this.#blanks[from]! > 0, 'a node only passes on a blank that it has');
         this.#blanks[from]! -= 1;
         this.#room[from]! += 1;
       } else {
@@ -293,7 +304,7 @@ class Solver {
     const end = slot * stride + depth;
     let entry = slot * stride;
     while (entry < end && nodes[entry] !== node) entry++;
-    if (entry === end) throw new Error('slot table: a slot was assigned to a node that is not a candidate');
+    assert(entry < end, 'a slot is only assigned to one of its candidates');
     this.#link(slot, node, costs[entry]!);
   }
 

@@ -1,10 +1,10 @@
 /**
  * The cheapest nodes for each slot, in ascending order of cost (scores.ts). The assignment solver only considers these.
  *
- * Invariant: a list of n entries holds the n cheapest of all current nodes. So it does not depend on the order in which
- * they joined, except for its length. When a node joins, only its own scores are computed. When one leaves, its entries are
+ * Invariant: a list of n entries holds the n cheapest of all current nodes. So only the length of a list depends on the order in which the nodes joined. When a node joins, only its own scores are computed. When one leaves, its entries are
  * removed, and a list is computed again only if it has become too short.
  */
+import { assert } from '../../runtime/errors.js';
 import { type ScoreKeys, Scores, scoreKeys } from './scores.js';
 import { overSlots, type Steps } from './steps.js';
 
@@ -12,6 +12,9 @@ import { overSlots, type Steps } from './steps.js';
 const EXTRA_ENTRIES = 8;
 /** Computing a score takes as long as looking at this many entries. */
 const ENTRIES_PER_SCORE = 4;
+/** Ceilings above and below every cost. */
+const ACCEPTS_ALL = Number.POSITIVE_INFINITY;
+const ACCEPTS_NONE = -1;
 
 export interface WeightedMember {
   readonly id: string;
@@ -28,14 +31,15 @@ export class CandidateLists {
   /** For each node, what its costs are computed from. */
   keys: ScoreKeys[] = [];
   #members: readonly WeightedMember[] = [];
-  #lengths: Uint16Array;
+  /** By slot. Invariant: at most `stride`, and after `update` at least the requested depth, if there are enough members. */
+  readonly #lengths: Uint16Array;
   /** By slot: a node that costs more than this is not added to the list. */
-  #ceilings: Float64Array;
+  readonly #ceilings: Float64Array;
 
   constructor(slots: number) {
     this.scores = new Scores(slots);
     this.#lengths = new Uint16Array(slots);
-    this.#ceilings = new Float64Array(slots).fill(Number.POSITIVE_INFINITY);
+    this.#ceilings = new Float64Array(slots).fill(ACCEPTS_ALL);
   }
 
   /** Updates all lists to hold at least min(depth, members) nodes. `members` are in id order, and indices refer to them. */
@@ -71,7 +75,7 @@ export class CandidateLists {
     this.nodes = new Int16Array(slots * stride);
     this.costs = new Float64Array(slots * stride);
     this.#lengths.fill(0);
-    this.#ceilings.fill(Number.POSITIVE_INFINITY);
+    this.#ceilings.fill(ACCEPTS_ALL);
     this.#members = members;
     this.keys = members.map((member) => scoreKeys(member.id, member.weight));
     for (let index = 0; index < members.length; index++) yield* this.#addNode(index);
@@ -101,12 +105,12 @@ export class CandidateLists {
 
   /**
    * A list that has all nodes and room for more accepts any new node. Other lists only accept a node that comes before
-   * their last entry. A list whose nodes are all gone accepts none (−1), and is rebuilt.
+   * their last entry. A list whose nodes are all gone accepts none, and is rebuilt.
    */
   #setCeiling(slot: number, isComplete: boolean): void {
     const length = this.#lengths[slot]!;
-    if (isComplete && length < this.stride) this.#ceilings[slot] = Number.POSITIVE_INFINITY;
-    else this.#ceilings[slot] = length === 0 ? -1 : this.costs[slot * this.stride + length - 1]!;
+    if (isComplete && length < this.stride) this.#ceilings[slot] = ACCEPTS_ALL;
+    else this.#ceilings[slot] = length === 0 ? ACCEPTS_NONE : this.costs[slot * this.stride + length - 1]!;
   }
 
   #addNode(index: number): Steps<void> {
@@ -120,12 +124,13 @@ export class CandidateLists {
     const { nodes, costs, stride } = this;
     const start = slot * stride;
     const length = this.#lengths[slot]!;
-    const isComplete = this.#ceilings[slot] === Number.POSITIVE_INFINITY;
+    const isComplete = this.#ceilings[slot] === ACCEPTS_ALL;
     let at = start + length;
     while (at > start && (costs[at - 1]! > cost || (costs[at - 1] === cost && nodes[at - 1]! > index))) at--;
     // Never append to an incomplete list, because it may lack a node of the same cost that comes first.
     if (!isComplete && at === start + length) return;
     const last = start + Math.min(length + 1, stride) - 1;
+    assert(at <= last, 'a list of candidates stays within its stride');
     for (let i = last; i > at; i--) {
       nodes[i] = nodes[i - 1]!;
       costs[i] = costs[i - 1]!;

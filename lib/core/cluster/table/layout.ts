@@ -2,6 +2,8 @@
  * The first of the table's two layers: for each slot, a fixed order of all members, live or failed. When a node crashes or
  * comes back, only the second layer, in table.ts, is computed again.
  */
+import { remember } from '../../../base/remember.js';
+import { assert } from '../../runtime/errors.js';
 import type { LoadBounds } from './assignment.js';
 import { solveAssignment } from './assignment-solver.js';
 import { CandidateLists } from './candidates.js';
@@ -12,8 +14,7 @@ import type { TableMember, TableParameters } from './types.js';
 import { ZoneInterleaver } from './zones.js';
 
 /**
- * The solver first gets this many candidates for each slot: the nodes where it costs least, by a hash (scores.ts). If they do not
- * suffice to prove the assignment optimal, it gets twice as many. That is rare unless each node has only a few slots.
+ * The solver first gets this many candidates for each slot: the nodes on which the slot has the lowest cost (scores.ts). If they do not suffice to prove the assignment optimal, the solver gets twice as many. That is rare unless each node has only a few slots.
  */
 const DEPTH_INITIAL = 16;
 /** While nodes join or leave, a node alternates between up to four tables (placement.ts). */
@@ -28,6 +29,7 @@ export interface Layout {
 /** The most recently used layouts, and the candidate lists that make it cheap to compute the next one. */
 export class LayoutCache {
   #candidates: CandidateLists | undefined;
+  /** At most `LAYOUTS_KEPT`, the most recently used last. */
   readonly #layouts = new Map<string, Layout>();
   /** The layout being computed. The candidate lists are shared, so a caller that needs another layout finishes this one first. */
   #computation: Steps<void> | null = null;
@@ -41,7 +43,6 @@ export class LayoutCache {
       else yield step.value;
     }
     const layout = this.#layouts.get(key)!;
-    // Keep the most recently used last, so that the others are deleted first.
     this.#layouts.delete(key);
     this.#layouts.set(key, layout);
     return layout;
@@ -49,8 +50,8 @@ export class LayoutCache {
 
   *#compute(parameters: TableParameters, members: readonly TableMember[], key: string): Steps<void> {
     if (this.#candidates?.scores.slots !== parameters.slots) this.#candidates = new CandidateLists(parameters.slots);
-    this.#layouts.set(key, yield* computeLayout(parameters, members, this.#candidates));
-    if (this.#layouts.size > LAYOUTS_KEPT) this.#layouts.delete(this.#layouts.keys().next().value!);
+    const layout = yield* computeLayout(parameters, members, this.#candidates);
+    remember(this.#layouts, key, layout, LAYOUTS_KEPT);
   }
 }
 
@@ -66,8 +67,8 @@ function* computeLayout(
     const problem = { slots: parameters.slots, stride, depth, nodes, costs, bounds };
     const assignment = yield* solveAssignment(problem);
     if (assignment === undefined) {
-      if (depth < members.length) continue;
-      throw new Error('slot table: no assignment keeps the bounds of the loads');
+      assert(depth < members.length, 'the load bounds can be met if all nodes are candidates');
+      continue;
     }
     const interleaver = new ZoneInterleaver(members.map((member) => member.zone));
     const ranking = new NodeRanking(yield* baseOrders(problem, assignment), assignment.prices, candidates, interleaver);
@@ -91,6 +92,7 @@ function* firstNodesOf(
       let prefix = ranking.candidatePrefix(slot);
       // the prefix is too short if the next zone has no candidate left; then take the first longer prefix that suffices
       if (prefix.length < count) for (prefix of ranking.longerPrefixes(slot)) if (prefix.length >= count) break;
+      assert(prefix.length >= count, 'the whole order of a slot has all nodes');
       for (let i = 0; i < count; i++) firstNodes[slot * copies + i] = prefix[i]!;
     }
   });

@@ -4,6 +4,7 @@ const NONE = -1;
 
 /** A binary heap of (distance, node). Equal distances come out in node order, so that the result is the same on every machine. */
 export class NodeQueue {
+  /** Invariant: both arrays have one item per entry, and no entry comes before its parent, at index (i − 1) >> 1. */
   readonly #nodes: number[] = [];
   readonly #distances: number[] = [];
 

@@ -49,12 +49,11 @@ export class NodeRanking {
   readonly #keys: readonly ScoreKeys[];
   readonly #prices: Float64Array;
   readonly #depth: number;
-  /** slots × depth: the candidates of each slot in base order. */
+  /** The result of `baseOrders`. Invariant: it never changes, nor do `#keys` and `#prices`, because tables share a ranking. */
   readonly #base: Int16Array;
   /** Views of one scratch array, indexed by length, so that `candidatePrefix` allocates nothing. */
   readonly #prefixes: readonly Int16Array[];
 
-  /** `base`: the result of `baseOrders`. */
   constructor(base: Int16Array, prices: Float64Array, { scores, keys }: CandidateLists, interleaver: ZoneInterleaver) {
     this.interleaver = interleaver;
     this.#scores = scores;
@@ -105,7 +104,9 @@ export class NodeRanking {
     for (const node of others) {
       const value = this.#scores.cost(this.#keys[node]!, slot) + this.#prices[node]!;
       if (length === base.length && value >= values[length - 1]!) continue;
-      let at = length === base.length ? length - 1 : length++;
+      // if `base` is full, its last node is dropped
+      if (length < base.length) length++;
+      let at = length - 1;
       // `others` are in ascending order, so at equal cost the lower index comes first.
       for (; at > candidates.length && values[at - 1]! > value; at--) {
         values[at] = values[at - 1]!;

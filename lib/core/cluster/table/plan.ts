@@ -60,11 +60,7 @@ export function diffTables(before: Table, after: Table): TableDiff {
     if (from !== undefined) counts[from]!.ownedBefore++;
     if (to !== undefined) counts[to]!.ownedAfter++;
     if (from !== to) {
-      moved.push({
-        slot,
-        from: from === undefined ? undefined : ids[from]!,
-        to: to === undefined ? undefined : ids[to]!,
-      });
+      moved.push({ slot, from: before.ownerOf(slot), to: after.ownerOf(slot) });
       if (from !== undefined) counts[from]!.ownedLost++;
       if (to !== undefined) counts[to]!.ownedGained++;
     }
@@ -189,9 +185,9 @@ export function balanceOf(table: Table): Balance {
   return {
     liveNodes: nodes.length,
     slotsMin: least(nodes.map((node) => node.slots)),
-    slotsMax: greatest(nodes.map((node) => node.slots)),
+    slotsMax: Math.max(0, ...nodes.map((node) => node.slots)),
     loadMin: least(loads),
-    loadMax: greatest(loads),
+    loadMax: Math.max(0, ...loads),
   };
 }
 
@@ -213,9 +209,5 @@ function sharesOf({ members, parameters }: Table): Map<NodeId, number> {
 }
 
 function least(values: readonly number[]): number {
-  return values.reduce((a, b) => Math.min(a, b), values[0] ?? 0);
-}
-
-function greatest(values: readonly number[]): number {
-  return values.reduce((a, b) => Math.max(a, b), 0);
+  return values.length === 0 ? 0 : Math.min(...values);
 }

@@ -41,7 +41,7 @@ export function scoreKeys(id: string, weight: number): ScoreKeys {
   };
 }
 
-/** The strata for a number of slots, and the costs computed from them. */
+/** The strata (consecutive ranges of scores) for a number of slots, and the costs computed from them. */
 export class Scores {
   readonly slots: number;
   /** The lower end and the width of each stratum. */

@@ -1,5 +1,5 @@
 /**
- * A table takes tens of milliseconds to compute, so this is done in steps, which a running node spreads over time (../slices.ts).
+ * A table takes tens of milliseconds to compute, so this is done in steps, which a running node spreads over time (runtime/slices.ts).
  */
 
 /** Yields the cost of each step, and returns the result. */

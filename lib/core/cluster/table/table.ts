@@ -10,7 +10,9 @@
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { hash32, slotOf } from '../../../wire/slot.js';
+import { InvariantBroken } from '../../runtime/errors.js';
 import { type Layout, LayoutCache } from './layout.js';
+import type { NodeRanking } from './node-ranking.js';
 import { finish, overSlots, type Steps } from './steps.js';
 import type { TableMember, TableParameters } from './types.js';
 
@@ -95,7 +97,7 @@ export class Table {
   readonly iteration: string;
   /** The owner's index in `members`, by slot: the first live node in the slot's order, or -1 if there is none. */
   readonly owners: Int16Array;
-  /** `copies` indices for each slot: the owner, then the nodes with its other copies; -1 if there are too few live nodes. */
+  /** `copies` indices for each slot: the owner, then the nodes with its other copies; -1 if there are too few live nodes. Invariant: a slot's holders are live and distinct. */
   readonly holders: Int16Array;
   readonly #layout: Layout | undefined;
 
@@ -149,7 +151,7 @@ function* fillHolders({ parameters, members, owners, holders }: Table, { ranking
   const liveCount = live.reduce((sum, bit) => sum + bit, 0);
   const holderCount = Math.min(copies, liveCount);
   if (holderCount === 0) return;
-  const choice = new HolderChoice(live, ranking.interleaver.zones, holderCount);
+  const choice = new HolderChoice(live, ranking, holderCount);
   yield* overSlots(slots, copies, (from, to) => {
     for (let slot = from; slot < to; slot++) {
       const start = slot * copies;
@@ -160,10 +162,7 @@ function* fillHolders({ parameters, members, owners, holders }: Table, { ranking
         count++;
       }
       if (count < holderCount) {
-        // a prefix of the order is cheap to compute, and nearly always long enough
-        if (!choice.choose(ranking.candidatePrefix(slot)))
-          for (const prefix of ranking.longerPrefixes(slot)) if (choice.choose(prefix)) break;
-        holders.set(choice.nodes, start);
+        holders.set(choice.holdersOf(slot), start);
       }
       owners[slot] = holders[start]!;
     }
@@ -172,21 +171,32 @@ function* fillHolders({ parameters, members, owners, holders }: Table, { ranking
 
 /** Picks the holders of one slot from its order: the first two live nodes, and further ones from different zones if possible. */
 class HolderChoice {
-  readonly nodes: Int16Array;
+  readonly #nodes: Int16Array;
+  readonly #ranking: NodeRanking;
   readonly #live: Uint8Array;
   readonly #zones: Int32Array;
   readonly #liveZoneCount: number;
 
-  constructor(live: Uint8Array, zones: Int32Array, holderCount: number) {
-    this.nodes = new Int16Array(holderCount);
+  constructor(live: Uint8Array, ranking: NodeRanking, holderCount: number) {
+    const { zones } = ranking.interleaver;
+    this.#ranking = ranking;
+    this.#nodes = new Int16Array(holderCount);
     this.#live = live;
     this.#zones = zones;
     this.#liveZoneCount = new Set(zones.filter((_, node) => live[node] === 1)).size;
   }
 
-  /** Fills `nodes`. Returns false if `order`, a prefix of the slot's order, is too short for that. */
-  choose(order: Int16Array): boolean {
-    const { nodes } = this;
+  /** The next call overwrites the result. */
+  holdersOf(slot: Slot): Int16Array {
+    // a prefix of the order is cheap to compute, and nearly always long enough
+    if (this.#tryToFill(this.#ranking.candidatePrefix(slot))) return this.#nodes;
+    for (const prefix of this.#ranking.longerPrefixes(slot)) if (this.#tryToFill(prefix)) return this.#nodes;
+    throw new InvariantBroken('the whole order of a slot lacks a live node');
+  }
+
+  /** Fills `#nodes`. Returns false if `order`, a prefix of the slot's order, is too short for that. */
+  #tryToFill(order: Int16Array): boolean {
+    const nodes = this.#nodes;
     let zonesUsed = 0;
     for (let chosen = 0; chosen < nodes.length; chosen++) {
       const needsNewZone = chosen >= 2 && zonesUsed < this.#liveZoneCount;
@@ -201,13 +211,13 @@ class HolderChoice {
 
   #fits(node: number, chosen: number, needsNewZone: boolean): boolean {
     if (this.#live[node] === 0) return false;
-    for (let i = 0; i < chosen; i++) if (this.nodes[i] === node) return false;
+    for (let i = 0; i < chosen; i++) if (this.#nodes[i] === node) return false;
     return !needsNewZone || this.#isInNewZone(node, chosen);
   }
 
   /** Whether none of the first `chosen` holders is in the node's zone. */
   #isInNewZone(node: number, chosen: number): boolean {
-    for (let i = 0; i < chosen; i++) if (this.#zones[this.nodes[i]!] === this.#zones[node]) return false;
+    for (let i = 0; i < chosen; i++) if (this.#zones[this.#nodes[i]!] === this.#zones[node]) return false;
     return true;
   }
 }

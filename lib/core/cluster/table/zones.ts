@@ -1,7 +1,7 @@
 /**
  * Interleaves nodes of different zones. Given a slot's nodes, best first (`base`), it takes the first node of each zone, with the
  * zones in the order in which they first appear, then the second node of each, and so on. So the first node stays first, the next
- * one is in another zone if there is one, and each zone appears once before any is repeated.
+ * one is in another zone if there is one, and each zone appears once before any is repeated. For example, a1 a2 b1 a3 c1 b2 becomes a1 b1 c1 a2 b2 a3.
  */
 
 export class ZoneInterleaver {
@@ -24,10 +24,11 @@ export class ZoneInterleaver {
     const nodesByZone: number[][] = [];
     this.zones = new Int32Array(zoneNames.length);
     for (const [node, name] of zoneNames.entries()) {
-      const zone = numbers.get(name) ?? nodesByZone.push([]) - 1;
+      const zone = numbers.get(name) ?? numbers.size;
       numbers.set(name, zone);
       this.zones[node] = zone;
-      nodesByZone[zone]!.push(node);
+      nodesByZone[zone] ??= [];
+      nodesByZone[zone].push(node);
     }
     this.#nodesByZone = nodesByZone;
     this.#appeared = new Int32Array(nodesByZone.length);
@@ -43,7 +44,7 @@ export class ZoneInterleaver {
    * its nodes, only the first ones, or none.
    */
   interleave(base: ArrayLike<number>, start: number, length: number, out: Int16Array): number {
-    const appeared = this.#arrange(base, start, length);
+    const appeared = this.#linkByZone(base, start, length);
     let count = 0;
     for (let rank = 0; count < out.length && count < length; rank++) {
       for (let i = 0; i < appeared; i++) {
@@ -64,13 +65,14 @@ export class ZoneInterleaver {
 
   /** All nodes of the zones that contain none of `nodes`, in ascending order. */
   nodesOfOtherZones(nodes: ArrayLike<number>): number[] {
-    if (this.#arrange(nodes, 0, nodes.length) === this.#nodesByZone.length) return [];
+    const appeared = this.#linkByZone(nodes, 0, nodes.length);
+    if (appeared === this.#nodesByZone.length) return [];
     const absent = this.#nodesByZone.filter((_, zone) => this.#seenIn[zone] !== this.#pass);
     return absent.flat().sort((a, b) => a - b);
   }
 
   /** Links the nodes of each zone, and returns how many zones there are in `base`. */
-  #arrange(base: ArrayLike<number>, start: number, length: number): number {
+  #linkByZone(base: ArrayLike<number>, start: number, length: number): number {
     this.#pass++;
     let appeared = 0;
     for (let index = 0; index < length; index++) {
