@@ -20,17 +20,17 @@ const connectMany = (cluster: TestCluster, node: TestNode, count: number) =>
   Array.from({ length: count }, (_, i) => cluster.connect(node, `u${i}`, { relay: true }));
 
 test('the resource with the highest use decides how many nodes are needed', (t) => {
-  t.deepEqual(needed([IDLE, IDLE]), { nodes: 1, resource: 'clients' });
+  t.is(needed([IDLE, IDLE]), 1);
   const busy = { ...IDLE, clients: 0.9, cpu: 1.3 };
-  t.deepEqual(needed([busy, busy]), { nodes: 3, resource: 'cpu' });
+  t.is(needed([busy, busy]), 3);
 });
 
 test('history that does not fit on one node needs more nodes than there are copies; if it fits, one is enough', (t) => {
   const full = { ...IDLE, history: 1.1 };
-  t.is(needed([full]).nodes, 4);
-  t.is(needed([full, full, full]).nodes, 4, 'each of the three holds everything');
+  t.is(needed([full]), 4);
+  t.is(needed([full, full, full]), 4, 'each of the three holds everything');
   const fits = { ...IDLE, history: 0.9 };
-  t.is(needed([fits, fits, fits]).nodes, 1);
+  t.is(needed([fits, fits, fits]), 1);
 });
 
 test('all nodes agree on the number of wanted nodes, which follows the number of clients', (t) => {

@@ -15,7 +15,7 @@ export interface WantedNodes {
   /** Never less than the option `copies`. */
   readonly nodes: number;
   readonly why: string;
-  /** The same for the load alone, which may be less than `copies`. */
+  /** The nodes that the load alone needs, which may be fewer than `copies`. */
   readonly load: { readonly nodes: number; readonly why: string };
   /** Estimated share of all slots and clients that move if the cluster changes to this number of nodes. */
   readonly moves: number;
@@ -25,6 +25,7 @@ export class ClusterLoad {
   readonly #self: NodeId;
   readonly #options: ScalingOptions;
   readonly #copies: number;
+  /** The latest report of each node, including this one. */
   readonly #reports = new Map<NodeId, LoadReport>();
   /** A sliding minimum of the nodes needed in the last `riseMs`, kept as the maximum of the negated numbers. */
   readonly #needed: SlidingMax;
@@ -32,8 +33,9 @@ export class ClusterLoad {
   readonly #lasting: SlidingMax;
   /** The number of nodes that would have been enough, with some headroom, throughout the last `fallMs`. */
   readonly #enough: SlidingMax;
+  /** 0 means unknown, as on the wire: the load has not been recorded for `riseMs`, or for `fallMs`, respectively. */
   #ownCounts = { nodesNeeded: 0, nodesEnough: 0 };
-  #recordedSince = Number.POSITIVE_INFINITY;
+  #recordedSince: number | null = null;
 
   constructor(self: NodeId, options: ScalingOptions, copies: number) {
     this.#self = self;
@@ -55,7 +57,7 @@ export class ClusterLoad {
   }
 
   /**
-   * This node's report for the others. `used` is in absolute numbers. `loadedNodes`: the nodes that share the load,
+   * This node's report for the others. `used` is in the units of `targets`, not a fraction of them. `loadedNodes`: the nodes that share the load,
    * including this one.
    */
   report(used: NodeUse, loadedNodes: readonly NodeId[], now: number): LoadReport {
@@ -107,11 +109,12 @@ export class ClusterLoad {
 
   #record(uses: readonly NodeUse[], now: number): void {
     const { riseMs, fallMs } = this.#options;
-    this.#recordedSince = Math.min(this.#recordedSince, now);
+    this.#recordedSince ??= now;
     const recordedMs = now - this.#recordedSince;
-    const lasting = -this.#needed.add(-neededNodes(uses, this.#copies).nodes, now);
+    const neededNow = neededNodes(uses, this.#copies);
+    const lasting = -this.#needed.add(-neededNow, now);
     const atLeast = this.#lasting.add(recordedMs < riseMs ? 0 : lasting, now);
-    const enough = this.#enough.add(neededNodes(uses, this.#copies, FILL_AFTER_SHRINKING).nodes, now);
+    const enough = this.#enough.add(neededNodes(uses, this.#copies, FILL_AFTER_SHRINKING), now);
     this.#ownCounts = { nodesNeeded: atLeast, nodesEnough: recordedMs < fallMs ? 0 : enough };
   }
 }

@@ -7,26 +7,20 @@ import type { NodeUse } from '../../../wire/peer/load-report.js';
 
 export type Resource = keyof NodeUse;
 
-export interface Need {
-  readonly nodes: number;
-  /** The resource that needs the most nodes. */
-  readonly resource: Resource;
-}
-
 /** Fewer nodes are enough only if they use at most this share of their targets. Otherwise the cluster would soon grow again. */
 export const FILL_AFTER_SHRINKING = 0.8;
 
 export const RESOURCES: readonly Resource[] = ['clients', 'cpu', 'traffic', 'history'];
 
 /** The fewest nodes that would use at most `fill` of their targets. `uses` has one entry for each live node. */
-export function neededNodes(uses: readonly NodeUse[], copies: number, fill = 1): Need {
-  let need: Need = { nodes: 1, resource: 'clients' };
+export function neededNodes(uses: readonly NodeUse[], copies: number, fill = 1): number {
+  let needed = 1;
   for (const resource of RESOURCES) {
     const sum = uses.reduce((total, use) => total + use[resource], 0) / fill;
     const nodes = Math.ceil(resource === 'history' ? nodesForHistory(sum, uses.length, copies) : sum);
-    if (nodes > need.nodes) need = { nodes: Math.min(nodes, LIMITS.membersMax), resource };
+    if (nodes > needed) needed = nodes;
   }
-  return need;
+  return Math.min(needed, LIMITS.membersMax);
 }
 
 /** Each message is on `copies` nodes, or on all `liveNodes` if these are fewer, and `sum` counts every copy. */

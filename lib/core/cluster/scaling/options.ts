@@ -20,5 +20,5 @@ export const SCALING_TIMES = {
   wan: { riseMs: 40_000, fallMs: 300_000 },
 } as const;
 
-/** The target for history, as a share of `--history-memory`. Once all of it is full, nodes remove messages early. */
+/** The target for history, as a share of `--history-memory`. Once that memory is full, nodes remove messages early. */
 export const HISTORY_SHARE = 0.8;

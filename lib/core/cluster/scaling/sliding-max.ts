@@ -1,6 +1,7 @@
 /** The highest of the values added in the last `windowMs`. Keeps only values that can still become the highest. */
 export class SlidingMax {
   readonly #windowMs: number;
+  /** Oldest first. Invariant: the values strictly decrease, so the first is the highest. */
   readonly #values: { readonly at: number; readonly value: number }[] = [];
 
   constructor(windowMs: number) {
