@@ -1,4 +1,4 @@
-/** Every fixed limit of halod. Limits that users can set are options (config/options.ts). */
+/** The fixed limits of halod, except those that are private to one file. Limits that users can set are options (config/options.ts). */
 
 import { PUBLIC_LIMITS } from './public-limits.js';
 
@@ -19,7 +19,7 @@ export const LIMITS = {
   /** One frame before the client has sent its token, when it only needs to send `connect`. */
   unauthenticatedFrameBytesMax: 8 * KiB,
   batchMessagesMax: 1_000,
-  /** The data of an entry between nodes and on disk. Checkpoints of sources use it all. */
+  /** The data of an entry between nodes and on disk. It exceeds `dataBytesMax` for the checkpoints of sources. */
   entryDataBytesMax: 128 * KiB,
   tokenBytesMax: 4 * KiB,
   /** The query of a URL. */
@@ -60,8 +60,7 @@ export const LIMITS = {
 
   // revocations
   /**
-   * Revocations in the whole cluster. A disconnect or refresh of a user counts for five minutes, and a kick or a
-   * revoked token until older tokens have expired.
+   * Revocations in the whole cluster. A disconnect or refresh of a user is kept for five minutes. A kick or a revoked token is kept until older tokens have expired.
    */
   revocationsMax: 10_000,
   /** The user, or the id of the token, in a revocation. */
@@ -79,15 +78,15 @@ export const LIMITS = {
 
   /** Events in one request to `--events-url`. */
   webhookEventsPerRequestMax: 100,
-  /** Events that the app has refused, and that wait to be offered again. */
+  /** Events that the app has refused, and that wait for a retry. */
   webhookRefusedMax: 10_000,
-  /** Slots, users and channels in the snapshots of one request, unless a single slot has more. Express takes 100 kB by default. */
+  /** Slots, users and channels in the snapshots of one request, unless a single slot has more. Express accepts bodies of up to 100 kB by default. */
   snapshotEntriesPerRequest: 500,
 
   // positions
-  /** Each new owner of a slot begins a new log. If a slot has more logs than this, empty ones are forgotten early. */
+  /** Each new owner of a slot begins a new log. If a slot has more logs than this, empty ones are deleted early. */
   slotLogsMax: 1_024,
-  /** Forgotten logs of a slot that a node still knows by name, so that their removed entries do not come back. */
+  /** Deleted logs of a slot whose names a node keeps, so that their removed entries do not come back. */
   forgottenLogsMax: 16,
   /** A slot with more channels and keys than this gets no slot summary, because that would not fit into a frame. */
   summaryNamesMax: 800_000,
@@ -139,7 +138,7 @@ export const LIMITS = {
   syncPartsMax: 32,
   syncListsMax: 512,
   syncEntriesMax: 512,
-  /** Ids of forgotten members kept so that an old rumour does not bring them back. */
+  /** Ids of forgotten members kept so that old gossip does not bring them back. */
   tombstonesMax: 1_024,
 
   // delivery
@@ -168,7 +167,7 @@ export const LIMITS = {
   extraCopiesMax: 8,
   /** Bytes of entries sent to one peer for its copies, and not confirmed yet. */
   pushWindowBytes: 8 * MiB,
-  /** Bytes of one message with such entries. A longer one would block the event loop for too long. */
+  /** Bytes of entries in one replication message. A longer one would block the event loop for too long. */
   pushBytes: 256 * KiB,
   /** How long a confirmation that nothing depends on may wait to share a frame with other replication messages. */
   confirmSlackMs: 100,
@@ -176,9 +175,9 @@ export const LIMITS = {
   removedIdsMax: 1_000_000,
   /** A copy that has missed removed messages gets this many of their ids, for each slot. */
   removedIdsCopiedMax: 4_096,
-  /** Messages from other nodes that a node recognises if another owner sends them again. It may keep up to twice as many. */
+  /** Ids of delivered messages that a node keeps, to detect duplicates from a new owner. It may keep up to twice as many. */
   deliveredIdsMax: 200_000,
-  /** Logs that readers' positions name, but this node lacks, so that it searches for them on other nodes. */
+  /** Concurrent searches on other nodes for logs that a reader's position names, but that this node lacks. */
   logSearchesMax: 10_000,
   /** Requests of new owners for a slot's entries that wait because this node still serves the slot. Further ones are answered immediately. */
   slotQuestionsMax: 64,
@@ -198,17 +197,17 @@ export const LIMITS = {
   patternPageMax: 1_000,
   /** Notes about late entries that a node keeps (core/features/patterns/notes.ts). */
   notesMax: 2_000,
-  /** Patterns that are read at once. One that is read on several nodes, or from positions far apart, counts several times. */
+  /** Patterns that are read concurrently. A pattern that is read on several nodes, or from positions far apart, counts several times. */
   patternStreamsMax: 50_000,
   groupsMax: 1_000,
   groupNameBytesMax: 100,
   /** Channels that a group may name instead of a pattern. */
   groupChannelsMax: 100,
-  /** Workers of a group that have messages at once. */
+  /** Batches of a group that are leased to workers at the same time. */
   groupLeasesMax: 500,
-  /** A message is set aside after it has been handed out this often without being acknowledged. */
+  /** A message becomes a dead letter after it has been delivered this often without being acknowledged. */
   groupTriesMax: 5,
-  /** Slots and logs in one `offer`, `ask` or `inventory` (replication.ts). */
+  /** Slots and logs in one `offer`, `ask` or `inventory` (wire/peer/replication.ts). */
   digestItemsMax: 65_536,
 
   // what a node keeps on disk

@@ -1,4 +1,4 @@
-/** The limits that clients check as well. They are in a separate file so that pages need not load the others. */
+/** The limits that clients check as well. They are in a separate file so that the browser bundle need not contain the other limits. */
 
 const KiB = 1024;
 

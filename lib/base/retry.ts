@@ -2,6 +2,6 @@
 
 /** The backoff after `tries` earlier attempts: it doubles up to `capMs`. Callers that may fail together add jitter. */
 export function ceilingMs(baseMs: number, capMs: number, tries: number): number {
-  // 16 only keeps the power finite, because the cap applies long before
+  // the limit on the exponent only keeps the power finite: `capMs` applies long before
   return Math.min(capMs, baseMs * 2 ** Math.min(tries, 16));
 }

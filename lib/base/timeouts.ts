@@ -7,10 +7,10 @@ export const TIMEOUTS = {
   /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
   appAnswerMs: 10_000,
   /**
-   * A numbered message that has waited this long for the app to be asked about it is answered with `too-many`, and sent again.
+   * How long a message with a `seq` may be queued for the app's check. Then it is refused with `too-many`, and the client retries.
    */
   appTurnMs: 2_000,
-  /** A message to a user's own channel is `unreached` if no connection of the user has taken it within this time. */
+  /** A message to a user's own channel is `unreached` if no connection of the user has received it within this time. */
   unreachedAfterMs: 5_000,
 
   // a publish
@@ -20,7 +20,7 @@ export const TIMEOUTS = {
   routeMs: 10_000,
   /** A client sends a publish again if it has no answer after this time. */
   answerMs: 13_000,
-  /** A client or an app tries a publish for this long. */
+  /** A client or an app retries a publish for this long. */
   publishDeadlineMs: 30_000,
   /** After a longer stall a node closes all connections, because a publish that is buffered in one may be past its deadline. */
   stallMaxMs: 30_000,
@@ -34,7 +34,7 @@ export const TIMEOUTS = {
   // a query
   /** A node answers a request for history or presence within this time. */
   readMs: 5_000,
-  /** A client tries such a request for this long. */
+  /** A client retries such a request for this long. */
   queryMs: 10_000,
   /**
    * The client waits this much longer if the node that has the request is still connected, because the answer may be
@@ -63,11 +63,11 @@ export const TIMEOUTS = {
   suspectMs: 2_000,
   /** If nothing arrives within this time after that ping, the connection counts as lost. */
   suspectGraceMs: 3_000,
-  /** After such a loss the client tolerates longer silences, until there has been none for this long. */
+  /** After such a loss the client tolerates longer silences, until the connection has not been slow for this long. */
   slowLinkMs: 30_000,
 
   // streams and long-polls
-  /** How long a node holds a poll while there are no messages, by default and at most. */
+  /** How long a node keeps a poll open while there are no messages, by default and at most. */
   pollWaitMs: 25_000,
   pollWaitMaxMs: 60_000,
   /** If reading a poll's missed messages takes longer than this, its user is already marked as present during the read. */
@@ -84,11 +84,11 @@ export const TIMEOUTS = {
   // moves and drains
   /** A client that has not moved within this time stays, and is asked again. */
   moveMs: 10_000,
-  /** A leaving node waits this long after it has last asked a client to move, or has seen one do so or try. */
+  /** A leaving node waits this long after it has last asked a client to move, or a client has last moved or tried to. */
   leavingMoveMs: 2_000,
   /** A node that has left still answers other nodes for this long, because some do not know yet that it left. */
   lingerMs: 700,
-  /** Such a node lingers up to this much longer if other nodes have not confirmed its entries yet. */
+  /** A node that has left lingers up to this much longer if other nodes have not confirmed its entries yet. */
   extraLingerMs: 4_000,
   /** A stopping node waits this long until the requests that it has accepted are answered. */
   lastAnswersMs: 5_000,

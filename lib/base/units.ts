@@ -1,4 +1,4 @@
-/** Rounded sizes and ages for people, the same in the sentences of a node, in commands and in the console. */
+/** Rounded sizes and ages for display. Nodes, commands and the console all use these formats. */
 
 export function formatSize(bytes: number): string {
   const power = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10));

@@ -53,6 +53,7 @@ export class ByteWriter {
     buffer[this.at++] = rest;
   }
 
+  /** A signed number, as in Protocol Buffers: 0, −1, 1, −2 … are written as 0, 1, 2, 3 … */
   protected zigzag(value: number): void {
     this.uint(value < 0 ? -2 * value - 1 : 2 * value);
   }
@@ -148,7 +149,8 @@ export class ByteReader {
 
   /** A view of the next bytes. */
   protected take(length: number): Buffer {
-    return this.buffer.subarray(this.skip(length), this.#at);
+    const from = this.skip(length);
+    return this.buffer.subarray(from, this.#at);
   }
 
   /** Returns where the skipped bytes start. */

@@ -19,13 +19,12 @@ export function tooDeep(): HalodError {
 }
 
 /**
- * Like JSON.parse for a message or a list of them, except that `data` is JSON text on one line, in a message and in its
- * `messages`. These lists end after one element more than `batchMessagesMax`.
+ * Like JSON.parse for a message or a list of them, except that `data` stays JSON text, on one line. The same applies to the items in a field `messages`. Lists of messages are cut after `batchMessagesMax` + 1 elements, so that the caller still sees that there are too many.
  * @throws HalodError `bad-json`, `too-large`
  */
 export function parseMessages(json: Buffer | string): unknown {
-  const scanner = new Scanner(json, 0);
-  const value = scanner.messages(2);
+  const scanner = new Scanner(json);
+  const value = scanner.messages('frame');
   scanner.end();
   return value;
 }
@@ -36,7 +35,7 @@ export function parseMessages(json: Buffer | string): unknown {
  * @throws HalodError `bad-json`, `too-large`
  */
 export function parseCommands(json: Buffer | string, levels = 4): unknown[] {
-  const scanner = new Scanner(json, 0);
+  const scanner = new Scanner(json);
   const values: unknown[] = [];
   while (values.length < LIMITS.jsonValuesMax && scanner.hasMore()) values.push(scanner.withData(levels));
   scanner.end();
@@ -45,7 +44,7 @@ export function parseCommands(json: Buffer | string, levels = 4): unknown[] {
 
 /** JSON.parse for a text from outside, whose values are counted first. @throws HalodError `bad-json`, `too-large` */
 export function parseJson(text: string): unknown {
-  const scanner = new Scanner(text, 0);
+  const scanner = new Scanner(text);
   scanner.skipValue();
   scanner.end();
   return JSON.parse(text);
@@ -53,14 +52,14 @@ export function parseJson(text: string): unknown {
 
 /** Returns the text on one line, as the data of a message. @throws HalodError `bad-json`, `bad-request`, `too-large` */
 export function parseData(json: string): string {
-  const scanner = new Scanner(json, 0);
+  const scanner = new Scanner(json);
   const data = scanner.data();
   scanner.end();
   if (data === TOO_DEEP) throw tooDeep();
   return data;
 }
 
-/** Whether all from `start` to `end` is one JSON value on one line, as SSE needs it, and not nested deeper than clients may nest it. */
+/** Whether the bytes from `start` to `end` are one JSON value on one line, as SSE requires, and at most `jsonDepthMax` levels deep. */
 export function isData(json: Buffer | string, start = 0, end?: number): boolean {
   const scanner = new Scanner(json, start, end);
   try {
@@ -72,7 +71,7 @@ export function isData(json: Buffer | string, start = 0, end?: number): boolean 
   }
 }
 
-/** Replaces each string and each number in valid JSON, as it is written there. */
+/** Replaces each string and each number in valid JSON. `replace` gets the source text, with quotes and escapes. */
 export function replaceTokens(text: string, replace: (token: string) => string): string {
   return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, replace);
 }
@@ -111,19 +110,22 @@ for (const name of ['channel', 'data', 'id', 'messages', 'publisher', 'ref', 'se
 /** For `skipValue`: the closing brackets of the open lists and objects. */
 const closings = new Uint8Array(LIMITS.jsonValuesMax);
 
+/** `frame`: the whole frame or body. `item`: inside its field `messages`. */
+type MessageLevel = 'frame' | 'item';
+
 /** Every method throws a HalodError at the first byte that is not JSON, or after too many values. */
 class Scanner {
   readonly #bytes: BufferWithSlices;
   #at: number;
   readonly #end: number;
-  #values = 0;
+  #valueCount = 0;
   #hasLineBreaks = false;
   /** The bytes of strings, combined with OR: at least 0x80 if there was a character beyond ASCII. */
-  #bits = 0;
+  #stringBits = 0;
   #hasEscapes = false;
   #lastPublisher = '';
 
-  constructor(json: Buffer | string, start: number, end?: number) {
+  constructor(json: Buffer | string, start = 0, end?: number) {
     this.#bytes = (typeof json === 'string' ? Buffer.from(json) : json) as BufferWithSlices;
     this.#at = start;
     this.#end = end ?? this.#bytes.length;
@@ -150,12 +152,12 @@ class Scanner {
     if (levels === 0 || (first !== OPEN_MAP && first !== OPEN_LIST)) return this.#value();
     if (first === OPEN_LIST) {
       const list: unknown[] = [];
-      for (let hasMore = this.#open(CLOSE_LIST); hasMore; hasMore = this.#continues(CLOSE_LIST))
+      for (let hasMore = this.#open(CLOSE_LIST); hasMore; hasMore = this.#skipCommaOr(CLOSE_LIST))
         list.push(this.withData(levels - 1));
       return list;
     }
     const fields: Record<string, unknown> = {};
-    for (let hasMore = this.#open(CLOSE_MAP); hasMore; hasMore = this.#continues(CLOSE_MAP)) {
+    for (let hasMore = this.#open(CLOSE_MAP); hasMore; hasMore = this.#skipCommaOr(CLOSE_MAP)) {
       const key = this.#key();
       this.#skipColon();
       if (key === '__proto__') this.skipValue();
@@ -164,25 +166,25 @@ class Scanner {
     return fields;
   }
 
-  /** A message, or a list of them. `levels` is 2 for a whole frame, and 1 for the field `messages` in it. */
-  messages(levels: number): unknown {
-    if (this.#peek() !== OPEN_LIST) return this.#message(levels);
+  /** A message, or a list of them. */
+  messages(level: MessageLevel): unknown {
+    if (this.#peek() !== OPEN_LIST) return this.#message(level);
     const list: unknown[] = [];
-    for (let hasMore = this.#open(CLOSE_LIST); hasMore; hasMore = this.#continues(CLOSE_LIST)) {
+    for (let hasMore = this.#open(CLOSE_LIST); hasMore; hasMore = this.#skipCommaOr(CLOSE_LIST)) {
       if (list.length > LIMITS.batchMessagesMax) this.skipValue();
-      else list.push(this.#message(levels));
+      else list.push(this.#message(level));
     }
     return list;
   }
 
-  #message(levels: number): unknown {
+  #message(level: MessageLevel): unknown {
     if (this.#peek() !== OPEN_MAP) return this.#value();
     const fields: Record<string, unknown> = {};
-    for (let hasMore = this.#open(CLOSE_MAP); hasMore; hasMore = this.#continues(CLOSE_MAP)) {
+    for (let hasMore = this.#open(CLOSE_MAP); hasMore; hasMore = this.#skipCommaOr(CLOSE_MAP)) {
       const key = this.#key();
       this.#skipColon();
       if (key === 'data') fields['data'] = this.data();
-      else if (key === 'messages' && levels > 1) fields['messages'] = this.messages(levels - 1);
+      else if (key === 'messages' && level === 'frame') fields['messages'] = this.messages('item');
       // V8 adds a field several times as fast if its name is in the code
       else if (key === 'channel') fields['channel'] = this.#value();
       else if (key === 'publisher') fields['publisher'] = this.#publisher();
@@ -195,20 +197,20 @@ class Scanner {
   }
 
   #key(): string {
-    this.#peek();
+    this.#peek(); // skips white space
     const common = COMMON_KEYS[this.#bytes[this.#at + 1] ?? 0];
     return common !== undefined && this.#skipIfString(common) ? common : this.#string();
   }
 
-  /** The messages of a frame mostly have the same one. */
+  /** Reuses the previous string if possible, because the messages of a frame mostly have the same publisher. */
   #publisher(): unknown {
     if (this.#skipIfString(this.#lastPublisher)) return this.#lastPublisher;
     const publisher = this.#value();
-    if (typeof publisher === 'string' && !this.#hasEscapes && this.#bits < 0x80) this.#lastPublisher = publisher;
+    if (typeof publisher === 'string' && !this.#hasEscapes && this.#stringBits < 0x80) this.#lastPublisher = publisher;
     return publisher;
   }
 
-  /** `ascii` must need no escapes. */
+  /** Skips the next value if it is the string `ascii`, which must need no escapes. */
   #skipIfString(ascii: string): boolean {
     if (this.#peek() !== QUOTE) return false;
     const end = this.#at + 1 + ascii.length;
@@ -218,18 +220,18 @@ class Scanner {
   }
 
   data(): string | typeof TOO_DEEP {
-    this.#peek();
+    this.#peek(); // skips white space
     const start = this.#at;
-    const values = this.#values;
-    this.#bits = 0;
+    const values = this.#valueCount;
+    this.#stringBits = 0;
     this.#hasLineBreaks = false;
-    // data is not parsed, so each has the whole limit for itself
-    this.#values = 0;
+    // data is not parsed, so its values are counted separately from those of the frame
+    this.#valueCount = 0;
     const depth = this.skipValue();
-    this.#values = values;
+    this.#valueCount = values;
     if (depth > LIMITS.jsonDepthMax) return TOO_DEEP;
     if (this.#hasLineBreaks) return inOneLine(this.#bytes.subarray(start, this.#at));
-    return this.#bits < 0x80 ? this.#bytes.latin1Slice(start, this.#at) : this.#bytes.utf8Slice(start, this.#at);
+    return this.#stringBits < 0x80 ? this.#bytes.latin1Slice(start, this.#at) : this.#bytes.utf8Slice(start, this.#at);
   }
 
   #value(): unknown {
@@ -237,6 +239,7 @@ class Scanner {
     if (first === QUOTE) return this.#string();
     const start = this.#at;
     this.skipValue();
+    // a fast path for small whole numbers; any other value goes to JSON.parse
     let number = 0;
     for (let i = start; i < this.#at; i++) {
       const byte = this.#bytes[i]!;
@@ -247,13 +250,13 @@ class Scanner {
   }
 
   #string(): string {
-    this.#bits = 0;
+    this.#stringBits = 0;
     this.#hasEscapes = false;
     const bytes = this.#bytes;
     const from = this.#skipString();
     const to = this.#at - 1;
     if (this.#hasEscapes) return JSON.parse(bytes.utf8Slice(from - 1, to + 1)) as string;
-    return this.#bits < 0x80 ? bytes.latin1Slice(from, to) : bytes.utf8Slice(from, to);
+    return this.#stringBits < 0x80 ? bytes.latin1Slice(from, to) : bytes.utf8Slice(from, to);
   }
 
   // checking
@@ -276,7 +279,7 @@ class Scanner {
         hasMore = this.#open(closing);
         if (hasMore) closings[depth++] = closing;
       } else this.#skipScalar(next);
-      while (!hasMore && depth > 0 && !this.#continues(closings[depth - 1]!)) depth--;
+      while (!hasMore && depth > 0 && !this.#skipCommaOr(closings[depth - 1]!)) depth--;
       if (depth > 0 && closings[depth - 1] === CLOSE_MAP) {
         this.#skipString();
         this.#skipColon();
@@ -287,7 +290,7 @@ class Scanner {
 
   /** Skips an opening bracket. If `closing` follows, skips that too and returns false. */
   #open(closing: number): boolean {
-    this.#count();
+    this.#countValue();
     this.#at++;
     if (this.#peek() !== closing) return true;
     this.#at++;
@@ -295,7 +298,7 @@ class Scanner {
   }
 
   /** Skips a comma and returns true, or skips `closing`. */
-  #continues(closing: number): boolean {
+  #skipCommaOr(closing: number): boolean {
     const byte = this.#peek();
     if (byte !== COMMA && byte !== closing) this.#fail();
     this.#at++;
@@ -304,7 +307,7 @@ class Scanner {
 
   #skipColon(): void {
     if (this.#peek() !== COLON) this.#fail();
-    this.#count();
+    this.#countValue();
     this.#at++;
   }
 
@@ -319,7 +322,7 @@ class Scanner {
     this.#at += word.length;
   }
 
-  /** Returns where its content starts. */
+  /** Returns the index after the opening quote. */
   #skipString(): number {
     if (this.#peek() !== QUOTE) this.#fail();
     const bytes = this.#bytes;
@@ -338,7 +341,7 @@ class Scanner {
     this.#at = at;
     if (bytes[at] !== QUOTE) this.#fail();
     this.#at++;
-    this.#bits |= bits;
+    this.#stringBits |= bits;
     return from;
   }
 
@@ -384,8 +387,8 @@ class Scanner {
     return true;
   }
 
-  #count(): void {
-    if (++this.#values <= LIMITS.jsonValuesMax) return;
+  #countValue(): void {
+    if (++this.#valueCount <= LIMITS.jsonValuesMax) return;
     throw new HalodError('too-large', `more than ${LIMITS.jsonValuesMax} lists, objects and fields at once`);
   }
 

@@ -1,7 +1,7 @@
 /**
  * The kinds of special messages. An `ephemeral` message goes to the readers that are connected, and is never stored. An `end` or
  * a `failure` is the last message of its channel. A `deletion` names an earlier message that is deleted. An `erased` message is
- * what remains of a deleted one, so that its publisher's numbers have no hole. In JSON, a kind is written as one of the
+ * what remains of a deleted one, so that its publisher's sequence numbers stay consecutive. In JSON, a kind is written as one of the
  * `KindFields`.
  */
 import { HalodError } from '../base/errors.js';
@@ -34,7 +34,7 @@ export function isEnd(kind: MessageKind | undefined): boolean {
   return kind === 'end' || kind === 'failure';
 }
 
-/** Whether the app gets it as a message. An end without data only ends the channel, and `end: 'error'` becomes an error. */
+/** Whether the message is passed on to the app. An end without data only ends the channel, and `end: 'error'` becomes an error. */
 export function hasContent(message: KindFields & { readonly data: unknown }): boolean {
   const { data, end } = message;
   if (message.delete || message.erased) return false;

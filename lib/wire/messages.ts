@@ -13,7 +13,7 @@ export const SUBPROTOCOLS = ['halod.v1.json', 'halod.v1.msgpack'] as const;
 /** The data of a message inside nodes: JSON text, passed on as it came, or bytes. */
 export type Data = string | Uint8Array;
 
-/** Where a subscription starts: `now`, `start`, `last-50` or a position, see after.ts. */
+/** Where a subscription starts: `now`, `start`, `last-50` or a position, see position/after.ts. */
 export type After = 'now' | 'start' | (string & {});
 
 /** One message to publish. `publisher` and `seq` number it within a publisher session and channel. */
@@ -29,7 +29,7 @@ export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden'> {
   readonly seq?: number;
   /** The user on whose behalf an app sends it. Clients may not set it. */
   readonly as?: string;
-  /** Time since the first attempt. After too long, a node refuses `seq` 1, which it may have stored and then forgotten. */
+  /** Time since the first attempt. A node refuses an old retry of `seq` 1, because the producer state that would detect a duplicate may have expired. */
   readonly ageMs?: number;
   /** Sent as the fields `keep` and `end`. */
   readonly kind?: MessageKind;
@@ -66,8 +66,7 @@ export type ClientMessage =
   /** Sets the client's presence state in a channel that it reads. */
   | { type: 'state'; channel: string; state: unknown }
   | { type: 'unsubscribe'; channel: string }
-  /** `ref` is the client's number for the call, repeated in the answer. */
-  /** `author` is only for the transports over HTTP, where the login may change between requests. See the parameter `author`. */
+  /** `ref` is the client's number for the call, repeated in the answer. `author` is the user as whom the client means to publish. Only the HTTP transports send it, because the login may change between their requests. */
   | { type: 'publish'; ref: number; messages: readonly PublishItem[]; author?: string }
   /** With `match` it asks for a page of that pattern in place of `channel`, and waits up to `wait` seconds for one. */
   | {
@@ -86,7 +85,7 @@ export type ClientMessage =
 
 /**
  * `size`, `age`: retention removed the messages. `overflow`: the reader is too slow. `unknown`: no node knows the position.
- * `lost`: the nodes that stored the messages are gone. `reset`: a deletion follows that is older than messages which it names.
+ * `lost`: the nodes that stored the messages are gone. `reset`: the reader has missed the clearing of the channel, or a deletion has arrived late, so the reader should load the history again.
  */
 export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
 

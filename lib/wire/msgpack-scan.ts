@@ -15,7 +15,7 @@ const remaining = new Uint32Array(LIMITS.msgpackDepthMax + 1);
 export function scanMsgpack(
   bytes: Uint8Array,
   elementsMax: number = LIMITS.msgpackElementsMax,
-  checksText = false,
+  { checksText } = { checksText: false },
 ): void {
   const end = bytes.length;
   let level = 0;
@@ -31,7 +31,8 @@ export function scanMsgpack(
     if (at >= end) throw malformed('it ends too early');
     if (++elements > elementsMax) throw new HalodError('too-large', `a frame has more than ${elementsMax} values`);
     const head = bytes[at++]!;
-    const kind = kindOfHead(head);
+    const kind = KINDS[head];
+    if (!kind) throw malformed('it holds an extension type');
     const { lengthBytes } = kind;
     if (at + lengthBytes > end) throw malformed('it ends too early');
     let { length } = kind;
@@ -39,7 +40,7 @@ export function scanMsgpack(
     if (kind.valuesEach === 0) {
       at += length;
       if (at > end) throw malformed('a length reaches past its end');
-      if (checksText && isString(head) && !isText(bytes, at - length, at)) throw malformed('a string is not UTF-8');
+      if (checksText && isString(head) && !isUtf8(bytes, at - length, at)) throw malformed('a string is not UTF-8');
     } else if (length > 0) {
       const values = length * kind.valuesEach;
       // each value takes at least one byte
@@ -60,7 +61,7 @@ function isString(head: number): boolean {
 }
 
 /** Most strings are short and ASCII, for which a loop is faster than a call into the runtime. */
-function isText(bytes: Uint8Array, from: number, to: number): boolean {
+function isUtf8(bytes: Uint8Array, from: number, to: number): boolean {
   let at = from;
   while (at < to && bytes[at]! < 0x80) at++;
   try {
@@ -85,12 +86,6 @@ interface HeadKind {
 
 /** One object for each head byte, so that a scan allocates nothing. */
 const KINDS: readonly (HeadKind | null)[] = Array.from({ length: 256 }, (_, head) => describe(head));
-
-function kindOfHead(head: number): HeadKind {
-  const kind = KINDS[head]!;
-  if (kind === null) throw malformed('it holds an extension type');
-  return kind;
-}
 
 function describe(head: number): HeadKind | null {
   const bytes = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 0 });

@@ -9,7 +9,7 @@ import { PUBLIC_LIMITS } from '../base/public-limits.js';
 /** The random name under which a publisher numbers its messages. It is written into JSON without escaping. */
 export const PUBLISHER_NAME = /^[A-Za-z0-9_-]{8,32}$/;
 
-/** With the flag `u`, a whole surrogate pair is one character outside these ranges. */
+/** All characters except control characters and lone surrogates. With the flag `u`, a surrogate pair is one character. */
 const PRINTABLE = /^[ -~\xa0-\ud7ff\ue000-\u{10ffff}]+$/u;
 
 /** @throws HalodError `bad-channel` */
@@ -28,7 +28,7 @@ export function checkKey(key: unknown): asserts key is string {
   checkName(key, PUBLIC_LIMITS.channelBytesMax, 'bad-request', 'a key');
 }
 
-/** Returns the name; '' stands for no user. `@` and the name make a valid channel. @throws HalodError `bad-request` */
+/** Returns the name; '' stands for no user. For every valid name, `@name` is a valid channel. @throws HalodError `bad-request` */
 export function checkUser(user: unknown): string {
   if (user !== '') checkName(user, PUBLIC_LIMITS.userBytesMax, 'bad-request', 'a user name');
   return user as string;
@@ -52,7 +52,8 @@ export function isLongerThan(text: string, bytesMax: number): boolean {
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);
     // each half of a surrogate pair counts as two of the pair's four bytes
-    bytes += unit < 0x80 ? 1 : unit < 0x800 || unit >> 11 === 0x1b ? 2 : 3;
+    const isSurrogate = unit >= 0xd800 && unit <= 0xdfff;
+    bytes += unit < 0x80 ? 1 : unit < 0x800 || isSurrogate ? 2 : 3;
   }
   return bytes > bytesMax;
 }

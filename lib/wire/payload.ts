@@ -8,7 +8,7 @@ import { PUBLIC_LIMITS } from '../base/public-limits.js';
 import type { Data } from './messages.js';
 import { isLongerThan } from './names.js';
 
-/** Built-in types whose content JSON.stringify drops or garbles. Their names also work for values of another realm. */
+/** Built-in types whose content JSON.stringify drops or garbles. They are matched by `tagOf`, because `instanceof` fails across realms. */
 const NOT_JSON =
   /(?:Map|Set|RegExp|Error|Promise|Blob|File|DataView|Buffer|Array|Iterator|Generator|Params|FormData|Headers|Stream)]$/;
 
@@ -39,7 +39,7 @@ export function checkSize<D extends Data>(data: D, what = 'data', bytesMax: numb
 export function encodeJson(value: unknown, what: string, bytesMax: number): string {
   let text: string | undefined;
   try {
-    checkValue(value, what, 0);
+    checkValue(value, what);
     text = JSON.stringify(value);
     if (text === undefined) throw new Error(`it is ${typeof value}`);
   } catch (error) {
@@ -49,8 +49,8 @@ export function encodeJson(value: unknown, what: string, bytesMax: number): stri
 }
 
 /** Refuses what JSON.stringify would silently change, such as NaN to null or a Map to {}. A value's `toJSON` is applied first. */
-function checkValue(given: unknown, key: string | number, depth: number): void {
-  const { toJSON } = (given ?? 0) as { toJSON?: unknown };
+function checkValue(given: unknown, key: string | number, depth = 0): void {
+  const { toJSON } = (given ?? {}) as { toJSON?: unknown };
   const value: unknown = typeof toJSON === 'function' ? toJSON.call(given, key) : given;
   const isInvalidDate = value === null && given instanceof Date;
   if (isInvalidDate || ((typeof value === 'number' || value instanceof Number) && !Number.isFinite(+value)))

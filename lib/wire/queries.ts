@@ -54,7 +54,7 @@ export type ForPattern<P extends ChannelPattern, Result> = Result | P[never];
 export interface PatternOptions {
   /** `now` (default), `start`, or the position of a subscription to a pattern or of one of its messages. */
   readonly after?: After | undefined;
-  /** Keep the value of each key of all these channels in `state`. The subscription begins with them. */
+  /** Keep the value of each key of all matching channels in `state`. The subscription begins by loading these values. */
   readonly state?: boolean | undefined;
 }
 

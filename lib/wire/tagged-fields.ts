@@ -1,6 +1,6 @@
 /**
- * The optional fields of a message. Each travels in the entry under its tag (entry-bytes.ts), and readers get it under its name.
- * A value is stored as text of at most 255 bytes, and `parse` turns that back: `String`, `Number`, or `Boolean` for a flag.
+ * The optional fields of a message. Each travels in the entry under its tag (entry/entry-bytes.ts), and readers get it under its name.
+ * A value is stored as text of at most 255 bytes, and `parse` restores the value: `String`, `Number`, or `Boolean` for a flag.
  */
 
 /** Tags are 1 to 127. They are on disk, so never reuse one. */
@@ -11,7 +11,8 @@ export const TAGGED_FIELDS = [
   { tag: 4, name: 'ifAbsent', parse: Boolean },
   // only on a message that history shows in its edited form: the time of the edit
   { tag: 5, name: 'edited', parse: Number },
-  // overrides the entry's own version: that of the edit, or `versionAfter` the value that the owner removes, hides or shows again
+  // Overrides the entry's own version. An edited message has the version of its edit. If the owner removes, hides or restores
+  // a key's value, the entry has the next version after that value's (`versionAfter`).
   { tag: 6, name: 'version', parse: String },
   // the owner has republished a value or an edit, and this is the id of the original message
   { tag: 7, name: 'repeats', parse: String },
@@ -23,7 +24,7 @@ export type TaggedFields = {
   readonly [Field in (typeof TAGGED_FIELDS)[number] as Field['name']]?: ReturnType<Field['parse']> | undefined;
 };
 
-/** Only the tagged fields that the message has; null if it has none, like most. A flag that is false counts as absent. */
+/** Only the tagged fields that the message has; null if it has none, which is the usual case. A flag that is false counts as absent. */
 export function taggedFieldsOf(message: TaggedFields): TaggedFields | null {
   // a fast path that must name every field, because the loop below is too slow to run for each message
   const { key, replaces, ifAbsent, edited, version, repeats, hidden } = message;

@@ -57,7 +57,7 @@ function toEachChannel({ channels, ...message }: Fields, checkFields: CheckField
   if (!Array.isArray(channels) || (message['channel'] ?? message['messages'] ?? message['seq']) !== undefined)
     throw new HalodError('bad-request', 'channels is a list of names, and goes without channel, messages and seq');
   checkMessageCount(channels.length);
-  const item = tryItem({ ...message, channel: '' }, jsonDataOf, checkFields);
+  const item = readItemOrError({ ...message, channel: '' }, jsonDataOf, checkFields);
   if (item.error !== undefined) throw item.error;
   // the core checks the names, and refuses any that is not a string
   const items = channels.map((channel) => ({ ...item, channel: channel as string }));
@@ -73,13 +73,13 @@ export function readPublishBody(text: string, checkNames: CheckNames = checkForT
   if (value['messages'] === undefined) {
     // in a body without `channel`, an unknown field may be a misspelling of `messages`
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
-    return { single: true, items: [tryItem(value, jsonDataOf, (names) => checkNames('field', names, fields))] };
+    return { single: true, items: [readItemOrError(value, jsonDataOf, (names) => checkNames('field', names, fields))] };
   }
   // refuse these at the top level, because ignoring them would store the messages differently than their sender intended
   const misplaced = ['as', 'keep', 'end', ...KEY_FIELDS].find((name) => value[name] !== undefined);
   if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
-  return { single: false, items: messages.map((item) => tryItem(item, jsonDataOf, checkFields)) };
+  return { single: false, items: messages.map((item) => readItemOrError(item, jsonDataOf, checkFields)) };
 }
 
 function jsonDataOf({ data, encoding }: Fields): Data {
@@ -128,7 +128,7 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
       return { type, channel: channelOf(value) };
     case 'publish': {
       const messages = checkMessages(value['messages']);
-      return { type, ref: refOf(value), messages: messages.map((item) => tryItem(item, dataOf)) };
+      return { type, ref: refOf(value), messages: messages.map((item) => readItemOrError(item, dataOf)) };
     }
     case 'history': {
       const { limit, match, wait = 0 } = value;
@@ -185,7 +185,7 @@ const ITEM_FIELDS = [
 ];
 
 /** Reads a message to publish. If it is not valid, the result has an `error`. */
-function tryItem(item: unknown, dataOf: DataOf, checkFields?: CheckFields): PublishItem {
+function readItemOrError(item: unknown, dataOf: DataOf, checkFields?: CheckFields): PublishItem {
   try {
     if (isObject(item)) checkFields?.(Object.keys(item));
     return readItem(item, dataOf);
@@ -240,7 +240,7 @@ export function entryJson(entry: Entry): string {
 export function entryFields(entry: Entry, position = positionAfter(entry)): string {
   const { data } = entry;
   const json = typeof data === 'string' ? data : `"${encodeBase64(data)}","encoding":"base64"`;
-  // the name of a publisher needs no escapes
+  // an id that halod has generated needs no escapes
   const id = entry.explicitId === '' ? entry.id : escaped(entry.id);
   const user = hasUser(entry) ? `,"user":"${escaped(entry.user)}"` : '';
   const numbering = entry.seq > 0 ? `,"publisher":"${entry.publisher}","seq":${entry.seq}` : '';
@@ -252,6 +252,9 @@ export function entryFields(entry: Entry, position = positionAfter(entry)): stri
 function hasUser({ user }: Entry): boolean {
   return user !== '' && user !== ANONYMOUS;
 }
+
+/** Matches only texts that need no escapes in JSON. */
+const UNESCAPED = /^[\w@.:/~+-]*$/;
 
 /** Escapes a text for JSON. For a short text that needs no escapes, this takes a third of the time of JSON.stringify. */
 function escaped(text: string): string {
@@ -287,7 +290,7 @@ export class HistoryMessage implements WireMessage {
   readonly position: string;
   #json: string | undefined;
 
-  /** A reader of a pattern has another position than one of the channel. */
+  /** `position`: by default the position in the channel; a reader of a pattern gets that of the pattern. */
   constructor(entry: Entry, position = positionAfter(entry)) {
     this.entry = entry;
     this.position = position;
@@ -316,7 +319,7 @@ export class HistoryMessage implements WireMessage {
 }
 
 export function serverJson(message: ServerMessage): string {
-  if (message.type === 'message') return JSON.stringify(withoutBytes(message));
+  if (message.type === 'message') return JSON.stringify(withBase64(message));
   if (message.type !== 'history') return JSON.stringify(message);
   const { type, ref, ...answer } = message;
   return `{"type":"history","ref":${ref},${historyJson(answer).slice(1)}`;
@@ -324,19 +327,16 @@ export function serverJson(message: ServerMessage): string {
 
 export function historyJson({ messages, edited, ...rest }: History): string {
   const list = (all: History['messages']): string =>
-    all.map((m) => (m instanceof HistoryMessage ? m.json : JSON.stringify(withoutBytes(m)))).join();
+    all.map((m) => (m instanceof HistoryMessage ? m.json : JSON.stringify(withBase64(m)))).join();
   const edits = edited === undefined ? '' : `"edited":[${list(edited)}],`;
   return `{"messages":[${list(messages)}],${edits}${JSON.stringify(rest).slice(1)}`;
 }
 
 /** JSON has no bytes, so they become base64, with `encoding: 'base64'`. */
-function withoutBytes<T extends WireMessage>(message: T): T {
+function withBase64<T extends WireMessage>(message: T): T {
   if (!(message.data instanceof Uint8Array)) return message;
   return { ...message, data: encodeBase64(message.data), encoding: 'base64' };
 }
-
-/** Matches only texts that need no escapes in JSON. */
-const UNESCAPED = /^[\w@.:/~+-]*$/;
 
 export function isObject(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);

@@ -23,7 +23,7 @@ export function readMsgpackFrame(bytes: Uint8Array, handler: MessageHandler): vo
 }
 
 function decodeValue(bytes: Uint8Array): unknown {
-  scanMsgpack(bytes, LIMITS.msgpackElementsMax, true);
+  scanMsgpack(bytes, LIMITS.msgpackElementsMax, { checksText: true });
   try {
     return fromMsgpack(unpackr.unpack(bytes));
   } catch (error) {
@@ -40,15 +40,19 @@ export function serverMsgpack(message: ServerMessage): Uint8Array {
   const list = (all: typeof message.messages): unknown[] =>
     all.map((m) => (m instanceof HistoryMessage ? messageOf(m.entry).set('position', m.position) : toMsgpack(m)));
   const { edited, ...rest } = message;
-  const fields = (toMsgpack({ ...rest, messages: null }) as Map<string, unknown>).set('messages', list(rest.messages));
-  return packr.pack(edited === undefined ? fields : fields.set('edited', list(edited)));
+  // the null reserves the field's place in the order
+  const fields = toMsgpack({ ...rest, messages: null }) as Map<string, unknown>;
+  fields.set('messages', list(rest.messages));
+  if (edited !== undefined) fields.set('edited', list(edited));
+  return packr.pack(fields);
 }
 
-/** If MessagePack cannot hold the data exactly, the message also has its JSON text, as `json`. */
+/** If MessagePack cannot represent the data exactly, the message also has its JSON text, as `json`. */
 function messageOf(entry: Entry): Map<string, unknown> {
   const { data } = entry;
   if (typeof data !== 'string') return toMsgpack(wireMessageOf(entry)) as Map<string, unknown>;
   const { value, isExact } = msgpackOfJson(data);
   const message = (toMsgpack(wireMessageOf({ ...entry, data: 'null' })) as Map<string, unknown>).set('data', value);
-  return isExact ? message : message.set('json', data);
+  if (!isExact) message.set('json', data);
+  return message;
 }

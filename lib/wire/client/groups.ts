@@ -1,7 +1,7 @@
 /** Groups of workers as apps see them, over HTTP and in `consume`. */
 import type { GapReason, WireMessage } from '../messages.js';
 
-/** Begins the channels whose keys are the settings and the progress of groups. Like those of sources, they are only for nodes. */
+/** The prefix of the internal channels whose keys store the settings and the progress of groups. Only nodes may use them. */
 export const GROUP_PREFIX = '#source:group:';
 
 /** What a group reads. */
@@ -16,6 +16,7 @@ export type GroupInfo = GroupChannels & {
   /** Messages that are not acknowledged, including the `leased` ones that workers have now. */
   readonly lag: number;
   readonly leased: number;
+  /** The number of dead letters. */
   readonly setAside: number;
 };
 
@@ -34,13 +35,13 @@ export interface GroupBatch<M = WireMessage> {
   readonly lease: number;
 }
 
-/** A message is acknowledged when the result resolves. If it throws, the message is handed out again. */
+/** A message is acknowledged when the handler's result resolves. If the handler throws, the message is delivered again. */
 export type WorkHandler<D = unknown> = (message: WireMessage<D>) => unknown;
 
 export interface ConsumeOptions {
-  /** Seconds after which a worker's messages go to another; 30 unless given. A handler may take four fifths of it. */
+  /** Seconds after which a worker's messages go to another worker; 30 by default. A handler may take four fifths of that time. */
   readonly lease?: number | undefined;
-  /** The most messages that are fetched at once, and so the most handlers that run at once; 100 unless given. */
+  /** The most messages that are fetched at once, and so the most handlers that run at once; 100 by default. */
   readonly limit?: number | undefined;
   /** Awaited before the messages that follow the gap. Without it, `onError` gets the error `gap`. */
   readonly onGap?: ((gap: GroupGap) => unknown) | undefined;

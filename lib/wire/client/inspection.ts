@@ -18,7 +18,7 @@ export type ChannelListOptions = ListOptions<(typeof CHANNEL_SORTS)[number]>;
 export type UserListOptions = ListOptions<(typeof USER_SORTS)[number]>;
 
 export interface ClusterWide {
-  /** Nodes whose share the answer lacks, because they did not answer in time or run an earlier release. */
+  /** Nodes whose data is missing from the answer, because they did not answer in time or run an earlier release. */
   readonly missing: readonly { readonly node: string; readonly why: 'silent' | 'not-upgraded' }[];
 }
 
@@ -30,7 +30,7 @@ export interface ChannelFigures {
   readonly rate: number;
   /** Messages in its history. */
   readonly messages: number;
-  /** Of history and keys, on each node that holds the channel. */
+  /** The size of its history and keys, on each node that holds the channel. */
   readonly bytes: number;
   readonly keys: number;
 }
@@ -62,7 +62,7 @@ export interface ChannelInfo extends ChannelFigures, ClusterWide {
 export interface UserFigures {
   readonly user: string;
   readonly connections: number;
-  /** Bytes that wait on the nodes for its connections to read them. */
+  /** Bytes that nodes have queued for the user's connections. */
   readonly backlog: number;
 }
 
@@ -71,7 +71,7 @@ export interface UserIncident {
   readonly type: 'refusal' | 'gap' | 'disconnect';
   /** '' if the client is anonymous or could not be identified. */
   readonly user: string;
-  /** Of a refusal: what the client wanted to do. */
+  /** Only for a refusal: what the client wanted to do. */
   readonly action?: 'connect' | 'subscribe' | 'publish';
   /** '' if it is not about one channel. */
   readonly channel: string;
@@ -135,7 +135,7 @@ export interface TrendSample {
   readonly delivered: number;
   /** The longest sampled time from the owner's storing a message until it was queued for a client; null without deliveries. */
   readonly delayMs: number | null;
-  /** Bytes of the process, and of the history in it. */
+  /** The memory of the process, and the part of it that history takes, in bytes. */
   readonly memory: number;
   readonly history: number;
 }
@@ -148,6 +148,6 @@ export interface TrendMark {
 
 export interface Trends extends ClusterWide {
   readonly nodes: readonly { readonly node: string; readonly samples: readonly TrendSample[] }[];
-  /** As the node that answers has seen them. */
+  /** Changes of the membership, as the answering node has seen them. */
   readonly marks: readonly TrendMark[];
 }

@@ -10,7 +10,7 @@ export interface KeyFields {
   /** The key is removed when its sender no longer reads the channel. */
   readonly while?: 'connected';
   /**
-   * Fails with `exists` if the key has a value. In a partition there are two owners, and each may accept one, so this
+   * Fails with `exists` if the key has a value. In a partition there are two owners, and each may accept a value, so this
    * is not a lock.
    */
   readonly ifAbsent?: boolean;
@@ -35,11 +35,13 @@ export function keyFieldsOf(
   kind: MessageKind | undefined,
 ): KeyFields | null {
   // other languages write null for a field that is not set
-  const [key, replaces, lasts] = [message.key ?? undefined, message.replaces ?? undefined, message.while ?? undefined];
+  const key = message.key ?? undefined;
+  const replaces = message.replaces ?? undefined;
+  const lifetime = message.while ?? undefined;
   const ifAbsent = message.ifAbsent ?? false;
   if (typeof ifAbsent !== 'boolean') throw refusal('ifAbsent must be true or false');
-  if (lasts !== undefined && lasts !== 'connected') throw refusal('while must be "connected"');
-  if ((ifAbsent || lasts !== undefined) && (key === undefined || kind !== undefined))
+  if (lifetime !== undefined && lifetime !== 'connected') throw refusal('while must be "connected"');
+  if ((ifAbsent || lifetime !== undefined) && (key === undefined || kind !== undefined))
     throw refusal('while and ifAbsent go with the key of a message that is kept');
   if (replaces !== undefined) {
     checkId(replaces);
@@ -50,7 +52,7 @@ export function keyFieldsOf(
   if (key === undefined) return null;
   checkKey(key);
   if (kind !== undefined && kind !== 'ephemeral') throw refusal('the end of a channel has no key');
-  return { key, ifAbsent, ...(lasts === undefined ? {} : { while: lasts }) };
+  return { key, ifAbsent, ...(lifetime === undefined ? {} : { while: lifetime }) };
 }
 
 function refusal(message: string): HalodError {

@@ -7,7 +7,7 @@ import { HalodError } from '../../base/errors.js';
 import { isData, replaceTokens, tooDeep } from '../json.js';
 import type { Data } from '../messages.js';
 
-const HALF_PAIRS = /\p{Surrogate}/gu;
+const LONE_SURROGATES = /\p{Surrogate}/gu;
 /** Matches all JSON texts that JSON.parse and `toMsgpack` together would change, and some others. */
 const MAY_CHANGE = /\d{16}|\\u[dD]/;
 const LONG_INTEGER = /^-?\d{16,}$/;
@@ -54,7 +54,7 @@ function jsonOf(value: unknown): string {
 }
 
 /**
- * Prepares a value for msgpackr: objects become Maps, because a field named `constructor` misleads it. msgpackr writes
+ * Prepares a value for msgpackr: objects become Maps, because a field named `constructor` breaks msgpackr's detection of types. msgpackr writes
  * integers above 32 bits as floats, which are exact up to 2⁵³. That is intended, because JavaScript readers would
  * decode 64-bit integers as BigInts.
  */
@@ -68,14 +68,15 @@ export function toMsgpack(value: unknown): unknown {
 }
 
 function wellFormed(text: string): string {
-  return text.replace(HALF_PAIRS, '\ufffd');
+  return text.replace(LONE_SURROGATES, '\ufffd');
 }
 
-/** `isExact` is false if half a surrogate pair became U+FFFD, or an integer of more than 64 bits a float. */
+/** `isExact` is false if a lone surrogate became U+FFFD, or if an integer of more than 64 bits became a float. */
 export function msgpackOfJson(json: string): { readonly value: unknown; readonly isExact: boolean } {
   if (!MAY_CHANGE.test(json)) return { value: toMsgpack(JSON.parse(json)), isExact: true };
   let isExact = true;
-  // JSON.parse would round long integers, so pass them as strings, marked with a lone surrogate, which no other string still has
+  // JSON.parse would round long integers, so they pass through it as strings that begin with a lone surrogate.
+  // That marker is unambiguous, because all real strings are made well-formed here.
   const marked = replaceTokens(json, (token) => {
     if (token.startsWith('"')) {
       const text = JSON.parse(token) as string;

@@ -6,10 +6,10 @@ import { checkName } from '../names.js';
 import { comparePlaces, parsePlace } from '../position/pattern-position.js';
 import type { History } from '../queries.js';
 
-/** A node holds a client's request for a page for at most this many seconds, which is well within the client's time for a query. */
+/** A request for a page waits at most this many seconds for messages, which is well within the client's `TIMEOUTS.queryMs`. */
 export const PATTERN_WAIT_S = 4;
 
-/** The least time between a reader's pages. A page costs a node as much as tens of messages, so a busy pattern comes in larger ones. */
+/** The minimum time between a reader's pages. A page costs a node as much as tens of messages, so a busy pattern is read in fewer, larger pages. */
 export const PATTERN_PACE_MS = 50;
 
 /** Without `match` it asks about one channel; with it, `channel` is ''. */
@@ -27,7 +27,7 @@ export function checkPattern(match: unknown): asserts match is string {
 
 let hasWarnedOfOptions = false;
 
-/** Warns of the first call with options that have no effect, because a reader whose `after` is ignored skips messages without a gap. */
+/** Warns once per process about options that have no effect, because a reader whose `after` is ignored skips messages without a gap. */
 export function warnOfIgnoredOptions(pattern: object, options: object): void {
   const others = (given: object, ...known: string[]): string[] =>
     Object.entries(given).flatMap(([name, value]) => (value === undefined || known.includes(name) ? [] : name));
@@ -53,7 +53,7 @@ export function starHint(channel: string): string {
 
 let hasHinted = false;
 
-/** Warns of the first subscription of this process to a name that looks like a pattern. */
+/** Warns once per process about a subscription to a name that looks like a pattern. */
 export function hintAtPatterns(channel: string): void {
   if (hasHinted || !channel.includes('*')) return;
   hasHinted = true;

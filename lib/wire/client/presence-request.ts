@@ -7,7 +7,7 @@ import type { PresenceRequest } from '../messages.js';
 const VERSION_CHARS_MAX = 64;
 
 /**
- * `value`: `true`, or the client's `state`, its age, and the version of the list already `known`.
+ * `value`: `true`, or an object with the fields of a `PresenceRequest`.
  * @throws HalodError `bad-request`
  */
 export function readPresenceRequest(value: unknown): PresenceRequest | undefined {

@@ -5,16 +5,16 @@
 
 /** A WebSocket with this subprotocol carries packets. With any other it carries the bytes themselves. */
 export const SOCKET_SUBPROTOCOL = 'halod.socket.v1';
-/** How many bytes each end accepts beyond those that it has passed on. */
+/** How many bytes each end accepts beyond those that it has passed on to its consumer. */
 export const WINDOW_BYTES = 512 * 1_024;
 export const PACKET_DATA_BYTES_MAX = 64 * 1_024;
 /** How long a client tries to resume. */
 export const RESUME_MS = 30_000;
-/** How long a node holds a poll while it has no bytes to send. */
+/** How long a node keeps a poll open while it has no bytes to send. */
 export const POLL_WAIT_MS = 10_000;
 /** Close code: the service cannot be reached, or the connection to it broke. */
 export const SERVICE_FAILED = 4502;
-/** Close code: the node that held the connection to the service has died, or was out of reach for too long. */
+/** Close code: the node that held the connection to the service has died, or was unreachable for too long. */
 export const SOCKET_LOST = 4510;
 
 const NEWLINE = 10;
@@ -56,7 +56,7 @@ export function encodePacket(head: PacketHead, data: Uint8Array = new Uint8Array
   return packet;
 }
 
-/** It does not check the fields of the head. @throws Error if the head is not JSON */
+/** Does not check the fields of the head. @throws Error if the head is not JSON */
 export function decodePacket(packet: Uint8Array): SocketPacket {
   const start = packet.indexOf(NEWLINE) + 1;
   let line = '';
@@ -70,6 +70,7 @@ export class StreamEnd {
   /** Holds the unacknowledged bytes from `#start` on. It is one array, because many small ones would take far more memory. */
   #buffer = new Uint8Array();
   #start = 0;
+  // Offsets in the outgoing stream. `#peerLimit` is the offset up to which the other end accepts bytes.
   #acknowledged = 0;
   #sent = 0;
   #written = 0;

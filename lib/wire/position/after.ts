@@ -28,7 +28,7 @@ export function countOfLast(after: string): number {
   return Number(LAST.exec(after)?.[1] ?? 0);
 }
 
-/** `last-50` for 50, and `now` for 0. @throws HalodError `bad-request` */
+/** Converts the option `last` to an `after`: `last-50` for 50, and `now` for 0. @throws HalodError `bad-request` */
 export function startWithLast(count: unknown): StartWord {
   if (count === 0) return 'now';
   const start = `last-${count as number}` as const;

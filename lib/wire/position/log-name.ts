@@ -1,6 +1,6 @@
 /**
  * Names of logs: eight characters. The first three say when the log was begun, in steps of ten minutes, so that every node and
- * client can tell which of two logs is newer. The others are random. In logs that 0.1.0 began, all eight are random.
+ * client can tell which of two logs is newer. The others are random. In logs written by halod 0.1.0, all eight are random.
  */
 import type { LogId } from '../ids.js';
 

@@ -1,6 +1,5 @@
 /**
- * The position of a reader of many channels. It reads the entries of all channels in the order of their stamps, so one place in that
- * order says what it has (docs/design/patterns.md). As text it is `m~<stamp>.<rank>` in base 36, or `m~<stamp>` after all of a stamp.
+ * The position of a reader of many channels. The reader gets the entries of all channels in the order of their stamps (timestamps), so one place in that order says how far it has read (docs/design/patterns.md). As text it is `m~<stamp>.<rank>` in base 36, or `m~<stamp>` after all entries with that stamp.
  */
 import { HalodError } from '../../base/errors.js';
 
@@ -8,11 +7,11 @@ export interface PatternPlace {
   readonly stamp: number;
   /** Orders the entries that have the same stamp. It is usually their slot. */
   readonly rank: number;
-  /** The reader has passed missing entries whose gap is still to come in the stream with this name. It follows the place after a `~`. */
+  /** Set if entries before this place are missing, and the reader has not received their gap yet: the name of the stream that will deliver the gap. As text, `~<via>` follows the place. */
   readonly via?: string | undefined;
 }
 
-export const RANK_MAX = 0xf_ffff;
+const RANK_MAX = 0xf_ffff;
 
 const POSITION = /^m~([0-9a-z]{1,11})(?:\.([0-9a-z]{1,4}))?(?:~([\w-]{1,32}))?$/;
 

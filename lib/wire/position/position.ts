@@ -15,8 +15,9 @@ export const EMPTY_POSITION: Position = new Map();
 
 /** A position that names this many logs need not name older ones: their entries count as read. */
 export const NEWEST_LOGS = 16;
+/** See `isImplied`. */
 const HISTORY_DAYS_MAX = 365;
-const SEASON_DAYS = 90;
+const NEWEST_LOGS_SPAN_DAYS = 90;
 
 const GRAMMAR = /^1[~!][A-Za-z0-9_.~!-]*$/;
 const ITEM = /^([A-Za-z0-9_-]{8}-?)\.([0-9a-z]{1,10})$/;
@@ -41,7 +42,7 @@ export function lastEntryOf(position: Position, log: LogId): number {
 }
 
 /**
- * How far a reader has read a log. A log not named in the position counts as read to its end if enough newer ones are named.
+ * How far a reader has read a log. A log not named in the position counts as read to its end (Infinity) if enough newer ones are named.
  * So positions stay short, although a slot gets a new log with each new owner.
  */
 export function readUpTo(position: Position, log: LogId): number {
@@ -49,9 +50,9 @@ export function readUpTo(position: Position, log: LogId): number {
 }
 
 /**
- * Whether the position names enough newer logs that this one counts as read. Half of the random log names of 0.1.0 look
+ * Whether the position names enough newer logs that this one counts as read. Half of the random log names of halod 0.1.0 look
  * newer than any given log, but their apparent times are spread over years. So the newer logs must lie close together:
- * either all within `HISTORY_DAYS_MAX`, or at least `NEWEST_LOGS` of them within `SEASON_DAYS`.
+ * either all within `HISTORY_DAYS_MAX`, or at least `NEWEST_LOGS` of them within `NEWEST_LOGS_SPAN_DAYS`.
  */
 function isImplied(position: Position, log: LogId): boolean {
   if (position.size < NEWEST_LOGS) return false;
@@ -59,7 +60,7 @@ function isImplied(position: Position, log: LogId): boolean {
   if (newer.length < NEWEST_LOGS) return false;
   newer.sort((a, b) => a - b);
   if (newer[newer.length - 1]! - newer[0]! <= HISTORY_DAYS_MAX) return true;
-  return newer.slice(NEWEST_LOGS - 1).some((days, i) => days - newer[i]! <= SEASON_DAYS);
+  return newer.slice(NEWEST_LOGS - 1).some((days, i) => days - newer[i]! <= NEWEST_LOGS_SPAN_DAYS);
 }
 
 /** Leaves out logs that need not be named. The first one stays, because in a message's position it is the message's log. */
@@ -94,7 +95,7 @@ export function parsePosition(text: string): Position {
 }
 
 /**
- * The entry of the message that came with this position. The position names it first.
+ * The log and number of the message that came with this position, which are the position's first item.
  * @throws HalodError `bad-position`
  */
 export function entryOfPosition(text: string): { readonly log: LogId; readonly s: number } {
@@ -121,7 +122,7 @@ export function mergePositions(a: Position, b: Position): Position {
   return shortened(merged);
 }
 
-/** Leaves out the original names of the logs that a gap with this position reports as lost. */
+/** Leaves out the logs that `afterGap`, the position of a gap, names as lost. */
 export function withoutLost(position: Position, afterGap: Position): Position {
   return new Map([...position].filter(([log]) => !afterGap.has(lostName(log))));
 }
@@ -147,6 +148,7 @@ export function checkGrammar(text: string): void {
   if (text.length > PUBLIC_LIMITS.positionBytesMax || !GRAMMAR.test(text)) throw invalidPosition();
 }
 
+/** A vector is the text of a position without its `1~`. */
 export function formatVector(position: Position): string {
   let text = '';
   for (const [log, s] of position) text += `${text === '' ? '' : '~'}${log}.${s.toString(36)}`;

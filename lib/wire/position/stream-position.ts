@@ -1,6 +1,6 @@
 /**
  * The position of a stream or long-poll of several channels: `1!<hash of the channel list>!<vector>!<vector>…`, where each vector
- * is the part after `1~` of one channel's position, in the order of the sorted channels. Pages with a WebSocket do not load it.
+ * is the part after `1~` of one channel's position, in the order of the sorted channels. A browser that uses a WebSocket does not load this file.
  */
 import { checkGrammar, formatVector, type Position, parsePosition, parseVector } from './position.js';
 
