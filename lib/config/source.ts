@@ -38,6 +38,17 @@ interface OwnSource extends NamedSource {
   read(position: unknown, signal: AbortSignal): AsyncIterable<SourceBatch>;
 }
 
+/** A batch from a built-in connector. */
+export interface QueueBatch<P = unknown> extends SourceBatch<P> {
+  /** What the source currently cannot see or check, although reading works. */
+  readonly caveat?: string | undefined;
+}
+
+/** What the node runs: an app's own source, or a built-in connector. */
+export interface Source extends NamedSource {
+  read(position: unknown, signal: AbortSignal): AsyncIterable<QueueBatch>;
+}
+
 export type SourceOptions =
   | OwnSource
   | (NamedSource & { readonly url: string } & (

@@ -58,15 +58,6 @@ export function tlsOptionsOf(url: SourceUrl, mode = parameterOf(url, 'sslmode'))
   return options;
 }
 
-/** Advice to append to the text of a TLS error; '' for other errors. */
-export function remedyForTls(text: string): string {
-  if (/self.signed certificate|unable to (verify the first|get local issuer) certificate/.test(text))
-    return '; add sslrootcert=FILE with the authority of the server to the URL, or use sslmode=no-verify';
-  return /does not match certificate/.test(text)
-    ? '; use the name in the certificate, or sslmode=verify-ca with sslrootcert=FILE'
-    : '';
-}
-
 /** The servers of a URL. The one that worked last is tried first. */
 export class QueueServers {
   #addresses: readonly QueueAddress[];

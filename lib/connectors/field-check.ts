@@ -5,7 +5,7 @@
 
 import { suggestion } from '../base/nearest.js';
 import type { SourceEntry } from '../config/source.js';
-import { fieldsIn, hasField } from '../node/sources/message.js';
+import { fieldsIn, hasField } from '../config/source-fields.js';
 
 export type EntryContent = Pick<SourceEntry, 'json' | 'fields'>;
 

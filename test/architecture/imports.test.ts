@@ -13,7 +13,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   core: ['base', 'wire'],
   client: ['base', 'wire', 'reader'],
   react: ['client'],
-  connectors: ['base', 'wire', 'config', 'node'],
+  connectors: ['base', 'wire', 'config'],
   node: ['base', 'wire', 'reader', 'core', 'config', 'connectors'],
   index: ['base', 'wire', 'reader', 'core', 'config', 'node'],
   // If an adapter needs something that the public API lacks, add it to that API.
@@ -59,14 +59,20 @@ const IMPORT =
 interface Import {
   readonly file: string;
   readonly target: string;
+  readonly isDynamic: boolean;
 }
 
 async function importsOf(file: string): Promise<Import[]> {
   const text = await readFile(join(ROOT, file), 'utf8');
-  return [...text.matchAll(IMPORT)].map((match) => ({ file, target: (match[1] ?? match[2] ?? match[3])! }));
+  return [...text.matchAll(IMPORT)].map((match) => ({
+    file,
+    target: (match[1] ?? match[2] ?? match[3])!,
+    isDynamic: match[2] !== undefined,
+  }));
 }
 
-const pathOf = ({ file, target }: Import): string => join(dirname(file), target).replace(/\.js$/, '.ts');
+const pathOf = ({ file, target }: Pick<Import, 'file' | 'target'>): string =>
+  join(dirname(file), target).replace(/\.js$/, '.ts');
 
 /** `core` for lib/core/core.ts, and `index` for lib/index.ts. */
 const partOf = (file: string): string => /^lib\/(?:([^/]+)\/|(index)\.ts$)/.exec(file)?.slice(1).find(Boolean) ?? '';
@@ -83,6 +89,15 @@ test('parts of lib import only the parts allowed to them', async (t) => {
     }
   }
   t.deepEqual(wrong, []);
+});
+
+test('connectors are loaded only on demand, through their entry', async (t) => {
+  const found: object[] = [];
+  for (const file of (await sourcesBelow('lib')).filter((file) => partOf(file) !== 'connectors')) {
+    for (const each of await importsOf(file))
+      if (partOf(pathOf(each)) === 'connectors') found.push({ path: pathOf(each), isDynamic: each.isDynamic });
+  }
+  t.deepEqual(found, [{ path: 'lib/connectors/load.ts', isDynamic: true }]);
 });
 
 test('a layer of the core imports no layer above it', async (t) => {

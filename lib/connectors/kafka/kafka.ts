@@ -1,7 +1,6 @@
 /** Reads the committed records of a Kafka topic. It joins no consumer group, because the cluster keeps the offsets. */
 import type { KafkaRecord } from '@platformatic/kafka';
-import type { SourceEntry } from '../../config/source.js';
-import type { QueueBatch, Source } from '../../node/sources/read-ahead.js';
+import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
 import type { QueueSettings } from '../connection.js';
 import { type EntryContent, FieldCheck, SAMPLE_ENTRIES } from '../field-check.js';
 import { MARKS_BYTES_MAX, Marks } from '../marks.js';

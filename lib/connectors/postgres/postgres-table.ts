@@ -1,6 +1,6 @@
 /** The queries with which postgres.ts reads an outbox. */
 import { PUBLIC_LIMITS } from '../../base/public-limits.js';
-import { Unreadable } from '../../node/sources/message.js';
+import { Unreadable } from '../../config/source-fields.js';
 import { type EntryContent, SAMPLE_ENTRIES } from '../field-check.js';
 import { fingerprintOf } from '../marks.js';
 import type { ReadIds } from './id-gaps.js';

@@ -7,9 +7,8 @@
  * other rows.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { SourceEntry } from '../../config/source.js';
-import { fieldsIn } from '../../node/sources/message.js';
-import type { QueueBatch, Source } from '../../node/sources/read-ahead.js';
+import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
+import { fieldsIn } from '../../config/source-fields.js';
 import { loadLibrary } from '../client-library.js';
 import { checkParameters, parameterOf, QueueServers, type QueueSettings } from '../connection.js';
 import { FieldCheck } from '../field-check.js';

@@ -3,7 +3,7 @@
  * count of the entries before it, and each read compares that count with the stream's own counters.
  */
 import { isUtf8 } from 'node:buffer';
-import type { QueueBatch, Source } from '../../node/sources/read-ahead.js';
+import type { QueueBatch, Source } from '../../config/source.js';
 import type { QueueSettings } from '../connection.js';
 import { type EntryContent, FieldCheck, SAMPLE_ENTRIES } from '../field-check.js';
 import { type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from '../marks.js';

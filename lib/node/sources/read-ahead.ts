@@ -1,20 +1,10 @@
 /** Reads a source while earlier entries are being published, and restarts from the last position when the source fails. */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
-import type { SourceBatch, SourceEntry } from '../../config/source.js';
+import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
+import { type Template, templateOf } from '../../config/source-fields.js';
 import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
-import { messageOf, type SourceMessage, type Template, templateOf } from './message.js';
-
-export interface QueueBatch<P = unknown> extends SourceBatch<P> {
-  /** What the source currently cannot see or check, although reading works. */
-  readonly caveat?: string | undefined;
-}
-
-export interface Source {
-  readonly name: string;
-  readonly channel: string;
-  read(position: unknown, signal: AbortSignal): AsyncIterable<QueueBatch>;
-}
+import { messageOf, type SourceMessage } from './message.js';
 
 /** What was read, in the order of the source. */
 export type Item = {

@@ -1,7 +1,6 @@
 /** Turns what a source throws into one line for operators, without the password of its URL. */
 import type { SourceOptions } from '../../config/source.js';
 import { parseSourceUrl } from '../../config/source-url.js';
-import { remedyForTls } from '../../connectors/connection.js';
 
 const LENGTH_MAX = 400;
 const CAUSES_MAX = 5;
@@ -16,7 +15,16 @@ export function describeFailure(error: unknown, source: SourceOptions): string {
   return text.replace(/\p{Cc}+/gu, ' ').slice(0, LENGTH_MAX) + ('read' in source ? '' : remedyForTls(text));
 }
 
-/** Clients wrap the most useful error, such as ECONNREFUSED, in others. */
+/** Advice to append to the text of a TLS error; '' for other errors. */
+function remedyForTls(text: string): string {
+  if (/self.signed certificate|unable to (verify the first|get local issuer) certificate/.test(text))
+    return '; add sslrootcert=FILE with the authority of the server to the URL, or use sslmode=no-verify';
+  return /does not match certificate/.test(text)
+    ? '; use the name in the certificate, or sslmode=verify-ca with sslrootcert=FILE'
+    : '';
+}
+
+/** Client libraries wrap the most useful error, such as ECONNREFUSED, in others. */
 function messagesOf(error: unknown): string[] {
   const messages = new Set<string>();
   for (let cause = error, depth = 0; cause !== undefined && depth < CAUSES_MAX; depth++) {

@@ -4,11 +4,12 @@
  * same sequence numbers.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Source } from '../../config/source.js';
 import type { NodeContext } from '../node-context.js';
 import { type Checkpoint, Checkpoints, type SourceProgress } from './checkpoints.js';
 import type { SourceMessage } from './message.js';
 import { NumberedPublisher } from './numbered-publisher.js';
-import { type Item, ReadAhead, type Source } from './read-ahead.js';
+import { type Item, ReadAhead } from './read-ahead.js';
 import type { SourceStatus } from './status.js';
 
 /** After this time without entries, a checkpoint records that the last batch is complete. */

@@ -2,11 +2,9 @@
  * Runs each source while this node owns its channel `#source:NAME`. So a source needs no leader, and moves with its slot. This
  * folder is loaded only if a source is configured.
  */
-import type { SourceOptions } from '../../config/source.js';
-import { parseSourceUrl } from '../../config/source-url.js';
+import type { Source, SourceOptions } from '../../config/source.js';
 import type { NodeContext } from '../node-context.js';
 import { channelOfSource, Replaced, readStatus } from './checkpoints.js';
-import type { Source } from './read-ahead.js';
 import { describeFailure } from './redaction.js';
 import { type RunListener, SourceRun } from './run.js';
 import type { SourceList, SourceStatus } from './status.js';
@@ -63,24 +61,8 @@ export class Sources implements SourceList {
 async function sourceOf(options: SourceOptions, listener: RunListener): Promise<Source> {
   if ('read' in options) return options;
   const { name, channel } = options;
-  const settings = { url: parseSourceUrl(options.url), channel, warn: (text: string) => listener.warn(text, text) };
-  if ('table' in options)
-    return {
-      name,
-      channel,
-      read: await (await import('../../connectors/postgres/postgres.js')).outboxReader(options.table, settings),
-    };
-  if ('stream' in options)
-    return {
-      name,
-      channel,
-      read: await (await import('../../connectors/redis/redis.js')).streamReader(options.stream, settings),
-    };
-  return {
-    name,
-    channel,
-    read: await (await import('../../connectors/kafka/kafka.js')).topicReader(options.topic, settings),
-  };
+  const { loadReader } = await import('../../connectors/load.js');
+  return { name, channel, read: await loadReader(options, (text) => listener.warn(text, text)) };
 }
 
 /** Starts and stops the runs of one source. */

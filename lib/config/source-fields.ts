@@ -1,0 +1,84 @@
+/** Reads the data and the fields of a source's entry, which fill the `{field}` placeholders in its option `channel`. */
+import { isUtf8 } from 'node:buffer';
+import { HalodError } from '../base/errors.js';
+import { parseData, replaceTokens } from '../wire/json.js';
+import { checkSize } from '../wire/payload.js';
+import type { SourceEntry } from './source.js';
+
+/** Stands in for the data of an entry that the queue cannot send. */
+export class Unreadable extends Uint8Array {
+  readonly why: string;
+
+  constructor(why: string) {
+    super();
+    this.why = why;
+  }
+}
+
+const FIELD = /\{([^{}]+)\}/g;
+const UTF_8 = new TextDecoder('utf-8', { fatal: true });
+
+/** A channel such as `orders:{customer}`, split into literal text (even indices) and field names (odd indices). */
+export type Template = readonly string[];
+
+export function templateOf(channel: string): Template {
+  return channel.split(FIELD);
+}
+
+export function fieldsIn(channel: string): string[] {
+  return templateOf(channel).filter((_, i) => i % 2 === 1);
+}
+
+/** The channel of the entry. `json` comes from `readJson`. @throws Error if a field is missing or unusable */
+export function fillTemplate(template: Template, entry: SourceEntry, json: string): string {
+  let channel = template[0]!;
+  for (let i = 1; i < template.length; i += 2) channel += fieldOf(template[i]!, entry, json) + template[i + 1]!;
+  return channel;
+}
+
+/** Whether the entry has this field; undefined if its data cannot be read. */
+export function hasField(entry: Pick<SourceEntry, 'json' | 'fields'>, name: string): boolean | undefined {
+  if (Object.hasOwn(entry.fields ?? {}, name)) return true;
+  try {
+    return ownValue(JSON.parse(readJson(entry.json)), name) !== undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @throws Error that says why the data cannot be published */
+export function readJson(given: string | Uint8Array): string {
+  if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw new Error('json must be a string or bytes');
+  if (given instanceof Unreadable) throw new Error(given.why);
+  checkSize(given);
+  if (typeof given !== 'string' && !isUtf8(given)) throw new Error('it has bytes that are not UTF-8');
+  try {
+    return parseData(typeof given === 'string' ? given : UTF_8.decode(given));
+  } catch (error) {
+    throw error instanceof HalodError && error.code !== 'bad-json' ? error : new Error('its data is not JSON');
+  }
+}
+
+function fieldOf(name: string, { fields }: SourceEntry, json: string): string {
+  let value = ownValue(fields, name) ?? fieldOfJson(name, json);
+  if (Buffer.isBuffer(value)) {
+    // as text, different invalid bytes would name the same channel
+    if (!isUtf8(value)) throw new Error(`its field ${name} has bytes that are not UTF-8`);
+    value = value.toString();
+  }
+  if (value === undefined || value === null || value === '') throw new Error(`it has no field ${name}`);
+  if (typeof value === 'object') throw new Error(`its field ${name} is not a text, a number or a boolean`);
+  return String(value);
+}
+
+function fieldOfJson(name: string, json: string): unknown {
+  const value = ownValue(JSON.parse(json), name);
+  if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
+  // a rounded number would name the channel of another customer
+  return ownValue(JSON.parse(replaceTokens(json, (token) => (token[0] === '"' ? token : `"${token}"`))), name);
+}
+
+function ownValue(object: unknown, name: string): unknown {
+  const isObject = typeof object === 'object' && object !== null && !Array.isArray(object);
+  return isObject && Object.hasOwn(object, name) ? (object as Record<string, unknown>)[name] : undefined;
+}
