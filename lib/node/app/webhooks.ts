@@ -7,6 +7,7 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
+import { ceilingMs } from '../../base/retry.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
@@ -88,7 +89,7 @@ export class Webhooks {
     // the core must return first, and events that happen together are sent together
     await nextTurn();
     let request: (Request & { readonly batch: EventBatch }) | undefined;
-    for (let waitMs = FIRST_RETRY_DELAY_MS; ; ) {
+    for (let failures = 0; ; ) {
       const core = this.#core!;
       const feed = this.#feed;
       const batch = feed.next();
@@ -98,10 +99,11 @@ export class Webhooks {
       core.settleEvents(feed, outcome, this.#context().now());
       if (outcome !== 'accepted' && this.#isClosed) break;
       if (outcome === 'failed' && batch.events.length > 0) {
+        const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, failures);
         await pause(waitMs * (0.5 + Math.random() / 2), undefined, { ref: false });
-        waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS);
+        failures++;
       } else {
-        waitMs = FIRST_RETRY_DELAY_MS;
+        failures = 0;
         if (batch.events.length > 0 && !feed.hasCompleteBatch && !this.#isClosed) await pause(COLLECT_MS);
       }
     }

@@ -1,5 +1,6 @@
 /** `GET /metrics`: the node's metrics as Prometheus text. Those of Node.js are collected from the first request on. */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import type { ClusterInfo } from '../../core/cluster/cluster-info.js';
 import { DISK_BUDGET_FACTOR } from '../../core/log/journal/compaction.js';
 import type { ChannelStats } from '../../core/log/stats.js';
 import { addGroupMetrics, GROUP_METRICS } from '../groups/group-metrics.js';
@@ -62,6 +63,45 @@ const FROM_CHANNELS: readonly (readonly [name: string, help: string, from: keyof
   ['halod_two_owners_total', 'Batches from another node that believed it owned a slot of this node', 'twoOwners'],
 ];
 
+type ReadGauge = (context: NodeContext, cluster: ClusterInfo) => number;
+
+const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[] = [
+  ['halod_disk_bytes', 'Size of the history files on disk', ({ stats }) => stats.diskBytes],
+  [
+    'halod_disk_budget_bytes',
+    'The most that the history files may take; 0 without --data',
+    ({ options }) => (options.data === '' ? 0 : options.historyMemory * DISK_BUDGET_FACTOR),
+  ],
+  [
+    'halod_disk_free_bytes',
+    'Free space on the disk of --data; NaN if it is not known',
+    ({ stats }) => stats.diskFreeBytes,
+  ],
+  [
+    'halod_disk_sync_seconds',
+    'Duration of the last fsync, or of one that has taken longer by now',
+    ({ stats }) => stats.diskSyncMs / 1_000,
+  ],
+  [
+    'halod_sockets',
+    'TCP connections on the port, including those of other nodes and of HTTP requests',
+    ({ stats }) => stats.sockets,
+  ],
+  ['halod_slots', 'Slots that this node owns', (_, { nodes, self }) => nodes.find(({ id }) => id === self)?.slots ?? 0],
+  ['halod_keys', 'Keys with a value on this node, copies included', ({ core }) => core.channels.store.keys.count],
+  [
+    'halod_keys_memory_ratio',
+    'Share of the memory for keys that their values take; from 0.75 the heaviest users are refused, and at 1 all new keys',
+    ({ core }) => core.channels.store.keys.reservedBytes / core.channels.store.keys.reservedBytesMax,
+  ],
+  [
+    'halod_nodes_wanted',
+    'Number of nodes that the cluster needs; every node reports the same value',
+    (_, cluster) => cluster.wanted.nodes,
+  ],
+  ['halod_ready', '1 while this node serves clients', ({ core }) => Number(core.state === 'serving')],
+];
+
 /** Only the node that runs a source reports it. */
 const FROM_SOURCES: readonly (readonly [name: string, help: string, from: (status: SourceStatus) => number | null])[] =
   [
@@ -77,19 +117,9 @@ const FROM_SOURCES: readonly (readonly [name: string, help: string, from: (statu
 
 /** The metrics of halod itself, without those of Node.js. */
 export const METRIC_NAMES: readonly string[] = [
-  ...new Set([...COUNTERS, ...FROM_CHANNELS, ...FROM_SOURCES, ...GROUP_METRICS].map(([name]) => name)),
-  'halod_disk_bytes',
-  'halod_disk_budget_bytes',
-  'halod_disk_free_bytes',
-  'halod_disk_sync_seconds',
-  'halod_sockets',
+  ...new Set([...COUNTERS, ...FROM_CHANNELS, ...GAUGES, ...FROM_SOURCES, ...GROUP_METRICS].map(([name]) => name)),
   'halod_connections',
-  'halod_slots',
-  'halod_keys',
-  'halod_keys_memory_ratio',
   'halod_members',
-  'halod_nodes_wanted',
-  'halod_ready',
   'halod_settings_differ',
 ];
 
@@ -121,10 +151,7 @@ export class Metrics {
     const registry = new Registry();
     const registers = [registry];
     collectDefaultMetrics({ register: registry });
-    avoidListingConnections(registry, () => {
-      const { webSockets, streams, polls, tunnels } = this.#context.stats;
-      return webSockets + streams + polls + tunnels;
-    });
+    avoidListingConnections(registry, () => this.#context.stats.connections);
     const counters = new Map<string, Counter>();
     for (const [name, help, , labels] of COUNTERS) {
       if (!counters.has(name)) {
@@ -139,35 +166,14 @@ export class Metrics {
     const gauges = new Map(
       FROM_CHANNELS.filter(([name]) => !counters.has(name)).map(([name, help]) => [name, gauge(name, help)]),
     );
-    const diskBytes = gauge('halod_disk_bytes', 'Size of the history files on disk');
-    const diskBudget = gauge('halod_disk_budget_bytes', 'The most that the history files may take; 0 without --data');
-    const diskFree = gauge('halod_disk_free_bytes', 'Free space on the disk of --data; NaN if it is not known');
-    const diskSync = gauge(
-      'halod_disk_sync_seconds',
-      'Duration of the last fsync, or of one that has taken longer by now',
-    );
-    const sockets = gauge(
-      'halod_sockets',
-      'TCP connections on the port, including those of other nodes and of HTTP requests',
-    );
+    for (const [name, help] of GAUGES) gauges.set(name, gauge(name, help));
     const connections = gauge('halod_connections', 'Connections of clients, by transport', ['transport']);
-    const slots = gauge('halod_slots', 'Slots that this node owns');
-    const keys = gauge('halod_keys', 'Keys with a value on this node, copies included');
-    const keysMemory = gauge(
-      'halod_keys_memory_ratio',
-      'Share of the memory for keys that their values take; from 0.75 the heaviest users are refused, and at 1 all new keys',
-    );
     const members = gauge('halod_members', 'Nodes of the cluster as this node sees them, by state', ['state']);
-    const wanted = gauge(
-      'halod_nodes_wanted',
-      'Number of nodes that the cluster needs; every node reports the same value',
-    );
-    const ready = gauge('halod_ready', '1 while this node serves clients');
     this.#addSources(registry);
     this.#addSettings(registry);
     this.#collectGroups = addGroupMetrics(this.#context, registry);
     this.#collect = () => {
-      const { core, stats, options } = this.#context;
+      const { core, stats } = this.#context;
       // prom-client can only add to a counter, so start from 0 each time
       for (const counter of counters.values()) counter.reset();
       for (const [name, , from, labels] of COUNTERS) counters.get(name)!.inc(labels ?? {}, stats[from]);
@@ -177,24 +183,14 @@ export class Metrics {
         gauges.get(name)?.set(channelStats[from]);
       }
       counters.get('halod_gaps_total')!.inc(stats.patternGaps);
-      diskBytes.set(stats.diskBytes);
-      diskBudget.set(options.data === '' ? 0 : options.historyMemory * DISK_BUDGET_FACTOR);
-      diskFree.set(stats.diskFreeBytes);
-      diskSync.set(stats.diskSyncMs / 1_000);
-      sockets.set(stats.sockets);
       connections.set({ transport: 'websocket' }, stats.webSockets);
       connections.set({ transport: 'stream' }, stats.streams);
       connections.set({ transport: 'poll' }, stats.polls);
       connections.set({ transport: 'socket' }, stats.tunnels);
       const cluster = core.cluster();
-      slots.set(cluster.nodes.find((node) => node.id === core.id)?.slots ?? 0);
-      const { count, reservedBytes, reservedBytesMax } = core.channels.store.keys;
-      keys.set(count);
-      keysMemory.set(reservedBytes / reservedBytesMax);
+      for (const [name, , read] of GAUGES) gauges.get(name)!.set(read(this.#context, cluster));
       members.reset();
       for (const node of cluster.nodes) members.inc({ state: node.state });
-      wanted.set(cluster.wanted.nodes);
-      ready.set(core.state === 'serving' ? 1 : 0);
     };
     return registry;
   }

@@ -12,7 +12,7 @@ import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import { type PatternReading, readPage, readPageOrState, readStatePage, Waits } from '../patterns/pages.js';
 import { PatternEventStream } from '../patterns/stream.js';
-import { afterFrom, wholeNumber } from './request.js';
+import { afterFrom, streamStartFrom, wholeNumber } from './request.js';
 import { sendJson } from './respond.js';
 import { checkStateSize } from './state.js';
 import { admit, checkNotDraining, checkServing, framingFor, type Reader } from './subscribe.js';
@@ -53,8 +53,7 @@ async function stream(call: PatternCall, reading: PatternReading): Promise<void>
   const { request, response, target, access } = call;
   const { context } = reading;
   const framing = framingFor(request.headers.accept);
-  // EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL
-  const after = String(request.headers['last-event-id'] ?? '') || (afterFrom(target.query) ?? 'now');
+  const after = streamStartFrom(request, target.query);
   checkNotDraining(context);
   if (context.core.balance.isFull) throw context.core.balance.refusal();
   const allowance = admit(call, 'connection', context);

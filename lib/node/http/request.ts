@@ -113,6 +113,11 @@ export function afterFrom(query: URLSearchParams): After | undefined {
   return last === undefined ? query.get('after') || undefined : startWithLast(last);
 }
 
+/** Where a stream starts. EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL. */
+export function streamStartFrom({ headers }: IncomingMessage, query: URLSearchParams): After {
+  return String(headers['last-event-id'] ?? '') || (afterFrom(query) ?? 'now');
+}
+
 /** The offered media type that the header `Accept` ranks highest; of equals, one that it names, and then the first. */
 export function preferredType<T extends string>(accept: string, offered: readonly T[]): T | undefined {
   const weights = new Map<string, number>();

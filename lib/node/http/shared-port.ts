@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { LIMITS } from '../../base/limits.js';
+import { bareAddress } from '../listen-url.js';
 
 interface PortUser {
   readonly state: string;
@@ -12,7 +13,7 @@ interface PortUser {
 /** Serves the connections to this port until the node is closed. Rejects if the port is taken. */
 export async function sharePort(node: PortUser, host: string, port: number): Promise<void> {
   const server = createServer({ noDelay: true }, (socket) => node.acceptSocket(socket));
-  await once(server.listen({ port, host: host.replace(/^\[|\]$/g, ''), backlog: LIMITS.listenBacklog }), 'listening');
+  await once(server.listen({ port, host: bareAddress(host), backlog: LIMITS.listenBacklog }), 'listening');
   if (node.state === 'left') server.close();
   else node.once('closed', () => server.close());
 }

@@ -19,7 +19,15 @@ import type { NodeContext } from '../node-context.js';
 import { poll } from '../transports/poll.js';
 import { StreamConnection } from '../transports/stream.js';
 import { isEventSource } from './event-source.js';
-import { afterFrom, credentialsFrom, isSet, preferredType, type Target, wholeNumber } from './request.js';
+import {
+  afterFrom,
+  credentialsFrom,
+  isSet,
+  preferredType,
+  streamStartFrom,
+  type Target,
+  wholeNumber,
+} from './request.js';
 import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 import type { Subscriptions } from './subscriptions.js';
 
@@ -51,10 +59,7 @@ interface ReadRequest {
 export function subscribe(reader: Reader, context: NodeContext): void {
   const { request, response, target, access } = reader;
   const framing = framingFor(request.headers.accept);
-  const lastEventId = request.headers['last-event-id'];
-  // EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL
-  const after = (typeof lastEventId === 'string' && lastEventId) || (afterFrom(target.query) ?? 'now');
-  const reading = parseReadRequest(reader, after, context);
+  const reading = parseReadRequest(reader, streamStartFrom(request, target.query), context);
   checkServing(context);
   checkNotDraining(context);
   if (redirect(reader, context)) return;

@@ -3,6 +3,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { nodeUrlOf } from '../../config/node-url.js';
 import { PEER_PATH } from '../../wire/peer/handshake.js';
+import { bareAddress } from '../listen-url.js';
 
 /** At most this many addresses of one DNS name are dialled. */
 const ADDRESSES_MAX = 64;
@@ -24,7 +25,7 @@ export function peerUrlOf(nodeUrl: string): string {
 export async function resolveAddresses(seed: string): Promise<Address[]> {
   const nodeUrl = nodeUrlOf(seed);
   const url = new URL(nodeUrl);
-  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const host = bareAddress(url.hostname);
   const port = url.port || (url.protocol === 'https:' ? '443' : '80');
   const peerUrl = peerUrlOf(nodeUrl);
   if (isIP(host) !== 0) return [{ url: peerUrl, ip: undefined, label: `${host} ${port}` }];

@@ -4,6 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ERRORS } from '../../base/errors.js';
+import { ceilingMs } from '../../base/retry.js';
 import type { AppendResult } from '../../wire/entry/entry.js';
 import { append } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
@@ -68,7 +69,8 @@ export class NumberedPublisher {
     /** Channels in whose sequence a refused message has left a hole. */
     const withHole = new Set<string>();
     let unanswered = messages;
-    for (let waitMs = FIRST_RETRY_DELAY_MS; unanswered.length > 0; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
+    for (let tries = 0; unanswered.length > 0; tries++) {
+      const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
       this.#signal.throwIfAborted();
       const results = await this.#send(publisher, unanswered, firstTriedAt);
       const toRetry: NumberedMessage[] = [];

@@ -1,6 +1,7 @@
 /** Reads a source while earlier entries are being published, and restarts from the last position when the source fails. */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { ceilingMs } from '../../base/retry.js';
 import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
 import { type Template, templateOf } from '../../config/source-fields.js';
 import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
@@ -22,7 +23,7 @@ export type Item = {
 const AHEAD_BYTES_MAX = 4 * MESSAGES_BYTES_MAX;
 /** The size at which an item without a message is counted. */
 const ITEM_BYTES = 64;
-const FIRST_RETRY_DELAY_MS = 100;
+const FIRST_RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 2_000;
 
 export class ReadAhead {
@@ -66,7 +67,7 @@ export class ReadAhead {
   async run(position: unknown, onFailure: () => void): Promise<never> {
     const signal = this.#signal;
     this.#last = { position };
-    for (let waitMs = FIRST_RETRY_DELAY_MS; ; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
+    for (let triesSinceBatch = 1; ; triesSinceBatch++) {
       signal.throwIfAborted();
       // each attempt has a signal of its own, so that listeners of failed attempts do not pile up
       const attempt = new AbortController();
@@ -76,7 +77,7 @@ export class ReadAhead {
         for await (const batch of checkIterable(this.#source.read(this.#last.position, attempt.signal))) {
           if (!Array.isArray(batch?.entries)) throw new Error('read must yield objects such as { entries: [...] }');
           await this.#addBatch(batch);
-          waitMs = FIRST_RETRY_DELAY_MS / 2;
+          triesSinceBatch = 0;
         }
       } catch (error) {
         signal.throwIfAborted();
@@ -87,7 +88,7 @@ export class ReadAhead {
         signal.removeEventListener('abort', abort);
         abort();
       }
-      await delay(waitMs, undefined, { signal });
+      await delay(ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, triesSinceBatch), undefined, { signal });
     }
   }
 
