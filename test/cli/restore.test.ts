@@ -147,8 +147,9 @@ test('the command to add a node repeats all that decides what is kept, and no se
 test('forgotten members count as lost if as many as the copies failed together, and were not replaced', (t) => {
   const lostOf = (minutes: number[], { state = 'alive', replaced = '' } = {}): string[] => {
     const membership = {
-      members: () => [{ state: 'alive', record: { url: replaced } }],
-      forgotten: () => minutes.map((m, i) => ({ forgottenAt: m * 60_000, record: { id: `${i}`, url: `${i}`, state } })),
+      members: () => [{ state: 'alive', record: { url: replaced, generation: 2 } }],
+      forgotten: () =>
+        minutes.map((m, i) => ({ forgottenAt: m * 60_000, record: { id: `${i}`, url: `${i}`, state, generation: 1 } })),
     };
     return lostNodes({ membership } as never, 3).map(({ id }) => id);
   };

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { storageOptionsOf } from '../../config/storage-options.js';
-import { isLive } from '../../core/cluster/membership/types.js';
+import { hasSuccessor } from '../../core/cluster/membership/successor.js';
 import type { Core } from '../../core/core.js';
 import { COPY_STEP_COST } from '../../core/log/replication/slot-copy.js';
 import type { NodeContext } from '../node-context.js';
@@ -43,8 +43,10 @@ function isHandingOver({ channels: { store, copies } }: Core): boolean {
 
 /** A node whose address belongs to another one by now does not count, because it will not return. */
 export function lostNodes({ membership }: Pick<Core, 'membership'>, copies: number): LackingNode[] {
-  const taken = new Set(membership.members().flatMap((member) => (isLive(member) ? [member.record.url] : [])));
-  const failed = [...membership.forgotten()].filter(({ record }) => record.state !== 'left' && !taken.has(record.url));
+  const members = membership.members();
+  const failed = [...membership.forgotten()].filter(
+    ({ record }) => record.state !== 'left' && !hasSuccessor(record, members),
+  );
   const together = failed.flatMap(({ forgottenAt }, i) => {
     const group = failed.slice(i, i + copies);
     return group.length === copies && group.at(-1)!.forgottenAt - forgottenAt < FAILED_TOGETHER_MS ? group : [];

@@ -2,6 +2,8 @@
  * The retention that each other member asks for. A member's policy counts until the member announces another one, a later node takes
  * its URL, or it has been gone for a while. So it also counts while the member restarts, and nodes pass it on to those that join.
  */
+
+import { hasSuccessor } from '../../core/cluster/membership/successor.js';
 import { isLive, type Member } from '../../core/cluster/membership/types.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { MemberPolicies, MemberPolicy, RetentionPolicy } from '../../wire/peer/announcement.js';
@@ -53,20 +55,19 @@ export class KnownPolicies {
   /** `isWaiting`: this node has not found its cluster, so it cannot tell which members are gone. */
   expire(members: readonly Member[], isWaiting: boolean, now: number): void {
     const byId = new Map(members.map((member) => [member.id, member]));
-    const isReplaced = replacementTest(members);
     for (const known of this.#others.values()) {
       const member = byId.get(known.id);
       if (isWaiting || (member !== undefined && member.state !== 'left')) known.expiresAt = now + ABSENT_MS_MAX;
       if (member !== undefined && isLive(member)) continue;
-      if (now >= known.expiresAt || isReplaced(known)) this.#others.delete(known.id);
+      if (now >= known.expiresAt || hasSuccessor(known, members)) this.#others.delete(known.id);
     }
   }
 
   /** Whether the policy of each other member is known, unless the member has left or was replaced. */
   covers(members: readonly Member[]): boolean {
-    const isReplaced = replacementTest(members);
     return members.every(
-      ({ id, state, record }) => id === this.#self.id || this.#others.has(id) || state === 'left' || isReplaced(record),
+      ({ id, state, record }) =>
+        id === this.#self.id || this.#others.has(id) || state === 'left' || hasSuccessor(record, members),
     );
   }
 
@@ -80,10 +81,4 @@ export class KnownPolicies {
     });
     return { policies, members };
   }
-}
-
-/** A node without `--data` comes back with a new id, so only its URL shows that it is the same one. */
-function replacementTest(members: readonly Member[]): (node: Pick<KnownPolicy, 'url' | 'generation'>) => boolean {
-  const generations = new Map(members.filter(isLive).map(({ record }) => [record.url, record.generation]));
-  return ({ url, generation }) => generation < (generations.get(url) ?? 0);
 }

@@ -19,6 +19,7 @@ import { Prober } from './prober.js';
 import { Reaper } from './reaper.js';
 import { Reconnector } from './reconnector.js';
 import { compareVersions, type RecordVersion } from './record.js';
+import { hasSuccessor } from './successor.js';
 import { Suspicions } from './suspicions.js';
 import { TableSchedule } from './table-schedule.js';
 import type { DialFailure, LinkDownReason, Member, MemberState, MembershipPorts } from './types.js';
@@ -179,14 +180,10 @@ export class Membership {
     return this.#view.entries.filter((entry) => entry.live && entry.record.url === member.record.url).length;
   }
 
-  /** Whether the member has failed, and exactly one live member, which started later, has its URL. Several live members at one URL are workers that share it, not replacements. */
+  /** Whether the member is no longer live, and a later node has taken its URL. */
   isReplaced(id: NodeId): boolean {
     const member = this.#view.get(id);
-    if (member === undefined || member.live) return false;
-    const [successor, ...others] = this.#view.entries.filter(
-      ({ live, record }) => live && record.url === member.record.url,
-    );
-    return successor !== undefined && others.length === 0 && successor.record.generation > member.record.generation;
+    return member !== undefined && !member.live && hasSuccessor(member.record, this.#view.entries);
   }
 
   /** The members for the slot table: alive and draining ones, and failed ones until they are forgotten. */
