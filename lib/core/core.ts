@@ -181,13 +181,12 @@ export class Core {
   /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
   stop(): void {
     this.#isStopped = true;
-    const { channels, publishRouter, queries, presence, revocationSpread, surveys } = this.#parts;
+    const { channels, publishRouter, patterns, timers } = this.#parts;
     channels.expirePublishes();
     publishRouter.expireAll();
-    for (const part of [queries, revocationSpread, surveys]) part.tick(Number.POSITIVE_INFINITY);
-    presence.expireQueries();
-    this.#parts.patterns.stop();
+    patterns.reads.failAll();
     this.slices.stop();
+    timers.expireDeadlines();
   }
 
   /** Call it after each turn in which the core called `flushSoon`. It sends what the turn produced to clients and peers. */
@@ -225,7 +224,7 @@ export class Core {
     wire: number = WIRE_VERSIONS.wire,
   ): void {
     this.slices.setTime(now);
-    this.#inbox.onPeerReset(peer, now);
+    this.#inbox.onPeerEvent(peer, 'link-up', now);
     this.channels.onPeerUp(peer, generation, now, wire);
     this.#parts.network.onLinkUp(peer, wire, now, now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs);
     const member = this.membership.get(peer);
@@ -239,8 +238,7 @@ export class Core {
     this.slices.setTime(now);
     this.#parts.network.onLinkDown(peer, why);
     this.channels.onPeerDown(peer, now);
-    this.#parts.revocationSpread.onLinkDown(peer);
-    this.#inbox.onPeerReset(peer, now);
+    this.#inbox.onPeerEvent(peer, 'link-down', now);
     this.membership.onLinkDown(peer, why, now);
     this.#afterInput(now);
   }
@@ -336,7 +334,7 @@ export class Core {
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
     if (this.channels.lease.isStale(now, now))
       throw new HalodError('unavailable', 'this node was stalled, so the request may be outdated; send it again');
-    this.#call(now, () => this.#parts.revocationSpread.revoke(request, answer, now));
+    this.#call(now, () => this.#parts.revocationSpread.revoke(request, answer));
   }
 
   history(...query: Parameters<HistoryQueries['history']>): void {
@@ -355,32 +353,32 @@ export class Core {
 
   /** `GroupCalls` describes this call and the other calls about groups. */
   putGroup(group: string, settings: GroupSettings, answer: ResultCallback<void>, now: number): void {
-    this.#call(now, () => this.#parts.patterns.groupCalls.put(group, settings, answer));
+    this.#call(now, () => this.#parts.groupCalls.put(group, settings, answer));
   }
 
   deleteGroup(group: string, answer: ResultCallback<void>, now: number): void {
-    this.#call(now, () => this.#parts.patterns.groupCalls.delete(group, answer));
+    this.#call(now, () => this.#parts.groupCalls.delete(group, answer));
   }
 
   nextBatch(group: string, limit: number, waitMs: number, answer: ResultCallback<WorkBatch>, now: number): () => void {
-    return this.#call(now, () => this.#parts.patterns.groupCalls.next(group, limit, waitMs, answer));
+    return this.#call(now, () => this.#parts.groupCalls.next(group, limit, waitMs, answer));
   }
 
   acknowledgeBatch(group: string, acknowledgement: Acknowledgement, answer: ResultCallback<void>, now: number): void {
-    this.#call(now, () => this.#parts.patterns.groupCalls.acknowledge(group, acknowledgement, answer));
+    this.#call(now, () => this.#parts.groupCalls.acknowledge(group, acknowledgement, answer));
   }
 
   groupStatus(group: string, answer: ResultCallback<GroupStatus>, now: number): void {
-    this.#call(now, () => this.#parts.patterns.groupCalls.status(group, answer));
+    this.#call(now, () => this.#parts.groupCalls.status(group, answer));
   }
 
   groupNames(answer: ResultCallback<string[]>, now: number): void {
-    this.#call(now, () => this.#parts.patterns.groupCalls.names(answer));
+    this.#call(now, () => this.#parts.groupCalls.names(answer));
   }
 
   /** The streams that this node serves for readers of patterns, on any node. */
   get patternStreams(): number {
-    return this.#parts.patterns.scans.size;
+    return this.#parts.patterns.scans.streamCount;
   }
 
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
@@ -404,12 +402,12 @@ export class Core {
 
   /** Asks all nodes. `answer` is called when all have answered, or with an error. */
   survey(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
-    this.#call(now, () => this.#parts.surveys.ask(question, answer, now));
+    this.#call(now, () => this.#parts.surveys.ask(question, answer));
   }
 
   /** Passes a question to the port `inspect` of all nodes but `skipped`. The answer names the nodes that it lacks. */
   inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
-    this.#call(now, () => this.#parts.surveys.inspect(question, skipped, answer, now));
+    this.#call(now, () => this.#parts.surveys.inspect(question, skipped, answer));
   }
 
   /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
@@ -497,10 +495,8 @@ export class Core {
     this.channels.setTable(table, live, now, machines);
     this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered
-    for (const id of this.#live.filter((id) => !live.some((m) => m.id === id))) {
-      this.#inbox.onPeerGone(id, now);
-      this.#parts.surveys.onPeerGone(id);
-    }
+    for (const id of this.#live.filter((id) => !live.some((m) => m.id === id)))
+      this.#inbox.onPeerEvent(id, 'gone', now);
     this.#live = members.map((m) => m.id);
     this.#storeMembers(this.#parts.lifecycle.state);
     if (table.iteration === previousIteration) return;
@@ -509,6 +505,7 @@ export class Core {
     this.#parts.feeds.onTable();
     this.#parts.publishRouter.onTable(now);
     this.#parts.patterns.onTable();
+    this.#parts.groups.dropOutdated();
     this.#parts.sessionMoves.rescan();
     this.sessions.onTable(now);
   }

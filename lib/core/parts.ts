@@ -31,10 +31,11 @@ import { PeerReaders } from './delivery/feed/peer-readers.js';
 import { HistoryQueries } from './delivery/history/history-queries.js';
 import { LocalReads } from './delivery/history/local-reads.js';
 import { LostLogs } from './delivery/history/lost-logs.js';
-import { RemoteReads } from './delivery/history/remote-reads.js';
 import type { DeliveryParts } from './delivery/parts.js';
 import { HeavyKeyUsers } from './delivery/routing/heavy-key-users.js';
 import { PublishRouter } from './delivery/routing/publish-router.js';
+import { GroupCalls } from './features/groups/calls.js';
+import { Groups } from './features/groups/groups.js';
 import { Patterns } from './features/patterns/patterns.js';
 import { ChannelPresence } from './features/presence/presence.js';
 import type { CoreCallbacks } from './host/base-parts.js';
@@ -45,7 +46,9 @@ import { Channels } from './log/channels.js';
 import type { ClusterHealth } from './log/health.js';
 import type { ChannelsPorts } from './log/ports.js';
 import { Handover } from './log/replication/handover.js';
+import { PeerRequests } from './runtime/peer-requests.js';
 import { Slices } from './runtime/slices.js';
+import { Timers } from './runtime/timers.js';
 
 export class Parts implements DeliveryParts {
   readonly self: NodeId;
@@ -53,6 +56,8 @@ export class Parts implements DeliveryParts {
   readonly ports: NodePorts;
   readonly core: CoreCallbacks;
   readonly slices: Slices;
+  readonly timers: Timers;
+  readonly requests: PeerRequests;
   readonly clock: ClusterClock;
   readonly network: PeerNetwork;
   readonly load: ClusterLoad;
@@ -65,7 +70,6 @@ export class Parts implements DeliveryParts {
   readonly lostLogs: LostLogs;
   readonly localReads: LocalReads;
   readonly handover: Handover;
-  readonly remoteReads: RemoteReads;
   readonly feeds: Feeds;
   readonly peerReaders: PeerReaders;
   readonly earlyInterests: EarlyInterests;
@@ -82,6 +86,8 @@ export class Parts implements DeliveryParts {
   readonly sessionMoves: SessionMoves;
   readonly surveys: Surveys;
   readonly patterns: Patterns;
+  readonly groups: Groups;
+  readonly groupCalls: GroupCalls;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
   /** The parts that act when time passes, in the order in which they do. One without `nextWakeAt` needs no timer of its own. */
@@ -95,6 +101,8 @@ export class Parts implements DeliveryParts {
     const savedMembership = ports.savedMembership?.read() ?? null;
     const { startsAlone, isFirstNode } = kindOfStart(options.membership.seeds, savedMembership);
     this.slices = new Slices(core.requestFlush, ports.realNow);
+    this.timers = new Timers(this.slices);
+    this.requests = new PeerRequests(this.timers, (peer) => this.directory.liveNodes().includes(peer));
     this.clock = new ClusterClock(() => ports.wallNow());
     this.network = new PeerNetwork(this, leaseMsOf(options.membership.timing));
     this.load = new ClusterLoad(this.self, options.scaling, options.channels.copies);
@@ -115,7 +123,6 @@ export class Parts implements DeliveryParts {
     this.health = this.channels.health;
     this.lostLogs = new LostLogs(this.channels, isFirstNode);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
-    this.remoteReads = new RemoteReads(this.network);
     this.queries = new HistoryQueries(this);
     this.handover = new Handover(store, copies, this.slices, (now) => this.clock.at(now));
     this.feeds = new Feeds(this);
@@ -132,6 +139,8 @@ export class Parts implements DeliveryParts {
     this.sessionMoves = new SessionMoves(this);
     this.surveys = new Surveys(this);
     this.patterns = new Patterns(this);
+    this.groups = new Groups(this, this.patterns.reads);
+    this.groupCalls = new GroupCalls(this, this.patterns);
     this.lifecycle = new Lifecycle(this, isFirstNode);
     this.reachability = new Reachability(this);
     // last, because it makes a copy of this object for its own parts
@@ -145,12 +154,8 @@ export class Parts implements DeliveryParts {
       this.feeds,
       this.peerReaders,
       this.earlyInterests,
-      this.remoteReads,
-      this.queries,
       this.presence,
-      this.revocationSpread,
-      this.surveys,
-      this.patterns,
+      { tick: () => this.timers.run(), nextWakeAt: () => this.timers.nextAt },
       this.sessions,
       this.balance,
       this.sessionMoves,

@@ -1,4 +1,5 @@
 /** Passes each message from a peer to the part of this node that handles it. */
+
 import type { NodeId } from '../wire/ids.js';
 import { decodeMembership } from '../wire/peer/membership.js';
 import { decodePattern, PATTERNS_FROM } from '../wire/peer/patterns.js';
@@ -8,6 +9,7 @@ import { decodeRevocations, REVOCATIONS_FROM } from '../wire/peer/revocations.js
 import { decodeRouting, type EncodedMessage, ROUTING_FROM, type RoutingMessage } from '../wire/peer/routing.js';
 import { decodeSurvey, SURVEYS_FROM } from '../wire/peer/surveys.js';
 import type { Parts } from './parts.js';
+import type { LinkEvent } from './runtime/peer-requests.js';
 
 export class PeerInbox {
   readonly #parts: Parts;
@@ -67,7 +69,7 @@ export class PeerInbox {
         this.#parts.peerReaders.flushChannel(from, m.channel);
         return this.#parts.queries.onRead(from, m, now);
       case 'read-answer':
-        return this.#parts.remoteReads.onAnswer(from, m, now);
+        return this.#parts.requests.onAnswer(from, m);
       case 'move-ask':
         return this.#parts.sessionMoves.onRequest(from, m.waiting, now);
       case 'move-grant':
@@ -83,21 +85,16 @@ export class PeerInbox {
     }
   }
 
-  /** The link broke, or a new one is open, so requests that were in flight may be lost, in both directions. */
-  onPeerReset(peer: NodeId, now: number): void {
-    this.#parts.publishRouter.onPeerReset(peer);
-    this.#parts.queries.onPeerReset(peer);
-    this.onPeerGone(peer, now);
-  }
-
-  /** The peer has failed or left. Its own requests are still answered, because a node that leaves waits for these answers. */
-  onPeerGone(peer: NodeId, now: number): void {
+  /** Frames to and from the peer may be lost, because its link has changed, or because it has failed or left (`gone`). */
+  onPeerEvent(peer: NodeId, event: LinkEvent | 'gone', now: number): void {
+    if (event !== 'gone') this.#parts.publishRouter.onPeerReset(peer);
     this.#parts.feeds.onPeerReset(peer);
     this.#parts.earlyInterests.onPeerReset(peer);
     this.#parts.peerReaders.onPeerReset(peer);
     this.#parts.publishRouter.onPeerGone(peer);
-    this.#parts.remoteReads.onPeerReset(peer, now);
+    this.#parts.requests.onPeerEvent(peer, event, now);
     this.#parts.handover.onPeerReset(peer);
+    this.#parts.groups.onPeerReset(peer);
     this.#parts.patterns.onPeerReset(peer);
     this.#parts.balance.onReport(peer, undefined);
     this.#parts.presence.onPeerReset(peer, now);

@@ -2,6 +2,7 @@
  * Asks all live nodes about their clients and channels, or to do something with the clients of one user. Unlike a revocation, a survey
  * leaves nothing behind. A question is sent once: after an error the caller asks again.
  */
+
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
@@ -16,7 +17,9 @@ import {
 } from '../../wire/peer/surveys.js';
 import { ALL_GRANTS, maySubscribe } from '../delivery/grants.js';
 import type { DeliveryParts } from '../delivery/parts.js';
+import { findSilent, type PeerRequest } from '../runtime/peer-requests.js';
 import type { ResultCallback } from '../runtime/result.js';
+import { failure } from '../runtime/result.js';
 import { COST, type Work } from '../runtime/slices.js';
 import { SessionReader } from './session/session.js';
 import type { Sessions } from './session/sessions.js';
@@ -36,56 +39,42 @@ export interface SurveyReports {
 
 /** An operator would rather have most of an answer than wait for a node that hangs. */
 const INSPECTION_MS = 2_000;
+const TOO_MANY_CHANNELS = new HalodError(
+  'too-large',
+  `more than ${SURVEY_CHANNELS_MAX} channels match; use a narrower pattern`,
+);
 
-type Reply = Extract<SurveyMessage, { type: 'survey-answer' | 'report' }>;
-
-interface Survey {
-  readonly waitingFor: Set<NodeId>;
-  readonly deadlineAt: number;
-  /** `reply` is null if the node has failed or left. Returns true to end the survey early. */
-  take(from: NodeId, reply: Reply | null): boolean;
-  /** `silent`: the nodes that have not answered. */
-  finish(silent: readonly NodeId[]): void;
-}
+type SurveyAnswer = Extract<SurveyMessage, { type: 'survey-answer' }>;
+type Report = Extract<SurveyMessage, { type: 'report' }>;
+type Reply = SurveyAnswer | Report;
 
 export class Surveys {
   readonly #parts: SurveyParts;
-  /** By the number of their request. */
-  readonly #open = new Map<number, Survey>();
-  #lastReq = 0;
 
   constructor(parts: SurveyParts) {
     this.#parts = parts;
   }
 
   /** It only succeeds if each node has answered, failed or left. */
-  ask(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
-    const peers = this.#parts.directory.livePeers();
+  ask(question: Question, answer: ResultCallback<SurveyResult>): void {
+    const { self, directory, requests } = this.#parts;
+    const peers = directory.livePeers();
     const refusal = this.#refusal(peers);
-    if (refusal !== null) return answer({ ok: false, error: refusal.toBody() });
-    const channels = new Map<string, number>();
-    const isTooLarge = (): boolean => channels.size > SURVEY_CHANNELS_MAX;
-    this.#begin({ ...question, req: ++this.#lastReq }, peers, now + TIMEOUTS.readMs, {
-      take: (_, reply) => {
-        for (const [channel, readers] of reply?.type === 'survey-answer' ? reply.channels : [])
-          channels.set(channel, readers + (channels.get(channel) ?? 0));
-        return isTooLarge();
-      },
-      finish: ([silent]) => {
-        if (!isTooLarge() && silent === undefined) return answer({ ok: true, value: channels });
-        const tooMany = `more than ${SURVEY_CHANNELS_MAX} channels match; use a narrower pattern`;
-        answer({
-          ok: false,
-          error: (isTooLarge() ? new HalodError('too-large', tooMany) : silenceOf(silent!)).toBody(),
-        });
-      },
-    });
+    if (refusal !== null) return answer(failure(refusal));
+    const request: PeerRequest<SurveyAnswer> = {
+      send: (to, req) => this.#send(to, { ...question, req }),
+      answerTypes: ['survey-answer'],
+      timeoutMs: TIMEOUTS.readMs,
+    };
+    requests.askAll([...peers, self], request, (answers, missing) =>
+      this.#parts.slices.start(addUp(answers.values(), findSilent(missing), answer)),
+    );
   }
 
   /** Collects what the port `inspect` of each node answers, except at the `skipped` nodes, and names those that do not answer. */
-  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
-    const { lifecycle, directory, network } = this.#parts;
-    if (!lifecycle.hasJoined) return answer({ ok: false, error: plainError('starting').toBody() });
+  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>): void {
+    const { self, lifecycle, directory, network, requests } = this.#parts;
+    if (!lifecycle.hasJoined) return answer(failure(plainError('starting')));
     const reports: string[] = [];
     const missing = new Map<NodeId, 'silent' | 'not-upgraded'>();
     const peers = directory.livePeers().filter((peer) => !skipped.includes(peer));
@@ -95,54 +84,31 @@ export class Surveys {
         missing.set(peer, wire === undefined ? 'silent' : 'not-upgraded');
     }
     const asked = peers.filter((peer) => !missing.has(peer));
-    this.#begin({ type: 'inspect', req: ++this.#lastReq, question }, asked, now + INSPECTION_MS, {
-      take: (from, reply) => {
-        if (reply?.type !== 'report') missing.set(from, 'silent');
-        else if (reply.report === '') missing.set(from, 'not-upgraded');
-        else reports.push(reply.report);
-        return false;
-      },
-      finish: (silent) => {
-        for (const node of silent) missing.set(node, 'silent');
-        answer({ ok: true, value: { reports, missing } });
-      },
+    const request: PeerRequest<Report> = {
+      send: (to, req) => this.#send(to, { type: 'inspect', req, question }),
+      answerTypes: ['report'],
+      timeoutMs: INSPECTION_MS,
+    };
+    requests.askAll([...asked, self], request, (answers, silent) => {
+      for (const node of silent.keys()) missing.set(node, 'silent');
+      for (const [node, { report }] of answers) {
+        if (report === '') missing.set(node, 'not-upgraded');
+        else reports.push(report);
+      }
+      answer({ ok: true, value: { reports, missing } });
     });
   }
 
   onMessage(from: NodeId, m: SurveyMessage): void {
-    if (m.type === 'survey-answer' || m.type === 'report') return this.#onReply(from, m.req, m);
-    this.#parts.slices.start(this.#answer(m, (reply) => this.#parts.network.send(from, encodeSurvey(reply))));
+    const { requests, slices } = this.#parts;
+    if (m.type === 'survey-answer' || m.type === 'report') return requests.onAnswer(from, m);
+    const reply = requests.replyTo(from, (answer: Reply) => this.#send(from, answer));
+    slices.start(this.#answer(m, reply));
   }
 
-  /** The peer has failed or left, and its clients with it. */
-  onPeerGone(peer: NodeId): void {
-    for (const req of [...this.#open.keys()]) this.#onReply(peer, req, null);
-  }
-
-  nextWakeAt(): number {
-    let wakeAt = Number.POSITIVE_INFINITY;
-    for (const { deadlineAt } of this.#open.values()) wakeAt = Math.min(wakeAt, deadlineAt);
-    return wakeAt;
-  }
-
-  tick(now: number): void {
-    for (const [req, { deadlineAt, waitingFor, finish }] of this.#open) {
-      if (now < deadlineAt) continue;
-      this.#open.delete(req);
-      finish([...waitingFor]);
-    }
-  }
-
-  #begin(
-    m: Exclude<SurveyMessage, Reply>,
-    peers: readonly NodeId[],
-    deadlineAt: number,
-    handlers: Pick<Survey, 'take' | 'finish'>,
-  ): void {
-    const { self, network, slices } = this.#parts;
-    this.#open.set(m.req, { waitingFor: new Set([self, ...peers]), deadlineAt, ...handlers });
-    for (const peer of peers) network.send(peer, encodeSurvey(m));
-    slices.start(this.#answer(m, (reply) => this.#onReply(self, m.req, reply)));
+  #send(to: NodeId, message: SurveyMessage): void {
+    if (to === this.#parts.self) this.onMessage(to, message);
+    else this.#parts.network.send(to, encodeSurvey(message));
   }
 
   #refusal(peers: readonly NodeId[]): HalodError | null {
@@ -154,14 +120,6 @@ export class Surveys {
       return new HalodError('not-upgraded', `node ${old} runs an earlier release; upgrade it first`);
     const unmet = peers.find((peer) => network.wireOf(peer) === undefined);
     return unmet === undefined ? null : silenceOf(unmet);
-  }
-
-  #onReply(from: NodeId, req: number, reply: Reply | null): void {
-    const survey = this.#open.get(req);
-    if (survey === undefined || !survey.waitingFor.delete(from)) return;
-    if (!survey.take(from, reply) && survey.waitingFor.size > 0) return;
-    this.#open.delete(req);
-    survey.finish([]);
   }
 
   *#answer(question: Exclude<SurveyMessage, Reply>, reply: (reply: Reply) => void): Work {
@@ -193,6 +151,20 @@ export class Surveys {
     }
     return [...found];
   }
+}
+
+function* addUp(
+  answers: Iterable<SurveyAnswer>,
+  silent: NodeId | undefined,
+  answer: ResultCallback<SurveyResult>,
+): Work {
+  const total = new Map<string, number>();
+  for (const { channels } of answers) {
+    for (const [channel, readers] of channels) total.set(channel, readers + (total.get(channel) ?? 0));
+    if (total.size > SURVEY_CHANNELS_MAX) return answer(failure(TOO_MANY_CHANNELS));
+    yield channels.length * COST.check;
+  }
+  answer(silent === undefined ? { ok: true, value: total } : failure(silenceOf(silent)));
 }
 
 function silenceOf(peer: NodeId): HalodError {

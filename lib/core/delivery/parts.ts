@@ -10,7 +10,6 @@ import type { Channels } from '../log/channels.js';
 import type { ClusterHealth } from '../log/health.js';
 import type { Feeds } from './feed/feeds.js';
 import type { LocalReads } from './history/local-reads.js';
-import type { RemoteReads } from './history/remote-reads.js';
 
 export interface DeliveryParts extends BaseParts {
   readonly membership: Membership;
@@ -21,6 +20,5 @@ export interface DeliveryParts extends BaseParts {
   readonly channels: Channels;
   readonly health: ClusterHealth;
   readonly localReads: LocalReads;
-  readonly remoteReads: RemoteReads;
   readonly feeds: Feeds;
 }

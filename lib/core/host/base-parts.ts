@@ -3,7 +3,9 @@
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { RoutingMessage } from '../../wire/peer/routing.js';
 import type { MembershipPorts } from '../cluster/membership/types.js';
+import type { PeerRequests } from '../runtime/peer-requests.js';
 import type { Slices } from '../runtime/slices.js';
+import type { Timers } from '../runtime/timers.js';
 import type { CoreOptions } from './options.js';
 import type { NodePorts, NodeState } from './ports.js';
 
@@ -13,6 +15,8 @@ export interface BaseParts {
   readonly ports: NodePorts;
   readonly core: CoreCallbacks;
   readonly slices: Slices;
+  readonly timers: Timers;
+  readonly requests: PeerRequests;
 }
 
 /** What the parts call in the core. */

@@ -1,6 +1,13 @@
 /** How the core, which has no promises, answers a call that may take time. */
-import type { ErrorBody } from '../../base/errors.js';
+import type { ErrorBody, HalodError } from '../../base/errors.js';
 
-export type ResultCallback<T> = (
-  result: { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ErrorBody },
-) => void;
+export interface FailedResult {
+  readonly ok: false;
+  readonly error: ErrorBody;
+}
+
+export type ResultCallback<T> = (result: { readonly ok: true; readonly value: T } | FailedResult) => void;
+
+export function failure(error: HalodError): FailedResult {
+  return { ok: false, error: error.toBody() };
+}

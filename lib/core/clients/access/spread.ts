@@ -3,9 +3,11 @@
  * it serves clients, because its peers send them as soon as its links are up. Every two seconds nodes compare digests, to find
  * revocations that were lost.
  */
+
 import type { NodeId } from '../../../wire/ids.js';
 import { encodeRevocations, type Revocation, type RevocationMessage } from '../../../wire/peer/revocations.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
+import type { PeerRequest } from '../../runtime/peer-requests.js';
 import type { Enforcement } from './enforcement.js';
 import type { RevocationRequest, Revocations } from './revocations.js';
 
@@ -25,44 +27,39 @@ export interface SpreadParts extends DeliveryParts {
   readonly enforcement: Enforcement;
 }
 
-/** A call to `revoke` that is not answered yet. */
-interface Pending {
-  readonly waitingFor: Set<NodeId>;
-  isAppliedHere: boolean;
-  readonly deadlineAt: number;
-  /** These two are as in `RevocationResult`, so far. */
-  nodes: number;
-  missing: number;
-  readonly answer: (result: RevocationResult) => void;
-}
+type Merged = Extract<RevocationMessage, { type: 'revocations-merged' }>;
 
 export class RevocationSpread {
   readonly #revocations: Revocations;
   readonly #parts: SpreadParts;
-  readonly #pending = new Map<number, Pending>();
-  #lastReq = 0;
-  #nextDigestAt = 0;
 
   constructor(parts: SpreadParts) {
     this.#revocations = parts.revocations;
     this.#parts = parts;
+    parts.timers.every(
+      REVOKE_TIMES.digestMs,
+      () => this.#sendDigests(),
+      () => this.#revocations.size > 0,
+    );
   }
 
   /** @throws HalodError `overloaded` if there are too many revocations */
-  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
+  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void): void {
     const entry = this.#revocations.add(request);
     this.#apply([entry]);
-    const peers = this.#parts.directory.livePeers();
-    const req = ++this.#lastReq;
-    const deadlineAt = now + REVOKE_TIMES.answerMs;
-    const pending = { waitingFor: new Set(peers), isAppliedHere: false, deadlineAt, nodes: 0, missing: 0, answer };
-    this.#pending.set(req, pending);
-    for (const peer of peers) this.#send(peer, { type: 'revocations', req, wantsYours: false, items: [entry] });
-    this.#parts.enforcement.whenDone(() => {
-      pending.isAppliedHere = true;
-      pending.nodes++;
-      this.#finishIfDone(req, pending);
-    });
+    const { self, directory, enforcement, requests } = this.#parts;
+    const toAll: PeerRequest<Merged> = {
+      send: (to, req) => {
+        if (to === self) enforcement.whenDone(() => requests.onAnswer(self, { type: 'revocations-merged', req }));
+        else this.#send(to, { type: 'revocations', req, wantsYours: false, items: [entry] });
+      },
+      answerTypes: ['revocations-merged'],
+      timeoutMs: REVOKE_TIMES.answerMs,
+      endsOn: ['link-down'],
+    };
+    requests.askAll([...directory.livePeers(), self], toAll, (applied, missing) =>
+      answer({ nodes: applied.size, missing: missing.size }),
+    );
   }
 
   #apply(added: readonly Revocation[]): void {
@@ -82,13 +79,13 @@ export class RevocationSpread {
       case 'revocations': {
         const added = this.#revocations.merge(m.items);
         if (added.length > 0) this.#apply(added);
-        if (m.req > 0)
-          this.#parts.enforcement.whenDone(() => this.#send(from, { type: 'revocations-merged', req: m.req }));
+        const reply = this.#parts.requests.replyTo(from, (merged: Merged) => this.#send(from, merged));
+        if (m.req > 0) this.#parts.enforcement.whenDone(() => reply({ type: 'revocations-merged', req: m.req }));
         if (m.wantsYours) this.#sendAll(from, { wantsYours: false });
         return;
       }
       case 'revocations-merged':
-        return this.#onMerged(from, m.req);
+        return this.#parts.requests.onAnswer(from, m);
       case 'revocations-digest':
         if (m.digest !== this.#revocations.digest) this.#sendAll(from, { wantsYours: true });
         return;
@@ -97,24 +94,8 @@ export class RevocationSpread {
     }
   }
 
-  onLinkDown(peer: NodeId): void {
-    for (const [req, pending] of [...this.#pending]) {
-      if (!pending.waitingFor.delete(peer)) continue;
-      pending.missing++;
-      this.#finishIfDone(req, pending);
-    }
-  }
-
-  nextWakeAt(): number {
-    let at = this.#revocations.size > 0 ? this.#nextDigestAt : Number.POSITIVE_INFINITY;
-    for (const { deadlineAt } of this.#pending.values()) at = Math.min(at, deadlineAt);
-    return at;
-  }
-
-  tick(now: number): void {
-    for (const [req, pending] of [...this.#pending]) if (now >= pending.deadlineAt) this.#finish(req, pending);
-    if (now < this.#nextDigestAt || this.#revocations.size === 0) return;
-    this.#nextDigestAt = now + REVOKE_TIMES.digestMs;
+  #sendDigests(): void {
+    if (this.#revocations.size === 0) return;
     const { digest } = this.#revocations;
     for (const peer of this.#parts.network.linked) this.#send(peer, { type: 'revocations-digest', digest });
   }
@@ -127,20 +108,5 @@ export class RevocationSpread {
   /** Waits for no confirmation, so `req` is 0. */
   #sendAll(to: NodeId, { wantsYours }: { wantsYours: boolean }): void {
     this.#send(to, { type: 'revocations', req: 0, wantsYours, items: this.#revocations.all });
-  }
-
-  #onMerged(from: NodeId, req: number): void {
-    const pending = this.#pending.get(req);
-    if (pending === undefined || !pending.waitingFor.delete(from)) return;
-    pending.nodes++;
-    this.#finishIfDone(req, pending);
-  }
-
-  #finishIfDone(req: number, pending: Pending): void {
-    if (pending.isAppliedHere && pending.waitingFor.size === 0) this.#finish(req, pending);
-  }
-
-  #finish(req: number, { nodes, missing, waitingFor, isAppliedHere, answer }: Pending): void {
-    if (this.#pending.delete(req)) answer({ nodes, missing: missing + waitingFor.size + (isAppliedHere ? 0 : 1) });
   }
 }

@@ -6,6 +6,7 @@ import { coversPosition, intersectPositions, type Position } from '../../../wire
 import { COST, type Work } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
 import type { ReadRequest, ReadResult } from '../history/read-result.js';
+import { readRemotely } from '../history/remote-reads.js';
 import type { Feed } from './feed.js';
 import type { FeedParts } from './parts.js';
 import type { FeedReader } from './reader.js';
@@ -27,8 +28,8 @@ export class ReaderCatchUp {
   readonly #continuing = new Set<Feed>();
   /** Where readers from `now` start that were waiting when the feed got its upstream, and have their turn in a later slice. */
   readonly #starts = new WeakMap<Feed, Position | 'unknown'>();
-  /** The numbers of the reads from owners that are in flight. */
-  readonly #remoteReads = new Map<FeedReader, number>();
+  /** The reads from owners that are in flight, each as the function that cancels it. */
+  readonly #remoteReads = new Map<FeedReader, () => void>();
   #entriesSent = 0;
 
   constructor(parts: FeedParts, feeds: FeedControl) {
@@ -90,7 +91,7 @@ export class ReaderCatchUp {
 
   /** Returns whether a read from the owner was in flight. */
   cancelRead(reader: FeedReader): boolean {
-    this.#parts.remoteReads.cancel(this.#remoteReads.get(reader) ?? 0);
+    this.#remoteReads.get(reader)?.();
     return this.#remoteReads.delete(reader);
   }
 
@@ -113,11 +114,8 @@ export class ReaderCatchUp {
       const endsAtCursor = feed.state.kind === 'remote' && feed.state.epoch.owner === owner;
       if (this.#onRead(feed, reader, result, endsAtCursor)) this.continue(feed, reader);
     };
-    const { remoteReads, slices } = this.#parts;
-    this.#remoteReads.set(
-      reader,
-      remoteReads.read(owner, feed.channel, nextRead(reader, slices.now), onEnd, slices.now),
-    );
+    const read = nextRead(reader, this.#parts.slices.now);
+    this.#remoteReads.set(reader, readRemotely(this.#parts, owner, feed.channel, read, onEnd));
   }
 
   /**

@@ -6,15 +6,13 @@ import type { Placement } from '../../cluster/placement.js';
 import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
 import type { LocalReads } from '../history/local-reads.js';
-import type { RemoteReads } from '../history/remote-reads.js';
 
-export interface FeedParts extends Pick<BaseParts, 'self' | 'slices'> {
+export interface FeedParts extends Pick<BaseParts, 'self' | 'slices' | 'timers' | 'requests'> {
   readonly clock: Pick<ClusterClock, 'atPeer'>;
   readonly network: Pick<PeerNetwork, 'sendRouting'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf' | 'isHolder'>;
   readonly channels: Pick<Channels, 'serves' | 'prioritize' | 'isReadable'>;
   readonly localReads: Pick<LocalReads, 'read' | 'head' | 'hasNews' | 'hasEnded'>;
-  readonly remoteReads: RemoteReads;
   readonly heavyKeyUsers: { take(message: Entry): boolean };
   readonly presence: {
     isTracked(channel: string): boolean;

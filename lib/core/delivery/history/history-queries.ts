@@ -1,7 +1,7 @@
 /** Answers queries for the history of channels, here or through the owner. A query without an answer fails at its deadline. */
 
-import { ERROR_MEANINGS } from '../../../base/error-meanings.js';
-import { type ErrorBody, type ErrorCode, HalodError } from '../../../base/errors.js';
+import { plainError } from '../../../base/error-meanings.js';
+import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { type Entry, positionAfter } from '../../../wire/entry/entry.js';
@@ -11,10 +11,12 @@ import type { RoutingMessage } from '../../../wire/peer/routing.js';
 import { parseAfter, parseBefore, parseState } from '../../../wire/position/after.js';
 import { formatPosition, parsePosition } from '../../../wire/position/position.js';
 import type { ResultCallback } from '../../runtime/result.js';
+import { failure } from '../../runtime/result.js';
+import type { Timer } from '../../runtime/timer-queue.js';
 import type { DeliveryParts } from '../parts.js';
 import type { HistoryResult, QueryOptions } from './history-answer.js';
 import { type ReadResult, UNREADABLE } from './read-result.js';
-import { answerTo } from './remote-reads.js';
+import { answerTo, readRemotely } from './remote-reads.js';
 
 export const QUERY_TIMES = {
   /** How long a read waits for subscribers to get the messages published before it. Then it is tried again. */
@@ -25,14 +27,18 @@ export const QUERY_TIMES = {
   retryMs: 50,
 } as const;
 
-const NO_ANSWER = failure('timeout', 'the owner of the channel does not answer, or cannot confirm yet what it holds');
+const NO_ANSWER = failure(
+  new HalodError('timeout', 'the owner of the channel does not answer, or cannot confirm yet what it holds'),
+);
 const TOO_FEW_NODES = failure(
-  'copies',
-  'fewer than `acks` nodes are up, so this node cannot confirm what the channel holds; ' +
-    'start another node, or restart this one with --when-short accept',
+  new HalodError(
+    'copies',
+    'fewer than `acks` nodes are up, so this node cannot confirm what the channel holds; ' +
+      'start another node, or restart this one with --when-short accept',
+  ),
 );
 
-/** After answers with this many bytes, other reads wait for the next tick, to avoid blocking the node. */
+/** After answers with this many bytes, other reads wait for the next turn, to avoid blocking the node. */
 const ANSWER_BATCH_BYTES = 256 * 1024;
 
 interface HistoryQuery extends Required<QueryOptions> {
@@ -47,16 +53,14 @@ interface HistoryQuery extends Required<QueryOptions> {
   readonly answer: ResultCallback<HistoryResult>;
   /** When the owner first said that it searches. */
   searchingSince: number | null;
-  readonly deadlineAt: number;
-  /** Infinity while a read is in flight. */
-  retryAt: number;
+  readonly deadline: Timer;
+  /** Invariant: it is not set while a read is in flight. */
+  readonly retry: Timer;
   pauseMs: number;
 }
 
 /** A read that waits until subscribers have the messages published before it. */
 interface DelayedRead {
-  /** Null if this node itself asks. */
-  readonly from: NodeId | null;
   readonly isDelivered: () => boolean;
   readonly deadlineAt: number;
   /** `isBehind`: the wait has ended without the delivery. Returns the number of bytes read. */
@@ -69,12 +73,13 @@ type WireRequest = Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>;
 export class HistoryQueries {
   readonly #parts: DeliveryParts;
   readonly #queries = new Set<HistoryQuery>();
+  /** In the order of their deadlines. */
   #delayed: DelayedRead[] = [];
-  /** When to answer reads that `ANSWER_BATCH_BYTES` delayed. */
-  #continueAt = Number.POSITIVE_INFINITY;
+  readonly #delayedTimer: Timer;
 
   constructor(parts: DeliveryParts) {
     this.#parts = parts;
+    this.#delayedTimer = parts.timers.create((now) => this.onDelivered(now));
   }
 
   /** `after`: where to read, as in wire/position/after.ts; '' for the latest messages. */
@@ -87,7 +92,7 @@ export class HistoryQueries {
     { mayContinue = () => true, isCatchingUp = false }: QueryOptions = {},
   ): void {
     // the limit for publishes also serves for queries
-    if (this.#queries.size >= LIMITS.publishesInFlightMax) return answer(failure('overloaded'));
+    if (this.#queries.size >= LIMITS.publishesInFlightMax) return answer(failure(plainError('overloaded')));
     // throws if `after` is malformed
     if (after !== '' && parseState(after) === null) parseAfter(parseBefore(after) ?? after);
     const query: HistoryQuery = {
@@ -101,8 +106,8 @@ export class HistoryQueries {
       mayContinue,
       isCatchingUp,
       searchingSince: null,
-      deadlineAt: now + TIMEOUTS.readMs,
-      retryAt: 0,
+      deadline: this.#parts.timers.deadline(TIMEOUTS.readMs, () => this.#end(query, NO_ANSWER)),
+      retry: this.#parts.timers.create((retryAt) => this.#readNext(query, retryAt)),
       pauseMs: 1,
     };
     this.#queries.add(query);
@@ -112,25 +117,27 @@ export class HistoryQueries {
   // another node asks this one
 
   onRead(from: NodeId, m: Read, now: number): void {
-    this.#parts.channels.prioritize(this.#parts.placement.slotOf(m.channel), now);
-    this.#whenDelivered(from, m.channel, (readAt, isBehind) => this.#answerRead(from, m, readAt, isBehind), now);
+    const { channels, placement, network, requests } = this.#parts;
+    channels.prioritize(placement.slotOf(m.channel), now);
+    const reply = requests.replyTo(from, (result: ReadResult) => network.sendRouting(from, answerTo(m, result)));
+    this.#whenDelivered(m.channel, now, (readAt, isBehind) => {
+      const result = this.#read(m.channel, m, readAt, isBehind);
+      reply(result);
+      return result.entries.reduce((bytes, { data }) => bytes + data.length, 0);
+    });
   }
 
   /** Delays a read if needed: a client that reads history after its publish was answered must find the message there. */
-  #whenDelivered(from: NodeId | null, channel: string, answer: DelayedRead['answer'], now: number): void {
+  #whenDelivered(channel: string, now: number, answer: DelayedRead['answer']): void {
     const isDelivered = this.#parts.localReads.deliveryCheck(channel);
-    if (isDelivered === null) answer(now, false);
-    else this.#delayed.push({ from, isDelivered, deadlineAt: now + QUERY_TIMES.deliveryWaitMs, answer });
-  }
-
-  /** A peer that has restarted numbers its reads from 1 again, so it must not get answers to reads of its previous process. */
-  onPeerReset(peer: NodeId): void {
-    if (this.#delayed.length > 0) this.#delayed = this.#delayed.filter(({ from }) => from !== peer);
+    if (isDelivered === null) return void answer(now, false);
+    const deadlineAt = now + QUERY_TIMES.deliveryWaitMs;
+    this.#delayed.push({ isDelivered, deadlineAt, answer });
+    this.#delayedTimer.setAtLatest(deadlineAt);
   }
 
   /** Call it after a delivery. Answers the reads that waited for that. */
   onDelivered(now: number): void {
-    this.#continueAt = Number.POSITIVE_INFINITY;
     if (this.#delayed.length === 0) return;
     const delayed = this.#delayed;
     this.#delayed = [];
@@ -140,55 +147,24 @@ export class HistoryQueries {
       if (isDue) bytes += read.answer(now, !read.isDelivered());
       else this.#delayed.push(read);
     }
-    if (bytes > ANSWER_BATCH_BYTES && this.#delayed.length > 0) this.#continueAt = now;
-  }
-
-  #answerRead(from: NodeId, m: Read, now: number, isBehind: boolean): number {
-    const result = this.#read(m.channel, m, now, isBehind);
-    this.#parts.network.sendRouting(from, answerTo(m, result));
-    return result.entries.reduce((bytes, { data }) => bytes + data.length, 0);
-  }
-
-  nextWakeAt(): number {
-    let at = this.#continueAt;
-    for (const query of this.#queries) at = Math.min(at, Math.min(query.retryAt, query.deadlineAt));
-    for (const { deadlineAt } of this.#delayed) at = Math.min(at, deadlineAt);
-    return at;
-  }
-
-  tick(now: number): void {
-    this.onDelivered(now);
-    for (const query of [...this.#queries]) {
-      if (now >= query.deadlineAt) {
-        this.#end(query, NO_ANSWER);
-      } else if (now >= query.retryAt) {
-        this.#readNext(query, now);
-      }
-    }
+    const [oldest] = this.#delayed;
+    if (oldest !== undefined) this.#delayedTimer.setAtLatest(bytes > ANSWER_BATCH_BYTES ? now : oldest.deadlineAt);
   }
 
   /** Does the next read, here or at the owner. */
   #readNext(query: HistoryQuery, now: number): void {
     if (!this.#mayContinue(query)) return;
     const slot = this.#parts.placement.slotOf(query.channel);
-    if (this.#parts.channels.serves(slot)) {
-      query.retryAt = Number.POSITIVE_INFINITY;
-      return this.#whenDelivered(
-        null,
-        query.channel,
-        (readAt, isBehind) => this.#readHere(query, readAt, isBehind),
-        now,
-      );
-    }
+    if (this.#parts.channels.serves(slot))
+      return this.#whenDelivered(query.channel, now, (readAt, isBehind) => this.#readHere(query, readAt, isBehind));
     this.#parts.channels.prioritize(slot, now);
     const owner = this.#parts.placement.ownerOf(slot);
     // no owner, or this node is still taking over the slot
     if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);
-    query.retryAt = Number.POSITIVE_INFINITY;
-    const onEnd = (result: ReadResult, endedAt: number): void => {
+    readRemotely(this.#parts, owner, query.channel, nextRead(query), (result) => {
+      const endedAt = this.#parts.slices.now;
       if (this.#queries.has(query) && this.#addResult(query, result, endedAt)) this.#readNext(query, endedAt);
-    };
-    this.#parts.remoteReads.read(owner, query.channel, nextRead(query), onEnd, now);
+    });
   }
 
   #readHere(query: HistoryQuery, now: number, isBehind: boolean): number {
@@ -200,7 +176,7 @@ export class HistoryQueries {
       else readsOn = this.#addResult(query, result, now);
       // a read that only skipped deleted messages may have many more ahead, so other channels are served first
       if (readsOn && result.entries.length === 0 && result.gap === null) {
-        query.retryAt = now;
+        query.retry.setAt(now);
         break;
       }
     }
@@ -208,11 +184,13 @@ export class HistoryQueries {
   }
 
   #mayContinue(query: HistoryQuery): boolean {
-    return query.mayContinue() || this.#end(query, failure('too-many'));
+    return query.mayContinue() || this.#end(query, failure(plainError('too-many')));
   }
 
   #end(query: HistoryQuery, result: Parameters<HistoryQuery['answer']>[0]): false {
     this.#queries.delete(query);
+    query.deadline.cancel();
+    query.retry.cancel();
     query.answer(result);
     return false;
   }
@@ -286,13 +264,9 @@ export class HistoryQueries {
 
 function retryLater(query: HistoryQuery, now: number): void {
   query.pauseMs = Math.min(2 * query.pauseMs, QUERY_TIMES.retryMs);
-  query.retryAt = now + query.pauseMs;
+  query.retry.setAt(now + query.pauseMs);
 }
 
 function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): WireRequest {
   return { after: cursor, limit: limit - entries.length, isEdited: !isCatchingUp };
-}
-
-function failure(code: ErrorCode, message: string = ERROR_MEANINGS[code]): { ok: false; error: ErrorBody } {
-  return { ok: false, error: new HalodError(code, message).toBody() };
 }

@@ -11,6 +11,8 @@ import { parsePlace } from '../../../wire/position/pattern-position.js';
 import { isOfSource } from '../../delivery/grants.js';
 import type { ClusterHealth } from '../../log/health.js';
 import type { ResultCallback } from '../../runtime/result.js';
+import { failure } from '../../runtime/result.js';
+import type { Patterns } from '../patterns/patterns.js';
 import type { PatternQuestions } from '../patterns/questions.js';
 import type { PatternReads } from '../patterns/reads.js';
 import {
@@ -61,7 +63,7 @@ export class GroupCalls {
   readonly #reads: PatternReads;
   readonly #questions: PatternQuestions;
 
-  constructor(parts: CallParts, requests: PatternRequests, reads: PatternReads, questions: PatternQuestions) {
+  constructor(parts: CallParts, { requests, reads, questions }: Patterns) {
     this.#parts = parts;
     this.#requests = requests;
     this.#reads = reads;
@@ -77,7 +79,7 @@ export class GroupCalls {
       if (!names.ok) return answer(names);
       if (names.value.length >= LIMITS.groupsMax && !names.value.includes(group)) {
         const error = new HalodError('bad-request', `a cluster has at most ${LIMITS.groupsMax} groups; delete one`);
-        return answer({ ok: false, error: error.toBody() });
+        return answer(failure(error));
       }
       this.#reads.read({ choice, after: 'now', limit: 1, waitMs: 0 }, (now) => {
         if (!now.ok) return answer(now);

@@ -17,9 +17,11 @@ import type { ClusterClock } from '../../cluster/clock.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
+import type { Timers } from '../../runtime/timers.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
-import { ASK_AGAIN, type PatternRequests } from '../patterns/requests.js';
+import type { PatternReply } from '../patterns/requests.js';
+import { ASK_AGAIN } from '../patterns/requests.js';
 import { GroupLedger, REACH, type SavedLedger, type Task } from './ledger.js';
 import { setAsideChannelOf } from './names.js';
 import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
@@ -34,6 +36,7 @@ const STALE_MS = 1_000;
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
 export interface GroupParts extends StorageParts {
+  readonly timers: Timers;
   readonly clock: ClusterClock;
   readonly publishRouter: PublishRouter;
   readonly health: ClusterHealth;
@@ -41,14 +44,13 @@ export interface GroupParts extends StorageParts {
 
 export interface GroupPorts {
   readonly parts: GroupParts;
-  readonly requests: PatternRequests;
   readonly reads: PatternReads;
 }
 
 export type WorkerRequest = PatternMessageOf<'group-next' | 'group-ack' | 'group-status'>;
 
 interface Call {
-  readonly from: NodeId;
+  readonly reply: PatternReply;
   readonly request: WorkerRequest;
   readonly at: number;
   /** The number of reads that had begun before it came. */
@@ -109,20 +111,17 @@ export class Group {
     return this.#waiting.length === 0 && this.#saving === null && this.#now - this.#usedAt >= ms;
   }
 
-  onRequest(from: NodeId, request: WorkerRequest): void {
-    const call = { from, request, at: this.#now, readsBefore: this.#readsBegun };
+  onRequest(request: WorkerRequest, reply: PatternReply): void {
+    const call = { reply, request, at: this.#now, readsBefore: this.#readsBegun };
     if (request.type === 'group-status') return this.#answer(call);
     this.#usedAt = this.#now;
     this.#waiting.push(call);
     this.schedule();
   }
 
-  /** The peer has given up its requests. */
+  /** The peer has given up its requests, so no messages may be leased to them. */
   onPeerReset(peer: NodeId): void {
-    const isOfOthers = ({ from }: Call): boolean => from !== peer;
-    this.#waiting = this.#waiting.filter(isOfOthers);
-    this.#unsaved = this.#unsaved.filter(isOfOthers);
-    this.#saving &&= this.#saving.filter(isOfOthers);
+    this.#waiting = this.#waiting.filter(({ reply }) => reply.to !== peer);
   }
 
   /** Refuses all calls. By default their nodes ask again. */
@@ -130,7 +129,7 @@ export class Group {
     this.#hasEnded = true;
     this.#reading?.cancel();
     for (const calls of [this.#waiting, this.#unsaved, this.#saving ?? []])
-      for (const { from, request } of calls.splice(0)) this.#ports.requests.refuse(from, request.req, error);
+      for (const { reply } of calls.splice(0)) reply.refuse(error);
   }
 
   /** Does what is due at the end of this turn. */
@@ -198,11 +197,10 @@ export class Group {
     return this.#lastLook.number > readsBefore;
   }
 
-  #answer({ from, request }: Call): void {
+  #answer({ reply, request }: Call): void {
     const items = request.type === 'group-next' ? (this.#ledger.itemsOf(request.receipt) ?? []) : [];
     const status = request.type === 'group-status' ? this.#ledger.statusAt(this.#time) : NO_STATUS;
-    const answer = { req: request.req, ...this.#settings, ...status, items };
-    this.#ports.requests.send(from, { type: 'group-answer', ...answer });
+    reply.send({ type: 'group-answer', ...this.#settings, ...status, items });
   }
 
   /** One write is under way at a time, and serves all calls that have come before it. */

@@ -1,11 +1,12 @@
 /** The groups that this node owns. A group is in memory only while it is used, and is read from its storage at the next call. */
+
 import { HalodError } from '../../../base/errors.js';
 import type { NodeId } from '../../../wire/ids.js';
-import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { PatternReads } from '../patterns/reads.js';
-import type { PatternRequests } from '../patterns/requests.js';
+import type { PatternReply } from '../patterns/requests.js';
 import { Selection } from '../patterns/selection.js';
-import { Group, type GroupParts, type GroupPorts, NO_STATUS, type WorkerRequest } from './group.js';
+import { Group, type GroupParts, type GroupPorts, NO_STATUS } from './group.js';
 import { GroupStorage } from './storage.js';
 
 /** Groups check this often for leases and waits that have ended. */
@@ -16,51 +17,51 @@ const USUAL_LEASE_MS = 30_000;
 export class Groups {
   readonly #ports: GroupPorts;
   readonly #groups = new Map<string, Group>();
-  #checkAt = 0;
 
-  constructor(parts: GroupParts, requests: PatternRequests, reads: PatternReads) {
-    this.#ports = { parts, requests, reads };
+  constructor(parts: GroupParts, reads: PatternReads) {
+    this.#ports = { parts, reads };
+    const hasGroups = (): boolean => this.#groups.size > 0;
+    parts.timers.every(CHECK_MS, () => this.#check(), hasGroups);
   }
 
-  onRequest(from: NodeId, request: WorkerRequest | PatternMessageOf<'group-put' | 'group-delete'>): void {
-    const { parts, requests } = this.#ports;
-    const { req, group: name } = request;
+  onRequest(request: Extract<PatternMessage, { group: string }>, reply: PatternReply): void {
+    const { parts } = this.#ports;
+    const { group: name } = request;
     const storage = new GroupStorage(parts, name);
     // a change may have waited in the link through a cut; if its caller still waits, it comes again
     const isChange = request.type === 'group-put' || request.type === 'group-delete';
-    if (!storage.isOwned || (isChange && parts.health.mayBeOutdatedFrom(from, parts.slices.now)))
-      return requests.refuse(from, req);
-    if (request.type === 'group-put') return this.#put(from, request, storage);
+    if (!storage.isOwned || (isChange && parts.health.mayBeOutdatedFrom(reply.to, parts.slices.now)))
+      return reply.refuse();
+    if (request.type === 'group-put') return this.#put(request, storage, reply);
     const group = this.#load(name, storage);
-    if (group === null) return requests.refuse(from, req, notFound(name));
-    if (request.type !== 'group-delete') return group.onRequest(from, request);
+    if (group === null) return reply.refuse(notFound(name));
+    if (request.type !== 'group-delete') return group.onRequest(request, reply);
     const { settings } = storage.read()!;
     group.end(notFound(name).toBody());
     storage.write({ settings: null, ledger: null }, ({ ok }) => {
-      if (ok) requests.send(from, { type: 'group-answer', req, ...settings, ...NO_STATUS, items: [] });
-      else requests.refuse(from, req);
+      if (ok) reply.send({ type: 'group-answer', ...settings, ...NO_STATUS, items: [] });
+      else reply.refuse();
     });
   }
 
   #put(
-    from: NodeId,
     { req, group, choice, leaseMs, after }: PatternMessageOf<'group-put'>,
     storage: GroupStorage,
+    reply: PatternReply,
   ): void {
-    const { requests } = this.#ports;
     const existing = storage.read();
     if (existing !== null && new Selection(existing.settings.choice).key !== new Selection(choice).key) {
       const [first, ...more] = existing.settings.choice.names;
       const reads = more.length === 0 ? first : `${first} and ${more.length} more`;
       const text = `the group ${group} reads other channels (${reads}); delete it first`;
-      return requests.refuse(from, req, new HalodError('exists', text));
+      return reply.refuse(new HalodError('exists', text));
     }
     const ledger = { upTo: after, open: '', leases: [], setAside: 0 };
     const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? USUAL_LEASE_MS) };
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger }), settings }, (result) => {
-      if (result.ok) this.onRequest(from, { type: 'group-status', req, group });
-      else requests.refuse(from, req, result.code === 'keys-full' ? result : undefined);
+      if (result.ok) this.onRequest({ type: 'group-status', req, group }, reply);
+      else reply.refuse(result.code === 'keys-full' ? result : undefined);
     });
   }
 
@@ -89,13 +90,7 @@ export class Groups {
     for (const group of this.#groups.values()) group.onPeerReset(peer);
   }
 
-  nextWakeAt(): number {
-    return this.#groups.size === 0 ? Number.POSITIVE_INFINITY : this.#checkAt;
-  }
-
-  tick(now: number): void {
-    if (now < this.nextWakeAt()) return;
-    this.#checkAt = now + CHECK_MS;
+  #check(): void {
     this.dropOutdated();
     for (const group of this.#groups.values()) if (!group.isIdleFor(0)) group.schedule();
   }

@@ -19,9 +19,11 @@ import {
 } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import { FairShares } from '../../runtime/memory/fair-shares.js';
+import { RETRY_MS } from '../../runtime/peer-requests.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { COST } from '../../runtime/slices.js';
-import { ASK_AGAIN, NO_ANSWER, type PatternRequests, RETRY_MS, type RequestParts } from './requests.js';
+import type { Timer } from '../../runtime/timer-queue.js';
+import { ASK_AGAIN, NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
 import type { PatternScans } from './scans.js';
 import { Selection } from './selection.js';
 import { PatternStream } from './stream.js';
@@ -105,8 +107,8 @@ interface Readers {
   readonly served: Set<Served>;
   /** Reads that no stream reaches yet. */
   readonly parked: Set<Read>;
-  /** When their deadlines are checked next. */
-  checkAt: number;
+  /** Checks the deadlines of the reads and streams. Invariant: it is set for as long as these readers are in `#readers`. */
+  readonly check: Timer;
 }
 
 export class PatternReads {
@@ -122,9 +124,6 @@ export class PatternReads {
   readonly #due = new Set<Readers>();
   readonly #serveDue: (budget?: number) => void;
   #lastStreamId = 0;
-  /** The readers to check for deadlines, by the time of the check. These times are multiples of `CHECK_MS`. */
-  readonly #checks = new Map<number, Set<Readers>>();
-  #checkAt = Number.POSITIVE_INFINITY;
 
   constructor(parts: ReadParts, requests: PatternRequests, scans: Pick<PatternScans, 'streamCount'>) {
     this.#scans = scans;
@@ -142,10 +141,7 @@ export class PatternReads {
     const place = after === 'now' ? null : after === 'start' ? START : parsePlace(after);
     if (place !== null && place.stamp / STAMPS_PER_MS > this.#parts.clock.at(now) + CLOCKS_DIFFER_MS)
       throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
-    const selection = new Selection(choice);
-    if (!this.#readers.has(selection.key))
-      this.#readers.set(selection.key, { selection, served: new Set(), parked: new Set(), checkAt: Infinity });
-    const readers = this.#readers.get(selection.key)!;
+    const readers = this.#readersOf(new Selection(choice));
     const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
     const failsAt = Math.max(waitsUntil + 2 * CHECK_MS, now + TIMEOUTS.readMs);
     const read = {
@@ -170,6 +166,17 @@ export class PatternReads {
     };
   }
 
+  #readersOf(selection: Selection): Readers {
+    const readers: Readers = this.#readers.get(selection.key) ?? {
+      selection,
+      served: new Set(),
+      parked: new Set(),
+      check: this.#parts.timers.create((now) => this.#check(readers, now)),
+    };
+    this.#readers.set(selection.key, readers);
+    return readers;
+  }
+
   onWake(id: number): void {
     const served = this.#served.get(id);
     served?.stream.onWake();
@@ -189,7 +196,7 @@ export class PatternReads {
     if (error === null) return this.#schedule(readers);
     if (error.code !== ASK_AGAIN.code) failAll(served.reads, error);
     this.#close(served);
-    this.#requests.later(() => this.#schedule(readers));
+    this.#parts.timers.after(RETRY_MS, () => this.#schedule(readers));
   }
 
   /** The work waits for the end of the turn, so that readers which come together begin one stream. */
@@ -332,7 +339,7 @@ export class PatternReads {
       return false;
     }
     if (!served.isResting)
-      this.#requests.later(() => {
+      this.#parts.timers.after(RETRY_MS, () => {
         served.isResting = false;
         this.#schedule(served.readers);
       });
@@ -360,30 +367,13 @@ export class PatternReads {
     return items.length > 0 || mayBeEmpty ? { items, position: formatPlace(end), hasMore } : null;
   }
 
-  nextWakeAt(): number {
-    return this.#checkAt;
-  }
-
+  /** The time is rounded up, because a check visits all reads of the selection. */
   #checkLater(readers: Readers, at: number): void {
-    const checkAt = Math.ceil(at / CHECK_MS) * CHECK_MS;
-    if (checkAt >= readers.checkAt) return;
-    this.#checks.get(readers.checkAt)?.delete(readers);
-    this.#checks.set(checkAt, (this.#checks.get(checkAt) ?? new Set<Readers>()).add(readers));
-    readers.checkAt = checkAt;
-    this.#checkAt = Math.min(this.#checkAt, checkAt);
-  }
-
-  tick(now: number): void {
-    if (now < this.#checkAt) return;
-    const due = [...this.#checks].filter(([at]) => at <= now);
-    for (const [at] of due) this.#checks.delete(at);
-    this.#checkAt = Math.min(...this.#checks.keys());
-    for (const [, all] of due) for (const readers of all) this.#check(readers, now);
+    readers.check.setAtLatest(Math.ceil(at / CHECK_MS) * CHECK_MS);
   }
 
   /** Ends the reads and streams whose time is over. */
   #check(readers: Readers, now: number): void {
-    readers.checkAt = Number.POSITIVE_INFINITY;
     let nextAt = now + IDLE_MS.always;
     for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
       for (const read of reads) {
@@ -392,7 +382,10 @@ export class PatternReads {
       }
     }
     for (const served of readers.served) if (this.#isIdle(served, IDLE_MS.always)) this.#close(served);
-    if (readers.parked.size + readers.served.size === 0) return void this.#readers.delete(readers.selection.key);
+    if (readers.parked.size + readers.served.size === 0) {
+      readers.check.cancel();
+      return void this.#readers.delete(readers.selection.key);
+    }
     this.#checkLater(readers, nextAt);
     this.#schedule(readers);
   }

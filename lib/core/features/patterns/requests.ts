@@ -1,4 +1,5 @@
 /** Requests about patterns and groups, to another node or to this one. A request to this node is handled later in the turn. */
+
 import { plainError } from '../../../base/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
@@ -13,7 +14,9 @@ import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { Placement } from '../../cluster/placement.js';
 import type { BaseParts } from '../../host/base-parts.js';
 import { Deque } from '../../runtime/memory/deque.js';
+import { ANY_LINK_EVENT, type PeerRequest, RETRY_MS } from '../../runtime/peer-requests.js';
 import type { ResultCallback } from '../../runtime/result.js';
+import { failure } from '../../runtime/result.js';
 import { COST, type Work } from '../../runtime/slices.js';
 
 const ANSWER_TYPES = {
@@ -28,14 +31,11 @@ const ANSWER_TYPES = {
 } as const;
 
 type RequestType = keyof typeof ANSWER_TYPES;
-export type PatternRequest<T extends RequestType = RequestType> = T extends unknown
-  ? Omit<PatternMessageOf<T>, 'req'>
-  : never;
+export type PatternRequest = WithoutNumber<PatternMessageOf<RequestType>>;
 export type AnswerTo<R extends PatternRequest> = PatternMessageOf<(typeof ANSWER_TYPES)[R['type']]>;
 
 /** The caller should ask again after `RETRY_MS`, because a table or a link has changed. */
 export const ASK_AGAIN = plainError('moved').toBody();
-export const RETRY_MS = 25;
 export const NO_ANSWER = new HalodError(
   'timeout',
   'a node does not answer, or cannot confirm yet what it holds',
@@ -46,22 +46,21 @@ export interface RequestParts extends BaseParts {
   readonly placement: Placement;
 }
 
-interface OpenRequest {
+type AnyAnswer = AnswerTo<PatternRequest> | PatternMessageOf<'pattern-refusal'>;
+type WithoutNumber<M> = M extends unknown ? Omit<M, 'req'> : never;
+
+/** The way back to the node that has sent a request. Once the request's link has ended, it sends nothing. */
+export interface PatternReply {
   readonly to: NodeId;
-  readonly answerType: PatternMessage['type'];
-  readonly done: ResultCallback<never>;
+  send(answer: WithoutNumber<AnyAnswer>): void;
+  /** By default the other node asks again. */
+  refuse(error?: Pick<ErrorBody, 'code' | 'message'>): void;
 }
 
 export class PatternRequests {
   readonly #parts: RequestParts;
-  readonly #open = new Map<number, OpenRequest>();
   readonly #toSelf = new Deque<PatternMessage>();
   readonly #onOwnMessage: (message: PatternMessage) => void;
-  #timers: { readonly at: number; readonly run: () => void }[] = [];
-  /** The calls of `retry` that have no answer yet, and a time at or before their first deadline. */
-  readonly #calls = new Set<{ readonly deadlineAt: number; readonly answer: ResultCallback<never> }>();
-  #deadlineAt = Number.POSITIVE_INFINITY;
-  #lastReq = 0;
 
   constructor(parts: RequestParts, onOwnMessage: (message: PatternMessage) => void) {
     this.#parts = parts;
@@ -87,13 +86,21 @@ export class PatternRequests {
 
   /** `done` is called once, and not before this returns. It gets `ASK_AGAIN` if the link breaks or the node fails. */
   ask<R extends PatternRequest>(to: NodeId, request: R, done: ResultCallback<AnswerTo<R>>): void {
-    if (!this.#understands(to)) return this.later(() => done({ ok: false, error: ASK_AGAIN }));
-    const req = ++this.#lastReq;
-    this.#open.set(req, { to, answerType: ANSWER_TYPES[request.type], done });
-    this.send(to, { ...request, req } as PatternMessage);
+    const { requests, timers } = this.#parts;
+    if (!this.#understands(to)) return void timers.after(RETRY_MS, () => done({ ok: false, error: ASK_AGAIN }));
+    const numbered: PeerRequest<AnyAnswer> = {
+      send: (_, req) => this.send(to, { ...request, req } as PatternMessage),
+      answerTypes: [ANSWER_TYPES[request.type], 'pattern-refusal'],
+      endsOn: ANY_LINK_EVENT,
+    };
+    requests.ask(to, numbered, (answer) => {
+      if (typeof answer === 'string') done({ ok: false, error: ASK_AGAIN });
+      else if (answer.type === 'pattern-refusal') done(failure(new HalodError(answer.code, answer.message)));
+      else done({ ok: true, value: answer as AnswerTo<R> });
+    });
   }
 
-  /** Asks all `nodes`. `done` gets their answers in the same order, or the first error. */
+  /** Asks all `nodes`. `done` gets their answers in the same order, or the first error without waiting for the rest. */
   askAll<R extends PatternRequest>(
     nodes: readonly NodeId[],
     requestFor: (node: NodeId) => R,
@@ -117,19 +124,12 @@ export class PatternRequests {
     answer: ResultCallback<T>,
     timeoutMs: number = TIMEOUTS.readMs,
   ): void {
-    const call = { deadlineAt: this.#parts.slices.now + timeoutMs, answer };
-    const end: ResultCallback<T> = (result) => void (this.#calls.delete(call) && answer(result));
-    const next = (): void => {
+    const attemptUnlessRefused = (done: ResultCallback<T>): void => {
       const error = this.refusal();
-      if (error !== null) return end({ ok: false, error });
-      if (!this.#calls.has(call)) return;
-      attempt(this.#parts.placement.table.iteration, (result) =>
-        result.ok || result.error.code !== ASK_AGAIN.code ? end(result) : this.later(next),
-      );
+      if (error === null) attempt(this.#parts.placement.table.iteration, done);
+      else done({ ok: false, error });
     };
-    this.#calls.add(call);
-    this.#deadlineAt = Math.min(this.#deadlineAt, call.deadlineAt);
-    next();
+    this.#parts.requests.retry(attemptUnlessRefused, timeoutMs, { ok: false, error: NO_ANSWER }, answer);
   }
 
   send(to: NodeId, message: PatternMessage): void {
@@ -144,8 +144,11 @@ export class PatternRequests {
     return node === this.#parts.self || (this.#parts.network.wireOf(node) ?? 0) >= WIRE_WITH_PATTERNS;
   }
 
-  refuse(to: NodeId, req: number, { code, message }: Pick<ErrorBody, 'code' | 'message'> = ASK_AGAIN): void {
-    this.send(to, { type: 'pattern-refusal', req, code, message });
+  replyTo(to: NodeId, req: number): PatternReply {
+    const send = this.#parts.requests.replyTo(to, (answer: WithoutNumber<AnyAnswer>) =>
+      this.send(to, { ...answer, req }),
+    );
+    return { to, send, refuse: ({ code, message } = ASK_AGAIN) => send({ type: 'pattern-refusal', code, message }) };
   }
 
   *#handleOwn(): Work {
@@ -156,43 +159,5 @@ export class PatternRequests {
       if (this.#toSelf.length === 0) return;
       yield COST.send;
     }
-  }
-
-  onAnswer(from: NodeId, answer: Extract<PatternMessage, { req: number }>): void {
-    const open = this.#open.get(answer.req);
-    if (open?.to !== from) return;
-    this.#open.delete(answer.req);
-    if (answer.type === open.answerType) return open.done({ ok: true, value: answer as never });
-    const isRefusal = answer.type === 'pattern-refusal';
-    open.done({ ok: false, error: isRefusal ? new HalodError(answer.code, answer.message).toBody() : ASK_AGAIN });
-  }
-
-  /** Requests to the peer, or their answers, may be lost. */
-  onPeerReset(peer: NodeId): void {
-    for (const [req, { to, done }] of [...this.#open]) {
-      if (to === peer && this.#open.delete(req)) done({ ok: false, error: ASK_AGAIN });
-    }
-  }
-
-  /** Calls `run` after `RETRY_MS`. */
-  later(run: () => void): void {
-    this.#timers.push({ at: this.#parts.slices.now + RETRY_MS, run });
-    this.#parts.core.requestFlush();
-  }
-
-  nextWakeAt(): number {
-    return Math.min(this.#deadlineAt, this.#timers[0]?.at ?? Number.POSITIVE_INFINITY);
-  }
-
-  tick(now: number): void {
-    if (now < this.nextWakeAt()) return;
-    this.#deadlineAt = Number.POSITIVE_INFINITY;
-    for (const call of this.#calls) {
-      if (now < call.deadlineAt) this.#deadlineAt = Math.min(this.#deadlineAt, call.deadlineAt);
-      else if (this.#calls.delete(call)) call.answer({ ok: false, error: NO_ANSWER });
-    }
-    const due = this.#timers.filter(({ at }) => at <= now);
-    this.#timers = this.#timers.slice(due.length);
-    for (const { run } of due) run();
   }
 }

@@ -15,7 +15,7 @@ import { visitChannels } from './backlog.js';
 import { RANKS } from './items.js';
 import { LateEntries } from './late-entries.js';
 import type { PatternNotes } from './notes.js';
-import type { PatternRequests, RequestParts } from './requests.js';
+import type { PatternReply, PatternRequests, RequestParts } from './requests.js';
 import { PatternScan } from './scan.js';
 import { type SearchedChannel, Selection, SelectionIndex } from './selection.js';
 
@@ -42,6 +42,7 @@ interface Stream {
 /** A pull that waits until this node can close a stamp, and then until all up to that stamp is delivered. */
 interface WaitingPull {
   readonly request: PatternMessageOf<'pattern-pull'>;
+  readonly reply: PatternReply;
   closed: number | null;
 }
 
@@ -54,17 +55,13 @@ export class PatternScans {
   readonly #streams = new Map<string, Stream>();
   readonly #index = new SelectionIndex<Stream>();
   readonly #waiting = new Map<Stream, WaitingPull>();
-  #sweepAt = 0;
 
   constructor(parts: ScanParts, requests: PatternRequests, notes: PatternNotes) {
     this.#parts = parts;
     this.#requests = requests;
     this.#notes = notes;
     this.#late = new LateEntries(parts.channels.store, parts.channels.copies, notes);
-  }
-
-  get size(): number {
-    return this.#streams.size;
+    parts.timers.every(IDLE_MS / 3, (now) => this.#sweep(now));
   }
 
   // what the channels report
@@ -110,14 +107,14 @@ export class PatternScans {
 
   onPull(from: NodeId, request: PatternMessageOf<'pattern-pull'>): void {
     const { req, stream: id, iteration, opening } = request;
-    if (iteration !== this.#parts.placement.table.iteration) return this.#requests.refuse(from, req);
-    if (opening !== null && this.#streams.size >= LIMITS.patternStreamsMax)
-      return this.#requests.refuse(from, req, TOO_MANY);
+    const reply = this.#requests.replyTo(from, req);
+    if (iteration !== this.#parts.placement.table.iteration) return reply.refuse();
+    if (opening !== null && this.#streams.size >= LIMITS.patternStreamsMax) return reply.refuse(TOO_MANY);
     if (opening !== null) this.#open(from, id, new Selection(opening.choice), opening.after);
     const stream = this.#streams.get(`${from} ${id}`);
-    if (stream === undefined || this.#waiting.has(stream)) return this.#requests.refuse(from, req);
+    if (stream === undefined || this.#waiting.has(stream)) return reply.refuse();
     stream.pulledAt = this.#parts.slices.now;
-    this.#waiting.set(stream, { request, closed: null });
+    this.#waiting.set(stream, { request, reply, closed: null });
     this.#parts.core.requestFlush();
   }
 
@@ -137,8 +134,7 @@ export class PatternScans {
 
   /** The reader's node learns of it from the refusal of its waiting or next pull. */
   #drop(stream: Stream): void {
-    const pull = this.#waiting.get(stream);
-    if (pull !== undefined) this.#requests.refuse(stream.from, pull.request.req);
+    this.#waiting.get(stream)?.reply.refuse();
     this.#waiting.delete(stream);
     this.#streams.delete(`${stream.from} ${stream.id}`);
     this.#index.delete(stream);
@@ -147,9 +143,7 @@ export class PatternScans {
   /** Ends the streams of this peer, or all streams because this node has a new table. */
   endStreams(peer?: NodeId): void {
     const ended = [...this.#streams.values()].filter(({ from }) => peer === undefined || from === peer);
-    // a peer whose link is reset has given up its requests, and a new process of it numbers them from 1 again
-    if (peer !== undefined) for (const stream of ended) this.#waiting.delete(stream);
-    else this.#wake(ended);
+    if (peer === undefined) this.#wake(ended);
     for (const stream of ended) this.#drop(stream);
   }
 
@@ -177,22 +171,20 @@ export class PatternScans {
       }
       if (uncommittedFrom <= pull.closed) continue;
       this.#waiting.delete(stream);
-      slices.start(this.#answerPull(stream, pull.request, pull.closed), this.#waiting.size === 0 ? undefined : 0);
+      slices.start(this.#answerPull(stream, pull, pull.closed), this.#waiting.size === 0 ? undefined : 0);
     }
   }
 
-  *#answerPull(stream: Stream, { req, limit }: PatternMessageOf<'pattern-pull'>, closed: number): Work {
+  *#answerPull(stream: Stream, { request, reply }: WaitingPull, closed: number): Work {
     const { from, id, scan } = stream;
-    const page = yield* scan.read(closed, Math.min(limit, LIMITS.patternPageMax), this.#parts.slices.now);
+    const page = yield* scan.read(closed, Math.min(request.limit, LIMITS.patternPageMax), this.#parts.slices.now);
     const hasEnded = this.#streams.get(`${from} ${id}`) !== stream;
-    if (hasEnded) this.#requests.refuse(from, req);
-    else this.#requests.send(from, { type: 'pattern-page', req, ...page, missedUpTo: this.#notes.missedUpTo });
+    if (hasEnded) reply.refuse();
+    else reply.send({ type: 'pattern-page', ...page, missedUpTo: this.#notes.missedUpTo });
     yield COST.send;
   }
 
-  tick(now: number): void {
-    if (now < this.#sweepAt) return;
-    this.#sweepAt = now + IDLE_MS / 3;
+  #sweep(now: number): void {
     const { store } = this.#parts.channels;
     // a reader before this stamp gets a gap for all channels anyway
     const oldest = store.stampAt(now - Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs));
@@ -204,21 +196,21 @@ export class PatternScans {
   // questions about the selected channels
 
   onQuestion(from: NodeId, question: PatternMessageOf<'pattern-count' | 'pattern-list'>): void {
-    this.#parts.slices.start(this.#answerQuestion(from, question));
+    this.#parts.slices.start(this.#answerQuestion(question, this.#requests.replyTo(from, question.req)));
   }
 
-  *#answerQuestion(from: NodeId, question: PatternMessageOf<'pattern-count' | 'pattern-list'>): Work {
+  *#answerQuestion(question: PatternMessageOf<'pattern-count' | 'pattern-list'>, reply: PatternReply): Work {
     const { channels, placement, slices } = this.#parts;
-    const { req, iteration } = question;
+    const { iteration } = question;
     const canAnswer = (): boolean => iteration === placement.table.iteration && channels.areAllReadable(slices.now);
-    if (!canAnswer()) return this.#requests.refuse(from, req);
+    if (!canAnswer()) return reply.refuse();
     const selection = new Selection(question.choice);
     const answer =
       question.type === 'pattern-count'
         ? ({ type: 'pattern-number', count: yield* this.#count(selection, question.after) } as const)
         : ({ type: 'pattern-names', ...(yield* this.#listWithKeys(selection, question.fromSlot)) } as const);
-    if (canAnswer()) this.#requests.send(from, { ...answer, req });
-    else this.#requests.refuse(from, req);
+    if (canAnswer()) reply.send(answer);
+    else reply.refuse();
   }
 
   *#count(selection: Selection, { stamp, rank }: PatternPlace): Generator<number, number> {

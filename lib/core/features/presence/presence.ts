@@ -6,6 +6,7 @@
  *   roster-views.ts   gets rosters from their owners, for the clients of this node and for the observer
  *   observer.ts       turns the changes of rosters into events for the app
  */
+
 import { HalodError } from '../../../base/errors.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
@@ -14,6 +15,7 @@ import { ruleOf } from '../../log/options.js';
 import type { UserPresence } from '../../log/ports.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import type { ResultCallback } from '../../runtime/result.js';
+import { failure } from '../../runtime/result.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
 import { EndedReaders } from './ended-readers.js';
@@ -150,11 +152,7 @@ export class ChannelPresence {
   ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
     if (ruleOf(this.#parts.options.channels, channel).hasPresence) return this.#queries.ask(channel, answer, now);
     const error = new HalodError('forbidden', 'presence is off for this channel, see --channels');
-    answer({ ok: false, error: error.toBody() });
-  }
-
-  expireQueries(): void {
-    this.#queries.expireAll();
+    answer(failure(error));
   }
 
   // the channels and feeds of this node
@@ -202,7 +200,6 @@ export class ChannelPresence {
   onPeerReset(peer: NodeId, now: number): void {
     // the backlog puts the reset after the messages that came over the old link, and before those of the next
     this.#backlog.add(this.#rosters.onPeerReset(peer, now));
-    this.#queries.onPeerReset(peer, now);
     this.#observer?.onPeerReset(peer, now);
   }
 
@@ -236,7 +233,7 @@ export class ChannelPresence {
         this.#parts.feeds.prioritize(m.channel);
         return this.#queries.onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
-        return this.#queries.onAnswer(from, m);
+        return this.#parts.requests.onAnswer(from, m);
       default:
         m satisfies never;
     }
@@ -290,11 +287,10 @@ export class ChannelPresence {
     const channelCount = this.#reports.size + this.#betweenPolls.size + this.#rosters.size + this.#views.size;
     const renewAt = this.#observer !== null || channelCount > 0 ? this.#renewAt : Number.POSITIVE_INFINITY;
     const at = hasChanges ? this.#nextBatchAt : renewAt;
-    return Math.min(at, this.#queries.nextWakeAt(), this.#observer?.nextWakeAt() ?? at);
+    return Math.min(at, this.#observer?.nextWakeAt() ?? at);
   }
 
   tick(now: number): void {
-    this.#queries.tick(now);
     if (now >= this.#renewAt) {
       this.#renewAt = now + PRESENCE_TIMES.renewMs;
       this.#renew(COST_PER_SHARE);

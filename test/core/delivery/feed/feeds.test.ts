@@ -74,7 +74,7 @@ test('a new reader asks the owner for an entry that was held up in the link, sin
   const { req, after } = harness.lastSent('read');
   t.is(after, '1~AAAAAAAA.7');
   const answer = { owner: true, gap: null, entries, position: '1~AAAAAAAA.8', complete: true, isSearching: false };
-  harness.reads.onAnswer(OWNER, { type: 'read-answer', req, channel: 'c', ...answer }, 2_000);
+  harness.requests.onAnswer(OWNER, { type: 'read-answer', req, channel: 'c', ...answer });
   const more = [{ ...entry(A, 9), time: 600 }];
   harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 1, entries: more });
   t.deepEqual([late.state, late.got.length], ['live', 3], 'it asks only once');

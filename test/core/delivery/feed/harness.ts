@@ -3,9 +3,10 @@ import type { FeedParts } from '../../../../lib/core/delivery/feed/parts.js';
 import { PeerReaders } from '../../../../lib/core/delivery/feed/peer-readers.js';
 import { FeedReader } from '../../../../lib/core/delivery/feed/reader.js';
 import type { ReadResult } from '../../../../lib/core/delivery/history/read-result.js';
-import { RemoteReads } from '../../../../lib/core/delivery/history/remote-reads.js';
 import type { Gap } from '../../../../lib/core/log/append.js';
+import { PeerRequests } from '../../../../lib/core/runtime/peer-requests.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
+import { Timers } from '../../../../lib/core/runtime/timers.js';
 import type { Entry } from '../../../../lib/wire/entry/entry.js';
 import { positionAfter } from '../../../../lib/wire/entry/entry.js';
 import { newEntry } from '../../../../lib/wire/entry/entry-bytes.js';
@@ -61,8 +62,9 @@ export class FeedHarness {
   gap: Gap | null = null;
   readonly sent: { to: NodeId; message: RoutingMessage }[] = [];
   readonly #network = { sendRouting: (to: NodeId, message: RoutingMessage) => void this.sent.push({ to, message }) };
-  readonly reads = new RemoteReads(this.#network);
   readonly slices = new Slices(() => undefined);
+  readonly timers = new Timers(this.slices);
+  readonly requests = new PeerRequests(this.timers, () => true);
   readonly feeds: Feeds;
   readonly peers: PeerReaders;
 
@@ -71,7 +73,8 @@ export class FeedHarness {
       clock: { atPeer: (_, now) => now },
       self: ME,
       slices: this.slices,
-      remoteReads: this.reads,
+      timers: this.timers,
+      requests: this.requests,
       network: this.#network,
       placement: { slotOf: () => 0, ownerOf: () => this.owner, isHolder: () => this.holdsCopy },
       channels: { prioritize: () => {}, serves: () => this.owner === ME, isReadable: () => this.owner === ME },

@@ -80,7 +80,7 @@ function answerRead(harness: FeedHarness, position: string, entries: Entry[], no
   harness.slices.setTime(now);
   const { req } = harness.lastSent('read');
   const answer = { owner: true, gap: null, entries, position, complete: true, isSearching: false };
-  harness.reads.onAnswer(OWNER, { type: 'read-answer', req, channel: 'c', ...answer }, now);
+  harness.requests.onAnswer(OWNER, { type: 'read-answer', req, channel: 'c', ...answer });
 }
 
 test('a reader goes live only once it has the entries that other readers got from an owner that died', (t) => {
