@@ -141,7 +141,7 @@ export class Core {
   /** Restores history from the journal of this node's last process. Call it before `start`. */
   restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage): Restored {
     this.slices.setTime(now);
-    this.#parts.clock.tick(now);
+    this.#parts.clock.followWallClock(now);
     const restored = this.channels.restore(records, now, damage);
     // history from disk shows that the cluster did not begin with this process
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
@@ -151,7 +151,7 @@ export class Core {
   start(now: number): void {
     this.slices.setTime(now);
     this.#startedAt = now;
-    this.#parts.clock.tick(now);
+    this.#parts.clock.followWallClock(now);
     this.#parts.clock.lowerBeganAt(this.#parts.clock.at(now));
     this.membership.start(now);
     this.#parts.lifecycle.start(now);
@@ -163,7 +163,7 @@ export class Core {
   tick(now: number): void {
     this.slices.setTime(now);
     if (this.#hasSearchedInVain(now)) this.#parts.publishRouter.refuseWaiting(STARTING);
-    for (const part of this.#parts.timed) part.tick(now);
+    this.#parts.timers.run();
     this.#afterInput(now);
   }
 
@@ -209,8 +209,7 @@ export class Core {
     this.slices.run(now);
     if (this.#planChanged) this.#onPlanChange(now);
     if (this.channels.needsFlush(now) || this.#ownershipChanged) this.#requestFlush();
-    this.#wakeAt = this.slices.nextWakeAt();
-    for (const part of this.#parts.timed) this.#wakeAt = Math.min(this.#wakeAt, part.nextWakeAt?.(now) ?? this.#wakeAt);
+    this.#wakeAt = this.#parts.timers.nextAt;
   }
 
   // links deliver frames in order; when one breaks, the last frames may be lost
@@ -525,7 +524,7 @@ export class Core {
     [this.#tableChanged, this.#served, this.#becameReadable] = [false, [], false];
     if (tableChanged) this.#parts.presence.onTable(now);
     else if (served.length > 0) this.#parts.presence.onServed(served, now);
-    this.#parts.feeds.tick(now);
+    this.#parts.feeds.recheck(now);
     this.#parts.earlyInterests.recheck();
   }
 

@@ -12,6 +12,7 @@ import type { DeliveryParts } from './delivery/parts.js';
 import type { ChannelPresence } from './features/presence/presence.js';
 import type { DrainProgress, NodeState } from './host/ports.js';
 import type { Handover, Unconfirmed } from './log/replication/handover.js';
+import type { Timer } from './runtime/timer-queue.js';
 
 export const LIFECYCLE_TIMES = {
   /** A joiner that has not copied everything, and has made no progress for this long, joins anyway and gets the rest later. */
@@ -60,15 +61,16 @@ export class Lifecycle {
   /** `upTo` and `oldest` are times of presence events. `takenAt`: when the app last accepted the oldest. */
   #owed: { readonly upTo: number; oldest: number; takenAt: number } | undefined;
   #leftAt = 0;
-  #wakeAt = Number.POSITIVE_INFINITY;
+  readonly #nextStep: Timer;
 
   constructor(parts: LifecycleParts, isFirstNode: boolean) {
     this.#parts = parts;
     this.#isFirstNode = isFirstNode;
+    this.#nextStep = parts.timers.create((now) => this.#step(now));
   }
 
   start(now: number): void {
-    this.#wakeAt = now;
+    this.#nextStep.setAt(now);
     this.#enter(this.#isFirstNode ? 'serving' : 'joining');
   }
 
@@ -77,20 +79,14 @@ export class Lifecycle {
     const isNewcomer = this.state === 'joining' && !this.#isAlive;
     this.#drainBeganAt = now;
     this.#drainDeadline = now + (this.#others().some(isLive) ? this.#parts.options.drainTimeoutMs : 0);
-    this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
+    this.#nextStep.setAt(now + LIFECYCLE_TIMES.drainStepMs);
     this.#enter('draining');
     // a newcomer owns no slots yet, so it can leave at once
     if (isNewcomer) return this.#leave(now);
     this.#parts.membership.setState('draining', now);
   }
 
-  nextWakeAt(): number {
-    return this.#wakeAt;
-  }
-
-  tick(now: number): void {
-    if (now < this.#wakeAt) return;
-    this.#wakeAt = Number.POSITIVE_INFINITY;
+  #step(now: number): void {
     if (this.state === 'joining') {
       if (this.#isAlive) this.#awaitAdoption(now);
       else this.#join(now);
@@ -98,7 +94,7 @@ export class Lifecycle {
   }
 
   #join(now: number): void {
-    this.#wakeAt = now + LIFECYCLE_TIMES.joinStepMs;
+    this.#nextStep.setAt(now + LIFECYCLE_TIMES.joinStepMs);
     if (!this.#parts.membership.hasSynced(now)) return;
     if (!this.#others().some(isLive)) return this.#becomeAlive(now);
     const table = this.#parts.placement.withSelf();
@@ -109,7 +105,7 @@ export class Lifecycle {
       this.#parts.membership.adoptTableNow(now);
       this.#parts.handover.prepare(table, now);
     }
-    this.#parts.handover.tick(now);
+    this.#parts.handover.fetchMissing(now);
     this.#prepareDeadline = Math.max(
       this.#prepareDeadline,
       this.#parts.handover.progressAt + LIFECYCLE_TIMES.prepareMs,
@@ -127,14 +123,13 @@ export class Lifecycle {
 
   /** Waits until another node has this node in its table too, so that new messages get all their copies from the start. */
   #awaitAdoption(now: number): void {
-    this.#wakeAt = now + LIFECYCLE_TIMES.joinStepMs;
+    this.#nextStep.setAt(now + LIFECYCLE_TIMES.joinStepMs);
     if (this.#others().some(isLive) && !this.#parts.core.isTableShared() && now < this.#adoptionDeadline) return;
-    this.#wakeAt = Number.POSITIVE_INFINITY;
     this.#enter('serving');
   }
 
   #continueDrain(now: number): void {
-    this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
+    this.#nextStep.setAt(now + LIFECYCLE_TIMES.drainStepMs);
     if (this.#leftAt > 0) return this.#linger(now);
     // it takes a moment to compute who gets its slots and clients
     const isPlanned = !this.#parts.placement.homeTable.members.some(({ id }) => id === this.#parts.self);
@@ -195,7 +190,6 @@ export class Lifecycle {
       this.#parts.ports.warn?.(
         `this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied()}`,
       );
-    this.#wakeAt = Number.POSITIVE_INFINITY;
     this.#enter('left');
     this.#report('left', isCopied ? { slotsLeft: 0, entriesLeft: 0 } : unconfirmed);
   }

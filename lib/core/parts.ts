@@ -1,6 +1,6 @@
 /**
  * Creates the parts of a node and connects them. Most parts get this object, and declare in an interface which others they call. Their
- * constructors must not use parts that are created later. Membership and channels also run alone in tests, so they get ports instead.
+ * constructors must not use parts that are created later, and their recurring tasks run in this order. Membership and channels also run alone in tests, so they get ports instead.
  */
 
 import type { NodeId } from '../wire/ids.js';
@@ -48,7 +48,7 @@ import type { ChannelsPorts } from './log/ports.js';
 import { Handover } from './log/replication/handover.js';
 import { PeerRequests } from './runtime/peer-requests.js';
 import { Slices } from './runtime/slices.js';
-import { Timers } from './runtime/timers.js';
+import { NOT_URGENT, Timers } from './runtime/timers.js';
 
 export class Parts implements DeliveryParts {
   readonly self: NodeId;
@@ -90,8 +90,6 @@ export class Parts implements DeliveryParts {
   readonly groupCalls: GroupCalls;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
-  /** The parts that act when time passes, in the order in which they do. One without `nextWakeAt` needs no timer of its own. */
-  readonly timed: readonly { tick(now: number): void; nextWakeAt?(now: number): number }[];
 
   constructor(options: CoreOptions, ports: NodePorts, core: CoreCallbacks) {
     this.self = options.membership.id;
@@ -102,8 +100,10 @@ export class Parts implements DeliveryParts {
     const { startsAlone, isFirstNode } = kindOfStart(options.membership.seeds, savedMembership);
     this.slices = new Slices(core.requestFlush, ports.realNow);
     this.timers = new Timers(this.slices);
+    this.timers.whenDue(() => this.slices.backgroundDueAt);
     this.requests = new PeerRequests(this.timers, (peer) => this.directory.liveNodes().includes(peer));
     this.clock = new ClusterClock(() => ports.wallNow());
+    this.timers.every(0, (now) => this.clock.followWallClock(now), NOT_URGENT);
     this.network = new PeerNetwork(this, leaseMsOf(options.membership.timing));
     this.load = new ClusterLoad(this.self, options.scaling, options.channels.copies);
     this.memberMemory = new MemberMemory(this.self, options.channels.copies, savedMembership);
@@ -111,6 +111,10 @@ export class Parts implements DeliveryParts {
       // `meetsAll`: a new member gets no slots before this node has met it
       { ...options.membership, savedMembership, state: isFirstNode ? 'alive' : 'joining', meetsAll: true },
       this.#membershipPorts(),
+    );
+    this.timers.whenDue(
+      () => this.membership.nextWakeAt(),
+      (now) => this.membership.tick(now),
     );
     this.placement = new Placement(options.table, this);
     this.directory = new Directory(this.membership, this.placement, this.network);
@@ -145,24 +149,6 @@ export class Parts implements DeliveryParts {
     this.reachability = new Reachability(this);
     // last, because it makes a copy of this object for its own parts
     this.presence = new ChannelPresence(this);
-    this.timed = [
-      this.clock,
-      this.membership,
-      this.channels,
-      this.publishRouter,
-      this.heavyKeyUsers,
-      this.feeds,
-      this.peerReaders,
-      this.earlyInterests,
-      this.presence,
-      { tick: () => this.timers.run(), nextWakeAt: () => this.timers.nextAt },
-      this.sessions,
-      this.balance,
-      this.sessionMoves,
-      this.lifecycle,
-      this.network,
-      this.reachability,
-    ];
   }
 
   #membershipPorts(): MembershipPorts {
@@ -191,6 +177,7 @@ export class Parts implements DeliveryParts {
       send: (to, message) => this.network.send(to, encodeReplication(message)),
       random: ports.random,
       slices: this.slices,
+      timers: this.timers,
       journal: ports.journal,
       commits: ports.commits,
       timeAt: (now) => this.clock.at(now),

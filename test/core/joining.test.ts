@@ -26,7 +26,7 @@ test('a joining node waits for every live member, also before it has adopted a t
   for (const id of [a, b]) {
     t.false(handover.isPrepared);
     const peer = copies.connect(id, 1, WIRE_VERSIONS.wire, 0);
-    handover.tick(0);
+    handover.fetchMissing(0);
     for (const message of peer.takeMessages())
       if (message.type === 'ask') handover.onInventory(id, message.request, []);
   }

@@ -3,12 +3,14 @@
  * find their way through a third node, but a feed needs a link with the owner. A node that still waits for its cluster
  * cannot serve readers either, nor one that has too few peers to confirm what a channel holds.
  */
+
 import { CLOSE, HalodError } from '../../base/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { isLive } from '../cluster/membership/types.js';
 import type { FeedReader } from '../delivery/feed/reader.js';
 import type { DeliveryParts } from '../delivery/parts.js';
 import { COST, type Work } from '../runtime/slices.js';
+import { NOT_URGENT } from '../runtime/timers.js';
 import { type Session, SessionReader } from './session/session.js';
 
 const CHECK_INTERVAL_MS = 500;
@@ -26,17 +28,15 @@ export class Reachability {
   /** The sessions that are not served, and when they got the error. */
   #toldAt = new Map<Session, number>();
   #startedAt: number | undefined;
-  #nextCheckAt = 0;
   #isTelling = false;
 
   constructor(parts: DeliveryParts) {
     this.#parts = parts;
+    parts.timers.every(CHECK_INTERVAL_MS, (now) => this.#check(now), NOT_URGENT);
   }
 
-  /** Needs no timer of its own, because the membership ticks with each probe. */
-  tick(now: number): void {
-    if (now < this.#nextCheckAt || this.#isTelling) return;
-    this.#nextCheckAt = now + CHECK_INTERVAL_MS;
+  #check(now: number): void {
+    if (this.#isTelling) return;
     this.#startedAt ??= now;
     const { table } = this.#parts.placement;
     const cutOff = this.#findCutOff(now);

@@ -64,7 +64,7 @@ export class ClusterClock {
   }
 
   /** Follows this machine's wall clock while that is less than a second away. Call it before `at` is asked about another time. */
-  tick(now: number): void {
+  followWallClock(now: number): void {
     const wall = this.#wallNow();
     if (Math.abs(wall - this.at(now)) < WRONG_BY_MS) this.#offsetMs = wall - now;
   }

@@ -9,6 +9,7 @@ import type { Forward } from '../../wire/peer/forwards.js';
 import { encodeFrame } from '../../wire/peer/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../../wire/peer/routing.js';
 import type { Slices } from '../runtime/slices.js';
+import type { Timers } from '../runtime/timers.js';
 import type { ClusterClock } from './clock.js';
 import type { Membership } from './membership/membership.js';
 import type { LinkDownReason, Member, MemberState } from './membership/types.js';
@@ -25,6 +26,7 @@ export interface NetworkParts {
   readonly ports: { sendFrame(peer: NodeId, url: string, bytes: Uint8Array): void };
   readonly core: { loadMessage(now: number): LoadMessage; requestFlush(): void };
   readonly slices: Slices;
+  readonly timers: Timers;
   readonly clock: ClusterClock;
   readonly membership: Pick<Membership, 'get' | 'members' | 'digest'>;
   readonly placement: Pick<Placement, 'table'>;
@@ -44,18 +46,16 @@ export class PeerNetwork {
   readonly #connections = new Map<NodeId, number>();
   /** The wire version of each peer's latest link. */
   readonly #wires = new Map<NodeId, number>();
-  /** New members, which need this node's time and load again: what it sent before they were members was dropped. */
-  readonly #newMembers = new Set<NodeId>();
   /** When each linked peer was last heard, and when it last began to speak after a long silence. */
   readonly #heard = new Map<NodeId, { at: number; resumedAt: number }>();
   readonly #silenceMs: number;
   #lastLoad: LoadMessage | null = null;
-  #nextReportAt = 0;
   #faultAt = Number.NEGATIVE_INFINITY;
 
   constructor(parts: NetworkParts, leaseMs: number) {
     this.#silenceMs = Math.max(leaseMs, 1.25 * REPORT_INTERVAL_MS);
     this.#parts = parts;
+    parts.timers.every(REPORT_INTERVAL_MS, (now) => this.#report(now));
   }
 
   get linked(): ReadonlySet<NodeId> {
@@ -105,8 +105,9 @@ export class PeerNetwork {
 
   /** A member has a new state; `from` is undefined if it is a new member. */
   onTransition(peer: NodeId, from: MemberState | undefined, to: MemberState): void {
-    // clocks are compared immediately, so that a node with a wrong date does not store messages with that date
-    if (from === undefined) this.#newMembers.add(peer);
+    // What this node sent before the peer was a member was dropped. Clocks must be compared at once, or a node with a wrong date
+    // would store messages with that date.
+    if (from === undefined) this.#parts.timers.after(0, (now) => this.#greet(peer, now));
     if (from === 'suspect' && to === 'alive') this.#parts.sessionMoves.rescan();
     if (to === 'forgotten') this.#forget(peer);
     else if ([from, to].some((state) => state === 'suspect' || state === 'failed'))
@@ -172,11 +173,7 @@ export class PeerNetwork {
     return owner;
   }
 
-  tick(now: number): void {
-    for (const peer of this.#newMembers) if (this.#linked.has(peer)) this.#greet(peer, now);
-    this.#newMembers.clear();
-    if (now < this.#nextReportAt) return;
-    this.#nextReportAt = now + REPORT_INTERVAL_MS;
+  #report(now: number): void {
     this.sendLoad(this.#parts.core.loadMessage(now));
     for (const peer of this.#linked) this.#sendTime(peer, now);
   }
@@ -185,10 +182,6 @@ export class PeerNetwork {
   sendLoad(load: LoadMessage): void {
     this.#lastLoad = load;
     for (const peer of this.#linked) this.sendRouting(peer, load);
-  }
-
-  nextWakeAt(): number {
-    return this.#newMembers.size > 0 ? 0 : this.#nextReportAt;
   }
 
   /** Sends with the next flush. */
@@ -254,6 +247,7 @@ export class PeerNetwork {
 
   /** A peer sends no readers to a node whose load it does not know. */
   #greet(peer: NodeId, now: number): void {
+    if (!this.#linked.has(peer)) return;
     if (this.#lastLoad !== null) this.sendRouting(peer, this.#lastLoad);
     this.#sendTime(peer, now);
   }

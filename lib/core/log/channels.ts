@@ -9,6 +9,7 @@ import { WIRE_VERSIONS } from '../../wire/peer/handshake.js';
 import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Table } from '../cluster/table/table.js';
 import { COST_PER_SHARE } from '../runtime/slices.js';
+import type { Timers } from '../runtime/timers.js';
 import type { EntryRequest } from './append.js';
 import { ClusterHealth } from './health.js';
 import { forgetDamage, judgeDamage, noteDamage } from './journal/damage.js';
@@ -75,10 +76,6 @@ export class Channels {
   readonly #barrier: SyncBarrier | null;
   readonly #updateHolders: SlotRound;
   readonly #syncSlots: SlotRound;
-  /** When `tick` does each of these next; 0 before it first runs. */
-  #timeoutCheckAt = 0;
-  #retentionAt = 0;
-  #syncAt = 0;
   #appendsSinceFlush = 0;
   /** A push has come since the last flush, so channels or memory may be over their limits. */
   #hasReceived = false;
@@ -96,6 +93,7 @@ export class Channels {
       },
       onRegained: (now) => this.#takeover.askAgain(now),
       idleMs: ports.idleMs,
+      timers: ports.timers,
     });
     const health = new ClusterHealth(options, this.copies, this.lease, ports);
     this.health = health;
@@ -127,6 +125,7 @@ export class Channels {
     this.#formerSlots = new FormerSlots(this.store, this.copies, health, ports.slices, () =>
       this.#journal?.compaction.eraseSoon(),
     );
+    this.#startTimers(ports.timers);
   }
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
@@ -314,37 +313,53 @@ export class Channels {
     return true;
   }
 
-  tick(now: number): void {
-    this.lease.tick(now);
-    this.#takeover.tick(now);
-    if (now >= this.#receiver.answerAt) this.#receiver.answerOverdueAsks(now);
-    this.#journal?.compaction.tick(now);
-    if (now >= this.#timeoutCheckAt) {
-      this.#timeoutCheckAt = now + TIMEOUT_CHECK_MS;
-      if (this.copies.updateZones(now)) this.#onHoldersChange({ isUrgent: true }, now);
-      this.#delivery.expire(now);
-      this.#delivery.hedge(now);
-    }
-    if (now >= this.#retentionAt) {
-      this.#retentionAt = now + RETENTION_INTERVAL_MS;
-      if (this.copies.refusesPublishes) this.#retention.onRefusingPublishes(now);
-      this.#retention.sweep(RETENTION_INTERVAL_MS, COST_PER_SHARE);
-      this.#eviction.tick();
-      this.store.tick(now);
-      this.#keyUpkeep.tick(now);
-      this.#formerSlots.tick(now);
-      this.#takeover.forgetAwaited(now);
-      forgetDamage(this.store, now);
-      this.#journal?.compaction.check(now);
-      this.#barrier?.check(this.copies.livePeers().length >= this.copies.requiredHolders);
-    }
-    if (now >= this.#syncAt) {
-      if (this.#syncAt > 0) this.#sync(now);
-      this.#syncAt = now + this.store.options.syncIntervalMs * (0.5 + this.#ports.random.next());
-    }
+  #startTimers(timers: Timers): void {
+    const hasWaitingPublishes = (): boolean => this.#delivery.hasWaitingPublishes;
+    timers.every(TIMEOUT_CHECK_MS, (now) => this.#checkWaitingPublishes(now), hasWaitingPublishes);
+    timers.every(RETENTION_INTERVAL_MS, (now) => this.#sweep(now));
+    timers.whenDue(() => this.copies.sendTimes.earliest);
+    timers.whenDue(
+      () => this.#receiver.answerAt,
+      (now) => this.#receiver.answerOverdueAsks(now),
+    );
+    const compaction = this.#journal?.compaction;
+    if (compaction)
+      timers.whenDue(
+        () => compaction.nextWakeAt(),
+        (now) => compaction.tick(now),
+      );
+    // the core does not know the time before its first input
+    timers.after(0, () => this.#syncLater());
+  }
+
+  #checkWaitingPublishes(now: number): void {
+    if (this.copies.updateZones(now)) this.#onHoldersChange({ isUrgent: true }, now);
+    this.#delivery.expire(now);
+    this.#delivery.hedge(now);
+  }
+
+  /** Removes what has expired, and checks the journal. */
+  #sweep(now: number): void {
+    if (this.copies.refusesPublishes) this.#retention.onRefusingPublishes(now);
+    this.#retention.sweep(RETENTION_INTERVAL_MS, COST_PER_SHARE);
+    this.#eviction.tick();
+    this.store.tick(now);
+    this.#keyUpkeep.sweep(now);
+    this.#formerSlots.sweep(now);
+    this.#takeover.forgetAwaited(now);
+    forgetDamage(this.store, now);
+    this.#journal?.compaction.check(now);
+    this.#barrier?.check(this.copies.livePeers().length >= this.copies.requiredHolders);
+  }
+
+  /** The interval is random, so that nodes do not all compare their slots at the same moment. */
+  #syncLater(): void {
+    const { timers, random } = this.#ports;
+    timers.after(this.store.options.syncIntervalMs * (0.5 + random.next()), (now) => this.#sync(now));
   }
 
   #sync(now: number): void {
+    this.#syncLater();
     this.copies.expireExtraCopies(now);
     this.#syncSlots.start((slot) => {
       this.#sender.sync(slot, now);
@@ -353,16 +368,9 @@ export class Channels {
     this.copies.removeFormerMembers(this.store.slots);
   }
 
-  nextWakeAt(): number {
-    const timeoutCheckAt = this.#delivery.hasWaitingPublishes ? this.#timeoutCheckAt : Number.POSITIVE_INFINITY;
-    const journalAt = this.#journal?.compaction.nextWakeAt() ?? Number.POSITIVE_INFINITY;
-    const takeoverAt = Math.min(this.#takeover.nextWakeAt(), this.#receiver.answerAt, this.lease.renewAt);
-    return Math.min(timeoutCheckAt, journalAt, takeoverAt, this.#sender.nextWakeAt(), this.#retentionAt, this.#syncAt);
-  }
-
   needsFlush(now: number): boolean {
     if (this.#failure !== null || this.#hasReceived || this.#takeover.hasWork) return true;
-    return this.#delivery.hasWork || this.#sender.nextWakeAt() <= now || (this.#journal?.hasWork ?? false);
+    return this.#delivery.hasWork || this.copies.sendTimes.earliest <= now || (this.#journal?.hasWork ?? false);
   }
 
   /** Call it at the end of each turn in which any of the above was called. */

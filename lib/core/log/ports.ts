@@ -7,6 +7,7 @@ import type { Position } from '../../wire/position/position.js';
 import type { PeerNetwork } from '../cluster/peer-network.js';
 import type { Random } from '../runtime/random.js';
 import type { Slices } from '../runtime/slices.js';
+import type { Timers } from '../runtime/timers.js';
 import type { Gap } from './append.js';
 import type { JournalFile } from './journal/journal-layout.js';
 import type { Channel } from './storage/channel.js';
@@ -28,6 +29,7 @@ export interface ChannelsPorts extends PeerFacts {
   send(to: NodeId, message: ReplicationMessage): void;
   readonly random: Random;
   readonly slices: Slices;
+  readonly timers: Timers;
   /** Absent if the node keeps its history in memory only. */
   readonly journal?: JournalPort | undefined;
   readonly commits?: CommitWatcher | undefined;

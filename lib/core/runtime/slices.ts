@@ -3,7 +3,9 @@
  * The budget counts work instead of time, so a simulated run repeats exactly, and tests can assert it. A real node also ends a slice
  * by the clock, because code that is not compiled yet, or has to wait for a core, takes many times as long.
  */
+
 import { Deque } from './memory/deque.js';
+import { NEVER } from './timers.js';
 
 /**
  * A generator that yields after each step what the step has cost: about the microseconds that it takes on a slow core.
@@ -78,8 +80,8 @@ export class Slices {
   }
 
   /** When background work wants its next slice. */
-  nextWakeAt(): number {
-    return this.#backgroundQueue.length > 0 ? this.#restEndsAt : Number.POSITIVE_INFINITY;
+  get backgroundDueAt(): number {
+    return this.#backgroundQueue.length > 0 ? this.#restEndsAt : NEVER;
   }
 
   /** The work begins at the end of this turn, if the budget allows. */
@@ -134,7 +136,7 @@ export class Slices {
       this.#restEndsAt = now + tookMs + Math.min(tookMs * REST.factor, REST.msMax);
     }
     if (this.#queue.length > 0) this.#runSlice(this.#queue, share * stretch);
-    if (this.#queue.length > 0 || this.nextWakeAt() <= now) this.#requestFlush();
+    if (this.#queue.length > 0 || this.backgroundDueAt <= now) this.#requestFlush();
   }
 
   /** Runs this share of a slice. Returns how long it took. */

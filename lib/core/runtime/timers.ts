@@ -72,11 +72,11 @@ export class Timers {
     return nextAt;
   }
 
-  /** Runs what is due. A timer that a callback sets waits for the next call, even if it is due at once. */
+  /** Runs what is due. A timer that another single timer sets waits for the next call, even if it is due at once. */
   run(): void {
     const { now } = this.#clock;
-    const { setCount } = this.#queue;
     for (const { dueAt, run } of this.#recurring) if (dueAt() <= now) run?.(now);
+    const { setCount } = this.#queue;
     for (let timer = this.#queue.first; timer && timer.at <= now && timer.order <= setCount; timer = this.#queue.first)
       timer.fire(now);
   }

@@ -63,7 +63,7 @@ test('the cluster time does not jump when the wall clock is set while the node r
   const clocks = new Clocks([0]);
   t.deepEqual(clocks.clusterAheadSeconds, [0]);
   clocks.wallAheadMs[0] = -2 * HOUR;
-  clocks.ofNode[0]!.tick(clocks.now);
+  clocks.ofNode[0]!.followWallClock(clocks.now);
   t.deepEqual(clocks.clusterAheadSeconds, [0]);
 });
 
@@ -72,7 +72,7 @@ test('the cluster time follows a wall clock that is corrected in small steps', (
   t.deepEqual(clocks.clusterAheadSeconds, [0]);
   for (let i = 1; i <= 100; i++) {
     clocks.wallAheadMs[0] = i * 50;
-    clocks.ofNode[0]!.tick(clocks.now);
+    clocks.ofNode[0]!.followWallClock(clocks.now);
   }
   t.deepEqual(clocks.clusterAheadSeconds, [5]);
 });

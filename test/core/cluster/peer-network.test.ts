@@ -1,6 +1,7 @@
 import test from 'ava';
 import { ClusterClock } from '../../../lib/core/cluster/clock.js';
 import { type NetworkParts, PeerNetwork } from '../../../lib/core/cluster/peer-network.js';
+import { Timers } from '../../../lib/core/runtime/timers.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 
 const A = 'a' as NodeId;
@@ -8,7 +9,10 @@ const A = 'a' as NodeId;
 function createNetwork(): PeerNetwork {
   const get = (peer: NodeId) => ({ state: 'alive', record: { url: `http://${peer}` } });
   const parts = { clock: new ClusterClock(() => 0), membership: { get }, core: { requestFlush: () => undefined } };
-  return new PeerNetwork({ ...parts, slices: { now: 0 } } as unknown as NetworkParts, 2_250);
+  return new PeerNetwork(
+    { ...parts, slices: { now: 0 }, timers: new Timers({ now: 0 }) } as unknown as NetworkParts,
+    2_250,
+  );
 }
 
 test('what a peer sends just after a long silence may have waited in the link, but not what follows', (t) => {

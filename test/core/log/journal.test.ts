@@ -7,6 +7,7 @@ import { DISK_BUDGET_FACTOR } from '../../../lib/core/log/journal/compaction.js'
 import { SHARDS } from '../../../lib/core/log/journal/journal-layout.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../../lib/core/log/options.js';
 import { Slices } from '../../../lib/core/runtime/slices.js';
+import { Timers } from '../../../lib/core/runtime/timers.js';
 import { newEntry } from '../../../lib/wire/entry/entry-bytes.js';
 import { lengthAt } from '../../../lib/wire/entry/entry-head.js';
 import type { Generation, NodeId } from '../../../lib/wire/ids.js';
@@ -25,9 +26,11 @@ const UNLIMITED = { messages: 1e6, bytes: 1e9, ageMs: 1e9 };
 /** A single node, which has read this journal. */
 function startNode(journal = new MemoryJournal(), options: Partial<ChannelsOptions> = {}, now = 0) {
   const slices = new Slices(() => undefined);
+  const timers = new Timers(slices);
   const channels = new Channels({ ...OPTIONS, ...options }, SELF, {
     send: () => undefined,
     slices,
+    timers,
     random: new SeededRandom(1 + now),
     journal,
     timeAt: (now) => 1_700_000_000_000 + now,
@@ -54,7 +57,7 @@ function startNode(journal = new MemoryJournal(), options: Partial<ChannelsOptio
     turn(ms = 1): void {
       node.now += ms;
       slices.setTime(node.now);
-      channels.tick(node.now);
+      timers.run();
       channels.flush(node.now);
       slices.run(node.now);
     },

@@ -10,6 +10,7 @@ import { Channels } from '../../../lib/core/log/channels.js';
 import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';
 import type { ChannelsPorts } from '../../../lib/core/log/ports.js';
 import { Slices } from '../../../lib/core/runtime/slices.js';
+import { Timers } from '../../../lib/core/runtime/timers.js';
 import { newEntry } from '../../../lib/wire/entry/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../../lib/wire/entry/entry-head.js';
 import { EntryReader } from '../../../lib/wire/entry/entry-reader.js';
@@ -32,6 +33,7 @@ interface ScriptedNode {
   channels: Channels;
   reads: LocalReads;
   slices: Slices;
+  readonly timers: Timers;
   generation: number;
   isUp: boolean;
   /** The journal, which survives a restart. */
@@ -181,16 +183,27 @@ export class ScriptedCluster {
     const channels = new Channels(options, self, ports);
     const isFounder = false;
     const reads = new LocalReads(channels, new LostLogs(channels, isFounder), { at: (now) => now });
-    this.#nodes.set(name, { channels, reads, slices: ports.slices, generation, isUp: true, journal });
+    this.#nodes.set(name, {
+      channels,
+      reads,
+      slices: ports.slices,
+      timers: ports.timers,
+      generation,
+      isUp: true,
+      journal,
+    });
     if (previous !== undefined) channels.restore(journal.records(), this.#now);
   }
 
   #portsOf(name: string, journal: MemoryJournal): ChannelsPorts {
     const table = tableOf(NODES);
+    const slices = new Slices(() => undefined);
+    slices.setTime(this.#now);
     return {
       send: (to, message) => void this.#messages.push({ from: name, to, message }),
       random: this.#random,
-      slices: new Slices(() => undefined),
+      slices,
+      timers: new Timers(slices),
       journal,
       timeAt: (now) => EPOCH_MS + now,
       isTimeKnown: () => true,
@@ -256,10 +269,10 @@ export class ScriptedCluster {
     const until = this.#now + ms;
     this.#settle();
     for (let turn = 0; turn < TURNS_MAX; turn++) {
-      const wakeAt = Math.min(...this.#running().map((name) => this.#nodes.get(name)!.channels.nextWakeAt()));
+      const wakeAt = Math.min(...this.#running().map((name) => this.#nodes.get(name)!.timers.nextAt));
       if (wakeAt > until) break;
       this.#setTime(Math.max(this.#now + 1, wakeAt));
-      for (const name of this.#running()) this.#nodes.get(name)!.channels.tick(this.#now);
+      for (const name of this.#running()) this.#nodes.get(name)!.timers.run();
       this.#settle();
     }
     this.#setTime(Math.max(this.#now, until));

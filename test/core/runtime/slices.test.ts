@@ -127,12 +127,12 @@ test('background work rests for three times as long as its slice took, and other
     () => true,
   )();
   slices.run(now);
-  t.deepEqual([background, slices.nextWakeAt()], [1, 8]);
+  t.deepEqual([background, slices.backgroundDueAt], [1, 8]);
   slices.add(steps(5, 1, () => other++));
   slices.run(7);
   t.deepEqual([background, other], [1, 5]);
   slices.run(8);
   t.is(background, 2);
   slices.stop();
-  t.deepEqual([background, slices.nextWakeAt()], [3, Number.POSITIVE_INFINITY]);
+  t.deepEqual([background, slices.backgroundDueAt], [3, Number.POSITIVE_INFINITY]);
 });

@@ -5,6 +5,7 @@
  * Nodes tell each other their number of clients, their room and their crowds. While decisions depend on these figures, a node
  * sends them as soon as they change, so that a reader is not sent back and forth between nodes that each take the other for emptier.
  */
+
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
@@ -12,6 +13,7 @@ import { type ClientsReport, CROWDS_MAX } from '../../../wire/peer/load-report.j
 import type { Home } from '../../cluster/directory.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
 import type { NodeState } from '../../host/ports.js';
+import { NEVER } from '../../runtime/timers.js';
 import { type NodeLoad, Shares } from './shares.js';
 
 /** A channel is a crowd once it has this many readers on one node, and they are this share of the node's clients. */
@@ -66,6 +68,10 @@ export class ClientBalance {
   constructor(parts: BalanceParts) {
     this.#parts = parts;
     this.#clientsMax = parts.options.clientsMax ?? LIMITS.connectionsMax;
+    parts.timers.whenDue(
+      () => (this.#isReportDue ? this.#nextReportAt : NEVER),
+      (now) => this.#sendReport(now),
+    );
   }
 
   /** Counts a client that takes a descriptor but has no session, until the returned function is called. */
@@ -178,12 +184,7 @@ export class ClientBalance {
     return { clients, room: Math.max(0, this.#clientsMax - clients), crowds: [...this.#crowds.keys()] };
   }
 
-  nextWakeAt(): number {
-    return this.#isReportDue ? this.#nextReportAt : Number.POSITIVE_INFINITY;
-  }
-
-  tick(now: number): void {
-    if (now < this.nextWakeAt()) return;
+  #sendReport(now: number): void {
     const { network, load, sessions } = this.#parts;
     const clients = this.report(now);
     if (load.ownReport === undefined) return;

@@ -50,7 +50,6 @@ export class SessionMoves {
   readonly #parts: MovesParts;
   #needsScan = false;
   #isScanning = false;
-  #nextRoundAt = 0;
   /** The limit on moves per second in the last round. */
   #pace = 0;
   /** The fraction of a move left over from the last round. Without it, low rates would round down to zero. */
@@ -70,6 +69,8 @@ export class SessionMoves {
   constructor(parts: MovesParts) {
     this.#parts = parts;
     this.perSecond = parts.options.movesPerSecond ?? parts.options.sessionsPerSecond;
+    const hasWork = (): boolean => !this.isIdle || this.#requests.size > 0 || parts.balance.hasCrowds;
+    parts.timers.every(MOVE_TIMES.roundMs, (now) => this.#runRound(now), hasWork);
   }
 
   get isIdle(): boolean {
@@ -126,14 +127,7 @@ export class SessionMoves {
     }
   }
 
-  nextWakeAt(): number {
-    const hasWork = !this.isIdle || this.#requests.size > 0 || this.#parts.balance.hasCrowds;
-    return hasWork ? this.#nextRoundAt : Number.POSITIVE_INFINITY;
-  }
-
-  tick(now: number): void {
-    if (now < this.#nextRoundAt) return;
-    this.#nextRoundAt = now + MOVE_TIMES.roundMs;
+  #runRound(now: number): void {
     if (this.#isUneven(now) || (this.#needsScan && !this.#isScanning)) this.#beginScan();
     this.#expire(now);
     this.#requestGrants();

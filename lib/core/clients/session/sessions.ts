@@ -8,6 +8,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { ClientMessage, ServerMessage } from '../../../wire/messages.js';
 import { hash32 } from '../../../wire/slot.js';
 import { COST, type Work } from '../../runtime/slices.js';
+import type { Timer } from '../../runtime/timer-queue.js';
 import { TokenBucket } from '../../runtime/token-bucket.js';
 import { closeIfRevoked } from '../access/enforcement.js';
 import { FairQueue } from './fair-queue.js';
@@ -37,7 +38,7 @@ export class Sessions implements SessionHost {
   readonly #waiting = new FairQueue<Session, ClientMessage>();
   /** Sessions that may need a `next` message: the new URLs to use if this node dies. */
   #toNotify: Session[] = [];
-  #notifyAt = Number.POSITIVE_INFINITY;
+  readonly #notifyTimer: Timer;
   /** The `spreadMs` in the last `next` messages. */
   #announcedSpreadMs = 0;
 
@@ -46,6 +47,9 @@ export class Sessions implements SessionHost {
     const { sessionsPerSecond } = parts.options;
     // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit
     this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
+    this.#notifyTimer = parts.timers.create((now) => this.#notifySome(now));
+    const hasWaiting = (): boolean => this.#waiting.size > 0;
+    parts.timers.every(SESSION_TIMES.admitMs, (now) => this.#admitWaiting(now), hasWaiting);
   }
 
   get admissionQueueLength(): number {
@@ -150,12 +154,7 @@ export class Sessions implements SessionHost {
     this.#notifyAll(now);
   }
 
-  nextWakeAt(now: number): number {
-    const admitAt = this.#waiting.size === 0 ? Number.POSITIVE_INFINITY : now + SESSION_TIMES.admitMs;
-    return Math.min(admitAt, this.#notifyAt);
-  }
-
-  tick(now: number): void {
+  #admitWaiting(now: number): void {
     while (this.#waiting.size > 0 && this.#admission.take(now)) {
       const { session, messages } = this.#waiting.take()!;
       try {
@@ -166,7 +165,6 @@ export class Sessions implements SessionHost {
         session.sink.onUnexpectedError(error);
       }
     }
-    if (now >= this.#notifyAt) this.#notifySome(now);
   }
 
   #notifySome(now: number): void {
@@ -186,7 +184,7 @@ export class Sessions implements SessionHost {
       session.send({ type: 'next', next, spreadMs });
       sent++;
     }
-    this.#notifyAt = this.#toNotify.length === 0 ? Number.POSITIVE_INFINITY : now + SESSION_TIMES.notifyMs;
+    if (this.#toNotify.length > 0) this.#notifyTimer.setAt(now + SESSION_TIMES.notifyMs);
   }
 
   #admit(session: Session, now: number): void {
@@ -199,7 +197,7 @@ export class Sessions implements SessionHost {
   #notifyAll(now: number): void {
     this.#announcedSpreadMs = this.spreadMs();
     this.#toNotify = [...this.admitted];
-    this.#notifyAt = Math.min(this.#notifyAt, now + SESSION_TIMES.notifyMs);
+    this.#notifyTimer.setAtLatest(now + SESSION_TIMES.notifyMs);
   }
 
   #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {

@@ -1,15 +1,20 @@
 /** Hashes of the ids of messages that other nodes have streamed to this one, by which feeds recognise duplicates from a new owner. */
+
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { RecentIds } from '../../runtime/memory/known-ids.js';
+import type { Timers } from '../../runtime/timers.js';
 
 /** An id counts for its message's period and the two beside it. So it is free again after `idTtlMs` at the latest, as at the owner. */
 const PERIOD_MS = TIMEOUTS.idTtlMs / 2;
 
 export class DeliveredIds {
   readonly #hashes = new RecentIds(LIMITS.deliveredIdsMax);
-  #forgottenAt = 0;
   #lastSeed = 0;
+
+  constructor(timers: Timers) {
+    timers.every(PERIOD_MS, () => this.#hashes.forgetEarlier());
+  }
 
   /** `time`: that of the message, which may have been delivered much later. */
   add(hash: number, time: number): void {
@@ -24,11 +29,5 @@ export class DeliveredIds {
   /** A feed forgets all its ids at once by hashing with a new seed. */
   newSeed(): number {
     return ++this.#lastSeed;
-  }
-
-  tick(now: number): void {
-    if (now - this.#forgottenAt < PERIOD_MS) return;
-    this.#forgottenAt = now;
-    this.#hashes.forgetEarlier();
   }
 }

@@ -17,7 +17,7 @@ const RECHECK_MS = 100;
 /** Up to this many streams start at once when their channels become readable. The others follow in slices. */
 const STREAMS_AT_ONCE = 8;
 
-export interface EarlyInterestsParts extends Pick<BaseParts, 'self' | 'slices'> {
+export interface EarlyInterestsParts extends Pick<BaseParts, 'self' | 'slices' | 'timers'> {
   readonly placement: Pick<Placement, 'slotOf' | 'nextTable'>;
   readonly channels: Pick<Channels, 'owns' | 'serves' | 'isReadable' | 'prioritize'>;
   readonly peerReaders: Pick<PeerReaders, 'onInterest'>;
@@ -38,7 +38,6 @@ export class EarlyInterests {
   readonly #busy = new Set<Slot>();
   #size = 0;
   #hasChanged = false;
-  #recheckAt = 0;
   readonly #release: (budget: number) => void;
   readonly #releaseFirst: (budget: number) => void;
 
@@ -46,6 +45,8 @@ export class EarlyInterests {
     this.#parts = parts;
     this.#release = parts.slices.job(() => this.#releaseAll());
     this.#releaseFirst = parts.slices.job(() => this.#releaseBusy());
+    const hasWaiting = (): boolean => this.#size > 0;
+    parts.timers.every(RECHECK_MS, () => this.recheck(), hasWaiting);
   }
 
   onInterest(from: NodeId, interest: Interest, now: number): void {
@@ -76,16 +77,6 @@ export class EarlyInterests {
     for (const ofSlot of this.#waiting.values()) {
       for (const { from, interest } of ofSlot.values()) if (from === peer) this.onDrop(from, interest.channel);
     }
-  }
-
-  nextWakeAt(): number {
-    return this.#size > 0 ? this.#recheckAt : Number.POSITIVE_INFINITY;
-  }
-
-  tick(now: number): void {
-    if (now < this.#recheckAt) return;
-    this.#recheckAt = now + RECHECK_MS;
-    this.recheck();
   }
 
   /** Call it when this node has lost slots, or has got further with taking some over. */

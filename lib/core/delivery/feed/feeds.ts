@@ -35,7 +35,7 @@ export class Feeds {
   /** Feeds that wait for the owner's answer, in the order in which they have asked. */
   readonly #requested = new Set<Feed>();
   readonly #queue = new FeedQueue();
-  readonly #deliveredIds = new DeliveredIds();
+  readonly #deliveredIds: DeliveredIds;
   /** Owners have changed, or links have broken, since `#findOwners` last began. */
   #needsOwners = false;
   #lastStreamId = 0;
@@ -58,6 +58,10 @@ export class Feeds {
     this.#findOwners = parts.slices.job(() => this.#findOwnersInSteps());
     this.#revisitAll = parts.slices.job(() => this.#revisitInSteps());
     this.#openQueued = parts.slices.job(() => this.#openInSteps());
+    this.#deliveredIds = new DeliveredIds(parts.timers);
+    const hasWork = (): boolean =>
+      this.#needsOwners || this.#toRevisit.size + this.#requested.size + this.#queue.size > 0;
+    parts.timers.every(FEED_TIMES.retryMs, (now) => this.recheck(now), hasWork);
   }
 
   get size(): number {
@@ -172,7 +176,7 @@ export class Feeds {
 
   // changes of the table and of peers
 
-  /** Feeds whose channel has moved lose their upstream at once. They look for the new owner from the next `tick` on. */
+  /** Feeds whose channel has moved lose their upstream at once. They look for the new owner from the next `recheck` on. */
   onTable(): void {
     const { self, channels, placement } = this.#parts;
     this.#epochs.end('moved', (slot, owner) =>
@@ -223,14 +227,8 @@ export class Feeds {
     return feed.deliverStreamed(sentBefore, entries);
   }
 
-  nextWakeAt(now: number): number {
-    const hasWork = this.#needsOwners || this.#toRevisit.size + this.#requested.size + this.#queue.size > 0;
-    return hasWork ? now + FEED_TIMES.retryMs : Number.POSITIVE_INFINITY;
-  }
-
-  /** Also call it when this node has begun to serve slots. */
-  tick(now: number): void {
-    this.#deliveredIds.tick(now);
+  /** Continues the feeds that wait. A timer calls it, and so does the core when this node has gained or lost slots. */
+  recheck(now: number): void {
     for (const feed of this.#requested) {
       if (feed.state.kind === 'requested' && now < feed.state.answerDueAt) break;
       this.#requested.delete(feed);

@@ -109,12 +109,11 @@ export class PeerReaders {
   /** Readers with entries to send at the end of this turn. */
   readonly toFlush: PeerReader[] = [];
   readonly #links = new Map<NodeId, LinkStreams>();
-  #checkAt = 0;
-  readonly #checkInterests: (budget: number) => void;
 
   constructor(parts: PeerReadersParts) {
     this.parts = parts;
-    this.#checkInterests = parts.slices.job(() => this.#renewAndExpire(parts.slices.now));
+    const check = parts.slices.job(() => this.#renewAndExpire(parts.slices.now));
+    parts.timers.every(INTEREST_TIMES.renewMs, () => check(100 * COST.check));
   }
 
   onInterest(from: NodeId, m: Interest, now: number): void {
@@ -172,12 +171,6 @@ export class PeerReaders {
   flush(): void {
     for (let i = 0; i < this.toFlush.length; i++) this.toFlush[i]!.flush();
     this.toFlush.length = 0;
-  }
-
-  tick(now: number): void {
-    if (now < this.#checkAt) return;
-    this.#checkAt = now + INTEREST_TIMES.renewMs;
-    this.#checkInterests(100 * COST.check);
   }
 
   *#renewAndExpire(now: number): Generator<number, void> {

@@ -3,10 +3,13 @@
  * none. So a node names the users of whom it holds too much, and the other nodes refuse them too. The names travel as ephemeral
  * messages, which earlier releases ignore.
  */
+
 import type { Entry } from '../../../wire/entry/entry.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { Directory } from '../../cluster/directory.js';
+import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
+import { NOT_URGENT } from '../../runtime/timers.js';
 import type { PublishRouter } from './publish-router.js';
 
 const HEAVY_USERS_CHANNEL = '#keys:heavy';
@@ -14,7 +17,7 @@ const CHECK_MS = 250;
 /** A user is refused for this long after a node has last named that user. */
 const NAMED_MS = 3_000;
 
-interface HeavyKeyUsersParts {
+interface HeavyKeyUsersParts extends Pick<BaseParts, 'slices' | 'timers'> {
   readonly channels: Pick<Channels, 'store'>;
   readonly directory: Pick<Directory, 'livePeers'>;
   readonly publishRouter: Pick<PublishRouter, 'publish'>;
@@ -22,12 +25,12 @@ interface HeavyKeyUsersParts {
 
 export class HeavyKeyUsers {
   readonly #parts: HeavyKeyUsersParts;
-  /** When each user was last named by another node; null until the next check. */
-  readonly #namedAt = new Map<string, number | null>();
-  #checkAt = 0;
+  /** When each user was last named by another node. */
+  readonly #namedAt = new Map<string, number>();
 
   constructor(parts: HeavyKeyUsersParts) {
     this.#parts = parts;
+    parts.timers.every(CHECK_MS, (now) => this.#check(now), NOT_URGENT);
   }
 
   /** Handles an ephemeral message for this node. Returns false if it is about something else. */
@@ -35,18 +38,17 @@ export class HeavyKeyUsers {
     if (channel !== HEAVY_USERS_CHANNEL) return false;
     const user: unknown = typeof data === 'string' ? JSON.parse(data) : null;
     if (typeof user !== 'string' || user === '') return false;
-    this.#namedAt.set(user, null);
+    this.#namedAt.set(user, this.#parts.slices.now);
     this.#parts.channels.store.keys.budget.setRefused(user, true);
     return true;
   }
 
-  tick(now: number): void {
-    if (now < this.#checkAt) return;
-    this.#checkAt = now + CHECK_MS;
+  #check(now: number): void {
     const { budget } = this.#parts.channels.store.keys;
     for (const [user, namedAt] of this.#namedAt) {
-      if (namedAt === null) this.#namedAt.set(user, now);
-      else if (now - namedAt >= NAMED_MS && this.#namedAt.delete(user)) budget.setRefused(user, false);
+      if (now - namedAt < NAMED_MS) continue;
+      this.#namedAt.delete(user);
+      budget.setRefused(user, false);
     }
     for (const user of budget.heavyUsers())
       for (const peer of this.#parts.directory.livePeers()) this.#send(user, peer, now);

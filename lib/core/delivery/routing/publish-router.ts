@@ -22,6 +22,7 @@ import { entryOfPosition } from '../../../wire/position/position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { PeerNetwork } from '../../cluster/peer-network.js';
 import type { Placement } from '../../cluster/placement.js';
+import type { BaseParts } from '../../host/base-parts.js';
 import {
   type AckDelegate,
   type AppendRequest,
@@ -36,6 +37,8 @@ import type { ClusterHealth } from '../../log/health.js';
 import type { Lease } from '../../log/replication/lease.js';
 import { QueueShares } from '../../runtime/memory/fair-shares.js';
 import { NumberedList } from '../../runtime/memory/numbered-list.js';
+import type { Timer } from '../../runtime/timer-queue.js';
+import { NEVER } from '../../runtime/timers.js';
 import type { EarlyInterests } from '../feed/early-interests.js';
 import type { Feeds } from '../feed/feeds.js';
 
@@ -58,8 +61,7 @@ const INVALID_DATA = refusal(
   `data is not valid JSON, or is nested deeper than ${LIMITS.jsonDepthMax} levels`,
 );
 
-export interface RouterParts {
-  readonly self: NodeId;
+export interface RouterParts extends Pick<BaseParts, 'self' | 'slices' | 'timers'> {
   readonly clock: Pick<ClusterClock, 'at'>;
   readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
@@ -208,11 +210,11 @@ export class PublishRouter {
   /** Publishes in flight to other nodes, by request number. They are in the order of their deadlines, except for retried ones. */
   readonly #forwarded = new NumberedList<RoutedPublish>();
   /** The earliest deadline among the retried publishes. */
-  #retriedDueAt = Number.POSITIVE_INFINITY;
+  #retriedDueAt = NEVER;
   /** Publishes that wait for a retry, or for the answer to an earlier publish to the same channel. */
   #waiting: RoutedPublish[] = [];
-  /** When to send the waiting publishes. Infinity if there are none; −1 if `tick` has yet to set the time. */
-  #retryAt = Number.POSITIVE_INFINITY;
+  /** Invariant: it is set while any publish waits. */
+  readonly #retry: Timer;
   #tableChangedAt = Number.NEGATIVE_INFINITY;
   /** By channel, the number of publishes that later ones have to wait for. */
   readonly #blocked = new Map<string, number>();
@@ -227,6 +229,11 @@ export class PublishRouter {
 
   constructor(parts: RouterParts) {
     this.#parts = parts;
+    this.#retry = parts.timers.create((now) => this.#retryWaiting(now));
+    parts.timers.whenDue(
+      () => this.#nextDeadlineAt,
+      (now) => this.#expireForwarded(now),
+    );
   }
 
   get inFlight(): number {
@@ -311,7 +318,7 @@ export class PublishRouter {
   /** The table changed, so waiting publishes are sent now. */
   onTable(now: number): void {
     this.#tableChangedAt = now;
-    if (this.#waiting.length > 0) this.#retryAt = now;
+    if (this.#waiting.length > 0) this.#retry.setAtLatest(now);
     for (const [slot, owner] of this.#confirmedOwners)
       if (this.#parts.placement.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
     for (const [, publish] of this.#forwarded)
@@ -333,7 +340,7 @@ export class PublishRouter {
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
     this.#block(publish.channel, -1);
     const shouldRetryNow = isByOwner ? this.#waiting.length > 0 : owner !== publish.owner;
-    if (shouldRetryNow) this.#retryAt = 0;
+    if (shouldRetryNow) this.#retry.setAtLatest(this.#parts.slices.now);
   }
 
   /** Adds `change` to the number of publishes that later ones to the channel have to wait for. */
@@ -370,10 +377,10 @@ export class PublishRouter {
     if (to.linkNumber === this.#linkNumberOf(to.from)) this.#parts.network.answer(to.from, to.req, result, isDelegated);
   }
 
-  /** Times out all publishes that are waiting or in flight. */
+  /** Times out all publishes that are waiting or in flight, as if the end of time had come. */
   expireAll(): void {
-    this.tick(Number.POSITIVE_INFINITY);
-    this.#retriedDueAt = Number.POSITIVE_INFINITY;
+    this.#expireForwarded(NEVER);
+    this.#retryWaiting(NEVER);
   }
 
   /** For a node that has never known an owner, and so has sent none of these publishes anywhere. */
@@ -385,30 +392,19 @@ export class PublishRouter {
   retryLater(publish: RoutedPublish): void {
     this.#waiting.push(publish);
     this.#block(publish.channel, 1);
-    if (this.#retryAt === Number.POSITIVE_INFINITY) this.#retryAt = -1;
+    const { now } = this.#parts.slices;
+    this.#retry.setAtLatest(now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableChangedAt));
   }
 
-  nextWakeAt(now: number): number {
-    if (this.#waiting.length > 0) return Math.max(now, this.#retryAt);
+  get #nextDeadlineAt(): number {
     const { first } = this.#forwarded;
-    return first === undefined ? Number.POSITIVE_INFINITY : Math.min(first.deadlineAt, this.#retriedDueAt);
+    return first === undefined ? NEVER : Math.min(first.deadlineAt, this.#retriedDueAt);
   }
 
-  tick(now: number): void {
-    for (const [req, publish] of this.#forwarded) {
-      if (publish.deadlineAt > now) break;
-      this.#forwarded.delete(req);
-      this.onAttemptEnded(publish, false);
-      publish.finish(TIMED_OUT);
-    }
-    if (now >= this.#retriedDueAt) this.#expireRetried(now);
-    if (this.#waiting.length === 0) this.#retryAt = Number.POSITIVE_INFINITY;
-    if (this.#retryAt < 0) this.#retryAt = now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableChangedAt);
-    if (now < this.#retryAt) return;
+  #retryWaiting(now: number): void {
     // oldest first; at equal deadlines, a refused publish goes before those that have waited for its answer
     const waiting = this.#waiting.sort((a, b) => a.deadlineAt - b.deadlineAt || b.attempts - a.attempts);
     this.#waiting = [];
-    this.#retryAt = Number.POSITIVE_INFINITY;
     const uncertainChannels = new Set<string>();
     for (const [, { isOwnerUncertain, channel }] of this.#forwarded)
       if (isOwnerUncertain) uncertainChannels.add(channel);
@@ -424,20 +420,19 @@ export class PublishRouter {
     }
   }
 
-  /** Retried publishes are not in the order of their deadlines, so this scans all publishes in flight. */
-  #expireRetried(now: number): void {
-    let dueAt = Number.POSITIVE_INFINITY;
+  #expireForwarded(now: number): void {
+    // retried publishes are not in the order of their deadlines, so finding them takes a scan of all, at most once per `retryMs`
+    const scansAll = now >= this.#retriedDueAt;
+    let dueAt = NEVER;
     for (const [req, publish] of this.#forwarded) {
-      if (publish.deadlineAt > now) {
-        dueAt = Math.min(dueAt, publish.deadlineAt);
-        continue;
-      }
-      this.#forwarded.delete(req);
-      this.onAttemptEnded(publish, false);
-      publish.finish(TIMED_OUT);
+      if (publish.deadlineAt <= now) {
+        this.#forwarded.delete(req);
+        this.onAttemptEnded(publish, false);
+        publish.finish(TIMED_OUT);
+      } else if (scansAll) dueAt = Math.min(dueAt, publish.deadlineAt);
+      else break;
     }
-    // scan at most once per `retryMs`
-    this.#retriedDueAt = Math.max(dueAt, now + ROUTING_LIMITS.retryMs);
+    if (scansAll) this.#retriedDueAt = Math.max(dueAt, now + ROUTING_LIMITS.retryMs);
   }
 
   #isStored(slot: Slot, position: string): boolean {

@@ -6,6 +6,8 @@
 
 import { LIMITS } from '../../../base/limits.js';
 import type { Slot } from '../../../wire/ids.js';
+import type { Timer } from '../../runtime/timer-queue.js';
+import type { Timers } from '../../runtime/timers.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { BatchOutcome, EventBatch, SlotEvent, Snapshot } from './types.js';
 
@@ -51,10 +53,11 @@ export class EventQueue {
   #snapshotsPausedUntil = 0;
   #snapshotFailures = 0;
   #isFailing = false;
-  #retryAt = Number.POSITIVE_INFINITY;
+  readonly #retry: Timer;
 
-  constructor(ports: EventQueuePorts) {
+  constructor(timers: Timers, ports: EventQueuePorts) {
     this.#ports = ports;
+    this.#retry = timers.create((now) => this.#offerAgain(now));
   }
 
   // the observer
@@ -113,21 +116,15 @@ export class EventQueue {
     for (const queued of [...(this.#unconfirmed.get(channel)?.values() ?? [])].flat()) this.#remove(queued);
   }
 
-  nextWakeAt(): number {
-    return this.#retryAt;
-  }
-
-  tick(now: number): void {
-    if (now < this.#retryAt) return;
-    // each run looks at all refused events, so runs are a fixed time apart
-    this.#retryAt = now + PRESENCE_TIMES.refusedMs;
+  #offerAgain(now: number): void {
     for (const [queued, retryAt] of this.#refused) {
       if (now < retryAt) continue;
       this.#refused.delete(queued);
       this.#waiting.add(queued);
     }
     if (now >= this.#snapshotsPausedUntil) this.#snapshotsPausedUntil = 0;
-    if (this.#refused.size === 0 && this.#snapshotsPausedUntil === 0) this.#retryAt = Number.POSITIVE_INFINITY;
+    // each run looks at all refused events, so runs are a fixed time apart
+    if (this.#refused.size > 0 || this.#snapshotsPausedUntil > 0) this.#retry.setAt(now + PRESENCE_TIMES.refusedMs);
     this.#ports.onWaiting();
   }
 
@@ -195,7 +192,7 @@ export class EventQueue {
     for (const { slot } of snapshots) this.#slotsToSnapshot.add(slot);
     const pauseMs = PRESENCE_TIMES.refusedMs * 2 ** this.#snapshotFailures++;
     this.#snapshotsPausedUntil = now + Math.min(pauseMs, PRESENCE_TIMES.snapshotPauseMaxMs);
-    this.#retryAt = Math.min(this.#retryAt, this.#snapshotsPausedUntil);
+    this.#retry.setAtLatest(this.#snapshotsPausedUntil);
   }
 
   /** The event is offered again later, unless a newer one about its subject replaces it, or only a snapshot can help. */
@@ -209,7 +206,7 @@ export class EventQueue {
       return this.#remove(queued);
     }
     this.#refused.set(queued, now + PRESENCE_TIMES.refusedMs * 2 ** (queued.refusals - 1));
-    this.#retryAt = Math.min(this.#retryAt, now + PRESENCE_TIMES.refusedMs);
+    this.#retry.setAtLatest(now + PRESENCE_TIMES.refusedMs);
   }
 
   #eventsAbout({ channel, subject }: SubjectEvent): readonly QueuedEvent[] {

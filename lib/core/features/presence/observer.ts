@@ -12,6 +12,8 @@ import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { PresentMember } from '../../../wire/messages.js';
 import { OCCUPANCY, type PresenceMessage } from '../../../wire/peer/presence.js';
 import { COST } from '../../runtime/slices.js';
+import type { Timer } from '../../runtime/timer-queue.js';
+import { NEVER } from '../../runtime/timers.js';
 import { EventQueue } from './event-queue.js';
 import { LostSlots, type Told } from './lost-slots.js';
 import { type ChannelListener, ObservedChannel } from './observed-channel.js';
@@ -25,8 +27,8 @@ import type { Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
 
-/** Further channels are announced in the next tick. */
-const CHANNELS_PER_TICK = 200;
+/** Further channels are announced in the next step. */
+const CHANNELS_PER_STEP = 200;
 
 export interface ObserverParts extends PresenceParts {
   readonly views: RosterViews;
@@ -41,11 +43,7 @@ export class PresenceObserver {
   readonly #doubts = new Map<ObservedChannel, Map<string, PresentMember>>();
   /** Channels about which the next owners need a new `follow`. */
   readonly #toAnnounce = new Set<ObservedChannel>();
-  readonly #announcements = new SlotAnnouncements({
-    channelCount: (slot) => this.#slots.get(slot)?.size ?? 0,
-    announce: (slots) => void this.#announce(slots.flatMap((slot) => [...this.#channelsOf(slot)])),
-    sendRostersToNextOwner: (slot) => this.#sendRostersToNextOwner(slot),
-  });
+  readonly #announcements: SlotAnnouncements;
   #served = new Set<Slot>();
   /** Slots with followed channels that this node owns, but does not serve yet. */
   #takingOver = new Set<Slot>();
@@ -59,15 +57,29 @@ export class PresenceObserver {
   /** How many batches of rosters for next owners wait in the backlog. */
   #unsentRosters = 0;
   #announceAt = 0;
-  #repairAt = Number.POSITIVE_INFINITY;
-  /** If the repair is due but waits for the backlog, when to look again. */
-  #repairCheckAt = 0;
-  #snapshotAt: number;
+  /** When the next repair is due; null if none is. The repair itself also waits until the backlog has been handled up to that time. */
+  #repairAt: number | null = null;
+  readonly #repairTimer: Timer;
 
-  constructor(parts: ObserverParts, now: number) {
+  constructor(parts: ObserverParts) {
+    const { timers, slices } = parts;
     this.#parts = parts;
     this.#lost = new LostSlots(parts, (...loss) => this.#giveUp(...loss));
-    this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
+    this.#repairTimer = timers.create((now) => this.#repair(now));
+    timers.whenDue(
+      () => (this.#hasNewPlan ? slices.now : NEVER),
+      () => this.#prepareNextOwners(),
+    );
+    this.#announcements = new SlotAnnouncements(timers, {
+      channelCount: (slot) => this.#slots.get(slot)?.size ?? 0,
+      announce: (slots) => void this.#announce(slots.flatMap((slot) => [...this.#channelsOf(slot)])),
+      sendRostersToNextOwner: (slot) => this.#sendRostersToNextOwner(slot),
+    });
+    timers.whenDue(
+      () => (this.#toAnnounce.size > 0 ? this.#announceAt : NEVER),
+      (now) => this.#announceChanges(now),
+    );
+    this.#snapshotLater();
   }
 
   /** The next owners of this node's slots have yet to get their rosters. */
@@ -90,7 +102,7 @@ export class PresenceObserver {
   }
 
   addReceiver(onWaiting: () => void): EventQueue {
-    const queue = new EventQueue({
+    const queue = new EventQueue(this.#parts.timers, {
       serves: (slot) => this.#served.has(slot),
       snapshotOf: (slot) => this.#snapshotOf(slot),
       onConfirmed: (channel) => this.#toAnnounce.add(this.#find(channel)!),
@@ -155,7 +167,7 @@ export class PresenceObserver {
       this.#takingOver.delete(slot);
     }
     this.#announceLater(slots);
-    this.#repairAt = now + PRESENCE_TIMES.repairMs;
+    this.#planRepair(now + PRESENCE_TIMES.repairMs);
     this.#parts.backlog.add(this.#askOwnRosters(slots));
   }
 
@@ -179,7 +191,7 @@ export class PresenceObserver {
     for (const queue of this.#queues) for (const slot of queue.slots()) this.#lost.giveUpIfLost(slot);
     this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
     this.#expectedOwners = new Set(this.#parts.placement.presentAndNextOwners());
-    this.#repairAt = now + PRESENCE_TIMES.repairMs;
+    this.#planRepair(now + PRESENCE_TIMES.repairMs);
     // the next owners may be other nodes now
     this.#announceLater(this.#served);
   }
@@ -229,25 +241,11 @@ export class PresenceObserver {
 
   // time
 
-  nextWakeAt(): number {
-    if (this.#hasNewPlan) return 0;
-    const repairAt = Math.max(this.#repairAt, this.#repairCheckAt);
-    let at = Math.min(repairAt, this.#snapshotAt, this.#announcements.nextWakeAt());
-    for (const queue of this.#queues) at = Math.min(at, queue.nextWakeAt());
-    return this.#toAnnounce.size > 0 ? Math.min(at, this.#announceAt) : at;
-  }
-
-  tick(now: number): void {
-    if (this.#hasNewPlan) this.#prepareNextOwners();
-    if (this.#parts.backlog.handledUpTo >= this.#repairAt) this.#repair(now);
-    else if (now >= this.#repairAt) this.#repairCheckAt = now + PRESENCE_TIMES.batchMs;
-    if (now >= this.#snapshotAt) {
-      this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
+  #snapshotLater(): void {
+    this.#parts.timers.after(PRESENCE_TIMES.snapshotMs, () => {
       for (const queue of this.#queues) queue.addSnapshots(this.#served);
-    }
-    for (const queue of this.#queues) queue.tick(now);
-    this.#announcements.tick(now);
-    if (now >= this.#announceAt && this.#toAnnounce.size > 0) this.#announceChanges(now);
+      this.#snapshotLater();
+    });
   }
 
   /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
@@ -313,7 +311,7 @@ export class PresenceObserver {
     const channels: ObservedChannel[] = [];
     for (const observed of this.#toAnnounce) {
       this.#toAnnounce.delete(observed);
-      if (channels.push(observed) === CHANNELS_PER_TICK) break;
+      if (channels.push(observed) === CHANNELS_PER_STEP) break;
     }
     this.#announceAt = now + this.#announce(channels) * PRESENCE_TIMES.announcePerUserMs;
   }
@@ -340,12 +338,19 @@ export class PresenceObserver {
   }
 
   #repairSoon(now: number): void {
-    if (this.#repairAt === Number.POSITIVE_INFINITY) this.#repairAt = now + PRESENCE_TIMES.retryMs;
+    if (this.#repairAt === null) this.#planRepair(now + PRESENCE_TIMES.retryMs);
+  }
+
+  #planRepair(at: number): void {
+    this.#repairAt = at;
+    this.#repairTimer.setAt(at);
   }
 
   /** The table is stable and the rosters have settled. Tells the app again whatever it may have missed. */
   #repair(now: number): void {
-    this.#repairAt = Number.POSITIVE_INFINITY;
+    if (this.#parts.backlog.handledUpTo < this.#repairAt!)
+      return void this.#repairTimer.setAt(now + PRESENCE_TIMES.batchMs);
+    this.#repairAt = null;
     this.#lost.handOver(now);
     for (const [observed, doubts] of this.#doubts) {
       if (!this.#served.has(observed.slot)) continue;

@@ -17,6 +17,7 @@ import { Deque } from '../../runtime/memory/deque.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { failure } from '../../runtime/result.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
+import { NEVER } from '../../runtime/timers.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
 import { EndedReaders } from './ended-readers.js';
 import type { EventQueue } from './event-queue.js';
@@ -46,13 +47,11 @@ export class ChannelPresence {
   readonly #ownMessages = new Deque<PresenceMessage>();
   /** The backlog holds a round of `#sendDue` that has not ended. */
   #isSendingDue = false;
-  readonly #renew: (budget: number) => void;
-  #nextBatchAt = 0;
-  #renewAt = 0;
+  #lastBatchAt = 0;
   #tableChangedAt = Number.NEGATIVE_INFINITY;
 
   constructor(coreParts: CoreParts) {
-    const { self, network, ports, slices } = coreParts;
+    const { self, network, ports, slices, timers } = coreParts;
     const send = (to: NodeId, message: PresenceMessage): void => {
       if (to === self) this.#ownMessages.push(message);
       else network.send(to, encodePresence(message));
@@ -65,7 +64,11 @@ export class ChannelPresence {
     this.#rosters = new Rosters(this.#parts);
     this.#queries = new PresenceQueries(this.#parts, this.#betweenPolls);
     this.#views = new RosterViews(this.#parts, this.#queries);
-    this.#renew = slices.job(() => this.#renewAll(slices.now));
+    const renew = slices.job(() => this.#renewAll(slices.now));
+    timers.every(PRESENCE_TIMES.renewMs, () => renew(COST_PER_SHARE));
+    const hasChanges = (): boolean => this.#reports.isPending || this.#rosters.isPending || this.#views.isPending;
+    timers.every(PRESENCE_TIMES.batchMs, (now) => this.#sendBatch(now), hasChanges);
+    timers.whenDue(() => (this.#ownMessages.length > 0 ? slices.now : NEVER), handleOwnMessages);
   }
 
   // the app
@@ -86,7 +89,7 @@ export class ChannelPresence {
   /** Adds a receiver for the events of the channels that this node owns. Users who are already there cause no `join`. */
   openFeed(onWaiting: () => void, now: number): EventQueue {
     if (this.#observer !== null) return this.#observer.addReceiver(onWaiting);
-    this.#observer = new PresenceObserver({ ...this.#parts, views: this.#views, rosters: this.#rosters }, now);
+    this.#observer = new PresenceObserver({ ...this.#parts, views: this.#views, rosters: this.#rosters });
     const feed = this.#observer.addReceiver(onWaiting);
     this.#observer.onTable(now);
     for (const channel of this.#parts.feeds.channels()) this.#observeIfServed(channel, { emitsPresent: false });
@@ -282,32 +285,15 @@ export class ChannelPresence {
 
   // time
 
-  nextWakeAt(): number {
-    const hasChanges = this.#reports.isPending || this.#rosters.isPending || this.#views.isPending;
-    const channelCount = this.#reports.size + this.#betweenPolls.size + this.#rosters.size + this.#views.size;
-    const renewAt = this.#observer !== null || channelCount > 0 ? this.#renewAt : Number.POSITIVE_INFINITY;
-    const at = hasChanges ? this.#nextBatchAt : renewAt;
-    return Math.min(at, this.#observer?.nextWakeAt() ?? at);
-  }
-
-  tick(now: number): void {
-    if (now >= this.#renewAt) {
-      this.#renewAt = now + PRESENCE_TIMES.renewMs;
-      this.#renew(COST_PER_SHARE);
-    }
+  #sendBatch(now: number): void {
+    const wasStalled = now - this.#lastBatchAt >= PRESENCE_TIMES.batchMs + PRESENCE_TIMES.stallMs;
+    this.#lastBatchAt = now;
     // timers run before sockets are read, so after a stall a user's next poll may be waiting in one
-    if (now >= this.#nextBatchAt + PRESENCE_TIMES.stallMs) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
-    if (now >= this.#nextBatchAt) {
-      this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;
-      this.#reports.sendChanges();
-      if (!this.#isSendingDue) {
-        this.#isSendingDue = true;
-        this.#backlog.add(this.#sendDue(now));
-      }
-    }
-    this.#handleOwnMessages();
-    this.#observer?.tick(now);
-    this.#handleOwnMessages();
+    if (wasStalled) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
+    this.#reports.sendChanges();
+    if (this.#isSendingDue) return;
+    this.#isSendingDue = true;
+    this.#backlog.add(this.#sendDue(now));
   }
 
   /** Sends the changes of rosters, and repeats the requests for rosters that were unanswered at `dueAt`. */

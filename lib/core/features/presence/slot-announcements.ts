@@ -2,7 +2,9 @@
  * Decides when an owner announces its channels to the nodes that should follow them. A new channel costs a follower far more than its
  * announcement costs the owner, and a joining node hears from all owners at once. So slots are announced in steps, at a steady pace.
  */
+
 import type { Slot } from '../../../wire/ids.js';
+import { NEVER, type Timers } from '../../runtime/timers.js';
 import { PRESENCE_TIMES } from './times.js';
 
 const STEP_MS = 10;
@@ -26,8 +28,12 @@ export class SlotAnnouncements {
   #slotsPerStep = 0;
   #stepAt = 0;
 
-  constructor(ports: SlotAnnouncementsPorts) {
+  constructor(timers: Timers, ports: SlotAnnouncementsPorts) {
     this.#ports = ports;
+    timers.whenDue(
+      () => (this.#size > 0 ? this.#stepAt : NEVER),
+      (now) => this.#step(now),
+    );
   }
 
   get isPreparing(): boolean {
@@ -48,12 +54,7 @@ export class SlotAnnouncements {
     return this.#toPrepare.delete(slot);
   }
 
-  nextWakeAt(): number {
-    return this.#size > 0 ? this.#stepAt : Number.POSITIVE_INFINITY;
-  }
-
-  tick(now: number): void {
-    if (now < this.nextWakeAt()) return;
+  #step(now: number): void {
     const steps = this.#slotsPerStep === 0 ? 1 : Math.min(LATE_STEPS_MAX, 1 + (now - this.#stepAt) / STEP_MS);
     this.#stepAt = now + STEP_MS;
     this.#slotsPerStep = Math.max(this.#slotsPerStep, (this.#size * STEP_MS) / PRESENCE_TIMES.announceAllMs);

@@ -56,7 +56,7 @@ export class KeyUpkeep {
   }
 
   /** Call it about once a second. */
-  tick(now: number): void {
+  sweep(now: number): void {
     const { wasUsed, oldestTombstone } = this.#store.keys;
     if (!wasUsed && oldestTombstone === undefined) return;
     this.#run(0);

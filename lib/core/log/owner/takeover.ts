@@ -8,6 +8,7 @@
 import type { Slot } from '../../../wire/ids.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { COST } from '../../runtime/slices.js';
+import type { Timer } from '../../runtime/timer-queue.js';
 import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Delivery } from '../replication/commits.js';
@@ -21,7 +22,8 @@ interface Round {
   readonly request: number;
   readonly slots: readonly Slot[];
   readonly waitingFor: Set<Peer>;
-  readonly deadline: number;
+  readonly beganAt: number;
+  readonly timeout: Timer;
 }
 
 /** A peer holds more of a log than this node, and sends it until `until`. */
@@ -58,7 +60,7 @@ export class Takeover {
   readonly #owner: Owner;
   readonly #ports: TakeoverPorts;
   readonly #rounds = new Map<number, Round>();
-  /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`. */
+  /** Slots about which the peers have not been asked yet. Invariant: while there are any, `#nextRound` is set. */
   readonly #gained = new Set<Slot>();
   /** When the last round began, or when the first may begin. */
   #askedAt = 0;
@@ -66,7 +68,7 @@ export class Takeover {
   #askAllBy = 0;
   readonly #prioritized = new Set<Slot>();
   #lastStep: Round | null = null;
-  #askAt = Number.POSITIVE_INFINITY;
+  readonly #nextRound: Timer;
   /** Slots whose round has ended, and that are about to be served. */
   readonly #ready = new Set<Slot>();
   readonly #serveReady: (budget: number) => void;
@@ -81,17 +83,7 @@ export class Takeover {
     this.#owner = owner;
     this.#ports = ports;
     this.#serveReady = ports.slices.job(() => this.#serveAll());
-  }
-
-  nextWakeAt(): number {
-    let wakeAt = this.#askAt;
-    for (const { deadline } of this.#rounds.values()) wakeAt = Math.min(wakeAt, deadline);
-    return wakeAt;
-  }
-
-  tick(now: number): void {
-    if (now >= this.#askAt) this.#askForGained(now);
-    for (const round of [...this.#rounds.values()]) if (now >= round.deadline) this.#endRound(round, now);
+    this.#nextRound = ports.timers.create((now) => this.#askForGained(now));
   }
 
   /** `wasPlanned`: a node has finished joining or leaving. If not, the table may soon change back, so the peers are asked a moment later. */
@@ -100,10 +92,10 @@ export class Takeover {
     for (const slot of slots) this.#gained.add(slot);
     const isAlone = this.#copies.livePeers().length === 0;
     const isAtOnce = wasPlanned || isAlone;
-    this.#askAt = isAtOnce ? now : Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
-    this.#askedAt = this.#askAt;
+    this.#nextRound.setAtLatest(now + this.#store.options.takeoverDelayMs);
+    this.#askedAt = isAtOnce ? now : this.#nextRound.at;
     const startsAlone = isAlone && slots.length === this.#store.options.slots;
-    this.#askAllBy = startsAlone ? now : this.#askAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
+    this.#askAllBy = startsAlone ? now : this.#askedAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
     if (isAtOnce) this.#askForGained(now);
   }
 
@@ -145,7 +137,8 @@ export class Takeover {
       slots.push(slot);
     }
     const hasMore = this.#gained.size > 0;
-    this.#askAt = hasMore ? now + ROUNDS.stepMs : Number.POSITIVE_INFINITY;
+    if (hasMore) this.#nextRound.setAt(now + ROUNDS.stepMs);
+    else this.#nextRound.cancel();
     const round = slots.length > 0 ? this.#askAll(slots, now) : null;
     this.#lastStep = hasMore ? round : null;
   }
@@ -163,8 +156,8 @@ export class Takeover {
 
   #askAll(slots: readonly Slot[], now: number): Round {
     const waitingFor = new Set(this.#copies.livePeers());
-    const deadline = now + this.#store.options.takeoverTimeoutMs;
-    const round: Round = { request: this.#copies.nextRequest(), slots, waitingFor, deadline };
+    const timeout = this.#ports.timers.after(this.#store.options.takeoverTimeoutMs, (at) => this.#endRound(round, at));
+    const round: Round = { request: this.#copies.nextRequest(), slots, waitingFor, beganAt: now, timeout };
     this.#rounds.set(round.request, round);
     for (const peer of waitingFor) if (peer.isUp) this.#askPeer(round, peer);
     this.#endIfAnswered(round, now);
@@ -242,12 +235,13 @@ export class Takeover {
 
   #endRound(round: Round, now: number): void {
     this.#rounds.delete(round.request);
+    round.timeout.cancel();
     // usually empty after `askAgain`, whose slots are served already
     const slots = round.slots.filter((slot) => this.#copies.role(slot) === ROLE.takingOver);
     if (round.waitingFor.size > 0) {
       const empty = new Set(slots.filter((slot) => (this.#store.findSlot(slot)?.logs.length ?? 0) === 0));
-      const { extraCopyMs, leaseMs, takeoverTimeoutMs } = this.#store.options;
-      const times = { leasesEndAt: round.deadline - takeoverTimeoutMs + leaseMs, until: now + extraCopyMs };
+      const { extraCopyMs, leaseMs } = this.#store.options;
+      const times = { leasesEndAt: round.beganAt + leaseMs, until: now + extraCopyMs };
       this.#unanswered.set(round.request, {
         slots: new Set(round.slots),
         empty,
@@ -261,7 +255,7 @@ export class Takeover {
     }
     for (const number of slots) this.#ready.add(number);
     this.#serveReady(SERVE_AT_ONCE_BUDGET);
-    if (round === this.#lastStep) this.#askAt = Math.min(this.#askAt, now + (now - this.#askedAt) * ROUNDS.restFactor);
+    if (round === this.#lastStep) this.#nextRound.setAtLatest(now + (now - this.#askedAt) * ROUNDS.restFactor);
   }
 
   /** Slots for which publishes wait come first. */

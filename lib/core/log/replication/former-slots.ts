@@ -39,7 +39,7 @@ export class FormerSlots {
     );
   }
 
-  tick(now: number): void {
+  sweep(now: number): void {
     if (now < this.#checkAt || !this.#copies.hasOtherMembers) return;
     this.#checkAt = now + this.#store.options.formerHolderMs / CHECKS;
     this.#checkAll(0);

@@ -89,7 +89,7 @@ export class Handover {
     this.#sources = next.members.filter(({ live }, i) => live && i !== self).map(({ id }) => id);
     this.#fetches = new Map();
     this.#beganAt = Math.min(this.#beganAt, now);
-    this.tick(now);
+    this.fetchMissing(now);
   }
 
   get isPrepared(): boolean {
@@ -102,7 +102,7 @@ export class Handover {
   }
 
   /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
-  tick(now: number): void {
+  fetchMissing(now: number): void {
     if (this.#fetches === null) return;
     // peers send the slots in their own order, so those of the current request may be long in coming
     if (this.#store.takeOldestReceivedTime() < this.#timeAt(this.#beganAt)) this.#progressAt = now;

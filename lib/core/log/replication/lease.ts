@@ -4,7 +4,10 @@
  * background, so no publish or read waits for a round trip. The time counts from the question, because an answer may have waited
  * in a socket through a stall or a cut.
  */
+
 import { WAITING_REQUESTS_MS } from '../../cluster/peer-network.js';
+import type { Timer } from '../../runtime/timer-queue.js';
+import { NOT_URGENT, type Timers } from '../../runtime/timers.js';
 import type { Copies } from './copies.js';
 import type { Peer } from './peer.js';
 
@@ -25,6 +28,7 @@ export interface LeasePorts {
   /** The requests that wait on this node are too old to be applied. */
   onLost(): void;
   onRegained(now: number): void;
+  readonly timers: Timers;
   readonly idleMs: (() => number) | undefined;
 }
 
@@ -39,7 +43,7 @@ export class Lease {
   #refusesUntil = 0;
   /** Until this time, requests may be left from a stall unless the process has been idle for more than `idleMs`. */
   #backlog = { until: 0, idleMs: 0 };
-  #renewAt = 0;
+  readonly #renewal: Timer;
   /** When each recent question was sent, by its number. */
   readonly #askedAt = new Map<number, number>();
   /** When the last question was sent that each peer has answered. */
@@ -49,10 +53,9 @@ export class Lease {
     this.#copies = copies;
     this.#leaseMs = leaseMs;
     this.#ports = ports;
-  }
-
-  get renewAt(): number {
-    return this.#renewAt;
+    this.#renewal = ports.timers.after(0, (now) => this.#renew(now));
+    // after a stall, the lease must lapse before any other timer of the channels acts
+    ports.timers.every(0, (now) => this.update(now), NOT_URGENT);
   }
 
   /** The last time at which the lease was not held. */
@@ -98,7 +101,7 @@ export class Lease {
   update(now: number): void {
     if (this.isHeld && !this.isValid(now)) {
       this.#state = 'lapsed';
-      this.#renewAt = now;
+      this.#renewal.setAtLatest(now);
       this.#ports.onLapsed();
     }
     if (this.isHeld) return;
@@ -118,12 +121,10 @@ export class Lease {
     if (this.#confirmedAt > now) this.#confirmedAt = now;
   }
 
-  tick(now: number): void {
+  #renew(now: number): void {
     this.begin(now);
-    this.update(now);
-    if (now < this.#renewAt) return;
     const intervalMs = this.#leaseMs / RENEWALS;
-    this.#renewAt = now + intervalMs;
+    this.#renewal.setAt(now + intervalMs);
     const needed = this.#copies.witnessesNeeded;
     if (needed === 0) return this.#confirm(now, now);
     const request = this.#copies.nextRequest();
@@ -145,10 +146,7 @@ export class Lease {
     if (askedAt === undefined) return;
     this.update(now);
     // while this node was out of touch, nodes that it does not know yet may have got its slots
-    if (!this.isHeld && !hasSameTable) {
-      this.#renewAt = Math.min(this.#renewAt, now + this.#leaseMs / RETRIES);
-      return;
-    }
+    if (!this.isHeld && !hasSameTable) return this.#renewal.setAtLatest(now + this.#leaseMs / RETRIES);
     this.#answered.set(peer, askedAt);
     const last = this.#latestWitnesses()[Math.max(1, this.#copies.witnessesNeeded) - 1];
     this.#confirm(last === undefined ? Number.NEGATIVE_INFINITY : this.#answeredAt(last), now);
@@ -156,7 +154,7 @@ export class Lease {
 
   /** A node that is cut off asks as soon as it has a link again. */
   onPeerUp(now: number): void {
-    if (!this.isHeld) this.#renewAt = now;
+    if (!this.isHeld) this.#renewal.setAtLatest(now);
   }
 
   #confirm(askedAt: number, now: number): void {

@@ -43,10 +43,6 @@ export class Sender {
     this.#ports = ports;
   }
 
-  nextWakeAt(): number {
-    return this.#copies.sendTimes.earliest;
-  }
-
   flush(now: number): void {
     for (const peer of this.#copies.sendTimes.takeDue(now)) {
       // its link may have broken since, or its backlog may have to rest for longer

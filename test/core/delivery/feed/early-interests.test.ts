@@ -1,7 +1,9 @@
 /** Requests for streams at a node that is about to own their channel. */
+
 import test from 'ava';
 import { EarlyInterests } from '../../../../lib/core/delivery/feed/early-interests.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
+import { Timers } from '../../../../lib/core/runtime/timers.js';
 import type { NodeId } from '../../../../lib/wire/ids.js';
 
 const OTHER_PARTS = {
@@ -13,8 +15,10 @@ const OTHER_PARTS = {
 function requestAt(now: number) {
   const node = { isTakingOver: false, isReadable: false, prioritizedAt: -1, handledAt: -1 };
   const slices = new Slices(() => undefined);
+  const timers = new Timers(slices);
   const interests = new EarlyInterests({
     slices,
+    timers,
     ...OTHER_PARTS,
     channels: {
       owns: () => true,
@@ -24,19 +28,19 @@ function requestAt(now: number) {
     },
     peerReaders: { onInterest: (_from, _interest, at) => void Object.assign(node, { handledAt: at }) },
   });
-  interests.tick(0);
+  timers.run();
   interests.onInterest('b' as NodeId, { type: 'interest', channel: '0', streamId: 1, after: 'now' }, now);
   const tickUntil = (end: number): void => {
-    for (let i = 0; i < 100 && interests.nextWakeAt() <= end; i++) {
-      slices.setTime(interests.nextWakeAt());
-      interests.tick(slices.now);
+    for (let i = 0; i < 100 && timers.nextAt <= end; i++) {
+      slices.setTime(timers.nextAt);
+      timers.run();
     }
   };
   const recheckAt = (at: number): void => {
     slices.setTime(at);
     interests.recheck();
   };
-  return { node, interests, tickUntil, recheckAt };
+  return { node, timers, tickUntil, recheckAt };
 }
 
 test('a request that came before the table prioritizes its slot, and is handled once the channel is readable', (t) => {
@@ -52,18 +56,20 @@ test('a request that came before the table prioritizes its slot, and is handled 
 });
 
 test('a request waits at most 600 ms for a table or for entries that do not come', (t) => {
-  const { node, interests, tickUntil } = requestAt(10);
+  const { node, timers, tickUntil } = requestAt(10);
   tickUntil(1_000);
   t.is(node.handledAt, 600);
-  t.is(interests.nextWakeAt(), Number.POSITIVE_INFINITY);
+  t.is(timers.nextAt, Number.POSITIVE_INFINITY);
 });
 
 test('of thousands of requests, those of a slot with new entries wait at most one turn', (t) => {
   const slices = new Slices(() => undefined);
+  const timers = new Timers(slices);
   const handled: string[] = [];
   let [isTakingOver, isReadable] = [true, true];
   const interests = new EarlyInterests({
     slices,
+    timers,
     ...OTHER_PARTS,
     channels: {
       owns: () => true,

@@ -93,7 +93,7 @@ export class FeedHarness {
 
   tick(now: number): void {
     this.slices.setTime(now);
-    this.feeds.tick(now);
+    this.feeds.recheck(now);
   }
 
   commit(...entries: Entry[]): void {

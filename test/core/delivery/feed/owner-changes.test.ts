@@ -14,12 +14,12 @@ test('when the owner changes, live readers continue from their position', (t) =>
   harness.commit(entry(A, 1));
   harness.owner = OWNER;
   harness.feeds.onTable();
-  harness.feeds.tick(0);
+  harness.feeds.recheck(0);
   t.is(harness.lastSent('interest').after, '1~AAAAAAAA.1');
   harness.stored.push(entry(B, 1, '~AAAAAAAA.1'));
   harness.owner = ME;
   harness.feeds.onTable();
-  harness.feeds.tick(0);
+  harness.feeds.recheck(0);
   t.deepEqual(reader.got.slice(1), ['A1 at 1~AAAAAAAA.1', 'B1 at 1~BBBBBBBB.1~AAAAAAAA.1']);
 });
 
@@ -28,7 +28,7 @@ test('many feeds look for their new owner in slices', (t) => {
   for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'));
   harness.owner = OWNER;
   harness.feeds.onTable();
-  harness.feeds.tick(0);
+  harness.feeds.recheck(0);
   const perTurn = takePerTurn(harness, () => harness.sent.splice(0).length);
   t.is(
     perTurn.reduce((sum, count) => sum + count),
@@ -47,7 +47,7 @@ test('a reader misses nothing if its channel moves away and back before its feed
   harness.owner = ME;
   harness.feeds.onTable();
   harness.commit(entry(B, 2));
-  harness.feeds.tick(0);
+  harness.feeds.recheck(0);
   t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
 });
 
@@ -70,7 +70,7 @@ function feedWithTwoReaders(): {
   answerRead(harness, '1~AAAAAAAA.3', [], 0);
   harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId: 1, position: '1~AAAAAAAA.3' });
   harness.feeds.onPeerReset(OWNER);
-  harness.feeds.tick(0);
+  harness.feeds.recheck(0);
   startStream(harness, '1~AAAAAAAA.3', 0);
   harness.feeds.attach(second);
   return { harness, first, second, answerNoMore: (now) => answerRead(harness, '1~AAAAAAAA.1', [], now) };
@@ -159,7 +159,7 @@ test('a reader misses nothing if its channel comes back before its feed has had 
   harness.owner = ME;
   harness.feeds.onTable();
   harness.commit(entry(B, 2));
-  harness.feeds.tick(0);
+  harness.feeds.recheck(0);
   takePerTurn(harness, () => 0);
   t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
 });
@@ -184,7 +184,7 @@ test('the streams of a broken link are found in slices, and each is requested ag
   harness.tick(0);
   t.true(harness.slices.hasWork && harness.sent.length < 250);
   for (let turn = 0; turn < 100; turn++) {
-    harness.feeds.tick(0);
+    harness.feeds.recheck(0);
     harness.slices.run(0);
   }
   t.deepEqual(new Set(harness.sent.map(({ message }) => message.type)), new Set(['interest']));

@@ -16,7 +16,7 @@ test('the leases of many streams are renewed in slices', (t) => {
   }
   const renewed = () =>
     harness.sent.splice(0).flatMap(({ message: m }) => (m.type === 'interest-renew' ? m.items : []));
-  harness.peers.tick(0);
+  harness.timers.run();
   const perTurn = [renewed()];
   for (let turn = 0; harness.slices.hasWork && turn < 1_000; turn++) {
     harness.slices.run(0);
@@ -60,10 +60,10 @@ test('the stream to a peer ends when its lease is not renewed', (t) => {
   const harness = new FeedHarness();
   harness.peers.onInterest(PEER, { type: 'interest', channel: 'c', streamId: 3, after: 'now' }, 0);
   harness.slices.setTime(INTEREST_TIMES.ttlMs - INTEREST_TIMES.renewMs);
-  harness.peers.tick(harness.slices.now);
+  harness.timers.run();
   t.is(harness.feeds.size, 1);
   harness.slices.setTime(INTEREST_TIMES.ttlMs + INTEREST_TIMES.renewMs);
-  harness.peers.tick(harness.slices.now);
+  harness.timers.run();
   t.is(harness.feeds.size, 0);
 });
 

@@ -4,6 +4,8 @@ import test from 'ava';
 import { TIMEOUTS } from '../../../../lib/base/timeouts.js';
 import { PublishRouter, ROUTING_LIMITS } from '../../../../lib/core/delivery/routing/publish-router.js';
 import type { EntryRequest } from '../../../../lib/core/log/append.js';
+import { Slices } from '../../../../lib/core/runtime/slices.js';
+import { Timers } from '../../../../lib/core/runtime/timers.js';
 import type { AppendResult, NewMessage } from '../../../../lib/wire/entry/entry.js';
 import { newEntry } from '../../../../lib/wire/entry/entry-bytes.js';
 import { readForwarded } from '../../../../lib/wire/entry/entry-reader.js';
@@ -40,7 +42,11 @@ class RouterHarness {
   readonly appended: EntryRequest[] = [];
   readonly toAllReaders: string[] = [];
   readonly toReadersHere: string[] = [];
+  readonly slices = new Slices(() => undefined);
+  readonly timers = new Timers(this.slices);
   readonly router = new PublishRouter({
+    slices: this.slices,
+    timers: this.timers,
     self: ME,
     clock: { at: (now) => now },
     earlyInterests: { onPublish: () => {} },
@@ -67,6 +73,11 @@ class RouterHarness {
       },
     },
   });
+
+  tick(now: number): void {
+    this.slices.setTime(now);
+    this.timers.run();
+  }
 
   publish(id = 'x', now = 0, kind?: MessageKind, toNode?: NodeId, channel = 'room'): { results: AppendResult[] } {
     const results: AppendResult[] = [];
@@ -150,7 +161,7 @@ test('a publish that is refused with `moved` goes to the new owner with the same
   harness.answer(B, MOVED);
   harness.owner = C;
   harness.router.onTable(10);
-  harness.router.tick(10);
+  harness.tick(10);
   t.is(harness.forwarded[1]!.to, C);
   t.is(harness.forwarded[1]!.id, 'same');
   t.deepEqual(publish.results, []);
@@ -169,10 +180,10 @@ test('publishes to one channel reach its new owner in the order in which they ar
   for (const { req } of sentToOldOwner) harness.router.onAnswers(B, encodeAnswer(req, MOVED, false));
   const sent = () => harness.forwarded.filter(({ to }) => to === C).map(({ id }) => id);
   harness.router.onTable(3);
-  harness.router.tick(3);
+  harness.tick(3);
   t.deepEqual(sent(), ['first'], 'the others wait for its answer');
   harness.router.onAnswers(C, encodeAnswer(harness.forwarded.at(-1)!.req, OK, false));
-  harness.router.tick(3);
+  harness.tick(3);
   t.deepEqual(sent(), ['first', 'second', 'third']);
 });
 
@@ -182,7 +193,7 @@ test('after a broken link, unanswered publishes are sent again', (t) => {
   harness.router.onPeerReset(B);
   harness.owner = C;
   harness.router.onTable(5);
-  harness.router.tick(5);
+  harness.tick(5);
   t.is(harness.forwarded[1]!.to, C);
 });
 
@@ -190,7 +201,7 @@ test('without an owner a publish waits, and finally gets the error `timeout`', (
   const harness = new RouterHarness();
   harness.owner = undefined;
   const publish = harness.publish();
-  for (let now = 0; now <= deadlineMs + 1_000; now += 50) harness.router.tick(now);
+  for (let now = 0; now <= deadlineMs + 1_000; now += 50) harness.tick(now);
   t.is(publish.results.length, 1);
   t.like(publish.results[0], { ok: false, code: 'timeout' });
 });
@@ -216,14 +227,14 @@ test('a new owner gets one publish first, and the next ones after its answer', (
   const sent = () => harness.forwarded.map(({ id }) => id);
   t.deepEqual(sent(), ['first']);
   harness.answer(B, OK);
-  harness.router.tick(0);
+  harness.tick(0);
   t.deepEqual(sent(), ['first', 'second', 'third']);
   harness.publish('fourth');
   t.is(sent().length, 4, 'after this answer, nothing has to wait');
 
   // after a broken link, the owner must confirm again that it owns the slot
   harness.router.onPeerReset(B);
-  for (const now of [0, retryMs]) harness.router.tick(now);
+  for (const now of [0, retryMs]) harness.tick(now);
   t.deepEqual(sent().slice(4), ['second']);
 });
 
@@ -289,20 +300,20 @@ test('a publish that is sent again keeps its deadline, even if a newer one was s
   router.onPeerReset(B);
   harness.owner = C;
   const second = harness.publish('second', 3_000, undefined, undefined, 'another');
-  router.tick(3_000);
-  router.tick(3_000 + retryMs);
+  harness.tick(3_000);
+  harness.tick(3_000 + retryMs);
   t.is(harness.forwarded.length, 3);
-  t.is(router.nextWakeAt(3_000 + retryMs), deadlineMs);
-  router.tick(deadlineMs - 1);
+  t.is(harness.timers.nextAt, deadlineMs);
+  harness.tick(deadlineMs - 1);
   t.is(first.results.length, 0);
-  router.tick(deadlineMs);
+  harness.tick(deadlineMs);
   t.like(first.results, [{ code: 'timeout' }]);
   t.is(second.results.length, 0);
-  t.is(router.nextWakeAt(deadlineMs), 3_000 + deadlineMs);
-  router.tick(3_000 + deadlineMs);
+  t.is(harness.timers.nextAt, 3_000 + deadlineMs);
+  harness.tick(3_000 + deadlineMs);
   t.like(second.results, [{ code: 'timeout' }]);
-  router.tick(4_000 + deadlineMs);
-  t.is(router.nextWakeAt(4_000 + deadlineMs), Number.POSITIVE_INFINITY);
+  harness.tick(4_000 + deadlineMs);
+  t.is(harness.timers.nextAt, Number.POSITIVE_INFINITY);
 });
 
 test('an ephemeral message is answered at once, sent to the owner once and never retried', (t) => {
@@ -311,7 +322,7 @@ test('an ephemeral message is answered at once, sent to the owner once and never
   t.deepEqual(results, [{ ok: true, id: 'typing', position: '', copies: 0 }]);
   t.like(harness.forwarded[0], { to: B, id: 'typing' });
   harness.router.onPeerReset(B);
-  harness.router.tick(100);
+  harness.tick(100);
   t.is(harness.forwarded.length, 1);
   t.is(harness.router.inFlight, 0);
   harness.owner = ME;
@@ -378,7 +389,7 @@ test('a publish over a new link to the owner does not overtake one that another 
   const sent = () => harness.forwarded.map(({ to, id }) => `${id} to ${to}`);
   t.deepEqual(sent(), ['first to b', 'second to c']);
   harness.router.onAnswers(C, encodeAnswer(harness.forwarded[1]!.req, OK, false));
-  harness.router.tick(0);
+  harness.tick(0);
   t.deepEqual(sent(), ['first to b', 'second to c', 'third to b']);
 });
 
@@ -387,10 +398,10 @@ test('a publish that an earlier attempt may have stored is sent again if the own
   const harness = new RouterHarness();
   const stored = harness.publish('stored');
   harness.router.onPeerReset(B);
-  for (const now of [0, retryMs]) harness.router.tick(now);
+  for (const now of [0, retryMs]) harness.tick(now);
   harness.router.onAnswers(B, encodeAnswer(harness.forwarded[1]!.req, overloaded, false));
   t.deepEqual(stored.results, []);
-  for (const now of [2 * retryMs, 3 * retryMs]) harness.router.tick(now);
+  for (const now of [2 * retryMs, 3 * retryMs]) harness.tick(now);
   t.is(harness.forwarded.length, 3);
 
   const fresh = new RouterHarness();
@@ -403,7 +414,7 @@ test('a refused publish stays ahead of one that arrived in the same moment', (t)
   const harness = new RouterHarness();
   for (const id of ['first', 'second']) harness.publish(id);
   harness.answer(B, MOVED);
-  for (const now of [0, retryMs]) harness.router.tick(now);
+  for (const now of [0, retryMs]) harness.tick(now);
   t.deepEqual(
     harness.forwarded.map(({ id }) => id),
     ['first', 'first'],
@@ -418,10 +429,10 @@ test('after its owner has refused a publish, new ones do not overtake those that
   answerTo(0, OK);
   for (const id of ['b', 'c']) harness.publish(id, 1);
   answerTo(1, MOVED);
-  for (const now of [1, 1 + retryMs]) harness.router.tick(now);
+  for (const now of [1, 1 + retryMs]) harness.tick(now);
   harness.publish('d', 2 + retryMs);
   answerTo(2, MOVED);
   answerTo(3, OK);
-  harness.router.tick(3 + retryMs);
+  harness.tick(3 + retryMs);
   t.is(harness.forwarded.map(({ id }) => id).join(' '), 'a b c b c d');
 });

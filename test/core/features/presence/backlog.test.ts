@@ -4,6 +4,7 @@ import { ChannelPresence } from '../../../../lib/core/features/presence/presence
 import { PresenceBacklog } from '../../../../lib/core/features/presence/presence-backlog.js';
 import { PRESENCE_TIMES } from '../../../../lib/core/features/presence/times.js';
 import { COST_PER_TURN, Slices, STRETCH_MAX } from '../../../../lib/core/runtime/slices.js';
+import { Timers } from '../../../../lib/core/runtime/timers.js';
 import type { NodeId } from '../../../../lib/wire/ids.js';
 import type { EncodedMessage } from '../../../../lib/wire/peer/layouts.js';
 import { decodePresence, type PresenceMessage } from '../../../../lib/wire/peer/presence.js';
@@ -27,10 +28,12 @@ test('the longer the oldest work has waited, the more of it a turn does, up to a
 class BusyOwner {
   readonly rosters: Extract<PresenceMessage, { type: 'roster' }>[] = [];
   readonly #slices = new Slices(() => undefined);
+  readonly #timers = new Timers(this.#slices);
   readonly presence = new ChannelPresence({
     self: 'owner',
     ports: { random: new SeededRandom(1) },
     slices: this.#slices,
+    timers: this.#timers,
     network: {
       send: (_: NodeId, encoded: EncodedMessage) => {
         const m = decodePresence(encoded);
@@ -50,7 +53,7 @@ class BusyOwner {
 
   tick(now: number): void {
     this.#slices.setTime(now);
-    this.presence.tick(now);
+    this.#timers.run();
   }
 
   catchUp(now: number): void {

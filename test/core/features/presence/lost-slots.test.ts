@@ -1,10 +1,12 @@
 /** A node loses many slots to one that has not followed them, and passes on what its app knows. */
+
 import test from 'ava';
 import { type ObserverParts, PresenceObserver } from '../../../../lib/core/features/presence/observer.js';
 import { PresenceBacklog } from '../../../../lib/core/features/presence/presence-backlog.js';
 import type { RosterReader } from '../../../../lib/core/features/presence/roster-view.js';
 import { PRESENCE_TIMES } from '../../../../lib/core/features/presence/times.js';
 import { Slices } from '../../../../lib/core/runtime/slices.js';
+import { Timers } from '../../../../lib/core/runtime/timers.js';
 import type { PresenceMessage } from '../../../../lib/wire/peer/presence.js';
 
 const SLOTS = Array.from({ length: 5_000 }, (_, slot) => slot);
@@ -13,12 +15,14 @@ const LAST = SLOTS.at(-1)!;
 /** Each slot has one channel with the user `alice`, of whom the app knows. */
 function ownManySlots() {
   const slices = new Slices(() => undefined);
+  const timers = new Timers(slices);
   const readers = new Map<string, RosterReader>();
   const sent: PresenceMessage[] = [];
   let owner = 'me';
   const parts = {
     self: 'me',
     slices,
+    timers,
     send: (_to: string, message: PresenceMessage) => void sent.push(message),
     placement: { slotOf: Number, ownerOf: () => owner, presentAndNextOwners: () => ['me'] },
     channels: { copies: { servedSlots: () => (owner === 'me' ? SLOTS : []) } },
@@ -27,10 +31,10 @@ function ownManySlots() {
     backlog: new PresenceBacklog(slices, () => {}),
     ports: { wallNow: () => 0 },
   };
-  const observer = new PresenceObserver(parts as unknown as ObserverParts, 0);
+  const observer = new PresenceObserver(parts as unknown as ObserverParts);
   observer.onTable(0);
   slices.setTime(PRESENCE_TIMES.repairMs);
-  observer.tick(slices.now);
+  timers.run();
   const queue = observer.addReceiver(() => {});
   const list = (slot: number, ...users: string[]): void => {
     const members = users.map((user) => ({ user }));
@@ -48,7 +52,7 @@ function ownManySlots() {
   };
   const toldOf = (slot: number) => {
     slices.setTime(10_000 + PRESENCE_TIMES.repairMs);
-    observer.tick(slices.now);
+    timers.run();
     return sent.flatMap((message) => (message.type === 'told' && message.slot === slot ? message.channels : []));
   };
   return { slices, queue, list, loseAll, toldOf };
