@@ -66,7 +66,7 @@ export class QueueServers {
     this.#addresses = addresses;
   }
 
-  /** @throws what `open` has thrown for each of them */
+  /** Returns the first connection that `open` can make. @throws Error with the failure of each server */
   async connect<T>(signal: AbortSignal, open: (address: QueueAddress) => Promise<T>): Promise<T> {
     const failures: string[] = [];
     for (const address of this.#addresses) {

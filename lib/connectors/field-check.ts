@@ -25,19 +25,19 @@ export class FieldCheck {
     readNewest: () => Promise<readonly EntryContent[]>,
     known: readonly string[] = [],
   ): Promise<void> {
-    const lacking = (): string | undefined =>
+    const missingField = (): string | undefined =>
       this.#unseen.find((field) => entries.some((entry) => hasField(entry, field) === false));
-    this.#search(entries);
-    if (lacking() === undefined) return;
-    this.#search(await readNewest());
-    const field = lacking();
+    this.#markSeenFields(entries);
+    if (missingField() === undefined) return;
+    this.#markSeenFields(await readNewest());
+    const field = missingField();
     if (field === undefined) return;
     const entry = entries.find((one) => hasField(one, field) === false)!;
     const names = [...known, ...Object.keys({ ...entry.fields, ...dataOf(entry) })];
     throw new Error(`the channel needs {${field}}, which no recent entry has${suggestion(field, names)}`);
   }
 
-  #search(entries: readonly EntryContent[]): void {
+  #markSeenFields(entries: readonly EntryContent[]): void {
     this.#unseen = this.#unseen.filter((field) => !entries.some((entry) => hasField(entry, field)));
   }
 }

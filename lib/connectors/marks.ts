@@ -9,9 +9,9 @@
 import { crc32 } from 'node:zlib';
 
 export interface Mark {
-  /** The number of the entry among those that were read, from 1. */
+  /** The entry was the n-th that was read, counting from 1. */
   readonly n: number;
-  /** Its id or offset. */
+  /** The entry's id or offset. */
   readonly place: string;
   readonly fingerprint: string;
 }
@@ -25,22 +25,25 @@ export type MarkFinding = 'same' | 'gone' | 'other';
 export interface Fork {
   /** The marks before the fork. */
   readonly kept: Marks;
-  /** The last mark before the fork. */
+  /** The fork lies after this mark: the last one that is still valid. */
   readonly after: Mark | undefined;
-  /** The first mark beyond the fork. */
+  /** The fork lies before this mark: the first one that the queue contradicts. */
   readonly before: Mark;
   /** How many entries were read between those two marks. They may be on either side of the fork. */
   readonly unsure: number;
 }
 
-/** This many of the newest entries all have a mark. Beyond them, marks are up to an eighth of their age apart. */
+/**
+ * Each of the newest 128 entries has a mark. Older marks are up to an eighth of their age apart, where the age is the
+ * number of entries read since. For example, 8,000 entries back there is a mark about every 1,000 entries.
+ */
 const DENSE_MARKS = 128;
 const AGE_PER_STEP = 8;
 /** The marks are thinned out when there are this many. */
 const MARKS_MAX = 768;
 export const MARKS_BYTES_MAX = 3_500;
 /** If the queue still has this many newest entries, the older marks are not looked up. */
-const FIRST_LOOK = 8;
+const FIRST_LOOKUP_MARKS = 8;
 /** Places are prefix-compressed: the length of the prefix shared with the previous place is one digit in this base. */
 const RADIX = 36;
 
@@ -116,9 +119,9 @@ export class Marks {
    */
   async findFork(look: (marks: readonly Mark[]) => Promise<readonly MarkFinding[]>): Promise<Fork | null> {
     const { all } = this;
-    let findings = all.length === 0 ? [] : await look(all.slice(-FIRST_LOOK));
+    let findings = all.length === 0 ? [] : await look(all.slice(-FIRST_LOOKUP_MARKS));
     if (findings.includes('same') && !findings.includes('other')) return null;
-    if (all.length > FIRST_LOOK) findings = await look(all);
+    if (all.length > FIRST_LOOKUP_MARKS) findings = await look(all);
     let at = all.length;
     // the score of a fork before mark i: how many marks from i on confirm it, minus how many contradict it
     for (let i = all.length - 1, score = 0, best = 0; i >= 0; i--) {

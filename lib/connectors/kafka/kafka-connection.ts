@@ -24,7 +24,7 @@ export interface TopicPartition {
   readonly leaderEpoch: number;
 }
 
-export interface Wanted {
+export interface FetchTarget {
   readonly partition: TopicPartition;
   readonly offset: number;
   /** The leader epoch of the record before the offset. If the broker's log has diverged before that, the response says where. */
@@ -33,7 +33,7 @@ export interface Wanted {
 
 const PACKAGE = '@platformatic/kafka';
 /** Version 1.35, which npm chooses on Node 20, delivers the records of aborted transactions. */
-const WANTED = `${PACKAGE}@^2.15`;
+const PACKAGE_RANGE = `${PACKAGE}@^2.15`;
 const DEFAULT_PORT = 9092;
 const MECHANISM_PARAMETERS = ['mechanism', 'sasl.mechanism', 'sasl_mechanism'];
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'];
@@ -46,29 +46,34 @@ const METADATA_AGE_MS = 1_000;
 /** The timeout once fetches cannot shrink any further, because a broker always sends at least one whole batch. */
 const PATIENT_TIMEOUT_MS = 6 * ANSWER_TIMEOUT_MS;
 
-/** Returns a function that connects. The connection is closed when its signal is aborted. */
+/**
+ * Returns a function that connects. The connection is closed when its signal is aborted. `isPatient`: fetches are
+ * already as small as they can be, so the connection may use the longer timeout.
+ */
 export async function kafkaConnector(
   topic: string,
   settings: QueueSettings,
 ): Promise<(signal: AbortSignal, isPatient: boolean) => TopicConnection> {
   const { url, warn } = settings;
-  const library = await loadLibrary('Kafka', WANTED, loadKafka);
+  const library = await loadLibrary('Kafka', PACKAGE_RANGE, loadKafka);
   checkParameters(settings, url.isSecure ? [...MECHANISM_PARAMETERS, ...TLS_PARAMETERS] : MECHANISM_PARAMETERS);
   if (url.path !== '' && url.path !== topic) warn('the path of the URL is ignored; the option topic names the topic');
   const mechanism = (parameterOf(url, ...MECHANISM_PARAMETERS) ?? 'PLAIN').toUpperCase() as SASLOptions['mechanism'];
   const seeds = url.addresses.map(({ host, port }) => ({ host, port: port ?? DEFAULT_PORT }));
-  let learnt: readonly Broker[] = [];
+  let discoveredBrokers: readonly Broker[] = [];
   let failures = 0;
   const onBrokers = (brokers: readonly Broker[]): void => {
-    learnt = brokers.map(({ host, port }) => ({ host, port }));
+    discoveredBrokers = brokers.map(({ host, port }) => ({ host, port }));
     failures = 0;
   };
   return (signal, isPatient) => {
     if (url.user !== '' && !MECHANISMS.includes(mechanism))
       throw new Error(`the mechanism of the URL must be one of ${MECHANISMS.join(', ')}`);
     // rotate the list, because the library skips a broker that refuses connections, but not one that does not answer
-    const brokers = [...seeds, ...learnt];
-    const first = failures++ % brokers.length;
+    const brokers = [...seeds, ...discoveredBrokers];
+    const first = failures % brokers.length;
+    // the attempt counts as failed until a broker answers
+    failures++;
     const consumer = new library.Consumer({
       clientId: 'halod',
       // the library demands a name, but the group is never joined
@@ -119,10 +124,10 @@ export class TopicConnection {
   }
 
   /**
-   * The partitions must have the same leader, which must not be answering another fetch. In the mode `look`, the fetch does not
+   * The partitions must have the same leader, which must not be answering another fetch. In the mode `peek`, the fetch does not
    * wait, and also sees open transactions. The broker refuses the fetch if the partition's leader epoch has changed.
    */
-  async fetch(wanted: readonly Wanted[], maxBytes: number, mode: 'read' | 'look'): Promise<Fetched[]> {
+  async fetch(wanted: readonly FetchTarget[], maxBytes: number, mode: 'read' | 'peek'): Promise<Fetched[]> {
     const { leader, topicId } = wanted[0]!.partition;
     const partitions = wanted.map(({ partition, offset, lastEpoch = -1 }) => ({
       partition: partition.index,
@@ -182,11 +187,15 @@ function metadataOf({ clusterId, controllerId, brokers, topics }: metadataV12.Me
 
 async function loadKafka(): Promise<KafkaLibrary> {
   if (isBelow(process.versions.node, 22, 22))
-    throw libraryError('Kafka', WANTED, `needs Node 22.22 or later, not ${process.versions.node}`);
+    throw libraryError('Kafka', PACKAGE_RANGE, `needs Node 22.22 or later, not ${process.versions.node}`);
   const manifest = new URL('../package.json', import.meta.resolve(PACKAGE));
   const { version } = JSON.parse(await readFile(manifest, 'utf8')) as { version: string };
   if (isBelow(version, 2, 15))
-    throw libraryError('Kafka', WANTED, `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`);
+    throw libraryError(
+      'Kafka',
+      PACKAGE_RANGE,
+      `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`,
+    );
   return import('@platformatic/kafka');
 }
 

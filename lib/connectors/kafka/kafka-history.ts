@@ -10,14 +10,17 @@ export interface PartitionPosition {
   readonly marks: Marks;
 }
 
-/** Where the leader epoch of the newest mark, or else the last one before it, ends in the broker's log. */
+/**
+ * Kafka's `divergingEpoch`: the broker's latest leader epoch up to that of the newest mark, and the offset at which
+ * that epoch ends in the broker's log.
+ */
 interface Divergence {
   readonly epoch: number;
   readonly end: number;
 }
 
 const IS_CONTROL_BATCH = 0x20;
-const LOOK_BYTES = 16 * 1024;
+const PEEK_BYTES = 16 * 1024;
 
 /** Control batches end transactions. The library has emptied the batches of those that were aborted. */
 export function recordsOf(batch: RecordsBatch): readonly KafkaRecord[] {
@@ -52,7 +55,7 @@ export class PartitionLog {
   async check(from: PartitionPosition): Promise<PartitionPosition & { lost: string[]; hasForked: boolean }> {
     const name = `partition ${this.#partition.index}`;
     const divergence = await this.#divergenceFrom(from.marks.newest);
-    const fork = await from.marks.findFork((marks) => this.#look(marks, divergence?.end ?? this.#end));
+    const fork = await from.marks.findFork((marks) => this.#lookUp(marks, divergence?.end ?? this.#end));
     const lost: string[] = [];
     let { offset } = from;
     if (fork !== null) {
@@ -62,27 +65,27 @@ export class PartitionLog {
     } else if (offset > this.#end) lost.push(`${name} was cut back from offset ${offset} to ${this.#end}`);
     const hasForked = lost.length > 0;
     if (offset < this.#start) lost.push(`${name} dropped the unread offsets ${offset} to ${this.#start - 1}`);
-    return { offset: this.#within(offset), marks: fork?.kept ?? from.marks, lost, hasForked };
+    return { offset: this.#clamp(offset), marks: fork?.kept ?? from.marks, lost, hasForked };
   }
 
   /** Where to continue after the topic was recreated: at its start, unless it is a copy with the same offsets. */
   async checkReplaced({ offset, marks }: PartitionPosition): Promise<PartitionPosition> {
     let isCopy = false;
     const fork = await marks.findFork(async (some) => {
-      const findings = await this.#look(some, this.#start);
+      const findings = await this.#lookUp(some, this.#start);
       isCopy ||= findings.includes('same');
       return findings;
     });
     if (!isCopy) return { offset: this.#start, marks: Marks.empty() };
     // the leader epochs of the marks mean nothing in this topic
     const next = fork === null ? offset : Number(fork.after?.place ?? -1) + 1;
-    return { offset: this.#within(next), marks: Marks.empty(next) };
+    return { offset: this.#clamp(next), marks: Marks.empty(next) };
   }
 
   /** The batches with the newest `count` offsets. */
   async newestBatches(count: number): Promise<RecordsBatch[]> {
     const all: RecordsBatch[] = [];
-    for (let offset = this.#within(this.#end - count); offset < this.#end; offset = endOf(all.at(-1)!)) {
+    for (let offset = this.#clamp(this.#end - count); offset < this.#end; offset = endOf(all.at(-1)!)) {
       const batches = await this.#batchesAt(offset);
       if (batches.length === 0) break;
       all.push(...batches);
@@ -90,10 +93,14 @@ export class PartitionLog {
     return all;
   }
 
-  #within(offset: number): number {
+  #clamp(offset: number): number {
     return Math.min(Math.max(offset, this.#start), this.#end);
   }
 
+  /**
+   * Where to read on after a fork, and how many records may then be delivered twice. Exact if the broker names the
+   * divergence.
+   */
   #resumptionAt({ after, before, unsure }: Fork, divergence?: Divergence): { offset: number; repeated: number } {
     const earliest = Number(after?.place ?? -1) + 1;
     const latest = Math.min(Number(before.place), this.#end);
@@ -109,13 +116,13 @@ export class PartitionLog {
     if (mark === undefined || Number(mark.place) < this.#start || epochOf(mark) >= this.#partition.leaderEpoch)
       return undefined;
     const wanted = { partition: this.#partition, offset: Number(mark.place) + 1, lastEpoch: epochOf(mark) };
-    const [fetched] = await this.#connection.fetch([wanted], 1, 'look');
+    const [fetched] = await this.#connection.fetch([wanted], 1, 'peek');
     const { epoch = -1, endOffset } = fetched?.divergingEpoch ?? {};
     return epoch < 0 ? undefined : { epoch, end: Number(endOffset) };
   }
 
-  /** Looks up each mark. A record that is missing below `sureUpTo` was removed by retention or compaction. */
-  async #look(marks: readonly Mark[], sureUpTo: number): Promise<MarkFinding[]> {
+  /** Looks up each mark. A record that is missing below `unforkedUpTo` was removed by retention or compaction. */
+  async #lookUp(marks: readonly Mark[], unforkedUpTo: number): Promise<MarkFinding[]> {
     const findings: MarkFinding[] = [];
     let batches: readonly RecordsBatch[] = [];
     for (const { place, fingerprint } of marks) {
@@ -124,14 +131,14 @@ export class PartitionLog {
       if (canExist && !batches.some((batch) => endOf(batch) > offset)) batches = await this.#batchesAt(offset);
       const batch = canExist ? batches.find((one) => endOf(one) > offset) : undefined;
       const record = batch?.records.find(({ offsetDelta }) => Number(batch.firstOffset) + offsetDelta === offset);
-      if (record === undefined) findings.push(offset < sureUpTo ? 'gone' : 'other');
+      if (record === undefined) findings.push(offset < unforkedUpTo ? 'gone' : 'other');
       else findings.push(digestIn(fingerprintOfRecord(batch!, record)) === digestIn(fingerprint) ? 'same' : 'other');
     }
     return findings;
   }
 
   async #batchesAt(offset: number): Promise<RecordsBatch[]> {
-    const [fetched] = await this.#connection.fetch([{ partition: this.#partition, offset }], LOOK_BYTES, 'look');
+    const [fetched] = await this.#connection.fetch([{ partition: this.#partition, offset }], PEEK_BYTES, 'peek');
     return fetched?.records ?? [];
   }
 }

@@ -1,4 +1,4 @@
-/** Reads the committed records of a Kafka topic. It joins no consumer group, because the cluster keeps the offsets. */
+/** Reads the committed records of a Kafka topic. It joins no consumer group, because halod stores the offsets itself. */
 import type { KafkaRecord } from '@platformatic/kafka';
 import type { QueueBatch, Source, SourceEntry } from '../../config/source.js';
 import type { QueueSettings } from '../connection.js';
@@ -61,7 +61,7 @@ class TopicReader {
   readonly #fieldCheck: FieldCheck;
   #progress: Progress;
   /** For each partition, the leader epoch in which its history was checked. */
-  readonly #checked = new Map<number, number>();
+  readonly #checkedEpochs = new Map<number, number>();
   /** For each partition, the last stable offset: where its first open transaction begins, or else its end. */
   readonly #ends = new Map<number, number>();
   /** The fetch in flight to each broker. */
@@ -78,18 +78,18 @@ class TopicReader {
   async next(): Promise<QueueBatch<TopicPosition>> {
     const before = this.#progress;
     const all = await this.#connection.partitions();
-    const led = all.filter(({ leader }) => leader >= 0);
+    const withLeader = all.filter(({ leader }) => leader >= 0);
     const leaderless = all.filter(({ leader }) => leader < 0).map(({ index }) => index);
     const noLeader =
       leaderless.length > 0 ? `partition ${leaderless.slice(0, 10).join(', ')} has no leader` : undefined;
     const isSameTopic = all[0]!.topicId === before.topicId || before.topicId === '';
-    if (led.length === 0 || (noLeader !== undefined && !isSameTopic)) throw new Error(noLeader);
+    if (withLeader.length === 0 || (noLeader !== undefined && !isSameTopic)) throw new Error(noLeader);
     const lost = isSameTopic ? await this.#checkPartitions(all) : await this.#checkReplaced(all);
-    this.#askIdleBrokers(led);
+    this.#askIdleBrokers(withLeader);
     const [broker, fetched] = await Promise.race(this.#fetches.values());
     this.#fetches.delete(broker);
     const entries = fetched.flatMap((partition) => this.#entriesOf(partition));
-    await this.#fieldCheck.check(entries, () => this.#readNewest(led));
+    await this.#fieldCheck.check(entries, () => this.#readNewest(withLeader));
     const lag = this.#progress.partitions.reduce(
       (sum, { offset }, i) => sum + Math.max(0, (this.#ends.get(i) ?? 0) - offset),
       0,
@@ -104,7 +104,9 @@ class TopicReader {
    * that Kafka no longer has fails, so the reconnect that follows leads here too.
    */
   async #checkPartitions(all: readonly TopicPartition[]): Promise<string | undefined> {
-    const due = all.filter(({ index, leader, leaderEpoch }) => leader >= 0 && this.#checked.get(index) !== leaderEpoch);
+    const due = all.filter(
+      ({ index, leader, leaderEpoch }) => leader >= 0 && this.#checkedEpochs.get(index) !== leaderEpoch,
+    );
     if (due.length === 0) return undefined;
     let { epoch } = this.#progress;
     // a broker whose metadata is behind may not list the newest partitions
@@ -116,7 +118,7 @@ class TopicReader {
       partitions[index] = { offset, marks };
       if (this.#progress.topicId !== '') losses.push(...lost);
       if (hasForked) epoch++;
-      this.#checked.set(index, leaderEpoch);
+      this.#checkedEpochs.set(index, leaderEpoch);
     }
     this.#progress = { topicId: all[0]!.topicId, epoch, partitions };
     return losses.join('; ') || undefined;
@@ -126,7 +128,7 @@ class TopicReader {
     const partitions: PartitionPosition[] = [];
     for (const [{ index, leaderEpoch }, log] of await this.#logsOf(all)) {
       partitions.push(await log.checkReplaced(this.#progress.partitions[index] ?? { offset: 0, marks: Marks.empty() }));
-      this.#checked.set(index, leaderEpoch);
+      this.#checkedEpochs.set(index, leaderEpoch);
     }
     this.#progress = { topicId: all[0]!.topicId, epoch: 0, partitions };
     return 'the topic was replaced; its unread records are gone';

@@ -23,7 +23,7 @@ export const PARAMETERS = [
   ...TLS_PARAMETERS,
 ];
 /** The server must time out before this client does, because a session that waits for a lock does not notice a disconnect. */
-const LIMITS = `set local lock_timeout = 2000; set local statement_timeout = ${ANSWER_TIMEOUT_MS - 2_000};`;
+const SET_TIMEOUTS = `set local lock_timeout = 2000; set local statement_timeout = ${ANSWER_TIMEOUT_MS - 2_000};`;
 /** Reads all values as text, because an app in this process may have given `pg` parsers of its own. */
 const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
 
@@ -84,7 +84,7 @@ export class PostgresConnection {
   async query(text: string): Promise<Row[]> {
     this.#socket.setTimeout(ANSWER_TIMEOUT_MS);
     try {
-      const results = await this.#client.query({ text: LIMITS + text, rowMode: 'array', types: AS_TEXT });
+      const results = await this.#client.query({ text: SET_TIMEOUTS + text, rowMode: 'array', types: AS_TEXT });
       return (results as unknown as pg.QueryArrayResult[]).at(-1)!.rows;
     } catch (error) {
       throw 'code' in (error as Error) ? error : (this.#failure ?? error);

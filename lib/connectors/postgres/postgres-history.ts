@@ -70,11 +70,13 @@ export class HistoryCheck {
   readonly #origin: string | null;
   readonly #file: string;
   readonly #top: bigint;
-  readonly #isSameLife: boolean;
+  readonly #isSameServerRun: boolean;
   /** A row has appeared among ids that were already read and deleted. */
   readonly #hasRefilled: boolean;
+  /** A marked row has the same content as before, but another transaction has written it. */
   #hasOtherWriters = false;
   #hasUpdatedRows = false;
+  /** No marked row is unchanged, so the app may have replaced the rows instead of updating them. */
   #mayBeReplaced = false;
 
   constructor(table: OutboxTable, position: OutboxPosition, page: OutboxPage, origin: string | null) {
@@ -85,23 +87,23 @@ export class HistoryCheck {
     this.#origin = origin;
     this.#file = page.life.split(' ')[0]!;
     this.#top = BigInt(top);
-    this.#isSameLife = position.life === undefined ? position.file === this.#file : position.life === page.life;
+    this.#isSameServerRun = position.life === undefined ? position.file === this.#file : position.life === page.life;
     this.#hasRefilled = this.#top > BigInt(position.top) && !isWithin([top, top], position.gaps);
   }
 
-  /** `wasAway`: the table was not watched since the position was saved. If the result has `lost`, the read must be repeated. */
-  async run(wasAway: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
+  /** `isFirstCheck`: the table was not watched since the position was saved. If the result has `lost`, the read must be repeated. */
+  async run(isFirstCheck: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
     const { marks: former, origin: formerOrigin } = this.#position;
     // without rows up to the position, there is nothing that could be new
-    const fork = this.#top === 0n ? null : await former.findFork((marks) => this.#look(marks));
-    const isUpdated = formerOrigin === null || (this.#isSameLife && !this.#hasRefilled && this.#hasOtherWriters);
+    const fork = this.#top === 0n ? null : await former.findFork((marks) => this.#lookUp(marks));
+    const isUpdated = formerOrigin === null || (this.#isSameServerRun && !this.#hasRefilled && this.#hasOtherWriters);
     const origin = isUpdated ? null : this.#origin;
     const checked = { ...this.#position, file: this.#file, life: this.#page.life, origin, top: String(this.#top) };
     if (fork === null) {
       const position = await this.#withMarks(checked);
-      if (!this.#mayBeReplaced || !wasAway) return { position };
-      const doubt = `all rows of ${this.#table.name} that were checked have changed; if they were replaced rather than updated, the new ones up to the id ${checked.last} are missed`;
-      return { position, lost: doubt };
+      if (!this.#mayBeReplaced || !isFirstCheck) return { position };
+      const report = `all rows of ${this.#table.name} that were checked have changed; if they were replaced rather than updated, the new ones up to the id ${checked.last} are missed`;
+      return { position, lost: report };
     }
     const { last, repeated } = await this.#resumptionAt(fork);
     const lost = reportOfFork(this.#table.name, last === '0' ? undefined : `the id ${last}`, repeated);
@@ -111,7 +113,7 @@ export class HistoryCheck {
     return { position: await this.#withMarks({ ...checked, last, gaps, digest, top: last, swept: last, marks }), lost };
   }
 
-  async #look(marks: readonly Mark[]): Promise<MarkFinding[]> {
+  async #lookUp(marks: readonly Mark[]): Promise<MarkFinding[]> {
     const rows = await this.#table.fingerprintsOf(marks.map(({ place }) => place));
     const sequence = await this.#table.lastOfSequence();
     const isLostByFork = (id: bigint): boolean => {
@@ -119,7 +121,7 @@ export class HistoryCheck {
       if (this.#hasRefilled) return true;
       if (typeof sequence === 'bigint') return id > sequence;
       // a clean-up is unlikely to remove the newest rows, leave older ones, and coincide with a restart
-      return !this.#isSameLife && id <= BigInt(this.#position.top);
+      return !this.#isSameServerRun && id <= BigInt(this.#position.top);
     };
     const findings = marks.map(({ place, fingerprint }): MarkFinding => {
       const row = rows.get(place);
@@ -129,11 +131,11 @@ export class HistoryCheck {
       if (fingerprint.slice(0, -WRITER_DIGITS) !== row.fingerprint) return 'other';
       this.#hasOtherWriters = true;
       const isSameOrigin = this.#origin !== null && this.#origin === this.#position.origin;
-      return !this.#isSameLife && isSameOrigin ? 'other' : 'same';
+      return !this.#isSameServerRun && isSameOrigin ? 'other' : 'same';
     });
     const last = BigInt(this.#position.last);
     const isSequenceBehind = typeof sequence === 'bigint' && sequence < last;
-    if (!this.#isSameLife || this.#hasRefilled || isSequenceBehind) return findings;
+    if (!this.#isSameServerRun || this.#hasRefilled || isSequenceBehind) return findings;
     // a server that has not restarted loses no rows, so rows that differ were updated, unless all were replaced after a `setval`
     this.#hasUpdatedRows = findings.includes('other');
     this.#mayBeReplaced = this.#hasUpdatedRows && !findings.includes('same');
@@ -141,16 +143,18 @@ export class HistoryCheck {
     return findings.map((finding) => (finding === 'other' ? 'gone' : finding));
   }
 
+  /** The id after which to read on after a fork, and how many rows may then be delivered twice. */
   async #resumptionAt({ kept, after, before, unsure }: Fork): Promise<{ last: string; repeated: number }> {
     const { last, file, top } = this.#position;
     if (after === undefined && unsure > 0) {
-      // there are no marks of earlier rows, so assume that they are the old ones if the table still reaches half of the ids read
+      // No mark lies before the fork, so this is a guess: if the sequence is the same, and the table reaches beyond
+      // half of the ids read, its rows are taken as read.
       const isSameTable = file === this.#file && 2n * this.#top > BigInt(last);
       return isSameTable ? { last: String(this.#top), repeated: 0 } : { last: '0', repeated: Number(this.#top) };
     }
     const known = kept.all.map(({ place }) => BigInt(place));
-    if (this.#isSameLife && this.#hasRefilled) known.push(BigInt(top));
-    // a transaction survives as a whole
+    if (this.#isSameServerRun && this.#hasRefilled) known.push(BigInt(top));
+    // a failover keeps or loses a transaction as a whole, so the rest of the last valid mark's transaction is valid too
     if (after !== undefined && unsure > 0)
       known.push(BigInt((await this.#table.endOfTransaction(after.place, before.place)) ?? 0));
     const resumed = known.toSorted((a, b) => Number(a - b)).at(-1) ?? 0n;

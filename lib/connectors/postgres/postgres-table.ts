@@ -21,13 +21,13 @@ export interface OutboxRow extends RowFingerprints, Required<EntryContent> {
 
 /** The result of one read. All fields come from the same snapshot. */
 export interface OutboxPage {
-  /** The first rows that were not read. */
+  /** The next unread rows, in the order of their ids. */
   readonly rows: readonly OutboxRow[];
   /** Identifies this run of the server. It changes when the server or the sequence is restarted or replaced. */
   readonly life: string;
   /** 0 if the table is empty. */
   readonly newestId: bigint;
-  /** The highest row up to the position. */
+  /** The row with the highest id that is not beyond the position. */
   readonly top: Pick<OutboxRow, 'id' | 'xmin'> | undefined;
 }
 
@@ -96,7 +96,7 @@ const LOCK_NOT_AVAILABLE = '55P03';
 /** The class of errors that a value causes, such as bytes that are not valid in UTF-8. */
 const DATA_EXCEPTION = '22';
 
-export function isOfValue(error: unknown): boolean {
+export function isDataException(error: unknown): boolean {
   return String((error as NodeJS.ErrnoException).code).startsWith(DATA_EXCEPTION);
 }
 
@@ -177,12 +177,13 @@ export class OutboxTable {
     };
   }
 
+  /** False if the row has a value that the server cannot send, such as text in an invalid encoding. */
   async canSend(id: string): Promise<boolean> {
     try {
       await this.#query(`select ${[JSON_TEXT, ...this.#values]} from ${this.name} t where id = ${BigInt(id)}`);
       return true;
     } catch (error) {
-      if (isOfValue(error)) return false;
+      if (isDataException(error)) return false;
       throw error;
     }
   }

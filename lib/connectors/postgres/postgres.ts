@@ -16,9 +16,18 @@ import { PageSize } from '../page-size.js';
 import { type IdGap, isWithin, type ReadIds, withId, withoutWidest } from './id-gaps.js';
 import { addressesOf, PARAMETERS, PostgresConnection, SCHEMA_PARAMETERS } from './postgres-connection.js';
 import { HistoryCheck, markOf, type OutboxPosition, positionOf, type SavedPosition } from './postgres-history.js';
-import { isOfValue, type OutboxPage, type OutboxRow, OutboxTable, type ServerIdentity } from './postgres-table.js';
+import {
+  isDataException,
+  type OutboxPage,
+  type OutboxRow,
+  OutboxTable,
+  type ServerIdentity,
+} from './postgres-table.js';
 
-/** Waits for the transactions in `writers`. Once they have ended, the gaps up to `upTo` are final. */
+/**
+ * An attempt to close gaps. It waits for the transactions in `writers`; once they have ended, no row can appear in the
+ * gaps up to the id `upTo`.
+ */
 interface Sweep {
   readonly upTo: bigint;
   /** The gaps that need not be watched after that. */
@@ -92,12 +101,12 @@ class OutboxReader {
   /** The server's identity at the first read. */
   #server: ({ readonly life: string } & ServerIdentity) | undefined;
   /** The id and transaction that the highest row up to the position should have; undefined until the history is checked. */
-  #top: string | undefined;
+  #expectedTop: string | undefined;
   #sequence: bigint | 'unused' | 'hidden' = 'unused';
   #caveat: string | undefined;
   #sweep: Sweep | null = null;
-  #sweepAt = 0;
-  #checkAt = 0;
+  #nextSweepAt = 0;
+  #nextTableCheckAt = 0;
   #hasMore = false;
 
   constructor(table: OutboxTable, position: OutboxPosition, pageSize: PageSize, fieldCheck: FieldCheck) {
@@ -156,7 +165,7 @@ class OutboxReader {
       try {
         return await this.#pageSize.read(read, ({ isFull }) => isFull);
       } catch (error) {
-        if (!isOfValue(error)) throw error;
+        if (!isDataException(error)) throw error;
         if (size > 1) continue;
         const alone = await read(1, error as Error);
         // another row may have committed before it meanwhile
@@ -168,24 +177,25 @@ class OutboxReader {
   /** Checks the marks on the first read, and whenever the highest row that was read has changed. Returns the report of a fork. */
   async #checkHistory(page: OutboxPage, origin: string | null): Promise<string | undefined> {
     const top = `${page.top?.id} ${page.top?.xmin}`;
-    if (top === this.#top) return undefined;
+    if (top === this.#expectedTop) return undefined;
     const check = new HistoryCheck(this.#table, this.#position, page, origin);
-    const { position, lost } = await check.run(this.#top === undefined);
+    const { position, lost } = await check.run(this.#expectedTop === undefined);
     const isChanged = (['life', 'origin', 'top', 'marks'] as const).some(
       (key) => position[key] !== this.#position[key],
     );
     if (isChanged) this.#position = position;
     if (lost !== undefined) this.#sweep = null;
-    this.#top = lost === undefined ? top : undefined;
+    this.#expectedTop = lost === undefined ? top : undefined;
     return lost;
   }
 
   /**
-   * Checks for updated rows, and for a sequence that is behind. It is read after the table, so it is never behind an id it chose.
+   * Checks for updated rows, and for a sequence that is behind the table. The sequence is read after the table, so an
+   * id above it cannot be one that it has just handed out.
    */
   async #checkTable(newestId: bigint): Promise<void> {
-    if (performance.now() < this.#checkAt) return;
-    this.#checkAt = performance.now() + TABLE_CHECK_MS;
+    if (performance.now() < this.#nextTableCheckAt) return;
+    this.#nextTableCheckAt = performance.now() + TABLE_CHECK_MS;
     if (this.#position.origin && (await this.#table.mayHaveUpdates()))
       this.#position = { ...this.#position, origin: null };
     const { sequence, name } = this.#table;
@@ -202,7 +212,7 @@ class OutboxReader {
     const { id, xmin, json, digest, fingerprint, fields } = row;
     const before = this.#position;
     const isTop = id === ids.last || BigInt(id) > BigInt(before.top);
-    if (isTop) this.#top = `${id} ${xmin}`;
+    if (isTop) this.#expectedTop = `${id} ${xmin}`;
     this.#position = {
       ...before,
       last: ids.last,
@@ -218,9 +228,9 @@ class OutboxReader {
   /** Returns a sweep once the next read sees every row that will ever commit in its gaps. */
   async #advanceSweep(): Promise<Sweep | null> {
     const { gaps, last, swept } = this.#position;
-    if (gaps.length === 0 || this.#top === undefined) return null;
-    if (performance.now() < this.#sweepAt && gaps.length < GAPS_MAX) return null;
-    this.#sweepAt = performance.now() + SWEEP_INTERVAL_MS;
+    if (gaps.length === 0 || this.#expectedTop === undefined) return null;
+    if (performance.now() < this.#nextSweepAt && gaps.length < GAPS_MAX) return null;
+    this.#nextSweepAt = performance.now() + SWEEP_INTERVAL_MS;
     const isPassed = ([, to]: IdGap): boolean => typeof this.#sequence === 'bigint' && BigInt(to) <= this.#sequence;
     const ahead = gaps.filter((gap) => !isPassed(gap));
     const closing = [...gaps.filter(isPassed), ...withoutWidest(ahead, WATCHED_GAPS)];

@@ -17,7 +17,7 @@ type RedisLibrary = typeof import('redis');
 /** `unchecked`: the server does not say whether it is a replica, or whether it still has its primary. */
 export type RedisRole = 'primary' | 'replica' | 'unchecked';
 
-const WANTED = 'redis@6';
+const PACKAGE_RANGE = 'redis@6';
 const PARAMETERS = ['db', 'user', 'username', 'password'];
 /** The error with which a node of a Redis Cluster names the node that has the key. */
 const MOVED = /^MOVED \d+ (.*):(\d+)$/;
@@ -32,13 +32,18 @@ export async function redisConnector(
   settings: QueueSettings,
 ): Promise<(signal: AbortSignal) => Promise<RedisConnection>> {
   const { url, warn } = settings;
-  const library = await loadLibrary('Redis', WANTED, () => import('redis'));
-  if (library.RESP_TYPES === undefined) throw libraryError('Redis', WANTED, 'needs the package redis 5.1 or later');
+  const library = await loadLibrary('Redis', PACKAGE_RANGE, () => import('redis'));
+  if (library.RESP_TYPES === undefined)
+    throw libraryError('Redis', PACKAGE_RANGE, 'needs the package redis 5.1 or later');
   checkParameters(settings, url.isSecure ? [...PARAMETERS, ...TLS_PARAMETERS] : PARAMETERS);
   if (Number(parameterOf(url, 'db') ?? databaseOf(url)) !== databaseOf(url))
     warn('the parameter db of the URL is ignored, because its path names another database');
   const servers = new QueueServers(url.addresses);
-  const open = async (address: QueueAddress, signal: AbortSignal, mayMove: boolean): Promise<RedisConnection> => {
+  const open = async (
+    address: QueueAddress,
+    signal: AbortSignal,
+    followsRedirect: boolean,
+  ): Promise<RedisConnection> => {
     const connection = new RedisConnection(library, url, address);
     signal.addEventListener('abort', () => connection.close());
     try {
@@ -47,7 +52,7 @@ export async function redisConnector(
     } catch (error) {
       connection.close();
       const [, host, port] = MOVED.exec((error as Error).message) ?? [];
-      if (port === undefined || !mayMove || signal.aborted) throw error;
+      if (port === undefined || !followsRedirect || signal.aborted) throw error;
       return open({ host: host || address.host, port: Number(port) }, signal, false);
     }
   };
@@ -84,6 +89,7 @@ export class RedisConnection {
   async open(stream: string): Promise<void> {
     await this.#client.connect();
     await this.role();
+    // this empty read fails without permission, or with MOVED if another node of a Redis Cluster has the stream
     await this.send(['XRANGE', stream, '0', '0-0']);
   }
 
@@ -104,10 +110,10 @@ export class RedisConnection {
       });
     // HELLO needs no permission, but says nothing about a replica's link to its primary
     const hello = await ask('HELLO', '2');
-    const said = (name: string): unknown => (hello.includes(name) ? hello[hello.indexOf(name) + 1] : undefined);
-    if (said('mode') === 'sentinel')
+    const helloField = (name: string): unknown => (hello.includes(name) ? hello[hello.indexOf(name) + 1] : undefined);
+    if (helloField('mode') === 'sentinel')
       throw new Error('the server is a Sentinel; list the primary and its replicas in the URL instead');
-    if (said('role') === 'master') return 'primary';
+    if (helloField('role') === 'master') return 'primary';
     const [role, , , link] = await ask('ROLE');
     if (role !== 'slave') return role === 'master' ? 'primary' : 'unchecked';
     if (link === 'connected') return 'replica';

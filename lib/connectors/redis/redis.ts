@@ -88,7 +88,7 @@ class StreamReader {
   #position: StreamPosition;
   #role: RedisRole = 'primary';
   #roleCheckAt = 0;
-  #isChecked = false;
+  #isHistoryChecked = false;
   #hasMore = false;
 
   constructor(connection: RedisConnection, position: StreamPosition, pageSize: PageSize, fieldCheck: FieldCheck) {
@@ -114,7 +114,7 @@ class StreamReader {
       isAhead ? this.#entryAt(from.marks.newest?.place ?? BEFORE_ALL) : undefined,
     ]);
     const hasChanged = isAhead && from.marks.newest && findingOf(from.marks.newest, newest, info) === 'other';
-    const reset = !this.#isChecked || isBehind || hasChanged ? await this.#checkHistory(info, isBehind) : null;
+    const reset = !this.#isHistoryChecked || isBehind || hasChanged ? await this.#checkHistory(info, isBehind) : null;
     const batch = reset ?? batchOf(from, info, page, isFull);
     await this.#fieldCheck.check(batch.entries, () => this.#readNewest());
     this.#position = batch.position ?? batch.entries.at(-1)?.position ?? from;
@@ -130,7 +130,7 @@ class StreamReader {
   }
 
   #info(): Promise<StreamInfo> {
-    return this.#connection.send<unknown[]>(['XINFO', 'STREAM', this.#stream]).then(infoOf, noStreamOr);
+    return this.#connection.send<unknown[]>(['XINFO', 'STREAM', this.#stream]).then(infoOf, noStreamOrThrow);
   }
 
   /** Reads only up to `lastId`, so that the page agrees with the counters. */
@@ -156,20 +156,20 @@ class StreamReader {
   async #checkHistory(info: StreamInfo, isBehind: boolean): Promise<QueueBatch<StreamPosition> | null> {
     const from = this.#position;
     // a stream that is missing may yet be restored, so it is checked once it is back
-    this.#isChecked = info !== NO_STREAM;
+    this.#isHistoryChecked = info !== NO_STREAM;
     const isReplica = isBehind && (await this.#connection.role()) === 'replica';
-    const fork = info === NO_STREAM ? null : await from.marks.findFork((marks) => this.#look(marks, isReplica));
+    const fork = info === NO_STREAM ? null : await from.marks.findFork((marks) => this.#lookUp(marks, isReplica));
     if (fork !== null) return afterFork(from, fork, info);
     if (isReplica) throw new Error('the server is a replica that lacks entries that were read; use the primary');
     if (!isBehind) return null;
-    const hasTimes = isTime(from.id) && (info === NO_STREAM || isTime(info.lastId));
+    const hasTimestampIds = isTimestampId(from.id) && (info === NO_STREAM || isTimestampId(info.lastId));
     const id = info !== NO_STREAM && isBefore(info.lastId, from.id) ? info.lastId : from.id;
-    const position = hasTimes ? { ...from, id, count: null } : beginningOf(from.stream, from.epoch + 1);
+    const position = hasTimestampIds ? { ...from, id, count: null } : beginningOf(from.stream, from.epoch + 1);
     return { entries: [], position, lost: REPLACED };
   }
 
   /** `mayCatchUp`: entries beyond the end of the stream may still come. */
-  async #look(marks: readonly Mark[], mayCatchUp: boolean): Promise<MarkFinding[]> {
+  async #lookUp(marks: readonly Mark[], mayCatchUp: boolean): Promise<MarkFinding[]> {
     const entries = await Promise.all(marks.map(({ place }) => this.#entryAt(place)));
     // read the counters last, so that they account for whatever was trimmed meanwhile
     const info = await this.#info();
@@ -179,7 +179,7 @@ class StreamReader {
   }
 }
 
-function noStreamOr(error: Error): StreamInfo {
+function noStreamOrThrow(error: Error): StreamInfo {
   if (error.message.includes('no such key')) return NO_STREAM;
   throw error;
 }
@@ -207,17 +207,21 @@ function findingOf({ place, fingerprint }: Mark, entry: StreamEntry | undefined,
 
 function afterFork(from: StreamPosition, fork: Fork, { lastId }: StreamInfo): QueueBatch<StreamPosition> {
   const { kept, after, before, unsure } = fork;
-  const hasTimes = isTime(from.id) && isTime(lastId);
+  const hasTimestampIds = isTimestampId(from.id) && isTimestampId(lastId);
   // entries with a timestamp before that of the first lost entry have already been read
   const idByTime = isBefore(lastId, before.place) ? lastId : before.place;
-  const id = hasTimes && unsure > 0 ? idByTime : after?.place;
+  const id = hasTimestampIds && unsure > 0 ? idByTime : after?.place;
   const peak = from.peak !== undefined && isBefore(from.id, from.peak) ? from.peak : from.id;
   const position = {
-    ...beginningOf(from.stream, hasTimes ? from.epoch : from.epoch + 1),
+    ...beginningOf(from.stream, hasTimestampIds ? from.epoch : from.epoch + 1),
     ...(id !== undefined && { id, marks: kept }),
-    ...(hasTimes && { peak }),
+    ...(hasTimestampIds && { peak }),
   };
-  return { entries: [], position, lost: reportOfFork('the stream', id, hasTimes || id === undefined ? 0 : unsure) };
+  return {
+    entries: [],
+    position,
+    lost: reportOfFork('the stream', id, hasTimestampIds || id === undefined ? 0 : unsure),
+  };
 }
 
 function batchOf(
@@ -263,12 +267,14 @@ function contentOf(list: readonly Buffer[]): Required<EntryContent> {
   return { json: list.find((part) => !isUtf8(part)) ?? fields['data'] ?? JSON.stringify(fields), fields };
 }
 
-/** How many entries were added before those that the stream has after the position. */
+/**
+ * How many entries were ever added before the first unread entry that the stream still has; null if that is unknown.
+ */
 function countBefore({ id, count }: StreamPosition, { added, length, firstId }: StreamInfo): number | null {
   return isBefore(id, firstId!) ? added - length : count;
 }
 
-function isTime(id: string): boolean {
+function isTimestampId(id: string): boolean {
   return !isBefore(id, FIRST_TIME_ID);
 }
 
