@@ -3,13 +3,20 @@ import type { Server } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LIMITS } from '../base/limits.js';
 
-/** Node accepts one connection in each turn, so this resolves after a turn without one, or after as many as the backlog holds. */
+/**
+ * Node.js accepts one connection in each turn of the event loop. So the backlog is empty after a turn without a new
+ * connection. If clients keep coming, this stops after one full backlog.
+ */
 export async function acceptBacklog(server: Server): Promise<void> {
   let accepted = 0;
   const count = (): void => void accepted++;
   server.on('connection', count);
-  // this turn may be past its I/O, so it says nothing
+  // the current turn does not count, because it may already be past its I/O phase
   await nextTurn();
-  for (let before = -1; accepted > before && accepted < LIMITS.listenBacklog; await nextTurn()) before = accepted;
+  while (accepted < LIMITS.listenBacklog) {
+    const before = accepted;
+    await nextTurn();
+    if (accepted === before) break;
+  }
   server.off('connection', count);
 }

@@ -1,4 +1,7 @@
-/** Tells operators what clients and apps ask for in vain. Anyone can cause these warnings, so their number is limited. */
+/**
+ * Warns operators of refused subscriptions and misspelt names in requests. Any client can cause these warnings, so
+ * their number is limited.
+ */
 import type { HalodError } from '../base/errors.js';
 import { meantName } from '../base/misspelling.js';
 import { COMMON_NAMES, checkForTypos } from '../base/nearest.js';
@@ -7,7 +10,7 @@ import type { Stats } from './stats.js';
 
 const REFUSALS_MAX = 20;
 const REFUSALS_WINDOW_MS = 60_000;
-/** Each unknown name is looked at once, and no more than this many. */
+/** Each unknown name is checked for a misspelling only once, and at most this many names are checked. */
 const NAMES_MAX = 1_000;
 const NAME_LENGTH_MAX = 40;
 
@@ -25,12 +28,13 @@ export class ClientMistakes {
     this.#warn = warn;
   }
 
-  /** A client may not read a channel. */
+  /** Called when a client is refused a channel that it wanted to read. */
   readonly onRefusal = (user: string, { code, message }: HalodError): void => {
     this.#stats[code === 'too-many' ? 'refusedLimits' : 'refusedChannels']++;
     const now = performance.now();
     if (now - this.#refusalsSince > REFUSALS_WINDOW_MS) [this.#refusals, this.#refusalsSince] = [0, now];
-    if (++this.#refusals > REFUSALS_MAX) return;
+    this.#refusals++;
+    if (this.#refusals > REFUSALS_MAX) return;
     const who = user === '' ? 'an anonymous client' : `user ${JSON.stringify(user)}`;
     const rest = this.#refusals === REFUSALS_MAX ? ' (further refusals of this minute are only counted)' : '';
     this.#warn(`refused ${who}: ${message}${rest}`);

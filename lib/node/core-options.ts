@@ -81,8 +81,9 @@ function scalingOf({ preset, targetClients, targetCpu, targetTraffic, historyMem
 }
 
 /**
- * The URLs of the seeds. If this node has TLS, seeds without a scheme get https. Its own URL is left out only if that can lead
- * to no other process. An advertised one may be a load balancer's, and workers find each other at the port that they share.
+ * The URLs of the seeds. If this node has TLS, seeds without a scheme get https. The node's own URL is left out, unless
+ * it may also lead to other nodes: an advertised URL may be a load balancer's, and workers find each other at the port
+ * that they share.
  */
 function seedsOf(
   { seeds, tlsCert, advertise }: NodeOptions,

@@ -113,8 +113,9 @@ function mountedOptions(given: GivenOptions, path: string, server: AppServer): N
   if (superfluous !== undefined)
     throw new OptionError(superfluous, `${superfluous}: cannot be set together with server, which decides it`);
   const defaults = { console: false, relay: given.advertise === undefined };
-  // `true`: needs no API key or tokens
-  const complete = completeOptions({ ...defaults, ...given }, true, OWN_OPTIONS);
+  // a client that the app does not identify is anonymous, so the options need no API key or tokens
+  const appIdentifiesClients = true;
+  const complete = completeOptions({ ...defaults, ...given }, appIdentifiesClients, OWN_OPTIONS);
   checkSeeds(complete);
   return { ...complete, seeds: complete.seeds.map((seed) => seedUrl(seed, path, hasTls(server))) };
 }

@@ -1,6 +1,7 @@
 /**
- * Failover between app servers that have no load balancer in front. A node in an app relays, because it cannot know whether clients
- * reach the other servers. A client that has reached this server under its own address does, so it is given their URLs.
+ * Failover between app servers that have no load balancer in front. A node in an app relays, because it cannot know
+ * whether clients can reach the other servers. But a client that has reached this server directly can probably reach
+ * the others too, so it receives their URLs.
  */
 import type { IncomingMessage } from 'node:http';
 import { LIMITS } from '../base/limits.js';
@@ -15,7 +16,7 @@ export class DirectUrls {
   readonly #hosts: ReadonlySet<string>;
   readonly #usesCookies: boolean;
 
-  /** `usesCookies`: the app identifies clients by their requests, and browsers keep cookies from other hosts. */
+  /** `usesCookies`: the app identifies clients by their requests, and a browser sends a host's cookies to no other host. */
   constructor(ownUrl: string, seeds: readonly string[], usesCookies: boolean) {
     this.#own = new URL(ownUrl);
     this.#hosts = new Set([ownUrl, ...seeds].map((url) => new URL(url).hostname));

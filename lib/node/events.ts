@@ -35,9 +35,9 @@ export interface NodeEvents {
   /** A channel has gained its first reader, or lost the last one. Anonymous readers count too. */
   occupied: [event: ChannelEvent, slot: number];
   vacated: [event: ChannelEvent, slot: number];
-  /** Everyone in the channels of one slot. It replaces what the six events above have said with this `slot`. */
+  /** Everyone in the channels of one slot. It supersedes all earlier presence events with this `slot`. */
   snapshot: [Snapshot];
-  /** No connection of the user has taken these messages to `@user` within five seconds. Listen on all nodes. */
+  /** No connection of the user has received these messages to `@user` within five seconds. Listen on all nodes. */
   unreached: [event: { readonly user: string; readonly messages: readonly WireMessage[] }];
 }
 

@@ -3,7 +3,7 @@ import { readChannelPatterns } from '../config/channel-rules.js';
 import type { ChannelPatterns } from '../config/options.js';
 import { matches } from '../wire/wildcards.js';
 
-/** A warning for each. */
+/** Returns a warning for each such rule. */
 export function hiddenRules(patterns: ChannelPatterns): string[] {
   const rules = readChannelPatterns(patterns);
   return rules.flatMap(({ pattern, ...options }, i) => {

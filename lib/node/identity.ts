@@ -136,7 +136,7 @@ async function saveGeneration(file: string, generation: Generation): Promise<voi
   }
 }
 
-/** Returns 0 if the file is missing or damaged. A damaged one is set aside, and the wall clock takes its place. */
+/** Returns 0 if the file is missing or damaged. A damaged one is renamed, and the wall clock takes its place. */
 async function readGeneration(file: string): Promise<Generation> {
   const text = await readTextIfThere(file);
   if (text === null) return 0;

@@ -1,6 +1,6 @@
 /**
  * The log of a node on stderr: `HALOD_LOG=*` for everything, or topics such as `HALOD_LOG=links,member`. Alarms and
- * internal errors do not need this variable: they become `warning` events, and go to stderr if nobody listens. The log never
+ * internal errors do not need this variable: they become `warning` events, and go to stderr if there is no listener. The log never
  * contains tokens, secrets or data. Control characters are escaped, and each topic is limited to 50 lines a second.
  */
 import createDebug from 'debug';
@@ -40,7 +40,8 @@ export function createLog(nodeId: string, onAlarm: (text: string) => void): Log 
       current.second = second;
       current.lines = 0;
     }
-    if (++current.lines <= LINES_PER_SECOND) current.write(escapeControls(text));
+    current.lines++;
+    if (current.lines <= LINES_PER_SECOND) current.write(escapeControls(text));
   };
 }
 

@@ -36,7 +36,7 @@ export interface NodeContext {
   readonly authorizer: Authorizer;
   readonly publishHook: PublishHook;
   readonly publishChecks: PublishChecks;
-  /** Learns which messages to their own channels users have taken: see app/unreached.ts. */
+  /** Tracks which messages have reached the users to whose own channels they were sent: see app/unreached.ts. */
   readonly unreached: { watches(channel: string): boolean; onTaken(user: string, entry: Entry): void };
   readonly revoker: Revoker;
   readonly origins: Origins;
@@ -44,7 +44,7 @@ export interface NodeContext {
   readonly userLog: UserLog;
   readonly trend: Trend;
   readonly groups: GroupService;
-  /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */
+  /** Null unless the node is in an app's server, and the app has not set the option `relay`. */
   readonly directUrls: DirectUrls | null;
   readonly random: Random;
   readonly writes: WriteQueue;

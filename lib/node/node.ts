@@ -51,16 +51,20 @@ export type CreateCore = (options: NodeOptions, identity: Identity, url: string,
 export interface Starter {
   /** Messages then name options as an app writes them, instead of flags. */
   readonly isApp?: boolean;
-  /** Present if clients that reach the node without a proxy may fail over to other nodes although it relays. */
+  /**
+   * If present, clients that reach this relaying node without a proxy may fail over to other nodes (direct-urls.ts).
+   */
   readonly failover?: { readonly usesCookies: boolean } | undefined;
-  /** Without it, the node keeps trying its seeds. */
+  /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
   /** Called by the constructor. The parts may be used once the node has started. */
   takeReloadable?(parts: Reloadable): void;
 }
 
 export interface Reloadable {
-  /** An option that has secrets must keep at least one, and one that has none must get none. */
+  /**
+   * Cannot turn a check on or off: an option that has secrets must keep at least one, and an empty one must stay empty.
+   */
   replaceSecrets(secrets: Pick<NodeOptions, SecretOption>): void;
   /** These two resolve with whether there was a change. If they reject, the old values stay in use. */
   reloadKeySet(): Promise<boolean>;
@@ -204,7 +208,9 @@ export class Node extends AppCalls {
     this.#listeners.acceptSocket(socket);
   }
 
-  /** A drain does not end before this, so that the worker for which `halod drain` waits can be the last of its group. */
+  /**
+   * Delays the end of a drain until the promise resolves, so that the worker for which `halod drain` waits ends last.
+   */
   endDrainAfter(othersHaveEnded: Promise<void>): void {
     this.#mayEndDrain = othersHaveEnded;
   }
@@ -241,11 +247,11 @@ export class Node extends AppCalls {
     return this.#stopping === null ? this.#startCore() : this.#undoStart(listening);
   }
 
-  /** Closes what a start has opened, if it has failed, or if `close` ran before that was open. */
+  /** Closes what `start` has opened, after it has failed, or after `close` was called while it ran. */
   async #undoStart(listening: Promise<unknown>): Promise<void> {
     await this.#disk?.close();
     await this.#listeners.close();
-    // if the identity was refused quickly, the port is opened only now
+    // if loading the identity failed quickly, the port may only open after this
     listening.then(() => this.#listeners.close()).catch(() => undefined);
     this.#pinger.stop();
     this.#accessControl.stop();
@@ -354,6 +360,10 @@ export class Node extends AppCalls {
     };
   }
 
+  /**
+   * Runs a step of the core, unless the node has stopped. It requests the flush, because `act` may call a part of the
+   * core directly.
+   */
   #step(act: (now: number) => void): void {
     if (this.#stopping !== null || this.#failure !== null) return;
     this.#stopOnFailure(() => act(this.#scheduler.now()));

@@ -86,7 +86,7 @@ export class Scheduler {
   }
 
   /**
-   * Returns true, once, after a stall of more than `TIMEOUTS.stallMaxMs`; then ignore the input. Call it before handling any, because
+   * Returns true, once, after a stall of more than `TIMEOUTS.stallMaxMs`; then ignore the input. Call it before handling any input, because
    * after a suspension sockets are read before timers run.
    */
   checkStall(): boolean {
@@ -104,7 +104,10 @@ export class Scheduler {
   }
 }
 
-/** For long work that also awaits I/O: charges a step that it has made, and resolves when it may make the next. */
+/**
+ * Lets asynchronous work take part in slices: charges the cost of its last step, and resolves when it may take the
+ * next.
+ */
 export function nextSlice(slices: Slices, cost: number): Promise<void> {
   return new Promise((resolve) => {
     function* wait(): Work {

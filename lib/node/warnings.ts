@@ -29,19 +29,25 @@ export class Warnings {
     });
   }
 
-  /** If nobody listens during the start, when the app does not have the node yet, the process emits the warning. */
+  /**
+   * During the start the app cannot have added a listener yet, so the warning then falls back to `process.emitWarning`.
+   */
   warn(text: string): void {
-    this.#emit(text, text, !this.#hasServed);
+    this.#emit(text, text, { mustBeSeen: !this.#hasServed });
   }
 
-  /** A split cluster must not go unnoticed, so the process emits this warning whenever nobody listens. `key` identifies repetitions. */
+  /**
+   * A partition must not go unnoticed, so without a listener this warning always falls back to `process.emitWarning`.
+   * `key` identifies repetitions.
+   */
   warnOfCluster(text: string, key = text): void {
-    this.#emit(text, key, true);
+    this.#emit(text, key, { mustBeSeen: true });
   }
 
-  #emit(text: string, key: string, mustBeSeen: boolean): void {
+  #emit(text: string, key: string, { mustBeSeen }: { mustBeSeen: boolean }): void {
     const now = this.#now();
-    if (now - (this.#emittedAt.get(key) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
+    const emittedAt = this.#emittedAt.get(key);
+    if (emittedAt !== undefined && now - emittedAt < REPEAT_INTERVAL_MS) return;
     if (this.#emittedAt.size > TEXTS_MAX) this.#emittedAt.clear();
     this.#emittedAt.set(key, now);
     this.#log(text);
@@ -53,7 +59,7 @@ export class Warnings {
     });
   }
 
-  /** Unlike `warn`, does not suppress repetitions, and writes to stderr if nobody listens for warnings. */
+  /** Unlike `warn`, does not suppress repetitions, and writes to stderr if there is no listener. */
   alarm(text: string, nodeId: string): void {
     const shown = this.#isForApp ? withOptionNames(text) : text;
     setImmediate(() => {

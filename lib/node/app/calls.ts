@@ -161,7 +161,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkChannel(channel);
     if (!Number.isInteger(limit) || limit < 1)
       throw new HalodError('bad-request', 'limit must be a whole number from 1');
-    checkPlaces(afterOrBefore.after, afterOrBefore.before);
+    checkPositionTypes(afterOrBefore.after, afterOrBefore.before);
     const count = Math.min(limit, LIMITS.historyMessagesMax);
     await this.#ready;
     const result = await readHistory(this.context, channel, historyPlace(afterOrBefore), count);
@@ -187,7 +187,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** Deletes all messages of the channel. @throws HalodError */
   deleteHistory(channel: string): Promise<void>;
   async deleteHistory(channel: string, id?: unknown): Promise<void> {
-    // not an error, because a callback may be given more than it takes
+    // only a warning, because a function that is used as a callback may be passed extra arguments
     if (typeof id === 'string' && id !== channel)
       console.warn('halod: %s', 'deleteHistory ignores an id, and deletes all messages; for one, call deleteMessage');
     await this.#ready;
@@ -220,7 +220,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkChannel(channel);
     hintAtPatterns(channel);
     const start = last === undefined ? after : startWithLast(last);
-    checkPlaces(start);
+    checkPositionTypes(start);
     parseAfter(start);
     const subscription = new AppSubscription<D>(
       channel,
@@ -309,8 +309,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 }
 
-/** The core checks what a text says, but takes its type for granted. */
-function checkPlaces(...places: unknown[]): void {
+/** The core validates the content of a position, but assumes that it is a string. */
+function checkPositionTypes(...places: unknown[]): void {
   if (places.every((place) => place === undefined || place === null || typeof place === 'string')) return;
   throw new HalodError('bad-position', 'a position must be a string');
 }

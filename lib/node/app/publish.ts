@@ -40,7 +40,11 @@ const RETRY_DELAY_MAX_MS = 1_000;
 /** A checked message that does not have its random id yet. */
 export type Draft = Omit<AppendRequest, 'done' | 'firstTriedAt'>;
 
-/** Call it before waiting for anything, because the app may change its data once its call has returned. @throws HalodError */
+/**
+ * Checks and encodes a message. Call it before any `await`, because the app may change `data` once its call has
+ * returned.
+ * @throws HalodError
+ */
 export function draftOf(channel: string, data: unknown, options: AppPublishOptions): Draft {
   const { id, as = '', toNode } = options;
   checkChannel(channel);
@@ -73,8 +77,10 @@ export function publish(context: NodeContext, draft: Draft): Promise<PublishedRe
 }
 
 /**
- * Deletes the message with this id or, if `id` is null, all messages so far. If it was asked for over a `connection`, the retries end
- * when that closes, and `copies` is not retried, so that the caller learns at once that too few nodes are up. @throws HalodError
+ * Deletes the message with this id or, if `id` is null, all messages so far. For a request over a `connection`, retries
+ * end when the connection closes, and the error `copies` is not retried, so that the caller learns at once that too few
+ * nodes are up.
+ * @throws HalodError
  */
 export function deleteMessages(
   context: NodeContext,

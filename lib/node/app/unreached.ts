@@ -1,5 +1,5 @@
 /**
- * Finds the messages to a user's own channel that none of the user's connections took. The owner that commits such a message
+ * Finds the messages to a user's own channel that none of the user's connections received. The owner that commits such a message
  * waits for a receipt from the node that sends it to the user. Receipts are ephemeral messages, so a lost one only causes a
  * needless report.
  */
@@ -13,7 +13,7 @@ import type { WireMessage } from '../../wire/messages.js';
 import type { NodeContext } from '../node-context.js';
 import type { AppCalls } from './calls.js';
 
-interface Awaited {
+interface AwaitedMessage {
   readonly message: WireMessage;
   /** For `--events-url`, with all digits of long numbers. */
   readonly json: string;
@@ -34,23 +34,25 @@ export class Unreached implements CommitWatcher {
   readonly #node: AppCalls;
   readonly #context: () => NodeContext;
   readonly #post: Post | undefined;
-  /** By `nameOf`, the oldest first. */
-  readonly #awaited = new Map<string, Awaited>();
+  /** By `receiptOf`, the oldest first. */
+  readonly #awaited = new Map<string, AwaitedMessage>();
   readonly #chars = new FairShares(AWAITED_CHARS_MAX);
-  /** The names of the awaited messages that are reported at the next tick. */
+  /** Keys of `#awaited` whose senders have exceeded their share. These messages are reported at the next tick. */
   readonly #early = new Set<string>();
   /** Receipts to send, by the id of the owner. */
   readonly #receipts = new Map<string, string[]>();
   #timer: NodeJS.Timeout | null = null;
-  #isWanted = false;
+  #isEnabled = false;
 
   /** `post` sends a message to `--events-url`. */
   constructor(node: AppCalls, context: () => NodeContext, post?: Post) {
     this.#node = node;
     this.#context = context;
     this.#post = post;
-    if (post !== undefined) this.#begin();
-    (node as NodeJS.EventEmitter).on('newListener', (event) => event === 'unreached' && this.#begin());
+    if (post !== undefined) this.#enable();
+    (node as NodeJS.EventEmitter).on('newListener', (event) => {
+      if (event === 'unreached') this.#enable();
+    });
   }
 
   /** Call it once the core has stopped, because no receipt can arrive then. */
@@ -58,9 +60,9 @@ export class Unreached implements CommitWatcher {
     this.#report(Number.POSITIVE_INFINITY);
   }
 
-  #begin(): void {
-    if (this.#isWanted) return;
-    this.#isWanted = true;
+  #enable(): void {
+    if (this.#isEnabled) return;
+    this.#isEnabled = true;
     const receipts = this.#node.subscribe(RECEIPTS_CHANNEL);
     receipts.on('error', ({ message }) =>
       this.#node.emit('warning', `cannot learn whom messages reach: ${message}`, false),
@@ -71,18 +73,23 @@ export class Unreached implements CommitWatcher {
   }
 
   watches(channel: string): boolean {
-    return this.#isWanted && channel.startsWith('@');
+    return this.#isEnabled && channel.startsWith('@');
   }
 
   onCommitted(entry: Entry): void {
     if (entry.kind === 'deletion') return this.#onDeletion(entry.channel, idToDelete(entry));
-    if (!isReportable(entry) || this.#awaited.has(nameOf(entry))) return;
+    if (!isReportable(entry) || this.#awaited.has(receiptOf(entry))) return;
     const json = entryJson(entry);
     // bytes are copied, because they are a view of the node's history
     const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
     const dueAt = this.#context().now() + TIMEOUTS.unreachedAfterMs;
-    this.#awaited.set(nameOf(entry), { message: wireMessageOf({ ...entry, data }), json, sender: entry.user, dueAt });
-    if (!this.#chars.admits(entry.user, json.length)) this.#early.add(nameOf(entry));
+    this.#awaited.set(receiptOf(entry), {
+      message: wireMessageOf({ ...entry, data }),
+      json,
+      sender: entry.user,
+      dueAt,
+    });
+    if (!this.#chars.admits(entry.user, json.length)) this.#early.add(receiptOf(entry));
     this.#chars.add(entry.user, json.length);
     this.#tickSoon();
   }
@@ -90,13 +97,13 @@ export class Unreached implements CommitWatcher {
   /** Call it for each entry that a connection of this user takes. */
   onTaken(user: string, entry: Entry): void {
     if (!this.watches(entry.channel) || entry.channel !== `@${user}` || !isReportable(entry)) return;
-    if (this.#delete(nameOf(entry))) return;
+    if (this.#delete(receiptOf(entry))) return;
     const { core } = this.#context();
     const owner = core.placement.table.ownerOf(core.placement.slotOf(entry.channel));
     if (owner === undefined || owner === core.id) return;
     const receipts = this.#receipts.get(owner) ?? [];
     this.#receipts.set(owner, receipts);
-    receipts.push(nameOf(entry));
+    receipts.push(receiptOf(entry));
     this.#tickSoon();
   }
 
@@ -152,6 +159,6 @@ function isReportable({ kind, replaces, key, data }: Entry): boolean {
   return kind === undefined && replaces === undefined && (key === undefined || data !== 'null');
 }
 
-function nameOf({ channel, user, id }: Entry): string {
+function receiptOf({ channel, user, id }: Entry): string {
   return `${channel}\n${user}\n${id}`;
 }

@@ -26,7 +26,10 @@ const REFUSALS: ReadonlySet<number> = new Set([400, 413, 422]);
 const SECRET_PREFIX = 'whsec_';
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** Characters of unreached messages in one request, unless one has more, and of all that wait. Express takes 100 kB by default. */
+/**
+ * Limits on the JSON of unreached messages: in one request, and in the whole queue. A single larger message is sent
+ * alone. Express accepts bodies of 100 kB by default.
+ */
 const UNREACHED_CHARS_MAX = { request: 30_000, waiting: 32 * 1024 * 1024 } as const;
 
 interface Request {
@@ -44,7 +47,7 @@ export class Webhooks {
   #secrets: readonly string[] = [];
   #core: Core | null = null;
   #feed!: EventQueue;
-  /** Of which kinds the last request was not accepted. Only the first such request causes a warning. */
+  /** For each kind of request, whether the last one failed. Only the first failure in a row causes a warning. */
   readonly #isFailing = { events: false, snapshots: false, unreached: false };
   /** The oldest first. */
   readonly #unreached: { readonly json: string; readonly sender: string }[] = [];
@@ -81,7 +84,9 @@ export class Webhooks {
     // a node that had to start again has a new core
     if (core === this.#core) return;
     this.#core = core;
-    this.#feed = core.openEventFeed(() => void (this.#isSending || this.#sendAll()), now());
+    this.#feed = core.openEventFeed(() => {
+      if (!this.#isSending) void this.#sendAll();
+    }, now());
   }
 
   async #sendAll(): Promise<void> {
@@ -115,7 +120,8 @@ export class Webhooks {
     const json = `{"user":${JSON.stringify(user)},"messages":[${messageJson}]}`;
     if (!this.#unreachedChars.admits(sender, json.length)) return;
     this.#unreachedChars.add(sender, json.length);
-    if (this.#unreached.push({ json, sender }) === 1) void this.#sendAllUnreached();
+    this.#unreached.push({ json, sender });
+    if (this.#unreached.length === 1) void this.#sendAllUnreached();
   }
 
   async #sendAllUnreached(): Promise<void> {
@@ -209,8 +215,10 @@ function withoutPrefix(secret: string): string {
 }
 
 /**
- * A secret with the prefix is base64, and any other is the key itself. But libraries decode those too, so a secret that looks like
- * base64, as hex does, gets a second signature. An app that compares the whole header needs the list without these.
+ * A secret that begins with `whsec_` is base64, and any other secret is the key itself. But webhook libraries decode
+ * every secret as base64, so an unprefixed secret that is valid base64, as hex often is, gets a second signature with
+ * the decoded key. An app that compares the whole header would refuse the extra signatures, so the second list has
+ * none.
  */
 function keyListsOf(secrets: readonly string[]): Buffer[][] {
   const decode = (secret: string): Buffer => Buffer.from(withoutPrefix(secret), 'base64');

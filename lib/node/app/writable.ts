@@ -46,6 +46,8 @@ export class ChannelWriter {
   async write(chunk: unknown): Promise<void> {
     const draft = this.#draftOf(chunk);
     const now = this.#context.now();
+    // the first chunk needs a publisher name, and so does one after a long pause, when the owner may have dropped the
+    // numbering
     if (now - this.#writtenAt > TIMEOUTS.publisherIdleMs) {
       await Promise.all(this.#chunks);
       this.#publisher = this.#context.random.name(PUBLISHER_BYTES);

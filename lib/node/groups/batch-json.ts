@@ -74,6 +74,7 @@ class BatchWriter extends ByteWriter {
     this.at += text.length;
   }
 
+  /** Copies a text that is stored after one byte with its length. */
   #name(from: Buffer, at: number): void {
     this.#bytes(from, at + 1, from[at]!);
   }
@@ -86,6 +87,7 @@ class BatchWriter extends ByteWriter {
 
   #number(prefix: string, value: number, radix: number): void {
     this.#ascii(prefix);
+    // skip one byte for each digit, and then write the digits backwards
     for (let power = 1; power === 1 || power <= value; power *= radix) this.at++;
     let at = this.at;
     let rest = value;

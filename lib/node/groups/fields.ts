@@ -1,4 +1,7 @@
-/** Checks what callers say about groups, and turns it into the terms of the core. All functions throw a HalodError. */
+/**
+ * Validates the fields of requests about groups, and converts them to arguments for the core. Invalid fields throw a
+ * HalodError.
+ */
 
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
@@ -8,12 +11,15 @@ import type { Acknowledgement, WorkBatch } from '../../core/features/groups/call
 import type { GroupSettings } from '../../core/features/groups/storage.js';
 
 const LEASE_S = { min: 1, max: 3_600 } as const;
-const USUAL_LIMIT = 100;
-/** The core's receipt, the number of items, and if there are gaps a bit for each item that is one. */
+const DEFAULT_LIMIT = 100;
+/**
+ * `<the core's receipt>.<number of items>[.<bit mask of the gaps, in hex>]`. In `abc.3.2`, the second of three items is
+ * a gap.
+ */
 const RECEIPT = /^([\w-]+)\.(\d{1,4})(?:\.([\da-f]{1,250}))?$/;
 
 export function settingsFrom(fields: object): GroupSettings {
-  const { match, channels, lease } = known(fields, ['match', 'channels', 'lease']);
+  const { match, channels, lease } = knownFields(fields, ['match', 'channels', 'lease']);
   const names = match === undefined ? channels : channels === undefined && [match];
   if (!Array.isArray(names) || names.some((name) => typeof name !== 'string'))
     refuse('a group reads either match, a pattern such as "order:*", or channels, a list of names');
@@ -25,27 +31,34 @@ export function settingsFrom(fields: object): GroupSettings {
 
 /** The core lowers both to their maximums. */
 export function nextFrom(fields: object): { limit: number; waitMs: number } {
-  const { limit = USUAL_LIMIT, wait = TIMEOUTS.pollWaitMs / 1_000 } = known(fields, ['limit', 'wait']);
+  const { limit = DEFAULT_LIMIT, wait = TIMEOUTS.pollWaitMs / 1_000 } = knownFields(fields, ['limit', 'wait']);
   if (typeof limit !== 'number' || !Number.isInteger(limit) || limit < 1)
     refuse('limit must be a whole number above 0');
   if (typeof wait !== 'number' || wait < 0) refuse('wait must be a number of seconds, 0 or more');
   return { limit, waitMs: Math.round(1_000 * wait) };
 }
 
-/** Workers count only messages, and the core also gaps. The receipt says where those are, so that any node can convert. */
+/**
+ * A worker's indexes count only messages, but the core's also count gaps. The receipt says where the gaps are, so that
+ * any node can convert the indexes.
+ */
 export function receiptOf({ receipt, items }: WorkBatch): string {
   const gaps = items.reduce((bits, { gap }, i) => (gap === undefined ? bits : bits | (1n << BigInt(i))), 0n);
   return `${receipt}.${items.length}${gaps === 0n ? '' : `.${gaps.toString(16)}`}`;
 }
 
 export function acknowledgementFrom(fields: object): Acknowledgement {
-  const { receipt: text, done, failed = [] } = known(fields, ['receipt', 'done', 'failed']);
+  const { receipt: text, done, failed = [] } = knownFields(fields, ['receipt', 'done', 'failed']);
   const [, receipt, count, hex = '0'] = (typeof text === 'string' && RECEIPT.exec(text)) || [];
   if (receipt === undefined || Number(count) > LIMITS.patternPageMax)
     refuse('pass the receipt that came with the messages');
   const bits = BigInt(`0x${hex}`);
   const [messages, gaps] = [[] as number[], [] as number[]];
-  for (let i = 0; i < Number(count); i++) (bits !== 0n && (bits >> BigInt(i)) & 1n ? gaps : messages).push(i);
+  for (let i = 0; i < Number(count); i++) {
+    const isGap = bits !== 0n && ((bits >> BigInt(i)) & 1n) === 1n;
+    if (isGap) gaps.push(i);
+    else messages.push(i);
+  }
   const itemsOf = (name: string, indexes: unknown): number[] => {
     if (!Array.isArray(indexes) || !indexes.every((i) => Number.isInteger(i) && i in messages))
       refuse(`${name} must be a list of indexes into the ${messages.length} messages of the receipt, beginning at 0`);
@@ -59,7 +72,7 @@ export function acknowledgementFrom(fields: object): Acknowledgement {
 }
 
 /** A misspelt `failed` would acknowledge all messages, so unknown fields are refused. */
-function known<Name extends string>(fields: object, names: readonly Name[]): Partial<Record<Name, unknown>> {
+function knownFields<Name extends string>(fields: object, names: readonly Name[]): Partial<Record<Name, unknown>> {
   checkNames('field', Object.keys(fields), names);
   return fields;
 }

@@ -1,4 +1,4 @@
-/** The metrics of the groups that this node owns. Without such a group, nothing is asked. */
+/** The metrics of the groups that this node owns. A node that owns none sends no request for them. */
 import { Counter, Gauge, type Registry } from 'prom-client';
 import { waitAtMost } from '../../reader/consumer.js';
 import { GROUP_PREFIX, type GroupInfo } from '../../wire/client/groups.js';
@@ -13,7 +13,7 @@ export const GROUP_METRICS = [
   ['halod_group_set_aside_total', 'Messages of the group that kept failing, and were set aside', 'setAside'],
 ] as const;
 
-/** Returns a function that brings them up to date. */
+/** Returns a function that updates the metrics. */
 export function addGroupMetrics(context: NodeContext, registry: Registry) {
   const metrics = GROUP_METRICS.map(([name, help, field]) => {
     const options = { name, help, registers: [registry], labelNames: ['group'] };

@@ -28,7 +28,7 @@ export class GroupService {
   /** The workers in this process. */
   readonly #consumers = new Set<Consumer>();
   readonly #context: () => ServiceContext;
-  /** Withdraws each `next` that waits. */
+  /** For each call of `next` that waits, the function that withdraws it. */
   readonly #waiting = new Set<() => void>();
   #isLeaving = false;
   #hasStopped = false;
@@ -45,7 +45,7 @@ export class GroupService {
     return this.#ask((core, answer, now) => core.deleteGroup(name, answer, now));
   }
 
-  /** `signal`: the worker has gone. */
+  /** `signal` is aborted when the worker disconnects. */
   async next(name: string, fields: object, signal: AbortSignal): Promise<GroupBatch<PatternItem>> {
     const { limit, waitMs } = nextFrom(fields);
     if (this.#isLeaving || signal.aborted) throw plainError('draining');
@@ -108,7 +108,7 @@ export class GroupService {
     return new Consumer(name, link, reads, handler, options, this.#consumers);
   }
 
-  /** Sends waiting workers to other nodes, and gives those of this process some seconds to finish; undefined if it has none. */
+  /** Sends waiting workers to other nodes, and gives those of this process some seconds to finish; returns undefined if this process has no workers. */
   leave(): Promise<void> | undefined {
     const closed = [...this.#consumers].map((consumer) => consumer.close());
     this.#isLeaving = true;

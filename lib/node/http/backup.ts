@@ -41,7 +41,10 @@ function isHandingOver({ channels: { store, copies } }: Core): boolean {
   return false;
 }
 
-/** A node whose address belongs to another one by now does not count, because it will not return. */
+/**
+ * The former members that may have had the only copies of some channels, because at least `copies` of them failed
+ * together. A node that was replaced does not count, because it will not return.
+ */
 export function lostNodes({ membership }: Pick<Core, 'membership'>, copies: number): LackingNode[] {
   const members = membership.members();
   const failed = [...membership.forgotten()].filter(

@@ -24,7 +24,7 @@ import { Router, type Scope } from './router.js';
 import type { SocketKeeper } from './sockets.js';
 import { checkServing } from './subscribe.js';
 
-/** How many a WebSocket may buffer: each needs extra memory, however small it is. */
+/** The most fragments and chunks that a WebSocket may buffer. Each needs extra memory, however small it is. */
 const FRAGMENTS_MAX = 256;
 const CHUNKS_MAX = 4_096;
 const CLOSE_TIMEOUT_MS = 5_000;
@@ -115,7 +115,7 @@ export class HttpEndpoint {
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {
     if (!this.#pipelining.admits(response)) return;
-    // a request that waits behind another one says nothing about the use of the connection
+    // only the first of pipelined requests marks the connection as recently used
     if (response.socket !== null) this.#ports.keeper.release(request.socket);
     this.lastAnswers.onRequest(request, response);
     const isAdmitted = this.#ports.hasRoom() || MONITORING_PATHS.test(request.url ?? '');
@@ -179,8 +179,8 @@ export class HttpEndpoint {
       return;
     }
     const name = target.path.startsWith(SOCKET_PATH) ? target.path.slice(SOCKET_PATH.length) : null;
-    const entrance = this.#protocols.get(target.path);
-    if (entrance === undefined && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
+    const registered = this.#protocols.get(target.path);
+    if (registered === undefined && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
     if (!this.#ports.hasRoom()) throw connectionLimitError();
     context.origins.check(request);
     if (name !== null) {
@@ -190,7 +190,7 @@ export class HttpEndpoint {
       return void upgraded.catch((error: unknown) => this.#refuse(socket, error));
     }
     checkServing(context);
-    const { protocol, server } = entrance!;
+    const { protocol, server } = registered!;
     const connect = protocol.admit(request, target, context);
     const allowance = context.quotas.connect(request, 'connection');
     let connection: ClientConnection | undefined;

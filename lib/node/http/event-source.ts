@@ -1,6 +1,6 @@
 /**
  * A plain `EventSource`, without halod's client. It reconnects only to the URL that it was last redirected to, and never after
- * a status other than 200. So only a busy node redirects it, and a refusal that will pass reaches it as a stream that ends at once.
+ * a status other than 200. So only a busy node redirects it, and a temporary refusal reaches it as a stream that ends at once.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HalodError } from '../../base/errors.js';
@@ -15,19 +15,25 @@ export const SSE_HEADERS = {
 const RETRY_MS = 1_000;
 export const SSE_START = `retry: ${RETRY_MS}\n\n`;
 
-/** halod's client sends `moves`. */
+/** Whether this is a request for server-sent events that does not come from halod's client, which sets `moves`. */
 function asksOnlyForEvents({ method, url = '', headers }: IncomingMessage): boolean {
   const isStream = method === 'GET' && url.startsWith('/v1/subscribe');
   return isStream && headers.accept === 'text/event-stream' && !/[?&]moves\b(?!=0|=false)/.test(url);
 }
 
-/** The standard makes it send `no-cache`, which curl and `fetch` do not. A cache on the way may have removed that. */
+/**
+ * An EventSource must send `no-cache`, which curl and `fetch` do not. A cache on the way may remove that header, so a
+ * browser's user agent counts too.
+ */
 export function isEventSource(request: IncomingMessage): boolean {
   const { 'cache-control': cache, 'user-agent': agent } = request.headers;
   return asksOnlyForEvents(request) && (cache === 'no-cache' || agent?.startsWith('Mozilla/') === true);
 }
 
-/** Sends the error as an event, if the reader should try again and might not after the error's status. Returns whether it did. */
+/**
+ * Sends a temporary error as an event with the status 200, because an error status would stop an EventSource from
+ * reconnecting. Returns whether it did.
+ */
 export function refuseWithEvent(response: ServerResponse, error: HalodError): boolean {
   const { req: request } = response;
   if (!error.retry || !(error.status >= 500 ? asksOnlyForEvents(request) : isEventSource(request))) return false;

@@ -64,7 +64,7 @@ export class FastPath {
 }
 
 /** A publish that has not been passed to the core yet. */
-interface Arriving {
+interface IncomingPublish {
   readonly bodyStart: number;
   readonly bodyEnd: number;
   readonly access: Access;
@@ -76,10 +76,10 @@ interface Arriving {
 
 class FastConnection {
   readonly socket: Socket;
-  /** `ended`: the connection closes, or others serve it now. */
+  /** `ended`: the connection closes, or `node:http` or ws has taken it over. */
   state: 'new' | 'reading' | 'storing' | 'idle' | 'ended' = 'new';
   readonly #parent: FastPath;
-  #arriving: Arriving | null = null;
+  #arriving: IncomingPublish | null = null;
   #hasAddressLimits: boolean | undefined;
 
   constructor(socket: Socket, parent: FastPath) {
@@ -91,7 +91,7 @@ class FastConnection {
 
   readonly #onData = (chunk: Buffer): void => {
     if (this.state === 'ended') return;
-    // the client has not waited for the answer, so `node:http` continues after it
+    // the client is pipelining, so `node:http` takes over after the current answer
     if (this.state === 'storing') return this.socket.pause().unshift(chunk);
     const { ports } = this.#parent;
     const context = ports.context();
@@ -111,7 +111,7 @@ class FastConnection {
     this.#receive(this.#arriving, chunk, context);
   };
 
-  /** Null unless the sender is an app for which there is nothing to count or to wait for. */
+  /** Null unless the sender is an app to which no quota and no publish hook applies. */
   #accessOf(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
     const { headers } = head;
     if (headers.origin !== undefined) return null;
@@ -131,10 +131,10 @@ class FastConnection {
     }
   }
 
-  #receive(arriving: Arriving, chunk: Buffer, context: NodeContext): void {
+  #receive(arriving: IncomingPublish, chunk: Buffer, context: NodeContext): void {
     arriving.chunks.push(chunk);
     arriving.bytes += chunk.length;
-    // with more bytes, the client has not waited for the answer
+    // bytes beyond the body are a pipelined request
     if (arriving.bytes > arriving.bodyEnd) return this.#handOver();
     if (arriving.bytes < arriving.bodyEnd) {
       arriving.timer ??= setTimeout(() => this.#handOver(), this.#parent.ports.patienceMs);
@@ -146,7 +146,7 @@ class FastConnection {
     else this.#store(arriving, context);
   }
 
-  #store({ bodyStart, access, chunks }: Arriving, context: NodeContext): void {
+  #store({ bodyStart, access, chunks }: IncomingPublish, context: NodeContext): void {
     if (this.state === 'ended') return;
     // if the process was suspended for long, the request may be too old to handle
     if (context.wasStalled()) return void this.socket.destroy();

@@ -95,10 +95,10 @@ export class StaticFiles {
   /** Sends the file. If there is none, sends nothing and resolves with false. */
   async send({ path, search }: Target, response: ServerResponse): Promise<boolean> {
     const name = nameOf(path);
-    const isOfPage = this.#hasConsolePage && /^\/console(?:\/?$|\/assets\/)/.test(name);
-    if (isOfPage) this.#pageFiles ??= loadConsolePage();
+    const isConsolePage = this.#hasConsolePage && /^\/console(?:\/?$|\/assets\/)/.test(name);
+    if (isConsolePage) this.#pageFiles ??= loadConsolePage();
     else this.#files ??= this.#load();
-    const files = await (isOfPage ? this.#pageFiles : this.#files)!;
+    const files = await (isConsolePage ? this.#pageFiles : this.#files)!;
     const file = files.get(name) ?? (name.endsWith('/') ? files.get(`${name}index.html`) : undefined);
     if (file === undefined) {
       // links in a directory's page need the slash; the location is relative, because the node may be below a path
@@ -114,11 +114,12 @@ export class StaticFiles {
     if (file.gzipped) {
       response.setHeader('access-control-allow-origin', '*').setHeader('vary', 'accept-encoding');
     }
-    if (namesTag(response.req.headers['if-none-match'], file.etag)) {
+    if (matchesEtag(response.req.headers['if-none-match'], file.etag)) {
       response.writeHead(304);
       response.end();
       return true;
     }
+    // `gzip;q=0` means that the client does not accept gzip
     const gzipped =
       /\bgzip\b(?!;\s*q=0(?![.\d]*[1-9]))/.test(response.req.headers['accept-encoding'] ?? '') && file.gzipped;
     if (gzipped) response.setHeader('content-encoding', 'gzip');
@@ -149,7 +150,10 @@ async function loadConsolePage(): Promise<ReadonlyMap<string, StaticFile>> {
   return page === undefined ? files : files.set('/console', page).set('/console/', page);
 }
 
-/** The key of the file at this path; one that no file has if the path is not valid. macOS stores accents as separate characters. */
+/**
+ * The key under which the file at this path is cached, or `?` for an invalid path, which matches no file. It is
+ * normalized because macOS stores accents as separate characters.
+ */
 function nameOf(path: string): string {
   try {
     return decodeURIComponent(path).normalize();
@@ -164,7 +168,7 @@ function redirect(response: ServerResponse, location: string): true {
 }
 
 /** `If-None-Match` is a list, and a proxy that compresses a file marks its tag as weak, with `W/`. */
-function namesTag(header: string | undefined, etag: string): boolean {
+function matchesEtag(header: string | undefined, etag: string): boolean {
   return header !== undefined && (header === '*' || header.includes(etag.replace('W/', '')));
 }
 

@@ -41,7 +41,9 @@ export async function callGroups(
   if (action === 'ack') return groups.ack(name, fields).then(() => '{}');
   const gone = new AbortController();
   if (response.destroyed) gone.abort();
-  response.once('close', () => response.writableEnded || gone.abort());
+  response.once('close', () => {
+    if (!response.writableEnded) gone.abort();
+  });
   const { messages, ...others } = await groups.next(name, fields, gone.signal);
   return batchJson(messages, others);
 }
@@ -57,8 +59,8 @@ async function checkMayPut(groups: GroupService, { grants }: Access, name: strin
   const existing: Partial<{ match: string; channels: readonly string[] }> = await groups
     .info(name)
     .catch((error: HalodError) => (error.code === 'not-found' ? {} : Promise.reject(error)));
-  const itsNames: readonly unknown[] = (isLiteral ? existing.channels : [existing.match]) ?? [];
-  if (itsNames.length === names.length && names.every((channel) => itsNames.includes(channel))) return;
+  const existingNames: readonly unknown[] = (isLiteral ? existing.channels : [existing.match]) ?? [];
+  if (existingNames.length === names.length && names.every((channel) => existingNames.includes(channel))) return;
   const right = `read:${unreadable.slice(0, LIMITS.channelBytesMax)}`;
   throw lacksRight(`the right ${right}, unless the group was already created with these channels`);
 }

@@ -83,8 +83,11 @@ export async function stream(call: Call, context: NodeContext): Promise<void> {
   subscribe(await readerOf(call, context), context);
 }
 
-/** A request that waits for messages must get none after a reload has removed its API key. A token's wait ends with the token. */
-function endWithKey({ response, access }: Call, { expiry }: NodeContext): void {
+/**
+ * Ends a waiting request if a reload removes its API key. A request with a token needs no such check, because its wait
+ * ends when the token expires.
+ */
+function endWhenKeyIsRemoved({ response, access }: Call, { expiry }: NodeContext): void {
   if (access.grants.expiresAt !== Number.POSITIVE_INFINITY) return;
   const bearer = { onTokenExpiry: () => void response.destroy() };
   expiry.add(bearer, access);
@@ -92,7 +95,7 @@ function endWithKey({ response, access }: Call, { expiry }: NodeContext): void {
 }
 
 export async function poll(call: Call, context: NodeContext): Promise<void> {
-  endWithKey(call, context);
+  endWhenKeyIsRemoved(call, context);
   if (call.target.query.has('match')) return pattern('poll', call, context);
   const json = await longPoll(await readerOf(call, context), context);
   if (json !== null) answer(call, () => json);
@@ -170,7 +173,7 @@ export function inspecting(ask: InspectionCall): Handler {
 
 export async function group(call: Call, context: NodeContext): Promise<void> {
   const { response, rest, access } = call;
-  endWithKey(call, context);
+  endWhenKeyIsRemoved(call, context);
   sendJson(response, 200, await callGroups(context.groups, access, rest, response));
 }
 

@@ -11,7 +11,7 @@ import type { NodeContext } from '../node-context.js';
 import { sendJson } from './respond.js';
 import { checkNotDraining, checkServing } from './subscribe.js';
 
-/** `hello=node`: says whether the page should send its cookies. A browser discards the answer if it does so unasked. */
+/** `hello=node`: says whether the page should send its cookies. A browser discards the answer if the page sends cookies that the node has not allowed. */
 export function describeNode(response: ServerResponse, { authorizer, core, options }: NodeContext): void {
   const cookies = authorizer.authenticates && response.hasHeader('access-control-allow-credentials');
   // lets a page of another origin see whether it uses HTTP/2, and so need not save connections
@@ -19,7 +19,10 @@ export function describeNode(response: ServerResponse, { authorizer, core, optio
   sendJson(response, 200, JSON.stringify({ cookies, failed: options.relay ? digestOfFailed(core) : undefined }));
 }
 
-/** Behind one address, a client cannot ping the node that holds its request. So any node tells it when one has failed. */
+/**
+ * Behind a load balancer, a client cannot ping the node that has its request. So every node returns this digest, which
+ * changes when a node fails.
+ */
 function digestOfFailed({ membership }: Core): string | undefined {
   const failed = membership.members().filter(({ state }) => state === 'failed');
   const names = failed.map(({ id, record }) => `${id} ${record.incarnation}`);
@@ -30,7 +33,7 @@ function digestOfFailed({ membership }: Core): string | undefined {
 export function describeUser(request: IncomingMessage, access: Access, context: NodeContext): string {
   checkServing(context);
   checkNotDraining(context);
-  // these remain if the node admits no session at the moment
+  // the defaults, in case the session is not admitted at once
   let fallbacks = { next: [] as readonly string[], spreadMs: 0 };
   const send = (message: ServerMessage): void => {
     if (message.type === 'connected') fallbacks = { next: message.next, spreadMs: message.spreadMs };

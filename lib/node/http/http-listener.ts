@@ -148,7 +148,7 @@ export class HttpListener {
 
 /**
  * Node's `Socket` spreads its options and then adds fields. For that, the V8 of Node 20 creates new hidden classes each time, which takes a
- * tenth of a connection's cost, until it has seen options of many shapes. So it is shown some.
+ * tenth of a connection's cost, until it has seen options of many shapes. So this creates sockets with many shapes of options in advance.
  */
 function avoidHiddenClasses(): void {
   for (let shape = 0; shape < 24; shape++) new Socket({ [`shape${shape}`]: true });

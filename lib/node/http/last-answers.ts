@@ -12,7 +12,7 @@ import type { FastPath } from './fast-path.js';
 import { sendError } from './respond.js';
 
 const CHECK_INTERVAL_MS = 10;
-/** It waits until this many checks in a row find no unanswered request, because more may still be on their way. */
+/** The node waits until this many checks in a row find no unanswered request, because more may still be on their way. */
 const QUIET_CHECKS = 5;
 
 function setConnection(response: ServerResponse, value: 'close' | 'keep-alive'): void {

@@ -123,8 +123,8 @@ export const METRIC_NAMES: readonly string[] = [
   'halod_settings_differ',
 ];
 
-// The first count changes the `value` of an object that shares its hidden class with the results of iterators, and V8 then discards
-// all compiled code that has a `for…of`. So it is done before clients connect.
+// The first increment of any counter changes the `value` of an object that shares its hidden class with the results of
+// iterators. V8 then discards all compiled code that has a `for…of`, so this triggers it before clients connect.
 new Counter({ name: 'first', help: 'Never reported', registers: [] }).inc();
 
 export class Metrics {

@@ -42,7 +42,7 @@ function operationOf(operationId: string, spec: CallSpec): unknown {
   const refusal = { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } };
   return {
     operationId,
-    summary: summary,
+    summary,
     parameters: [...inPath, ...inQuery],
     ...(body === undefined ? {} : { requestBody: { required: true, content: contentOf(body) } }),
     responses: {

@@ -17,7 +17,10 @@ interface ParsedSocket {
 /** Replaces the parser's callback for a request. 2 is the result for an upgrade, after which Node parses no more of the input. */
 const stopParsing = (): number => 2;
 
-/** Takes the place of the limit on a connection of an app whose requests wait for each other, and so cost little meanwhile. */
+/**
+ * The higher limit after `allowLongPipeline`. It is for an app whose requests are handled one at a time, so that those
+ * that wait cost little.
+ */
 const APP_REQUESTS_MAX = 1_024;
 const appSockets = new WeakSet<Socket>();
 

@@ -5,7 +5,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import type { Gauge, Registry } from 'prom-client';
 
-/** With more clients, the gauges of handles and resources only follow their number. */
+/** With more clients, the gauges of handles and resources are estimated from the change in the number of clients. */
 const LISTED_CLIENTS_MAX = 2_000;
 
 /** The gauges, each with the labels under which it counts a connection. */
@@ -42,7 +42,10 @@ export function avoidListingConnections(registry: Registry, clientCount: () => n
       );
 }
 
-/** Since Linux 6.2 the size of this directory is their number. Reading it takes one more. */
+/**
+ * Since Linux 6.2, the size of this directory is the number of open descriptors. Before that it must be listed, which
+ * opens one more.
+ */
 async function countDescriptors(): Promise<number> {
   return (await stat('/proc/self/fd')).size || (await readdir('/proc/self/fd')).length - 1;
 }

@@ -48,7 +48,10 @@ export function channelFrom(rest: string | null, query: URLSearchParams): string
   return validChannel(rest === null ? (single(query, 'channel') ?? '') : decoded(rest, 'channel'));
 }
 
-/** What a DELETE names, like `channelFrom`. `id` is null for the whole history. @throws HalodError */
+/**
+ * The channel and the message id of a DELETE, from the path or else from the query. `id` is null for the whole history.
+ * @throws HalodError
+ */
 export function deletionFrom(rest: string | null, query: URLSearchParams): { channel: string; id: string | null } {
   if (rest === null) return { channel: channelFrom(null, query), id: single(query, 'id') };
   const [channel, id, ...more] = rest.split('/');
@@ -118,7 +121,10 @@ export function streamStartFrom({ headers }: IncomingMessage, query: URLSearchPa
   return String(headers['last-event-id'] ?? '') || (afterFrom(query) ?? 'now');
 }
 
-/** The offered media type that the header `Accept` ranks highest; of equals, one that it names, and then the first. */
+/**
+ * The offered media type that the header `Accept` ranks highest. In a tie, a type that the header names wins over a
+ * wildcard, and then the first offered.
+ */
 export function preferredType<T extends string>(accept: string, offered: readonly T[]): T | undefined {
   const weights = new Map<string, number>();
   for (const range of accept.toLowerCase().split(',')) {

@@ -151,7 +151,7 @@ export class Router {
     const { request, response, target, rest, arrivedAt, port } = call;
     const { authenticator } = this.#context;
     const given = credentialsFrom(request, target.query);
-    // in a call that inspects, `user` names whom it is about
+    // in an inspection call, `user` is the user to inspect, not the caller
     const credentials = callers.includes('inspect') ? { ...given, user: '' } : given;
     if (authenticator.isApiKey(credentials.bearer)) keepWhileAnswering(port.keeper, response);
     const bytes = request.method === 'POST' && callers.includes('client') ? announcedBytes(request) : 0;

@@ -27,8 +27,8 @@ const LISTEN_GUESS_MS = 200;
 const PATHS = Symbol.for('halod.paths');
 
 /**
- * Resolves with true once the server listens. Resolves with false if the app has not called `listen`, which it may only do after
- * this, or if that call fails. Only Node's internal `_listeningId`, which begins at 1, shows a call that is still under way.
+ * Resolves with true once the server listens. Resolves with false if the app has not called `listen`, as it may wait for
+ * `createNode` first, or if that call fails. Only Node's internal `_listeningId`, which begins at 1, shows a call that is still under way.
  */
 export async function listensSoon(server: EventEmitter & Pick<AppServer, 'listening'>): Promise<boolean> {
   const { _listeningId: id } = server as { _listeningId?: number };

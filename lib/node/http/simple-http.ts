@@ -37,9 +37,10 @@ export function readSimpleHead(bytes: Buffer): SimpleHead | null {
     const name = line[1].toLowerCase();
     if (headers[name] !== undefined || SPECIAL_HEADERS.has(name)) return null;
     headers[name] = line[2]!;
-    if (rawHeaders.push(line[1], line[2]!) > 2 * HEADERS_MAX) return null;
+    rawHeaders.push(line[1], line[2]!);
+    if (rawHeaders.length > 2 * HEADERS_MAX) return null;
   }
-  // a line that does not match resets it
+  // `lastIndex` is 0 after a line that does not match
   const length = HEADER_LINE.lastIndex;
   if (length === 0 || headers.host === undefined) return null;
   const { 1: publishUrl, 2: otherUrl } = requestLine;
@@ -48,7 +49,7 @@ export function readSimpleHead(bytes: Buffer): SimpleHead | null {
   return isUpgrade(headers) ? { kind: 'upgrade', url: otherUrl!, headers, rawHeaders, length } : null;
 }
 
-/** It has a body of a known length, and its connection stays open. */
+/** A simple publish has a body of a known length, and its connection stays open. */
 function isPublish({ connection, upgrade, 'content-length': length = '' }: IncomingHttpHeaders): boolean {
   const staysOpen = connection === undefined || connection.toLowerCase() === 'keep-alive';
   return staysOpen && upgrade === undefined && /^[1-9]\d{0,8}$/.test(length);

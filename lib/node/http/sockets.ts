@@ -11,49 +11,49 @@ import type { Stats } from '../stats.js';
 export class Sockets {
   readonly #open = new Set<Socket>();
   /** The connections that are not kept, in the order in which they would be closed. */
-  readonly #spare = new Set<Socket>();
+  readonly #evictable = new Set<Socket>();
   readonly #stats: Pick<Stats, 'sockets'>;
   readonly #max = connectionLimits(descriptorLimit()).connections;
   readonly #onClose: (this: Socket) => void;
 
   constructor(stats: Pick<Stats, 'sockets'>) {
     this.#stats = stats;
-    const [open, spare] = [this.#open, this.#spare];
+    const [open, evictable] = [this.#open, this.#evictable];
     // one function for all sockets, because a closure for each would cost memory
     this.#onClose = function () {
       open.delete(this);
-      spare.delete(this);
+      evictable.delete(this);
       stats.sockets = open.size;
     };
   }
 
   add(socket: Socket): void {
     this.#open.add(socket);
-    this.#spare.add(socket);
+    this.#evictable.add(socket);
     this.#stats.sockets = this.#open.size;
     socket.on('close', this.#onClose);
-    if (this.#open.size > this.#max) this.#closeOldestSpare();
+    if (this.#open.size > this.#max) this.#evictOldest();
   }
 
   /** The connection serves a reader, another node or the app, and is not closed to make room. */
   keep(socket: Socket): void {
-    this.#spare.delete(socket);
+    this.#evictable.delete(socket);
   }
 
-  /** The connection is not kept any more, but is the last to be closed for now. */
+  /** The connection may be closed to make room, but only after all that were released earlier. */
   release(socket: Socket): void {
-    this.#spare.delete(socket);
-    if (this.#open.has(socket)) this.#spare.add(socket);
+    this.#evictable.delete(socket);
+    if (this.#open.has(socket)) this.#evictable.add(socket);
   }
 
   destroyAll(): void {
     for (const socket of this.#open) socket.destroy();
   }
 
-  #closeOldestSpare(): void {
-    const [oldest] = this.#spare;
+  #evictOldest(): void {
+    const [oldest] = this.#evictable;
     // its descriptor is free at once, but `close` is only emitted later
-    this.#spare.delete(oldest!);
+    this.#evictable.delete(oldest!);
     this.#open.delete(oldest!);
     oldest!.destroy();
   }
@@ -66,5 +66,5 @@ export function keepWhileAnswering(keeper: SocketKeeper, response: ServerRespons
   response.once('close', () => keeper.release(socket));
 }
 
-/** What those who serve a connection tell its port. */
+/** Lets the handler of a connection say whether the port may close it to make room. */
 export type SocketKeeper = Pick<Sockets, 'keep' | 'release'>;

@@ -37,7 +37,7 @@ export interface Reader {
   readonly response: ServerResponse;
   readonly target: Target;
   readonly access: Access;
-  /** The channels that it names, in its order. */
+  /** The requested channels, in their order. */
   readonly channels: readonly string[];
   /** Only with POST. */
   readonly body: Subscriptions | undefined;
@@ -185,14 +185,17 @@ function mustRelay(reader: Reader, context: NodeContext): boolean {
   return context.options.relay || isSet(reader.target.query, 'relay') || losesCredentials(reader, context);
 }
 
-/** Whether the other node would not know the reader. Only a token that nodes require is moved into the URL of a redirect. */
+/**
+ * Whether a redirect would lose the reader's credentials. Only a token is moved into the new URL, and only if nodes
+ * require tokens.
+ */
 function losesCredentials(
   { request: { headers }, access }: Reader,
   { authenticator, authorizer }: NodeContext,
 ): boolean {
   // a page of another origin must not send cookies after a redirect, even if it has none yet
   if (authorizer.authenticates) return (headers.authorization ?? headers.cookie ?? headers.origin) !== undefined;
-  // otherwise a reader without the API key may read the same
+  // losing the API key only matters if readers without it are restricted
   return access.grants.isApp === true && (authenticator.requiresTokens || authorizer.authorizes);
 }
 

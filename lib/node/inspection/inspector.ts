@@ -30,7 +30,10 @@ import { explain } from './why.js';
 
 const ROWS_DEFAULT = 100;
 export const ROWS_MAX = 1_000;
-/** These figures are sums over all nodes. So each node names its first `ROWS_MAX`, however few the caller wants. */
+/**
+ * These figures are sums over all nodes, so a name may rank low on each node and high in total. Each node therefore
+ * returns its top `ROWS_MAX`, however few rows the caller wants.
+ */
 const SUMMED = ['readers', 'connections', 'backlog'];
 
 type Context = Pick<NodeContext, 'core' | 'trend' | 'now'>;
@@ -47,7 +50,7 @@ export class Inspector {
   async channels(options: ChannelListOptions): Promise<ChannelList> {
     const { question, limit } = readOptions(options, CHANNEL_SORTS);
     const ranks = await this.#ask('rankChannels', question);
-    const names = firstOfAll(ranks, question);
+    const names = topNames(ranks, question);
     const { rows, next } = pageOf(await this.#ask('channelFigures', names), 'channel', question, limit);
     return { channels: rows, total: sum(ranks, 'total'), next, ...this.#coverage };
   }
@@ -75,7 +78,7 @@ export class Inspector {
   async users(options: UserListOptions): Promise<UserList> {
     const { question, limit } = readOptions(options, USER_SORTS);
     const ranks = await this.#ask('rankUsers', question);
-    const names = firstOfAll(ranks, question);
+    const names = topNames(ranks, question);
     const { rows, next } = pageOf(await this.#ask('userFigures', names), 'user', question, limit);
     const problems = ranks.flatMap((rank) => rank.problems);
     const anonymous = sum(ranks, 'anonymous');
@@ -145,8 +148,11 @@ function readOptions(options: ListOptions<string>, sorts: readonly string[]) {
   return { question: { match, sort, after, count: SUMMED.includes(sort) ? ROWS_MAX : rows + 1 }, limit: rows };
 }
 
-/** The names for which all nodes are then asked, because one that was not among a node's first may still have a share there. */
-function firstOfAll(ranks: readonly { readonly first: readonly Ranked[] }[], { count }: RankQuestion): string[] {
+/**
+ * The top names over all nodes. Their figures need a second round, because a name that is missing from one node's top
+ * may still have a share there.
+ */
+function topNames(ranks: readonly { readonly first: readonly Ranked[] }[], { count }: RankQuestion): string[] {
   const sums = new Map<string, number>();
   for (const { first } of ranks) for (const [name, value] of first) sums.set(name, value + (sums.get(name) ?? 0));
   return [...sums]

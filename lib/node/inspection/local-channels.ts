@@ -1,4 +1,7 @@
-/** What this node knows of channels. It counts its own readers of any channel, and all else only of those that it owns. */
+/**
+ * This node's figures of channels. It counts its own readers of any channel, but messages, bytes and keys only of the
+ * channels that it owns.
+ */
 
 import { SessionReader } from '../../core/clients/session/session.js';
 import type { Core } from '../../core/core.js';
@@ -24,7 +27,7 @@ export class LocalChannels {
     this.#time = core.clock.at(core.slices.now);
   }
 
-  /** `total` counts the matching channels that this node owns. A user's own channel that is empty needs a pattern with `@`. */
+  /** `total` counts the matching channels that this node owns. A user's own channel that is empty is only listed if the pattern begins with `@`. */
   *rank(question: RankQuestion) {
     const { match, sort } = question;
     const { feeds } = this.#core;
@@ -72,7 +75,7 @@ export class LocalChannels {
     const ranking = new Ranking({ match: '*', sort: 'rate', after: '', count: 1 });
     const meant = name.toLowerCase();
     yield* this.#visitOwned((other, { rate, messages }) => {
-      if (rate + messages > 0 && other !== name && isSlip(meant, other.toLowerCase())) ranking.add(other, rate);
+      if (rate + messages > 0 && other !== name && isTypo(meant, other.toLowerCase())) ranking.add(other, rate);
     });
     return ranking.first();
   }
@@ -121,8 +124,11 @@ export class LocalChannels {
   }
 }
 
-/** The names differ in up to two neighbouring characters. Those are no digits, because `order:7` is not a slip for `order:8`. */
-function isSlip(a: string, b: string): boolean {
+/**
+ * Whether the names differ only in up to two neighbouring characters. Digits do not count, because `order:7` is not a
+ * typo for `order:8`.
+ */
+function isTypo(a: string, b: string): boolean {
   const shorter = Math.min(a.length, b.length);
   let [start, end] = [0, 0];
   while (start < shorter && a[start] === b[start]) start++;

@@ -10,12 +10,12 @@ import { Ranking, type RankQuestion, type Scan } from './ranking.js';
 import { isProblem, type LoggedEvent, type UserLog } from './user-log.js';
 
 export const PROBLEMS_MAX = 20;
-/** An answer describes no more connections of a user on one node, and no more channels in all of them. */
+/** A node describes at most this many connections of a user, with at most this many channels in total. */
 const CONNECTIONS_MAX = 1_000;
 const CHANNELS_MAX = 10_000;
 
-/** How a connection stands with one channel. `refusal`: why it may not read it. */
-export interface Standing extends ConnectionInfo {
+/** A connection, and its relation to the channel in question. `refusal`: why the client may not read the channel. */
+export interface InspectedConnection extends ConnectionInfo {
   readonly isSubscribed: boolean;
   /** A pattern of the connection that includes the channel. */
   readonly pattern?: string | undefined;
@@ -54,10 +54,10 @@ export class LocalUsers {
     return [...(yield* this.#count((user) => wanted.has(user))).values()];
   }
 
-  /** `channel`: the one that `Standing` is about, or ''. */
-  *describe(user: string, channel: string): Scan<{ connections: Standing[]; events: UserIncident[] }> {
+  /** `channel`: the one that `InspectedConnection` is about, or ''. */
+  *describe(user: string, channel: string): Scan<{ connections: InspectedConnection[]; events: UserIncident[] }> {
     const { id: node, sessions, slices } = this.#core;
-    const connections: Standing[] = [];
+    const connections: InspectedConnection[] = [];
     let channelsLeft = CHANNELS_MAX;
     for (const session of sessions.ofUser(user).filter(isClient).slice(0, CONNECTIONS_MAX)) {
       const readers = session.readers();
@@ -84,13 +84,16 @@ export class LocalUsers {
     const poll = this.#log.pollOf(user);
     if (poll !== undefined && !connections.some(({ transport }) => transport === 'poll')) {
       const { channels } = poll;
-      const standing = { isSubscribed: channels.includes(channel), isCatchingUp: false, refusal: null };
-      connections.push({ node, transport: 'poll', ageMs: Date.now() - poll.time, channels, backlog: 0, ...standing });
+      const relation = { isSubscribed: channels.includes(channel), isCatchingUp: false, refusal: null };
+      connections.push({ node, transport: 'poll', ageMs: Date.now() - poll.time, channels, backlog: 0, ...relation });
     }
     return { connections, events: this.#withNode(this.#log.eventsOf(user)) };
   }
 
-  /** Where the app decides, a channel that it has not been asked about is not refused yet. */
+  /**
+   * If the app authorizes channels, a channel that the app has not allowed may simply not have been asked for, so it
+   * does not count as refused.
+   */
   #refusalOf(client: Session, channel: string): string | null {
     const { decisions } = client.grants;
     if (channel === '' || (decisions !== undefined && decisions.allowedAt('subscribe', channel) === undefined))

@@ -1,7 +1,7 @@
 /** Keeps the first few of many names, without sorting them all. */
 import { matches } from '../../wire/wildcards.js';
 
-/** A step of a scan. It yields what the step has cost (core/runtime/slices.ts). */
+/** Work that runs in slices and has a result. It yields the cost of each step (core/runtime/slices.ts). */
 export type Scan<Result> = Generator<number, Result>;
 
 export type Ranked = readonly [name: string, value: number];
@@ -23,7 +23,7 @@ export class Ranking {
   readonly #question: RankQuestion;
   #kept: Ranked[] = [];
   /** What ranks below this cannot be among the first. */
-  #last: Ranked | undefined;
+  #cutoff: Ranked | undefined;
 
   constructor(question: RankQuestion) {
     this.#question = question;
@@ -35,8 +35,9 @@ export class Ranking {
 
   add(name: string, value: number): void {
     const ranked: Ranked = [name, value];
-    if (name <= this.#question.after || (this.#last !== undefined && byRank(ranked, this.#last) > 0)) return;
-    if (this.#kept.push(ranked) >= 2 * this.#question.count) this.#last = this.first().at(-1);
+    if (name <= this.#question.after || (this.#cutoff !== undefined && byRank(ranked, this.#cutoff) > 0)) return;
+    this.#kept.push(ranked);
+    if (this.#kept.length >= 2 * this.#question.count) this.#cutoff = this.first().at(-1);
   }
 
   first(): readonly Ranked[] {

@@ -19,7 +19,10 @@ export class Trend {
   #timer: NodeJS.Timeout | undefined;
   #last = { at: performance.now(), stored: 0, delivered: 0 };
   #delayMs: number | null = null;
-  /** The delay is measured at ever longer strides, so of n deliveries in a sample only √2n read the clock. */
+  /**
+   * The delay is measured at the 1st, 2nd, 4th, 7th … delivery of a sample, so only √(2n) of n deliveries read the
+   * clock.
+   */
   #stride = 0;
   #untilMeasured = 0;
 
@@ -48,8 +51,10 @@ export class Trend {
 
   /** The hot path. `storedAt`: the time of the message. */
   onDelivery(storedAt: number): void {
-    if (--this.#untilMeasured > 0) return;
-    this.#untilMeasured = ++this.#stride;
+    this.#untilMeasured--;
+    if (this.#untilMeasured > 0) return;
+    this.#stride++;
+    this.#untilMeasured = this.#stride;
     const { core, now } = this.#running();
     this.#delayMs = Math.max(this.#delayMs ?? 0, Math.round(core.clock.at(now()) - storedAt));
   }
@@ -70,6 +75,7 @@ export class Trend {
     const { channels, sessions } = this.#running().core;
     const before = this.#last;
     const last = { at: performance.now(), stored: channels.committed, delivered: this.#stats.deliveries };
+    // per second, rounded to one decimal
     const rate = (name: 'stored' | 'delivered'): number =>
       Math.round((Math.max(0, last[name] - before[name]) * 10_000) / Math.max(SAMPLE_MS / 2, last.at - before.at)) / 10;
     const sample: TrendSample = {
@@ -82,6 +88,9 @@ export class Trend {
       history: channels.store.bytes,
     };
     this.#samples = [...this.#samples.slice(1 - KEPT_MS / SAMPLE_MS), sample];
-    [this.#last, this.#delayMs, this.#stride, this.#untilMeasured] = [last, null, 0, 0];
+    this.#last = last;
+    this.#delayMs = null;
+    this.#stride = 0;
+    this.#untilMeasured = 0;
   }
 }

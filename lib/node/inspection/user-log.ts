@@ -32,7 +32,7 @@ const CLOSE_NAMES = new Map<number, string>([
   [CLOSE.moved, 'moved'],
 ]);
 
-/** A map that forgets the older half of its values when it is full. That is cheaper than finding the oldest at each change. */
+/** A map that evicts the older half of its values when it is full. That is cheaper than finding the oldest at each change. */
 class RecentByUser<T> {
   readonly #weightMax: number;
   #newer = new Map<string, T>();
@@ -73,9 +73,9 @@ export class UserLog {
     refusal: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     gap: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     disconnect: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
-    // apart, because there are so many that they would push out the other disconnects
+    // separate, because there are so many that they would push out the other disconnects
     usualEnd: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
-    // apart, because one client can claim to be any number of users
+    // separate, because one client can claim to be any number of users
     unidentified: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
   };
   readonly #polls = new RecentByUser<AnsweredPoll>(POLLS_MAX);
@@ -86,7 +86,14 @@ export class UserLog {
     channel: string,
     error: Omit<ErrorBody, 'retry'>,
   ): void {
-    this.#add({ type: 'refusal', user, action, channel: cut(channel), code: error.code, message: cut(error.message) });
+    this.#add({
+      type: 'refusal',
+      user,
+      action,
+      channel: truncate(channel),
+      code: error.code,
+      message: truncate(error.message),
+    });
   }
 
   /** The refusal is logged for the user that the credentials name, although they do not prove it. */
@@ -95,11 +102,11 @@ export class UserLog {
     error: ErrorBody,
     url = '',
   ): void {
-    // that is how the console finds out whether it needs a key
+    // the console makes this request to find out whether it needs a key
     if (url === '/v1/cluster' && token + bearer === '') return;
     const refusal = { type: 'refusal', action: 'connect', channel: '', code: error.code } as const;
     const claimed = claimedUser(token || bearer, user);
-    this.#add({ ...refusal, user: claimed, message: cut(error.message) }, this.#events.unidentified);
+    this.#add({ ...refusal, user: claimed, message: truncate(error.message) }, this.#events.unidentified);
   }
 
   onGap(user: string, channel: string, reason: string): void {
@@ -110,7 +117,7 @@ export class UserLog {
   onDisconnect(user: string, why: number | string, reason: string): void {
     const code = typeof why === 'string' ? why : (CLOSE_NAMES.get(why) ?? 'closed');
     if (code === 'moved' || (code === 'closed' && user === '')) return;
-    const message = cut(reason.startsWith(`${code}: `) ? reason.slice(code.length + 2) : reason);
+    const message = truncate(reason.startsWith(`${code}: `) ? reason.slice(code.length + 2) : reason);
     this.#add({ type: 'disconnect', user, channel: '', code, message });
   }
 
@@ -163,7 +170,7 @@ export class UserLog {
   }
 }
 
-/** '' if neither is a valid name. */
+/** The subject of the unverified token, or `user` if there is no token; '' if that is not a valid name. */
 function claimedUser(token: string, user: string): string {
   try {
     const claims = token.length > LIMITS.tokenBytesMax ? undefined : token.split('.')[1];
@@ -173,7 +180,7 @@ function claimedUser(token: string, user: string): string {
   }
 }
 
-/** False for the disconnects that are no sign of trouble. */
+/** False for the disconnects that are part of normal operation. */
 export function isProblem({ type, code }: Pick<LoggedEvent, 'type' | 'code'>): boolean {
   return type !== 'disconnect' || (code !== 'closed' && code !== 'draining');
 }
@@ -183,6 +190,6 @@ function isRecent({ time }: LoggedEvent): boolean {
 }
 
 /** A client may send a name of a megabyte. The start is copied, because a slice would keep all of it in memory. */
-function cut(text: string): string {
+function truncate(text: string): string {
   return text.length <= TEXT_LENGTH_MAX ? text : Buffer.from(`${text.slice(0, TEXT_LENGTH_MAX)}…`).toString();
 }

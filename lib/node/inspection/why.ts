@@ -4,20 +4,21 @@ import { LIMITS } from '../../base/limits.js';
 import { formatAge, formatSize } from '../../base/units.js';
 import { KICKED } from '../../core/clients/access/refusal-reason.js';
 import type { ChannelInfo, ClusterWide, Explanation, UserIncident } from '../../wire/client/inspection.js';
-import type { Standing } from './local-users.js';
+import type { InspectedConnection } from './local-users.js';
 import { isProblem } from './user-log.js';
 
 interface Facts extends ClusterWide {
   readonly user: string;
-  readonly connections: readonly Standing[];
+  readonly connections: readonly InspectedConnection[];
   /** The newest first. */
   readonly events: readonly UserIncident[];
   readonly channel: ChannelInfo;
-  /** If this channel has had no message: one that has, and has nearly the same name. */
+  /** If this channel has had no message: a channel with nearly the same name that has messages. */
   readonly similar: string | undefined;
   readonly now: number;
 }
 
+/** `predicate` is the sentence without the user's name, such as "is not connected". */
 type Verdict = readonly [reason: Explanation['reason'], predicate: string];
 
 /** A refusal, a gap or a disconnect explains what follows it for this long. */
@@ -35,8 +36,8 @@ export function explain(facts: Facts): Pick<Explanation, 'reason' | 'message'> {
       : subscribed.length === 0
         ? whyNotSubscribed(facts)
         : (whyBehind(facts, subscribed) ?? whichPattern(facts) ?? whatWasPublished(facts));
-  const doubt = missing.length === 0 ? '' : ` (without an answer from ${missing.map(({ node }) => node).join(', ')})`;
-  return { reason, message: `${quoted(user)} ${predicate}${doubt}.` };
+  const caveat = missing.length === 0 ? '' : ` (without an answer from ${missing.map(({ node }) => node).join(', ')})`;
+  return { reason, message: `${quoted(user)} ${predicate}${caveat}.` };
 }
 
 function whyAbsent(facts: Facts): Verdict {
@@ -72,11 +73,13 @@ function whyNotSubscribed(facts: Facts): Verdict {
 
 function refused({ channel }: Facts, message: string, when: string): Verdict {
   const name = quoted(channel.channel);
+  // a kick has the same error code as other refusals, and nodes exchange only code and message, so the text has to
+  // decide
   if (message.endsWith(KICKED)) return ['kicked', `was kicked from ${name}${when}`];
   return ['refused', `was refused ${name}${when}: ${message.replace(`this client may not read ${name}: `, '')}`];
 }
 
-function whyBehind(facts: Facts, subscribed: readonly Standing[]): Verdict | null {
+function whyBehind(facts: Facts, subscribed: readonly InspectedConnection[]): Verdict | null {
   const { events, channel, now } = facts;
   const behind = (why: string): Verdict => ['behind', `is subscribed to ${quoted(channel.channel)}, but ${why}`];
   const backlog = Math.max(...subscribed.map((connection) => connection.backlog));

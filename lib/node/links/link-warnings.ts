@@ -1,4 +1,4 @@
-/** Tells the operator why this node is not in one cluster with the nodes that it has met or was told to meet. */
+/** Warns the operator when this node does not form one cluster with its seeds, or with other nodes that it has met. */
 
 import { type DialFailure, isLive } from '../../core/cluster/membership/types.js';
 import type { Core } from '../../core/core.js';
@@ -8,7 +8,10 @@ import { escapeControls } from '../log.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import type { LinkEnd, PeerLink } from './link.js';
 
-/** An unknown node at a member's address has this long to join through its seeds, as a member does that has lost its key. */
+/**
+ * A stranger is an unknown node at a member's address. It may be that member without its key, so it has this long to
+ * join through its seeds before a warning.
+ */
 const STRANGER_GRACE_MS = 5_000;
 /** After a seed has refused this node, others have this long to accept it. They may still be starting. */
 const ACCEPTANCE_WAIT_MS = 10_000;
@@ -77,8 +80,9 @@ export class LinkWarnings {
     if (why === 'self' || (why === 'refused' && seed === this.#self.url)) return;
     const { state, membership } = this.#ports.core();
     // A seed that has stopped is only reported if it has crashed. One that stays silent may run a cluster of its own.
-    const isNews = why === 'timeout' ? isRepeated : membership.members().some((member) => member.state === 'failed');
-    if (state === 'joining' || !this.#hasHadLink || isNews) this.#warn(`${seed}: ${describe(end)}`);
+    const isWorthWarning =
+      why === 'timeout' ? isRepeated : membership.members().some((member) => member.state === 'failed');
+    if (state === 'joining' || !this.#hasHadLink || isWorthWarning) this.#warn(`${seed}: ${describe(end)}`);
   }
 
   /** Reports refusals here, because they also matter if other addresses of the same seed accept this node. */
@@ -125,8 +129,8 @@ export class LinkWarnings {
     if (isRepeated || (code !== 'secret' && code !== 'differs')) return;
     const check = (hasWaited: boolean): void => {
       if (this.#hasHadLink || this.#ports.core().state !== 'joining') return;
-      const isAnotherAway = [...this.#failures.values()].some((why) => why === 'refused' || why === 'timeout');
-      if (hasWaited || this.#bootstrap || !isAnotherAway)
+      const isAnotherUnreachable = [...this.#failures.values()].some((why) => why === 'refused' || why === 'timeout');
+      if (hasWaited || this.#bootstrap || !isAnotherUnreachable)
         this.#ports.onRefused({ seed, code, text: escapeControls(text) });
     };
     this.#after(SHORT_ACCEPTANCE_WAIT_MS, () => check(false));
@@ -158,7 +162,7 @@ export class LinkWarnings {
     this.#timers.add(timer);
   }
 
-  /** The texts contain what other sides have sent. */
+  /** Escapes the text, because it may quote what the other side has sent. */
   #warn(text: string, key?: string): void {
     this.#ports.warn(escapeControls(text), key);
   }

@@ -76,12 +76,12 @@ export class PeerLink {
   readonly role: Role;
   /** The address of the other node, for the log. */
   readonly remote: string;
-  /** When the handshake was complete, in monotonic ms. */
-  upAt = 0;
+  /** When the handshake was complete, in monotonic ms; null before. */
+  upAt: number | null = null;
   /** Number of keep-alive checks since anything was received. */
   missedKeepAlives = 0;
-  /** When this node began to wait for an answer, in monotonic ms; 0 if it is not waiting. */
-  #awaitingSince = 0;
+  /** When this node began to wait for an answer, in monotonic ms; null if it is not waiting. */
+  #awaitingSince: number | null = null;
   /** The socket's `bytesRead` at the last call of `silentMs`. */
   #bytesRead = 0;
   readonly #socket: WebSocket;
@@ -134,12 +134,12 @@ export class PeerLink {
 
   /** Something was sent, and nothing has been received since. */
   get awaitsAnswer(): boolean {
-    return this.#awaitingSince !== 0;
+    return this.#awaitingSince !== null;
   }
 
   /** How long the other side has been silent although something was sent; 0 if no answer is due. */
   silentMs(now: number): number {
-    if (this.#awaitingSince === 0) return 0;
+    if (this.#awaitingSince === null) return 0;
     // bytes count as well, because a large frame arrives in many pieces
     const bytesRead = socketOf(this.#socket)?.bytesRead ?? 0;
     if (bytesRead !== this.#bytesRead) this.#awaitingSince = now;
@@ -149,7 +149,7 @@ export class PeerLink {
 
   send(frame: Uint8Array): void {
     if (!this.isUp) return;
-    if (this.#awaitingSince === 0) {
+    if (this.#awaitingSince === null) {
       this.#awaitingSince = performance.now();
       this.#owner.onAwaitingAnswer();
     }
@@ -202,7 +202,7 @@ export class PeerLink {
 
   #onMessage(data: Buffer, isBinary: boolean): void {
     this.missedKeepAlives = 0;
-    this.#awaitingSince = 0;
+    this.#awaitingSince = null;
     if (this.#end !== null) return;
     if (this.#handshake === null) return this.#onFrame(data, isBinary);
     this.#hasSpoken = true;
@@ -217,7 +217,7 @@ export class PeerLink {
     this.#onStep(step);
   }
 
-  /** A web server, a proxy without a node behind it, or a node that does not let this one begin the handshake. */
+  /** The upgrade was refused: by a web server, a proxy without a node behind it, or a node that does not let this one begin the handshake. */
   #onHttpAnswer(response: IncomingMessage): void {
     const finish = (body?: Buffer): void => {
       const text = `it answered with HTTP ${response.statusCode}: ${explainHttpAnswer(body)}`;
@@ -293,15 +293,15 @@ export class PeerLink {
   }
 
   /** Keeps the first cause, because a socket that is being closed reports more errors. */
-  #setEnd(kind: LinkEnd['kind'], code: RefusalCode | '', text: string, endedByUs = true): void {
+  #setEnd(kind: LinkEnd['kind'], code: RefusalCode | '', text: string, { endedByUs = true } = {}): void {
     this.#end ??= { kind, code, text, endedByUs };
   }
 
   #onClose(code: number, reason: string): void {
     const { code: refusalCode, text } = parseCloseReason(reason);
     // WebSocket close codes from 4000 are defined by the application
-    if (code >= 4_000) this.#setEnd('rejected', refusalCode, text, false);
-    else this.#setEnd('closed', refusalCode, text || `closed with ${code}`, false);
+    if (code >= 4_000) this.#setEnd('rejected', refusalCode, text, { endedByUs: false });
+    else this.#setEnd('closed', refusalCode, text || `closed with ${code}`, { endedByUs: false });
     this.#finish();
   }
 

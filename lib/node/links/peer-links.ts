@@ -36,7 +36,7 @@ export interface PeerLinksPorts {
   onHandshakeFailed(link: Pick<PeerLink, 'role' | 'remote' | 'peer'>, end: LinkEnd, seed: string | undefined): void;
   /** Whether a link with `peer` may be used, although it was dialled at `url` to reach another node. */
   belongs(peer: NodeId, url: string): boolean;
-  /** The number of live members that have the URL of this one, itself included; 0 if it is not live. */
+  /** The number of live members that have the peer's URL, including the peer; 0 if the peer is not live. */
   countAtUrlOf(peer: NodeId): number;
   onFrame(peer: NodeId, bytes: Uint8Array): void;
   /** What each new link begins with. Absent if this side has no settings to announce. */
@@ -232,7 +232,7 @@ export class PeerLinks implements LinkOwner {
     const existing = this.#up.get(peer.id);
     if (existing !== undefined) {
       // the peer's handshake may have begun before `existing` was up
-      const bothDialled = existing.role === 'dialer' && performance.now() - existing.upAt < LIMITS.handshakeMs;
+      const bothDialled = existing.role === 'dialer' && performance.now() - existing.upAt! < LIMITS.handshakeMs;
       if (existing.peer!.generation === peer.generation && bothDialled && this.#self.identity.id < peer.id) {
         return { code: 'duplicate', text: 'there is a link already' };
       }
@@ -279,7 +279,7 @@ export class PeerLinks implements LinkOwner {
       const isExpected = end.code === 'unneeded' || end.code === 'duplicate';
       this.#ports.onDown(id, isExpected ? 'idle' : 'closed');
     }
-    if (link.upAt === 0 && !this.#stopped) this.#ports.onHandshakeFailed(link, end, this.#seeds.seedOf(link));
+    if (link.upAt === null && !this.#stopped) this.#ports.onHandshakeFailed(link, end, this.#seeds.seedOf(link));
     this.#seeds.settle(link, end);
     for (const [wanted, waiting] of this.#waitingFrames) {
       if (waiting.link !== link) continue;
@@ -338,7 +338,8 @@ export class PeerLinks implements LinkOwner {
   /** Another node has answered at the URL of `peer`. Either they share it, or `peer` is no longer there. */
   #onMiss(peer: NodeId, waiting: WaitingFrames): void {
     const missesMax = Math.min(MISSES_MAX, MISSES_PER_MEMBER * this.#ports.countAtUrlOf(peer));
-    if (!this.#stopped && ++waiting.misses < missesMax) return this.#connect(peer, waiting);
+    waiting.misses++;
+    if (!this.#stopped && waiting.misses < missesMax) return this.#connect(peer, waiting);
     this.#giveUp(peer, waiting, { kind: 'refused', code: '', text: 'another node answers there', endedByUs: true });
   }
 
@@ -347,7 +348,8 @@ export class PeerLinks implements LinkOwner {
     this.#waitingFrames.delete(peer);
     if (this.#stopped || this.#up.has(peer)) return;
     const backoff = this.#backoff.get(peer) ?? { failures: 0, until: 0 };
-    const spanMs = ceilingMs(BACKOFF_MIN_MS, BACKOFF_MAX_MS, backoff.failures++);
+    const spanMs = ceilingMs(BACKOFF_MIN_MS, BACKOFF_MAX_MS, backoff.failures);
+    backoff.failures++;
     backoff.until = performance.now() + spanMs * (0.5 + Math.random() / 2);
     this.#backoff.set(peer, backoff);
     // the peer is not gone, but uses the link that it dialled itself
@@ -425,7 +427,8 @@ export class PeerLinks implements LinkOwner {
 
   #checkKeepAlives(): void {
     for (const link of this.#up.values()) {
-      if (++link.missedKeepAlives > MISSED_KEEP_ALIVES_MAX) link.terminate();
+      link.missedKeepAlives++;
+      if (link.missedKeepAlives > MISSED_KEEP_ALIVES_MAX) link.terminate();
       else link.ping();
     }
     const now = performance.now();

@@ -76,10 +76,14 @@ export class SeedDials {
     // a duplicate ended because there is already a link
     if (end === null || end.code === 'duplicate') dial.reached = true;
     else if (dial.failure === null || importanceOf(end) >= importanceOf(dial.failure)) dial.failure = end;
-    if (--dial.pending === 0) this.#finish(dial);
+    dial.pending--;
+    if (dial.pending === 0) this.#finish(dial);
   }
 
-  /** The addresses where no linked node is known, and one of the others, because a single address can lead to many nodes too. */
+  /**
+   * Chooses the addresses to dial: all at which no linked node is known, and a random one of the rest, because one
+   * address may lead to several nodes.
+   */
   #choose(dial: Dial, addresses: readonly Address[]): readonly Address[] {
     const previous = this.#answers.get(dial.seed);
     const answers = new Map<string, NodeId>();
@@ -91,7 +95,7 @@ export class SeedDials {
       if (id !== undefined && this.#ports.isLinked(id)) answers.set(label, id);
     }
     const known = addresses.filter(({ label }) => answers.has(label));
-    // at most one of them is this node
+    // of two different nodes, at least one is not this node
     dial.reached = new Set(answers.values()).size > 1;
     const again = known[Math.floor(Math.random() * known.length)];
     return addresses.filter((address) => address === again || !answers.has(address.label));

@@ -30,7 +30,9 @@ export async function allowedOf(
     const scope = mayAsk ? await patterns.aboutPattern(match) : 'none';
     if (scope === 'none') throw refusal(client, match, context);
     if (scope === 'some')
-      await askAll([...allowed], async (channel) => (await patterns.allowsChannel(channel)) || allowed.delete(channel));
+      await askAll([...allowed], async (channel) => {
+        if (!(await patterns.allowsChannel(channel))) allowed.delete(channel);
+      });
     decided = withDecisions(client, patterns);
     if (patterns !== decisions.patterns || permissions.hasOutdatedDecisions(decided))
       throw new HalodError('unavailable', 'the application has to be asked again; try again');
@@ -43,7 +45,10 @@ export async function allowedOf(
   return allowed;
 }
 
-/** A kick ends no subscription to a pattern, so it holds for as long as the client lives, even if the app is asked again. */
+/**
+ * The client with the app's decisions about patterns. They are dated no later than the client's first connection: a
+ * kick does not end a pattern's subscription, so it must keep hiding its channel even after the app is asked again.
+ */
 function withDecisions(client: ClientAccess, { since }: PatternDecisions): ClientAccess {
   const { user, grants, firstConnectedAt } = client;
   const decisions = { allowedAt: () => Math.min(since, firstConnectedAt), firstAskedAt: since };

@@ -1,4 +1,7 @@
-/** Turns the items of a page into messages and gaps. Readers that get them at about the same time share these, and so their JSON. */
+/**
+ * Turns the items of a page into messages and gaps. Readers that get the same items at about the same time share the
+ * messages, whose JSON is then encoded once.
+ */
 import { bytesOfItem, entryOf } from '../../core/features/patterns/items.js';
 import { HistoryMessage } from '../../wire/client/codec-json.js';
 import type { PatternGap } from '../../wire/messages.js';
@@ -12,10 +15,13 @@ interface PageContent {
   readonly gaps: readonly PatternGap[];
 }
 
-/** Only the latest messages are cached, because those of whole windows would slow the garbage collector down. */
+/** Only the latest messages are cached, because keeping more would slow the garbage collector down. */
 const SHARED_BYTES_MAX = 2 * 1024 * 1024;
 let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
-/** Readers that keep up are at the same position, and are answered in turn. */
+/**
+ * The last page. Readers that keep up are at the same position and are answered one after the other, so they get the
+ * same page.
+ */
 let last: PageContent | undefined;
 
 export function contentOf(items: readonly PatternItem[]): PageContent {

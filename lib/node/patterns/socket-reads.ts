@@ -19,7 +19,7 @@ export class SocketReads {
   readonly #session: Session;
   readonly #connection: ClientConnection;
   readonly #waits = new Waits();
-  /** By pattern and position of the last answers: since when the client has read without a break. */
+  /** By pattern and position of the last answers: since when the client has read without a break. Only older messages count towards its quota. */
   readonly #readingSince = new Map<string, number>();
   readonly #unanswered = new Set<Request>();
   /** By pattern, the time of the last answer. */
@@ -30,7 +30,7 @@ export class SocketReads {
     this.#session = session;
   }
 
-  /** Those of the unanswered requests and of recent answers. */
+  /** The patterns that the client reads: those of its unanswered requests and of recent answers. */
   get patterns(): string[] {
     const recent = [...this.#answeredAt].flatMap(([match, time]) => (Date.now() - time < READING_MS ? match : []));
     return [...new Set([...recent, ...[...this.#unanswered].map(({ match }) => String(match))])];

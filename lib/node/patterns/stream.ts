@@ -32,7 +32,7 @@ export class PatternEventStream extends StreamConnection {
     return [this.#reading.match];
   }
 
-  /** The session reads the user's own channel, which is no part of this stream. */
+  /** The session reads the user's own channel, which is not a part of this stream. */
   override entry(): void {}
 
   override send(message: ServerMessage): void {

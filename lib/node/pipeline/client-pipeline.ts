@@ -23,18 +23,18 @@ let readingFrom: ClientConnection | null = null;
 let messagesRead = 0;
 
 /** Commands that may wait while a token is being checked: one read of 64 KiB holds this many of the shortest JSON messages. */
-const HELD_COMMANDS_MAX = 4_096;
+const DEFERRED_COMMANDS_MAX = 4_096;
 
 export abstract class ClientPipeline<Command> extends ClientConnection implements Pausable {
   /** The commands that have arrived during `waitFor`; null at other times. */
-  #held: { readonly commands: Command[]; readonly isLong: boolean } | null = null;
+  #deferred: { readonly commands: Command[]; readonly isLong: boolean } | null = null;
   /** Null unless the app is being asked about a message. */
   #waiting: WaitingMessages | null = null;
   /** Closes the connection of a client that does not identify itself in time. */
   #identifyTimer: NodeJS.Timeout | null = null;
 
   abstract pause(): void;
-  /** It must ask `mayRead` first. */
+  /** An implementation must check `mayRead` first. */
   abstract resume(): void;
   /** Calls `accept` for each command. @throws HalodError if the frame cannot be read, which closes the connection */
   protected abstract readFrame(data: Buffer, isBinary: boolean): void;
@@ -44,7 +44,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   receive(data: Buffer, isBinary: boolean): boolean {
     this.alive = true;
     if (this.context.wasStalled()) return true;
-    if (this.#held !== null) {
+    if (this.#deferred !== null) {
       this.pause();
       return false;
     }
@@ -72,24 +72,25 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     if (readingFrom !== this) super.chargeAnswer(bytes);
   }
 
-  /** False during `waitFor`, while too much waits for the app, and while the user or the address has sent too much. */
+  /** False during a short `waitFor`, while too much waits for the app, and while the user or the address has sent too much. */
   protected mayRead(): boolean {
-    return (this.#held?.isLong ?? true) && !this.#waiting?.isFull && this.allowance?.spend(this, 0, 0) !== true;
+    return (this.#deferred?.isLong ?? true) && !this.#waiting?.isFull && this.allowance?.spend(this, 0, 0) !== true;
   }
 
   /** `messages`: how many the command counts as in the quotas. */
   protected accept(command: Command, messages = 1): void {
     if (this.isClosed) return;
     messagesRead += messages;
-    if (this.#held === null) this.handle(command);
-    // with a session, only the rest of one frame is held, and its size is limited
-    else if (this.session !== null || this.#held.commands.length < HELD_COMMANDS_MAX) this.#held.commands.push(command);
+    if (this.#deferred === null) this.handle(command);
+    // with a session, only the rest of one frame is deferred, and its size is limited
+    else if (this.session !== null || this.#deferred.commands.length < DEFERRED_COMMANDS_MAX)
+      this.#deferred.commands.push(command);
     else this.closeWith(plainError('too-many'));
   }
 
   /**
-   * Holds back the following commands until the answer is there. `isLong`: the client may give up meanwhile. To notice that, the
-   * connection is only paused if another frame arrives.
+   * Defers the following commands until `answer` settles. `isLong`: the client may disconnect meanwhile. A paused
+   * socket would not show that, so the connection is then only paused when another frame arrives.
    */
   waitFor<T>(
     answer: Promise<T>,
@@ -99,14 +100,15 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   ): void {
     const { boundary } = this.context;
     const commands: Command[] = [];
-    const heldAt = this.context.now();
-    this.#held = { commands, isLong };
+    const deferredAt = this.context.now();
+    this.#deferred = { commands, isLong };
     if (!isLong) this.pause();
     const settle = (act: () => void): void => {
-      if (commands.length > 0) this.closeIfStale(heldAt);
+      if (commands.length > 0) this.closeIfStale(deferredAt);
       if (this.isClosed) return;
-      this.#held = null;
+      this.#deferred = null;
       act();
+      // they count as 0 messages, because they were charged when they arrived
       for (const command of commands) this.accept(command, 0);
       this.resume();
     };
@@ -117,7 +119,10 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     );
   }
 
-  /** Input that was held back since this time must not be taken for new. The client sends again what it still wants. */
+  /**
+   * Closes the connection if its input has waited since this time through a stall or a partition. The client
+   * reconnects, and sends again what it still wants.
+   */
   protected closeIfStale(since: number): void {
     if (outlastsRefusals(since, this.context)) this.end(CLOSE.draining, 'draining: this node was stalled or cut off');
   }
@@ -127,7 +132,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     this.#identifyTimer = setTimeout(onLate, LIMITS.handshakeMs);
   }
 
-  /** `proceed` is to call `admit`. If it throws, the client is refused too. */
+  /** Checks who the client is. `proceed` must call `admit`. If `check` or `proceed` fails, `refuse` gets the error. */
   protected identify(
     check: () => Access | Promise<Access>,
     proceed: (access: Access) => void,
@@ -147,7 +152,8 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     this.context.authenticator.checkCaller(access, CONNECTING);
     const address = this.allowance?.address;
     this.allowance?.admit(access, 'connection');
-    // a node without keys cannot tell the app from a crowd of clients, so all share the time of a turn
+    // Apps have no quotas. But without API keys every client looks like an app, so all keep their allowance, which
+    // shares out the time of a turn.
     if (access.grants.isApp && !this.context.authenticator.trustsEveryone) this.allowance = null;
     this.openSession(access, place, address);
   }
@@ -232,7 +238,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   /** The node closes the connection, so nothing that still waits takes effect. */
   protected dropInput(): void {
     this.isClosed = true;
-    this.#held = null;
+    this.#deferred = null;
     this.#waiting = null;
   }
 
@@ -240,7 +246,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   protected onInputEnded(): void {
     this.isClosed = true;
     clearTimeout(this.#identifyTimer ?? undefined);
-    this.#held = null;
+    this.#deferred = null;
     this.context.quotas.turnBudget.delete(this);
     if (this.#waiting === null) this.socketClosed();
     else void this.#waiting.add(() => this.socketClosed());

@@ -42,7 +42,10 @@ export abstract class ClientConnection
   protected wantsHeartbeats = false;
   /** Ticks of the pinger since the last message or heartbeat. */
   #quietTicks = 0;
-  /** From the start of the session, which may already close the connection, until a reason is logged. */
+  /**
+   * True until the reason for the end is logged. It is set before the session opens, because opening may already close
+   * the connection.
+   */
   #mustLogEnd = false;
 
   constructor(context: NodeContext, allowance: Allowance) {
@@ -57,7 +60,7 @@ export abstract class ClientConnection
     return this.#user;
   }
 
-  /** Its name for operators. */
+  /** The name of the transport, for operators. */
   abstract get transport(): string;
   abstract close(code: number, reason: string): void;
   abstract ping(): void;
@@ -86,7 +89,11 @@ export abstract class ClientConnection
   }
 
   entry(entry: Entry, wasMissed: boolean): void {
-    if (this.isClosed || !this.#takes(entry)) return;
+    if (this.isClosed) return;
+    if (entry.kind === 'ephemeral' && this.isBehind) return this.#deferOrDrop(entry);
+    this.#quietTicks = 0;
+    this.#newestValues?.onEntry(entry);
+    if (this.context.unreached.watches(entry.channel)) this.context.unreached.onTaken(this.#user, entry);
     this.context.stats.deliveries++;
     const queuedBefore = this.queuedBytes;
     try {
@@ -143,7 +150,7 @@ export abstract class ClientConnection
     setImmediate(() => this.endSession());
   }
 
-  /** Keeps the first reason for which the connection of an identified client ends. `why`: a close code, or a word. */
+  /** Keeps the first reason for which the connection of an identified client ends. `why`: a close code, or a word such as `silent`. */
   logEnd(why: number | string, reason: string): void {
     if (!this.#mustLogEnd) return;
     this.#mustLogEnd = false;
@@ -151,24 +158,19 @@ export abstract class ClientConnection
   }
 
   onTick(): void {
-    if (!this.wantsHeartbeats || ++this.#quietTicks < HEARTBEAT_TICKS) return;
+    if (!this.wantsHeartbeats) return;
+    this.#quietTicks++;
+    if (this.#quietTicks < HEARTBEAT_TICKS) return;
     this.#quietTicks = 0;
     this.sendHeartbeat();
   }
 
-  /** Whether the entry is to be sent now. A slow client gets no ephemeral messages, except later the newest of each key. */
-  #takes(entry: Entry): boolean {
-    if (entry.kind !== 'ephemeral' || !this.isBehind) {
-      this.#quietTicks = 0;
-      this.#newestValues?.onEntry(entry);
-      if (this.context.unreached.watches(entry.channel)) this.context.unreached.onTaken(this.#user, entry);
-      return true;
-    }
-    if (entry.key === undefined) return false;
+  /** A slow client gets no ephemeral messages, except for the newest value of each key once it has caught up. */
+  #deferOrDrop(entry: Entry): void {
+    if (entry.key === undefined) return;
     if (this.#newestValues === null) this.#releaseValuesSoon();
     this.#newestValues ??= new NewestValues();
     this.#newestValues.hold(entry);
-    return false;
   }
 
   #releaseValuesSoon(): void {

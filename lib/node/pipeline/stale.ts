@@ -1,9 +1,10 @@
-/** Finds the writes that have waited through a stall or a cut while the pipeline held them back. */
+/** Finds the writes that have waited in the pipeline through a stall or a partition. */
 import type { NodeContext } from '../node-context.js';
 
 /**
- * The core refuses writes for a moment after a stall, because their callers may have gone on elsewhere. Returns whether one that
- * has waited since this time, for a hook or a quota, would reach the core too late for that.
+ * The core refuses writes for a moment after a stall, because their callers may have made later writes at other nodes.
+ * A write that waits for a hook or a quota could reach the core after that moment. Returns whether that is so for a
+ * write that arrived at `since`; the caller must then refuse it.
  */
 export function outlastsRefusals(since: number, context: Pick<NodeContext, 'core' | 'now'>): boolean {
   const { lease } = context.core.channels;

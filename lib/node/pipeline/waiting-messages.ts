@@ -1,8 +1,11 @@
-/** The messages of a connection that wait for the app. It is asked about many at a time, but they take effect in their order. */
+/** The messages of a connection that wait for the app. The app is asked about many at a time, but they take effect in their order. */
 import { LIMITS } from '../../base/limits.js';
 import { Turns } from '../auth/turns.js';
 
-/** More than a client has in flight and subscribes to, so that its pings are still read. */
+/**
+ * Above the publishes and subscriptions that a client normally has in flight, so that its connection is not paused and
+ * its pings are still read.
+ */
 const MESSAGES_MAX = 2_048;
 
 export class WaitingMessages {
@@ -28,7 +31,7 @@ export class WaitingMessages {
     return this.#messages >= MESSAGES_MAX || this.#bytes >= LIMITS.clientFrameBytesMax;
   }
 
-  /** Resolves after this step, which follows all earlier ones. It must not fail. */
+  /** Resolves after this step, which follows all earlier ones. The step must not throw. */
   add(step: () => void | Promise<void>): Promise<void> {
     this.#steps++;
     this.#last = this.#last.then(step).then(() => {

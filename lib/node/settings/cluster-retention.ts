@@ -29,11 +29,17 @@ export class ClusterRetention {
   readonly #known: KnownPolicies;
   /** The policies that applied to the previous process, for as long as they still do. */
   #previous: readonly RetentionPolicy[] = [];
-  /** Until then `#previous` applies while this node is alone, because its history comes from members that it cannot name. */
+  /**
+   * Until this time, `#previous` applies even if this node is alone, because its history shows that it had peers, whose
+   * policies were not saved.
+   */
   #awaitsMembersUntil = 0;
   #applied: readonly RetentionPolicy[];
-  /** How sure it is that the messages which exceed the limits were still held. `no`: these limits have applied before. */
-  #wereHeld: 'yes' | 'maybe' | 'no' = 'yes';
+  /**
+   * Whether the messages that the limits now drop were readable until now, which decides the warning. The journal also
+   * has messages that were dropped earlier. `maybe`: the previous limits are unknown. `no`: they were the same.
+   */
+  #areDropsNew: 'yes' | 'maybe' | 'no' = 'yes';
   #hasWarnedOfAbsent = false;
 
   constructor(options: NodeOptions, self: Omit<KnownPolicy, 'policy'>, ports: ClusterRetentionPorts) {
@@ -58,7 +64,7 @@ export class ClusterRetention {
       [...core.channels.store.logs()].some(({ writer }) => writer && writer.node !== core.id);
     if (saved === null && members !== null && hadPeers()) this.#awaitsMembersUntil = now + ABSENT_MS_MAX;
     if (core.channels.store.channelCount === 0) this.#previous = [];
-    if (this.#previous.some(({ digest }) => digest === UNKNOWN.digest)) this.#wereHeld = 'maybe';
+    if (this.#previous.some(({ digest }) => digest === UNKNOWN.digest)) this.#areDropsNew = 'maybe';
     this.#reportStart(now);
     const isAlone = this.#options.seeds.length + (members?.members.length ?? 0) + this.#known.others.length === 0;
     if (isAlone && this.#awaitsMembersUntil === 0) this.#previous = [];
@@ -83,17 +89,17 @@ export class ClusterRetention {
   learn(news: MemberPolicies, sender: NodeId, now: number): void {
     this.#known.learn(news, sender, now);
     const hadSameLimits = news.policies.some(({ digest, rules }) => rules === null && digest === this.policy.digest);
-    if (hadSameLimits && this.#wereHeld === 'maybe') this.#wereHeld = 'no';
+    if (hadSameLimits && this.#areDropsNew === 'maybe') this.#areDropsNew = 'no';
   }
 
-  /** Returns whether other policies apply now. */
+  /** Applies what is known of the members. Returns whether the set of applied policies has changed. */
   update(now: number): boolean {
     const { core } = this.#ports;
     const members = core.membership.members();
     const isServing = core.state === 'serving';
     this.#known.expire(members, !isServing, now);
-    const hasCompany = members.some((member) => member.id !== core.id && isLive(member));
-    if (isServing && this.#known.covers(members) && (hasCompany || now >= this.#awaitsMembersUntil))
+    const hasLivePeer = members.some((member) => member.id !== core.id && isLive(member));
+    if (isServing && this.#known.covers(members) && (hasLivePeer || now >= this.#awaitsMembersUntil))
       this.#previous = [];
     const hasChanged = this.#apply();
     if (isServing) this.#warnOfAbsent(members);
@@ -110,7 +116,10 @@ export class ClusterRetention {
     );
   }
 
-  /** Returns whether the policies have changed. */
+  /**
+   * Returns whether the policies have changed. `budget`: how much of the trimming is done at once, instead of in later
+   * slices.
+   */
   #apply(budget = 0): boolean {
     const policies = new Set([this.policy, ...this.#previous, ...this.#known.others.map(({ policy }) => policy)]);
     if (policies.size === this.#applied.length && this.#applied.every((policy) => policies.has(policy))) return false;
@@ -145,12 +154,14 @@ export class ClusterRetention {
   #reportDropped(): void {
     const dropped = this.#ports.core.channels.limitChanges.takeDropped();
     if (dropped === null) return;
-    if (dropped.length > 0 && this.#wereHeld !== 'no')
-      this.#ports.warn(describeShortening(dropped, this.#wereHeld === 'yes'));
-    if (this.#previous.length === 0 && !this.#otherLimits().hasUnknown) this.#wereHeld = 'yes';
+    if (dropped.length > 0 && this.#areDropsNew !== 'no')
+      this.#ports.warn(describeShortening(dropped, this.#areDropsNew === 'yes'));
+    if (this.#previous.length === 0 && !this.#otherLimits().hasUnknown) this.#areDropsNew = 'yes';
   }
 
-  /** Live members that differ have a warning of their own. */
+  /**
+   * Warns if other limits apply only because of absent members. member-settings.ts warns of live members that differ.
+   */
   #warnOfAbsent(members: readonly Member[]): void {
     const { rules, hasUnknown } = this.#otherLimits();
     const differs = (policy = this.policy): boolean => policy !== this.policy;

@@ -38,14 +38,19 @@ export class KnownPolicies {
 
   intern(policy: RetentionPolicy): RetentionPolicy {
     const text = JSON.stringify(policy);
-    return this.#byText.get(text) ?? this.#byText.set(text, policy).get(text)!;
+    if (!this.#byText.has(text)) this.#byText.set(text, policy);
+    return this.#byText.get(text)!;
   }
 
-  /** `sender` knows its own policy best. Of the others, that of the later process wins. */
+  /**
+   * Always takes the policy that `sender` states for itself. For any other member, the policy of the later generation
+   * wins.
+   */
   learn({ policies, members }: MemberPolicies, sender: NodeId | null, now: number): void {
     const interned = policies.map((policy) => this.intern(policy));
     for (const { id, generation, url, validMs, policy } of members) {
-      const isNews = id === sender || generation > (this.#others.get(id)?.generation ?? -1);
+      const known = this.#others.get(id);
+      const isNews = id === sender || known === undefined || generation > known.generation;
       if (!isNews || id === this.#self.id) continue;
       const expiresAt = now + Math.min(validMs, ABSENT_MS_MAX);
       this.#others.set(id, { id, generation, url, policy: interned[policy]!, expiresAt });
@@ -72,11 +77,12 @@ export class KnownPolicies {
   }
 
   /** This node's policy and all others. Without `now`, all are valid for the longest time. */
-  export(now = Number.NEGATIVE_INFINITY): MemberPolicies {
+  export(now?: number): MemberPolicies {
     const all = [{ ...this.#self, expiresAt: Number.POSITIVE_INFINITY }, ...this.#others.values()];
     const policies = [...new Set(all.map(({ policy }) => policy))];
     const members = all.map(({ id, generation, url, policy, expiresAt }) => {
-      const validMs = Math.max(0, Math.floor(Math.min(expiresAt - now, ABSENT_MS_MAX)));
+      const validMs =
+        now === undefined ? ABSENT_MS_MAX : Math.max(0, Math.floor(Math.min(expiresAt - now, ABSENT_MS_MAX)));
       return { id, generation, url, validMs, policy: policies.indexOf(policy) };
     });
     return { policies, members };

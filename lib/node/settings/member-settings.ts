@@ -11,14 +11,14 @@ import { ABSENT_MS_MAX, type KnownPolicy } from './known-policies.js';
 import { differingFlags, type RetentionOptions } from './policy.js';
 
 const CHECK_INTERVAL_MS = 1_000;
-/** If one node accepts a secret more than another for this long, a rotation was left unfinished. */
+/** If one node has more secrets than another for this long, a rotation was left unfinished. */
 const ROTATION_MS_MAX = 3_600_000;
 
 export interface MemberSettingsPorts extends ClusterRetentionPorts {
   now(): number;
   /** Runs a step of the core. */
   step(act: (now: number) => void): void;
-  /** Sends it over all links. */
+  /** Sends the announcement over all links. */
   announce(announcement: Announcement): void;
 }
 

@@ -10,7 +10,7 @@ export type RetentionOptions = Pick<NodeOptions, 'history' | 'historyBytes' | 'h
 type Rules = readonly RetentionRule[];
 
 export const LIMIT_FLAGS = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
-/** The highest value of the option. A rule without it may have a higher limit. */
+/** The highest value that `historyBytes` accepts. The limit that `channelRules` derives for a rule may be higher. */
 const HISTORY_BYTES_MAX = 2 ** 30;
 
 /** If a rule keeps more messages than `history` but does not set `historyBytes`, its limit in bytes grows in proportion. */

@@ -48,7 +48,7 @@ export class RetentionFile {
     this.#warn = warn;
   }
 
-  /** @throws Error if the file can neither be read nor set aside */
+  /** @throws Error if the file can neither be read nor renamed */
   static async open(options: NodeOptions, warn: (text: string) => void): Promise<RetentionFile> {
     const { data: directory, historyMemory } = options;
     const file = new RetentionFile(directory, warn);
@@ -58,7 +58,7 @@ export class RetentionFile {
     const [, time, entries] = /^(\d{1,15}) (\d{1,15})\s*$/.exec(text ?? '') ?? [];
     if (time !== undefined) file.#lastHeld = { time: Number(time), entries: Number(entries) };
     if (file.#saved !== null || journalFilesIn(directory).length > 0) return file;
-    // a new directory says how it is kept before it has its first message
+    // a new directory must record its limits before it gets its first message
     const applied = [policyOf(options)];
     file.write({ policies: [], members: [], applied, historyMemory }, { time: Date.now(), entries: 0 });
     await file.close();
@@ -93,7 +93,7 @@ export class RetentionFile {
       const { time, entries } = this.#lastHeld!;
       const line = `${time} ${entries}`.padEnd(LAST_HELD_BYTES);
       const flag = constants.O_WRONLY | (this.#writtenText === '' ? constants.O_CREAT : 0);
-      // it only serves a line in the log
+      // a failure is ignored, because this file is only needed for a warning at the next start
       await writeFile(join(this.#directory, LAST_HELD_FILE), line, { flag, mode: 0o600 }).catch(() => undefined);
       const [path, text] = [join(this.#directory, RETENTION_FILE), JSON.stringify(this.#saved)];
       try {

@@ -38,7 +38,7 @@ export interface Checkpoint extends SourceProgress {
 /** `json` is null if the message is so large that its data has a key of its own. */
 type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
 
-/** The position of an outbox may have 14 KB of gaps and 3.5 KB of marks (marks.ts). */
+/** The position of an outbox may have 14 KB of gaps and 3.5 KB of marks (connectors/marks.ts). */
 const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
 export const MESSAGES_BYTES_MAX = LIMITS.entryDataBytesMax - POSITION_BYTES_MAX - 4 * 1024;
@@ -68,7 +68,8 @@ export class Checkpoints {
   readonly #channel: string;
   #term = 0;
   /**
-   * The channel's position after this run's first write, without the number of that entry. `#write` detects other writers by it.
+   * The channel's position after this run's first write, without the number of that entry. If it differs after a later
+   * write, another node has written.
    */
   #logs: string | null = null;
   #formerKeys: string[] = [];
@@ -81,8 +82,8 @@ export class Checkpoints {
 
   /** Begins the next term. Returns the newest checkpoint, if there is one. */
   async open(status: SourceStatus): Promise<Checkpoint | undefined> {
-    // write before reading: a copy sends what it holds before it confirms a write, even if it was too slow for the
-    // slot's takeover
+    // Write before reading, so that the read is complete: a copy sends the owner its entries before it confirms a
+    // write, even if it answered too late for the slot's takeover.
     await this.saveStatus(status);
     const keys = await readKeys(this.#context, this.#channel);
     this.#formerKeys = [...keys.keys()].filter((key) => key !== KEY.status);

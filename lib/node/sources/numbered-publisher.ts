@@ -12,7 +12,7 @@ import type { Checkpoint, NumberedMessage } from './checkpoints.js';
 import type { SourceMessage } from './message.js';
 
 /**
- * Owners forget a publisher 15 minutes after its last message in a channel, so the publisher's name is replaced well before that.
+ * Owners drop a publisher's state 15 minutes after its last message in a channel, so the publisher's name is replaced well before that.
  */
 const NAME_LIFETIME_MS = 5 * 60_000;
 const NAME_BYTES = 9;
@@ -34,7 +34,8 @@ export class NumberedPublisher {
   readonly #listener: PublisherListener;
   readonly #signal: AbortSignal;
   #name = '';
-  #nameExpiresAt = Number.NEGATIVE_INFINITY;
+  /** Null if the next batch needs a new name. */
+  #nameExpiresAt: number | null = null;
   /** The last number, by channel. */
   #numbers = new Map<string, number>();
 
@@ -47,7 +48,7 @@ export class NumberedPublisher {
   /** Assigns sequence numbers. Must only be called when all earlier messages are published. */
   number(messages: readonly SourceMessage[]): Pick<Checkpoint, 'publisher' | 'messages'> {
     const now = this.#context.now();
-    if (now >= this.#nameExpiresAt || this.#numbers.size > CHANNELS_PER_NAME_MAX) {
+    if (this.#nameExpiresAt === null || now >= this.#nameExpiresAt || this.#numbers.size > CHANNELS_PER_NAME_MAX) {
       this.#name = this.#context.random.name(NAME_BYTES);
       this.#nameExpiresAt = now + NAME_LIFETIME_MS;
       this.#numbers = new Map();
@@ -100,7 +101,7 @@ export class NumberedPublisher {
       unanswered = toRetry;
       if (toRetry.length > 0) await delay(waitMs, undefined, { signal: this.#signal });
     }
-    if (withHole.size > 0 || toRenumber.length > 0) this.#nameExpiresAt = Number.NEGATIVE_INFINITY;
+    if (withHole.size > 0 || toRenumber.length > 0) this.#nameExpiresAt = null;
     return toRenumber;
   }
 

@@ -7,7 +7,10 @@ import { type Template, templateOf } from '../../config/source-fields.js';
 import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
 import { messageOf, type SourceMessage } from './message.js';
 
-/** What was read, in the order of the source. */
+/**
+ * What was read, in the order of the source. `lost`: the source reports missing entries. `moved`: only the position has
+ * advanced.
+ */
 export type Item = {
   /** The position after this item. Only that of a checkpoint's last item is read, so a source may compute it in a getter. */
   readonly after: { readonly position?: unknown };
@@ -142,7 +145,8 @@ export class ReadAhead {
   #add(item: Item): void {
     this.#last = item.after;
     this.#bytes += item.bytes;
-    if (this.#items.push(item) === 1) this.#changes.emit('added');
+    this.#items.push(item);
+    if (this.#items.length === 1) this.#changes.emit('added');
   }
 }
 

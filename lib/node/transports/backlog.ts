@@ -87,7 +87,10 @@ export class ClientBacklogs {
     }
   }
 
-  /** Each connection ranks by what its user still holds once the user's larger connections are closed. */
+  /**
+   * A connection ranks by its own bytes plus those of its user's smaller connections. For example, a user's connections
+   * of 3 and 2 MB rank as 5 and 2, so the first is closed before another user's single one of 4 MB.
+   */
   #inOrderOfClosing(): ClientBacklog[] {
     const bytesOfUsers = new Map<string, number>();
     const smallestFirst = [...this.#clients].sort(([, a], [, b]) => a - b);

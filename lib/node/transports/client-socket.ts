@@ -28,7 +28,7 @@ interface Frame {
 
 export class ClientSocket extends WebSocket {
   connection: FrameReceiver | null = null;
-  /** If it is set, the closing handshake waits for its slice. */
+  /** If it is set, the closing handshake is deferred to a slice. */
   departures: Departures | null = null;
   /** Frames that arrived during a pause: at most one, unless the parser of ws could not be stopped. */
   #waiting: Frame[] | null = null;

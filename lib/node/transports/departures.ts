@@ -23,7 +23,7 @@ export class Departures {
     };
   }
 
-  /** From now on the listeners of the socket learn of its end in a slice. */
+  /** Defers the socket's events `end` and `close` to a slice. */
   watch(socket: Socket): void {
     socket.emit = this.#emit;
   }
@@ -36,7 +36,7 @@ export class Departures {
 
   *#run(): Work {
     for (;;) {
-      // it stays in the queue while it runs, so that a step which it adds starts no second loop
+      // the step stays in the queue while it runs, so that adding another one does not start a second loop
       this.#steps.peek()!();
       this.#steps.shift();
       if (this.#steps.length === 0) return;

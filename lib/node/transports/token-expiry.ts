@@ -43,7 +43,8 @@ export class TokenExpiry {
   keysRemoved(ids: ReadonlySet<string>): void {
     for (const deadline of this.#deadlines.values()) {
       if (!ids.has(deadline.keyId) || deadline.warned) continue;
-      deadline.warned = deadline.at === Number.POSITIVE_INFINITY;
+      const isApiKey = deadline.at === Number.POSITIVE_INFINITY;
+      deadline.warned = isApiKey;
       deadline.at = 0;
     }
     if (this.#deadlines.size > 0) this.tick(Date.now());

@@ -9,8 +9,9 @@ import type { Stats } from '../stats.js';
 /** The most that a turn spends on writes at its end. */
 const BUDGET_PER_TURN = 500 * COST.send;
 /**
- * If messages come faster than the slices write them, a turn writes more: one connection for this many frames or bytes that were
- * added to deferred ones. So no more than about this much collects for each.
+ * Backpressure for messages that come faster than the slices write them. Each time this many frames or bytes are added
+ * to deferred connections, the turn flushes one more of those connections. So about this much at most collects for
+ * each.
  */
 const DEFERRED_MAX = { frames: 64, bytes: 512 * 1024 } as const;
 
@@ -25,11 +26,11 @@ export interface Flushable {
 
 export class WriteQueue {
   readonly stats: Stats;
-  #now: Flushable[] = [];
-  #costNow = 0;
+  #thisTurn: Flushable[] = [];
+  #costThisTurn = 0;
   /** May also hold connections that have been flushed since. */
   readonly #later = new Deque<Flushable>();
-  /** Deferred connections that this turn has to flush, because of `DEFERRED_MAX`. */
+  /** The number of deferred connections that this turn has to flush, because of `DEFERRED_MAX`. */
   #owed = 0;
   readonly #requestFlush: () => void;
   readonly #slices: () => Pick<Slices, 'add'>;
@@ -45,10 +46,11 @@ export class WriteQueue {
   /** Call it for each frame. */
   add(connection: Flushable, bytes: number): void {
     if (connection.flushes === 'now') return;
-    if (this.#costNow < BUDGET_PER_TURN) {
+    if (this.#costThisTurn < BUDGET_PER_TURN) {
       connection.flushes = 'now';
-      this.#costNow += connection.flushCost;
-      if (this.#now.push(connection) === 1 && !this.#expectsFlush) this.#requestFlush();
+      this.#costThisTurn += connection.flushCost;
+      this.#thisTurn.push(connection);
+      if (this.#thisTurn.length === 1 && !this.#expectsFlush) this.#requestFlush();
     } else if (connection.flushes === 'later') {
       this.#owed += 1 / DEFERRED_MAX.frames + bytes / DEFERRED_MAX.bytes;
     } else {
@@ -66,10 +68,10 @@ export class WriteQueue {
   flush(): void {
     this.#expectsFlush = false;
     for (; this.#owed >= 1; this.#owed--) this.#flushOldest();
-    const connections = this.#now;
+    const connections = this.#thisTurn;
     if (connections.length === 0) return;
-    this.#now = [];
-    this.#costNow = 0;
+    this.#thisTurn = [];
+    this.#costThisTurn = 0;
     for (const connection of connections) {
       connection.flushes = 'never';
       connection.flush();

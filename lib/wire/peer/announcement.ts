@@ -14,7 +14,7 @@ export const ANNOUNCEMENT_MARK = 0xc1;
 
 const DIGEST_BYTES_MAX = 64;
 
-/** How much the channels keep whose name matches the pattern. */
+/** The retention of the channels that match the pattern. */
 export interface RetentionRule {
   readonly pattern: string;
   readonly messages: number;

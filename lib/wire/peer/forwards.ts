@@ -22,7 +22,7 @@ export interface Forward {
   readonly ageMs: number;
   /** Set for an ephemeral message that goes only to the readers on that node, whichever node owns the channel. */
   readonly toNode: NodeId | null;
-  /** The entry, whose place (entry-bytes.ts) is still empty. */
+  /** The entry, which has no log, number or stamp yet (../entry/entry-bytes.ts). */
   readonly entry: EntryBytes;
 }
 

@@ -35,7 +35,7 @@ export interface LoadReport {
   readonly nodesNeeded: number;
   /** This many nodes would have been enough during all of the last `fallMs`. 0 if the sender has not run for that long. */
   readonly nodesEnough: number;
-  /** Absent in version 1, which ignores the fields after the sixth. */
+  /** Absent if the report has only its first six fields. */
   readonly clients?: ClientsReport;
 }
 

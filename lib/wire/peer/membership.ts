@@ -117,6 +117,7 @@ function digests(value: unknown): readonly number[] {
   return words.length === 16 ? words : fail('a part has 16 digests');
 }
 
+/** The ids are joined into one string, and the hashes into one array of bytes. */
 function packList({ bits, prefix, entries }: SyncList): unknown[] {
   return [bits, prefix, entries.map(([id]) => id).join(''), packWords(entries.map(([, hash]) => hash))];
 }

@@ -26,7 +26,7 @@ export interface PatternItem extends PatternPlace, EntryBytes {
   readonly channel: string;
   /** Undefined for an entry. */
   readonly gap: GapReason | undefined;
-  /** Of the entry's bytes; 0 for a gap. */
+  /** The entry's length in bytes; 0 for a gap. */
   readonly length: number;
 }
 

@@ -73,7 +73,7 @@ const MESSAGES = {
   'pattern-number': [166, { req: uint, count: uint }],
   /** Asks for the channels that have keys, beginning at a slot. */
   'pattern-list': [167, { ...ofTable, choice, fromSlot: uint }],
-  /** They are all that the sender owns in the slots before `toSlot`. */
+  /** The answer to `pattern-list`: all such channels that the sender owns, up to but excluding the slot `toSlot`. */
   'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
   /** All notes that the sender has (core/features/patterns/notes.ts). */
   'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax) }],

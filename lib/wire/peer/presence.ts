@@ -39,10 +39,10 @@ const presentUser = record({
 export const OCCUPANCY = '';
 
 const rosterVersion = textUpTo(32);
-/** `version`: of the roster that the sender has; '' if it has none. */
+/** `version` is that of the roster that the sender has; '' if it has none. */
 export type WatchedChannel = ValueOf<typeof watched>;
 const watched = record({ channel, version: rosterVersion });
-/** `version`: of the report that the sender has; 0 if it has none. */
+/** `version` is that of the report that the sender has; 0 if it has none. */
 export type TrackedChannel = ValueOf<typeof tracked>;
 const tracked = record({ channel, version: uint });
 
@@ -88,7 +88,7 @@ const MESSAGES = {
 } as const;
 
 /**
- * The sender owned the slot while it was cut off from the receiver. It has told the app that these subjects are present. This message is
+ * The sender owned the slot while it was cut off from the receiver. It has reported to the app that these subjects are present. This message is
  * sent after the fields of an empty `follow`, because older releases close the link at an unknown number, but ignore further fields.
  */
 const TOLD = {

@@ -23,14 +23,14 @@ const slots = listOf(slot, LIMITS.digestItemsMax);
 const slack = (value: unknown): number => Math.min(uint(value), LIMITS.confirmSlackMs);
 
 const MESSAGES = {
-  /** Entries, and what was removed (push.ts). The confirmation may wait `slackMs` for another of these messages. */
+  /** Entries, and what was removed (push.ts). The confirmation may be delayed by up to `slackMs`, to travel with another replication message. */
   push: [20, { batch: uint, bytes, slackMs: optional(slack) }],
   /**
    * The sender has stored all pushes up to number `batch`, except in the slots of the logs in `refused`. Everything after
    * their `heldUpTo` must be sent again.
    */
   confirm: [21, { batch: uint, refused: held }],
-  /** How far the sender holds these logs. */
+  /** The sender's replication progress in these logs. */
   offer: [22, { held }],
   /** The sender wants all entries of these slots, and lists those it has. The receiver sends the rest and an `inventory`. */
   ask: [23, { request: uint, slots, held }],

@@ -36,7 +36,9 @@ const channel = textUpTo(LIMITS.channelBytesMax);
 /** The node that asks for a stream chooses a new `streamId` each time. */
 const stream = { channel, streamId: uint };
 
-/** Each entry is its bytes and then `others`, which belongs to the position of the reader that gets it. */
+/**
+ * Each entry is sent as its bytes, followed by `others`: the part of the reader's position that is about other logs.
+ */
 const entries: Field<readonly Entry[]> = {
   read(value, earlier) {
     const packed = list(value);
@@ -52,7 +54,7 @@ const entries: Field<readonly Entry[]> = {
   },
 };
 
-/** Null from an older node, which only reports its connections. */
+/** Null if the message has only the number of connections. */
 const report: Field<LoadReport | null> = {
   isRest: true,
   read: (rest) => (list(rest).length === 0 ? null : unpackReport(list(rest))),

@@ -7,7 +7,7 @@ import { codecOf, listOf, type MessageOf, textUpTo } from './layouts.js';
 export const SURVEYS_FROM = 120;
 /** Nodes of this wire version or a later one know these messages. */
 export const WIRE_WITH_SURVEYS = 3;
-/** The most channels in the result of a survey. A node that has more names one more than this. */
+/** The most channels in the result of a survey. A node that has more sends one extra, to show that its list is cut short. */
 export const SURVEY_CHANNELS_MAX = 10_000;
 export const NOTICE_BYTES_MAX = 64 * 1024;
 
@@ -22,7 +22,7 @@ const MESSAGES = {
   'survey-answer': [120, { req: uint, channels: listOf(readChannel, SURVEY_CHANNELS_MAX + 1) }],
   /** Which channels do clients read? `match` is a pattern as in tokens. */
   'list-channels': [121, { req: uint, match: channel }],
-  /** Ends the user's subscriptions to the channel, or to all but its own for ''. Unlike after a kick, it may subscribe again. */
+  /** Ends the user's subscriptions to the channel, or for '' to all channels but `@user`. Unlike after a kick, the user may subscribe again. */
   'unsubscribe-user': [122, { req: uint, user, channel }],
   /** Passes a text, which the core does not read, to the transports of the user's connections. */
   'notify-transports': [123, { req: uint, user, notice: textUpTo(NOTICE_BYTES_MAX) }],
