@@ -91,51 +91,27 @@ function describe(head: number): HeadKind | null {
   const bytes = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 0 });
   const list = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 1 });
   const map = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 2 });
-  // a small number
+  const fixed = (length: number): HeadKind => bytes(0, length);
+  // small numbers, maps, lists and strings have their value or length in the head
   if (head < 0x80 || head >= 0xe0) return bytes(0);
   if (head < 0x90) return map(0, head & 0x0f);
   if (head < 0xa0) return list(0, head & 0x0f);
   if (head < 0xc0) return bytes(0, head & 0x1f);
-  switch (head) {
-    case 0xc0: // null, false, true
-    case 0xc2:
-    case 0xc3:
-      return bytes(0);
-    case 0xc4: // binary data and strings
-    case 0xd9:
-      return bytes(1);
-    case 0xc5:
-    case 0xda:
-      return bytes(2);
-    case 0xc6:
-    case 0xdb:
-      return bytes(4);
-    case 0xca: // numbers
-    case 0xce:
-    case 0xd2:
-      return bytes(0, 4);
-    case 0xcb:
-    case 0xcf:
-    case 0xd3:
-      return bytes(0, 8);
-    case 0xcc:
-    case 0xd0:
-      return bytes(0, 1);
-    case 0xcd:
-    case 0xd1:
-      return bytes(0, 2);
-    case 0xdc:
-      return list(2);
-    case 0xdd:
-      return list(4);
-    case 0xde:
-      return map(2);
-    case 0xdf:
-      return map(4);
-    default:
-      // 0xc1 is never used, and all others are extensions, which messages do not need
-      return null;
-  }
+  // null, false, true
+  if (head === 0xc0 || head === 0xc2 || head === 0xc3) return bytes(0);
+  // Each remaining type has consecutive heads, one for each size.
+  const types: readonly (readonly [firstHead: number, sizes: readonly HeadKind[]])[] = [
+    [0xc4, [bytes(1), bytes(2), bytes(4)]], // binary data
+    [0xca, [fixed(4), fixed(8)]], // floats
+    [0xcc, [fixed(1), fixed(2), fixed(4), fixed(8)]], // unsigned integers
+    [0xd0, [fixed(1), fixed(2), fixed(4), fixed(8)]], // signed integers
+    [0xd9, [bytes(1), bytes(2), bytes(4)]], // strings
+    [0xdc, [list(2), list(4)]],
+    [0xde, [map(2), map(4)]],
+  ];
+  for (const [first, sizes] of types) if (head >= first && head < first + sizes.length) return sizes[head - first]!;
+  // 0xc1 is never used, and all others are extensions, which messages do not need
+  return null;
 }
 
 function malformed(why: string): HalodError {
