@@ -163,12 +163,13 @@ export class AntiEntropy {
         if (mine[at] === part.digests[at]) continue;
         const bits = part.bits + 4;
         const prefix = (part.prefix | (at << (32 - bits))) >>> 0;
-        const count = hashTree.countIn(bits, prefix);
+        const members = hashTree.membersIn(bits, prefix);
+        const count = members.length;
         if (count <= LIST_MAX || bits >= LISTED_PART_BITS) {
           if (lists.length >= LIMITS.syncListsMax || listedCount + count > LIMITS.syncEntriesMax) continue;
           listedCount += count;
-          const entries = sortById(hashTree.membersIn(bits, prefix));
-          lists.push({ bits, prefix, entries: entries.map((e) => [e.id, e.stateHash >>> 0] as const) });
+          const entries = sortById(members).map(({ id, stateHash }) => [id, stateHash >>> 0] as const);
+          lists.push({ bits, prefix, entries });
         } else if (subparts.length < LIMITS.syncPartsMax) {
           subparts.push({ bits, prefix, digests: hashTree.hashesIn(bits, prefix) });
         }

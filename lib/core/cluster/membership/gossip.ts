@@ -123,7 +123,6 @@ export class Gossip {
 /** Takes items from the front, and puts those with remaining rounds at the back. */
 function take<T>(queue: Map<NodeId, number>, max: number, content: (id: NodeId) => T | undefined): T[] {
   const taken: T[] = [];
-  if (queue.size === 0) return taken;
   const again: [NodeId, number][] = [];
   for (const [id, rounds] of queue) {
     if (taken.length >= max) break;

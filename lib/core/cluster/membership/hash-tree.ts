@@ -44,21 +44,11 @@ export class HashTree<Entry extends Hashed> {
   /** Members whose id hash begins with the `bits` top bits of `prefix`, in any order. `bits` is a multiple of 4. */
   membersIn(bits: number, prefix: number): Entry[] {
     const [from, to] = leafRange(bits, prefix);
-    if (bits === LEAF_BITS) return this.#members[from]?.slice() ?? [];
     const found: Entry[] = [];
     for (let at = from; at < to; at++)
       for (const entry of this.#members[at] ?? [])
-        if (bits < LEAF_BITS || (entry.idHash ^ prefix) >>> (32 - bits) === 0) found.push(entry);
+        if (bits <= LEAF_BITS || (entry.idHash ^ prefix) >>> (32 - bits) === 0) found.push(entry);
     return found;
-  }
-
-  /** The number of members that `membersIn` returns. */
-  countIn(bits: number, prefix: number): number {
-    if (bits > LEAF_BITS) return this.membersIn(bits, prefix).length;
-    const [from, to] = leafRange(bits, prefix);
-    let count = 0;
-    for (let at = from; at < to; at++) count += this.#members[at]?.length ?? 0;
-    return count;
   }
 
   /** Divides the part into 16 smaller ones, and returns the sum of the state hashes in each. */

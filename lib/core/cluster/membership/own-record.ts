@@ -48,13 +48,9 @@ export class OwnRecord {
     this.entry = view.get(options.id) as MemberEntry;
   }
 
-  get record(): MemberRecord {
-    return this.entry.record;
-  }
-
   /** Signs and gossips the next incarnation, even if `change` is empty. */
   update(change: { state?: SignedState }, now: number, because: string): void {
-    const { state, generation, incarnation } = this.record;
+    const { state, generation, incarnation } = this.entry.record;
     assert(generation === this.#options.generation, 'the own record comes from this process');
     const record = this.#signed({ state, incarnation: incarnation + 1, ...change });
     this.#view.merge(record, now, because);
@@ -63,7 +59,7 @@ export class OwnRecord {
 
   /** Another node suspects this one, or declares it failed. This node refutes that with a higher incarnation. */
   onClaim(from: NodeId, claim: Claim, now: number): void {
-    const own = this.record;
+    const own = this.entry.record;
     // This process never had that version. If a later process did, its signed record will show that.
     if (compareVersions(claim, own) > 0) return;
     if (compareVersions(claim, own) < 0) {
@@ -76,13 +72,13 @@ export class OwnRecord {
     if (own.state === 'left') return;
     this.update({}, now, 'refuted a claim of another node');
     if (claim.kind === 'suspect') this.#ports.onSuspected();
-    this.#ports.send(from, { type: 'news', records: [this.record], claims: [] });
+    this.#ports.send(from, { type: 'news', records: [this.entry.record], claims: [] });
   }
 
   /** Another node has sent a record with this node's id. */
   onRecord(record: MemberRecord): void {
     // This object has the newest record that this process made, so a newer one comes from another process with the same key.
-    if (compareVersions(record, this.record) > 0 && this.isAuthentic(record))
+    if (compareVersions(record, this.entry.record) > 0 && this.isAuthentic(record))
       this.#ports.onSuperseded(record.generation);
   }
 
@@ -90,7 +86,7 @@ export class OwnRecord {
    * A link has opened to another process with the same key. The process with the higher generation keeps running, and sends its record so that the other one stops.
    */
   onDuplicateIdentity(generation: Generation): void {
-    const own = this.record;
+    const own = this.entry.record;
     if (generation > own.generation) this.#ports.onSuperseded(generation);
     else this.#ports.send(own.id, { type: 'news', records: [own], claims: [] });
   }

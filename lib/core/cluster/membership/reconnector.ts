@@ -118,9 +118,7 @@ export class Reconnector {
    */
   #classifySeeds(): { absent: string[]; answered: string[] } {
     const groups = { absent: [] as string[], answered: [] as string[] };
-    if (this.#seeds.length === 0) return groups;
-    const memberUrls = new Set<string>();
-    for (const entry of this.#view.entries) if (entry.live) memberUrls.add(entry.record.url);
+    const memberUrls = new Set(this.#view.entries.filter((entry) => entry.live).map(({ record }) => record.url));
     for (const url of this.#seeds) {
       const peer = this.#seedPeers.get(url);
       if (url === this.#selfUrl) groups.answered.push(url);

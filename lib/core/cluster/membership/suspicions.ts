@@ -90,6 +90,7 @@ export class Suspicions {
       return;
     }
     if (!this.#view.canBeSuspected(entry, claim)) return;
+    // From here on, the claim is about the version of the member's current record.
     const acceptsVerdict = this.#isJoining || entry.suspicion?.wasSuspectedAtJoin;
     if (acceptsVerdict && claim.kind === 'failed') {
       this.declareFailed(entry, claim, claim.reporters[0] as NodeId, now, 'declared failed by other nodes');
@@ -124,7 +125,7 @@ export class Suspicions {
 
   /** A probe got no answer, neither directly nor through helpers. */
   onProbeFailed(entry: MemberEntry, now: number): void {
-    if (!entry.live || !this.#view.canBeSuspected(entry, entry.record)) return;
+    if (!entry.live) return;
     if (!entry.suspicion && entry.missedProbes <= this.#extraProbesFor(entry, now)) {
       this.#prober.probeNow(entry, now);
       return;
@@ -145,7 +146,7 @@ export class Suspicions {
    * is an answer.
    */
   onConnectionRefused(entry: MemberEntry, now: number): void {
-    if (!entry.live || !this.#view.canBeSuspected(entry, entry.record)) return;
+    if (!entry.live) return;
     const suspicion = entry.suspicion ?? this.#suspect(entry, now);
     if (suspicion.refusedHere) return;
     suspicion.refusedHere = true;
@@ -211,14 +212,12 @@ export class Suspicions {
       const { generation, incarnation } = tombstone;
       return { kind: 'forgotten', id, generation, incarnation, reporters: [this.#self.id] };
     }
-    const { suspicion, failed } = entry;
-    if (failed && entry.state === 'failed') {
-      const { generation, incarnation } = failed;
+    const { suspicion } = entry;
+    const { generation, incarnation } = entry.record;
+    if (entry.state === 'failed')
       return { kind: 'failed', id, generation, incarnation, reporters: [entry.failedBy ?? this.#self.id] };
-    }
     if (!suspicion) return undefined;
     const { reporters, refusedBy } = suspicion;
-    const { generation, incarnation } = suspicion.version;
     if (suspicion.failedElsewhere) return { kind: suspicion.nextState, id, generation, incarnation, reporters };
     // an address may refuse once and then fall silent, so nodes whose probes merely time out must still confirm the suspicion
     const hasTimedOutHere = !suspicion.refusedHere && reporters.includes(this.#self.id);
@@ -297,13 +296,7 @@ export class Suspicions {
     }
     const waitedMs = now - suspicion.startedAt;
     if (suspicion.failedElsewhere && waitedMs >= this.#timing.refuteMs)
-      return this.declareFailed(
-        entry,
-        suspicion.version,
-        suspicion.reporters[0] as NodeId,
-        now,
-        'declared failed by other nodes',
-      );
+      return this.declareFailed(entry, entry.record, suspicion.reporters[0]!, now, 'declared failed by other nodes');
     this.dueAt = Math.min(this.dueAt, suspicion.deadline - this.#timing.refuteMs);
   }
 

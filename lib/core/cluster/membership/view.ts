@@ -87,14 +87,12 @@ export interface ViewEvents {
 }
 
 export class MembershipView {
-  /** In id order, without the members that were added since `entries` was last read. */
+  /** Invariant: in id order, and with the same members as `#byId` and `hashTree`. */
   readonly #entries: MemberEntry[] = [];
-  #unsorted: MemberEntry[] = [];
   /** Oldest first. Invariant: an id has an entry or a tombstone, never both. */
   readonly tombstones = new Map<NodeId, Tombstone>();
   /** Exactly the entries that have a `suspicion`. */
   readonly suspects = new Set<MemberEntry>();
-  /** Invariant: it has the same members as `hashTree`, and as `#entries` and `#unsorted` together. */
   readonly #byId = new Map<NodeId, MemberEntry>();
   /** Finds the members in which two nodes' views differ. */
   readonly hashTree = new HashTree<MemberEntry>();
@@ -128,7 +126,6 @@ export class MembershipView {
 
   /** In id order. */
   get entries(): readonly MemberEntry[] {
-    if (this.#unsorted.length > 0) this.#insertUnsorted();
     return this.#entries;
   }
 
@@ -198,7 +195,7 @@ export class MembershipView {
 
   /** Replaces the member's entry by a tombstone. */
   forget(entry: MemberEntry, version: RecordVersion, now: number): void {
-    const latest = compareVersions(version, entry.record) > 0 ? version : entry.record;
+    const { generation, incarnation } = compareVersions(version, entry.record) > 0 ? version : entry.record;
     const from = entry.state;
     if (entry.live) this.#liveCount -= 1;
     if (entry.provisioned) {
@@ -209,17 +206,11 @@ export class MembershipView {
     this.#removeFromDigest(entry);
     this.#byId.delete(entry.id);
     this.hashTree.delete(entry);
-    if (this.#unsorted.length > 0) this.#insertUnsorted();
-    const [removed] = this.#entries.splice(this.#indexOf(entry.id, this.#entries.length), 1);
+    const [removed] = this.#entries.splice(this.#indexOf(entry.id), 1);
     assert(removed === entry, 'members are in id order');
     this.liveChanges += 1;
     this.stateChanges += 1;
-    this.#addTombstone(entry.id, {
-      record: entry.record,
-      generation: latest.generation,
-      incarnation: latest.incarnation,
-      forgottenAt: now,
-    });
+    this.#addTombstone(entry.id, { record: entry.record, generation, incarnation, forgottenAt: now });
     entry.state = 'forgotten';
     this.#events.onTransition(entry, from, 'forgotten', 'forgotten');
   }
@@ -230,23 +221,15 @@ export class MembershipView {
     if (entry.provisioned) this.#events.onTableChange(false);
   }
 
-  /** The members that have a place in the slot table. */
+  /** The members that have a place in the slot table. Until a member is met, it owns no slots. */
   provisioned(): TableMember[] {
-    const members: TableMember[] = [];
-    for (const entry of this.entries)
-      if (entry.provisioned)
-        members.push({
-          id: entry.id,
-          weight: entry.record.weight,
-          zone: entry.record.zone,
-          // until a member is met, it owns no slots
-          live: entry.live && entry.met,
-        });
-    return members;
+    return this.#entries
+      .filter((entry) => entry.provisioned)
+      .map(({ id, record, live, met }) => ({ id, weight: record.weight, zone: record.zone, live: live && met }));
   }
 
   #insert(entry: MemberEntry, because: string): void {
-    this.#unsorted.push(entry);
+    this.#entries.splice(this.#indexOf(entry.id), 0, entry);
     this.hashTree.add(entry);
     this.#byId.set(entry.id, entry);
     if (entry.live) this.#liveCount += 1;
@@ -324,25 +307,10 @@ export class MembershipView {
     this.#addToDigest(entry, hash);
   }
 
-  /** Merges `#unsorted` into `#entries` from the end, so that each existing member moves only once. */
-  #insertUnsorted(): void {
-    const all = this.#entries;
-    const added = sortById(this.#unsorted);
-    this.#unsorted = [];
-    // the sorted members that have not moved yet end here
-    let end = all.length;
-    for (const entry of added) all.push(entry);
-    for (let to = all.length, i = added.length - 1; i >= 0; i--) {
-      const entry = added[i] as MemberEntry;
-      const at = this.#indexOf(entry.id, end);
-      while (end > at) all[--to] = all[--end] as MemberEntry;
-      all[--to] = entry;
-    }
-  }
-
-  /** The index of the id, or where to insert it, in the first `high` entries. */
-  #indexOf(id: NodeId, high: number): number {
+  /** The index of the id in `#entries`, or where to insert it. */
+  #indexOf(id: NodeId): number {
     let low = 0;
+    let high = this.#entries.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#entries[middle] as MemberEntry).id < id) low = middle + 1;

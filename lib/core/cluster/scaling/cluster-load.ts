@@ -68,8 +68,9 @@ export class ClusterLoad {
       traffic: used.traffic / targets.traffic,
       history: used.history / targets.history,
     };
-    const uses = this.#usesOf(loadedNodes, use);
-    if (uses !== null) this.#record(uses, now);
+    const uses = loadedNodes.map((id) => (id === this.#self ? use : this.#reports.get(id)?.use));
+    // while the report of a node is missing, the sum would be too low
+    if (uses.every((each) => each !== undefined)) this.#record(uses, now);
     const loaded = new Set(loadedNodes);
     for (const id of this.#reports.keys()) if (!loaded.has(id)) this.#reports.delete(id);
     const report = { use, ...this.#ownCounts };
@@ -94,17 +95,6 @@ export class ClusterLoad {
         ? explain(finding, this.#copies)
         : `each message is kept on ${nodes} nodes, and the load needs no more`;
     return { nodes, why, load, moves: Math.abs(nodes - live.length) / Math.max(nodes, live.length) };
-  }
-
-  /** null while the report of a node is missing, because the sum would be too low. */
-  #usesOf(loadedNodes: readonly NodeId[], own: NodeUse): NodeUse[] | null {
-    const uses: NodeUse[] = [];
-    for (const id of loadedNodes) {
-      const use = id === this.#self ? own : this.#reports.get(id)?.use;
-      if (use === undefined) return null;
-      uses.push(use);
-    }
-    return uses;
   }
 
   #record(uses: readonly NodeUse[], now: number): void {

@@ -23,15 +23,16 @@ export interface Transfer {
 }
 
 /** How many slots one node gains and loses, as owner and as holder (owner or copy). */
-export interface NodeChange {
-  readonly id: NodeId;
-  readonly ownedBefore: number;
-  readonly ownedAfter: number;
-  readonly ownedGained: number;
-  readonly ownedLost: number;
-  readonly heldGained: number;
-  readonly heldLost: number;
+class SlotCounts {
+  ownedBefore = 0;
+  ownedAfter = 0;
+  ownedGained = 0;
+  ownedLost = 0;
+  heldGained = 0;
+  heldLost = 0;
 }
+
+export type NodeChange = Readonly<SlotCounts> & { readonly id: NodeId };
 
 export interface TableDiff {
   readonly moved: readonly MovedSlot[];
@@ -91,15 +92,6 @@ function sameHolders(
     if (numbersBefore[before.holders[at]!] !== numbersAfter[after.holders[at]!]) return false;
   }
   return true;
-}
-
-class SlotCounts {
-  ownedBefore = 0;
-  ownedAfter = 0;
-  ownedGained = 0;
-  ownedLost = 0;
-  heldGained = 0;
-  heldLost = 0;
 }
 
 export type PlannedChange =

@@ -131,7 +131,6 @@ test('a part of a view has exactly the members whose id hash begins with its pre
       const prefix = prefixOf(part, bits);
       const expected = view.entries.filter(({ idHash }) => isInPart(idHash, bits, prefix));
       const ids = view.hashTree.membersIn(bits, prefix).map(({ id }) => id);
-      t.is(view.hashTree.countIn(bits, prefix), expected.length);
       t.deepEqual(
         ids.sort(),
         expected.map(({ id }) => id),
