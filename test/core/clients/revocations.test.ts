@@ -226,3 +226,17 @@ test('a revocation is deleted once no token to which it applies can still be val
     ['carol'],
   );
 });
+
+test('a revocation lasts for the longest token lifetime of any node, whichever node has created it', (t) => {
+  for (const kind of ['token', 'user', 'kick'] as const) {
+    let now = 1_700_000_000_000;
+    const [wrong, right] = [new Revocations(() => now, 60_000), new Revocations(() => now, DAY_MS)];
+    const { before } = wrong.add({ kind, subject: 'eve' });
+    right.merge(wrong.all);
+    now += 120_000;
+    t.not(wrong.digest, right.digest);
+    wrong.merge(right.all);
+    for (const node of [wrong, right]) t.like(node.all, [{ expiresAt: before + DAY_MS }]);
+    t.is(wrong.digest, right.digest);
+  }
+});

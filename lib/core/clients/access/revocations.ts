@@ -100,17 +100,14 @@ export class Revocations {
    * kept for a day, and one entry for `OLD_TOKENS` ends the tokens that would outlast them. It reaches other nodes by the digest.
    */
   #keptMs(kind: RevocationKind, subject: string, before: number): number {
-    if (kind === 'disconnect' || kind === 'refresh') return DISCONNECT_KEPT_MS;
-    const isCrowded = this.#tokenLifetimeMs >= YEAR_MS && this.#keptLongCount() >= KEPT_LONG_MAX;
-    if (!isCrowded || subject === OLD_TOKENS) return this.#tokenLifetimeMs;
+    if (!endsTokens(kind)) return DISCONNECT_KEPT_MS;
+    if (!this.#isCrowded || subject === OLD_TOKENS) return this.#tokenLifetimeMs;
     this.add({ kind: 'token', subject: OLD_TOKENS, before });
     return DAY_MS;
   }
 
-  #keptLongCount(): number {
-    let count = 0;
-    for (const { kind } of this.#entries.values()) if (kind !== 'disconnect' && kind !== 'refresh') count++;
-    return count;
+  get #isCrowded(): boolean {
+    return this.#tokenLifetimeMs >= YEAR_MS && this.all.filter(({ kind }) => endsTokens(kind)).length >= KEPT_LONG_MAX;
   }
 
   /** Whether the token may outlast a revocation that was kept for only a day. */
@@ -123,7 +120,9 @@ export class Revocations {
   /** Adds entries from another node, and returns those that are new here. */
   merge(entries: readonly Revocation[]): Revocation[] {
     const now = this.#wallNow();
-    const added = entries.filter((entry) => {
+    const isCrowded = this.#isCrowded || entries.some(({ subject }) => subject === OLD_TOKENS);
+    const prolonged = entries.map((entry) => prolong(entry, isCrowded ? DAY_MS : this.#tokenLifetimeMs));
+    const added = prolonged.filter((entry) => {
       const key = keyOf(entry.kind, entry.subject, entry.channel);
       const known = this.#entries.get(key);
       const isPlausible = entry.expiresAt > now && entry.expiresAt <= now + KEPT_MS_MAX;
@@ -186,8 +185,19 @@ export class Revocations {
   }
 }
 
+/** The other kinds only affect open connections. */
+function endsTokens(kind: RevocationKind): boolean {
+  return kind !== 'disconnect' && kind !== 'refresh';
+}
+
+/** The node that created the entry may have a shorter token lifetime than this one. The longest holds, and spreads by the digest. */
+function prolong(entry: Revocation, keptMs: number): Revocation {
+  const expiresAt = entry.before + keptMs;
+  return endsTokens(entry.kind) && expiresAt > entry.expiresAt ? { ...entry, expiresAt } : entry;
+}
+
 function isNewer(a: Revocation, b: Revocation): boolean {
-  return (a.version - b.version || a.before - b.before || a.until - b.until) > 0;
+  return (a.version - b.version || a.before - b.before || a.until - b.until || a.expiresAt - b.expiresAt) > 0;
 }
 
 /** A control character separates the parts, because users and channels never contain one. */
