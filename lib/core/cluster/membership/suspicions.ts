@@ -90,6 +90,8 @@ export class Suspicions {
       return;
     }
     if (!this.#view.canBeSuspected(entry, claim)) return;
+    // This node would pass such a claim on without a reporter, and its peers would close their links with it.
+    if (claim.reporters.every((reporter) => reporter === claim.id)) return;
     // From here on, the claim is about the version of the member's current record.
     const acceptsVerdict = this.#isJoining || entry.suspicion?.wasSuspectedAtJoin;
     if (acceptsVerdict && claim.kind === 'failed') {

@@ -1,6 +1,8 @@
 /** An assertion stops the process, so no sequence of well-formed messages may trigger one. */
+
 import test from 'ava';
 import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
+import { decodeMembership, encodeMembership } from '../../../../lib/wire/peer/membership.js';
 import { SeededRandom } from '../../../sim/world-random.js';
 import { claim, TestIdentity, TestMembership } from './harness.js';
 
@@ -43,6 +45,8 @@ function runRandomInputs(seed: number): void {
     () => node.advance(pick([10, 120, 2_000])),
   ];
   for (let step = 0; step < 400; step++) pick(inputs)(pick(all));
+  // a faulty peer must not make this node send what others refuse
+  for (const { message } of node.sent) decodeMembership(encodeMembership(message));
 }
 
 test('contradictory records, claims, answers and link events break no invariant, even if they name the node itself', (t) => {
