@@ -110,9 +110,10 @@ export class ClusterRetention {
 
   save(now: number): void {
     const { core, disk } = this.#ports;
+    const { entries, bytes } = core.channels.store.sizes;
     disk.retention.write(
       { ...this.#known.export(), applied: this.#applied, historyMemory: this.#options.historyMemory },
-      { time: Math.floor(core.clock.at(now)), entries: core.channels.store.sizes.entries },
+      { time: Math.floor(core.clock.at(now)), entries, bytes },
     );
   }
 

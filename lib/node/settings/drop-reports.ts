@@ -24,3 +24,8 @@ export function describeSmallerMemory(messages: number, bytes: number, bytesBefo
   const [now, before] = [bytes, bytesBefore].map((size) => Math.round(size / 2 ** 20));
   return `this start drops about ${messages} stored messages because --history-memory is ${now} MiB, and was ${before} MiB`;
 }
+
+export function describePostponedMemory(bytes: number, bytesBefore: number): string {
+  const [given, kept] = [bytes, bytesBefore].map((size) => Math.round(size / 2 ** 20));
+  return `--history-memory (${given} MiB) is too small for the stored messages, so this node keeps its ${kept} MiB for now; correct the option, or restart the node once more to drop the oldest messages`;
+}

@@ -20,18 +20,21 @@ import { policyOf } from './policy.js';
 const RETENTION_FILE = 'retention.json';
 const LAST_HELD_FILE = 'last-held';
 /** The file is overwritten in place with this many bytes, which needs neither an fsync nor room on the disk. */
-const LAST_HELD_BYTES = 32;
+const LAST_HELD_BYTES = 48;
 
 export interface SavedRetention extends MemberPolicies {
   /** The policies of which the longest applied. */
   readonly applied: readonly RetentionPolicy[];
   readonly historyMemory: number;
+  /** The smaller `historyMemory` that the process was given, if it did not apply it. */
+  readonly postponedMemory?: number | undefined;
 }
 
 export interface LastHeld {
   /** The cluster's time, in ms since 1970. */
   readonly time: number;
   readonly entries: number;
+  readonly bytes: number;
 }
 
 export class RetentionFile {
@@ -39,6 +42,7 @@ export class RetentionFile {
   readonly #warn: (text: string) => void;
   #saved: SavedRetention | null = null;
   #lastHeld: LastHeld | null = null;
+  #postponedMemory: number | undefined;
   #writtenText = '';
   #writing: Promise<void> | null = null;
   #isOutdated = false;
@@ -55,12 +59,12 @@ export class RetentionFile {
     if (directory === '') return file;
     file.#saved = await readOrSetAside(join(directory, RETENTION_FILE), warn);
     const text = await readTextIfThere(join(directory, LAST_HELD_FILE)).catch(() => null);
-    const [, time, entries] = /^(\d{1,15}) (\d{1,15})\s*$/.exec(text ?? '') ?? [];
-    if (time !== undefined) file.#lastHeld = { time: Number(time), entries: Number(entries) };
+    const [, time, entries, bytes] = /^(\d{1,15}) (\d{1,15}) (\d{1,15})\s*$/.exec(text ?? '') ?? [];
+    if (time !== undefined) file.#lastHeld = { time: Number(time), entries: Number(entries), bytes: Number(bytes) };
     if (file.#saved !== null || journalFilesIn(directory).length > 0) return file;
     // a new directory must record its limits before it gets its first message
     const applied = [policyOf(options)];
-    file.write({ policies: [], members: [], applied, historyMemory }, { time: Date.now(), entries: 0 });
+    file.write({ policies: [], members: [], applied, historyMemory }, { time: Date.now(), entries: 0, bytes: 0 });
     await file.close();
     return file;
   }
@@ -73,10 +77,26 @@ export class RetentionFile {
     return this.#lastHeld;
   }
 
+  /**
+   * The memory for history with which a member of a cluster starts. What one member evicts is lost for the nodes that copy from it. So a
+   * value that is too small for the stored history only applies when it is given for the second time in a row. A machine that really
+   * cannot hold more ends the process, and so gets that second start.
+   */
+  async memoryFor(given: number): Promise<number> {
+    const [saved, lastHeld] = [this.#saved, this.#lastHeld];
+    if (saved === null || lastHeld === null || saved.postponedMemory === given) return given;
+    if (given >= Math.min(saved.historyMemory, lastHeld.bytes)) return given;
+    this.#postponedMemory = given;
+    this.write(saved, lastHeld);
+    await this.#writing;
+    // on a full disk the next start could not know of this one
+    return this.#writtenText === '' ? given : saved.historyMemory;
+  }
+
   /** A write that fails is tried again at the next call. */
   write(saved: SavedRetention, lastHeld: LastHeld): void {
     if (this.#directory === '') return;
-    this.#saved = saved;
+    this.#saved = { ...saved, postponedMemory: this.#postponedMemory };
     this.#lastHeld = lastHeld;
     this.#isOutdated = true;
     this.#writing ??= this.#writeLatest();
@@ -90,8 +110,8 @@ export class RetentionFile {
   async #writeLatest(): Promise<void> {
     while (this.#isOutdated) {
       this.#isOutdated = false;
-      const { time, entries } = this.#lastHeld!;
-      const line = `${time} ${entries}`.padEnd(LAST_HELD_BYTES);
+      const { time, entries, bytes } = this.#lastHeld!;
+      const line = `${time} ${entries} ${bytes}`.padEnd(LAST_HELD_BYTES);
       const flag = constants.O_WRONLY | (this.#writtenText === '' ? constants.O_CREAT : 0);
       // a failure is ignored, because this file is only needed for a warning at the next start
       await writeFile(join(this.#directory, LAST_HELD_FILE), line, { flag, mode: 0o600 }).catch(() => undefined);
@@ -113,7 +133,8 @@ async function readOrSetAside(path: string, warn: (text: string) => void): Promi
     if (text === null) return null;
     const value = JSON.parse(text);
     const applied = list(value.applied).map(readPolicy);
-    return { ...readMemberPolicies(value), applied, historyMemory: uint(value.historyMemory) };
+    const postponedMemory = uint(value.postponedMemory ?? 0);
+    return { ...readMemberPolicies(value), applied, historyMemory: uint(value.historyMemory), postponedMemory };
   } catch (error) {
     const aside = await setAside(path);
     warn(`could not read ${path}, starting without it: ${(error as Error).message}; it is kept as ${aside}`);

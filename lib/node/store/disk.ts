@@ -4,6 +4,7 @@ import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
 import type { NodePorts } from '../../core/host/ports.js';
 import type { Restored } from '../../core/log/ports.js';
+import { describePostponedMemory } from '../settings/drop-reports.js';
 import { RetentionFile } from '../settings/retention-file.js';
 import type { Stats } from '../stats.js';
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';
@@ -22,12 +23,19 @@ export class Disk {
     this.#members = members;
   }
 
-  /** @throws Error if the directory cannot be used */
+  /** May raise `options.historyMemory` to that of the previous process. @throws Error if the directory cannot be used */
   static async open(options: NodeOptions, stats: Stats, events: JournalFilesEvents): Promise<Disk> {
     const journal = options.data === '' ? null : await JournalFiles.open(options.data, options, events, stats);
     try {
       const warn = (text: string): void => events.onWarning(text, false);
-      return new Disk(journal, await MembersFile.open(options.data, warn), await RetentionFile.open(options, warn));
+      const members = await MembersFile.open(options.data, warn);
+      const retention = await RetentionFile.open(options, warn);
+      const given = options.historyMemory;
+      const hasPeers = options.seeds.length > 0 || (members.read()?.members.length ?? 0) > 0;
+      if (hasPeers) Object.assign(options, { historyMemory: await retention.memoryFor(given) });
+      if (options.historyMemory !== given)
+        events.onWarning(describePostponedMemory(given, options.historyMemory), true);
+      return new Disk(journal, members, retention);
     } catch (error) {
       await journal?.close();
       throw error;

@@ -201,6 +201,22 @@ test.serial('a start with less memory counts what it evicts', async (t) => {
   ]);
 });
 
+test.serial('a member drops messages for a smaller memory only when it starts with it twice in a row', async (t) => {
+  const other = await start(t, { historyBytes: 2 ** 26 });
+  const options = { data: await directory(t), historyBytes: 2 ** 26, seeds: [other.url] };
+  const large = await start(t, { ...options, historyMemory: 24 * 2 ** 20 });
+  await fill(large, 100, 'x'.repeat(50_000));
+  await large.close();
+  const outcomes = [];
+  for (const mebibytes of [16, 24, 16, 16]) {
+    const node = await start(t, { ...options, historyMemory: mebibytes * 2 ** 20 });
+    const hasWarned = node.warnings.some((text) => text.includes('keeps its 24 MiB'));
+    outcomes.push(`${held(node) === held(large) ? 'keeps' : 'drops'}${hasWarned ? ' and warns' : ''}`);
+    await node.close({ drain: false });
+  }
+  t.deepEqual(outcomes, ['keeps and warns', 'keeps', 'keeps and warns', 'drops']);
+});
+
 test.serial('while the earlier limits are unknown, trimmed messages in the files push out no others', async (t) => {
   const options = { ...SHORT, data: await directory(t), historyMemory: 16 * 2 ** 20 };
   const before = await start(t, options);
