@@ -1,6 +1,7 @@
 /** What `halod restore` refuses, and the options that it chooses. backup.long.test.ts runs the commands on clusters. */
+
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { chown, mkdir, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { BackupContent } from '../../lib/cli/backup/backup-content.js';
@@ -14,6 +15,7 @@ import { storageOptionsOf } from '../../lib/config/storage-options.js';
 import { lostNodes } from '../../lib/node/http/backup.js';
 import type { Node } from '../../lib/node/node.js';
 import { frameOf } from '../../lib/node/store/records.js';
+import { testsThatNeed } from '../needs.js';
 import { post, startNode } from '../node/running.js';
 import { makeDirectory, recordsAt } from './backups.js';
 import { run } from './running.js';
@@ -70,6 +72,22 @@ test('the backup of one node adds its revocations to those of the directory, and
     wanted,
   );
   t.is(restored.restored?.damaged, 0);
+});
+
+const testAsRoot = testsThatNeed(process.getuid?.() === 0, 'run as root');
+
+testAsRoot('what root restores belongs to the owner of the directory, or of its parent', async (t) => {
+  const node = await startNode(t);
+  await node.revoke({ id: 'stolen' });
+  const file = join(await makeDirectory(t), 'backup');
+  await writeFile(file, (await recordsAt(node)).map(frameOf));
+  for (const below of ['', 'data/worker-1']) {
+    const home = await makeDirectory(t);
+    await chown(home, 1234, 5678);
+    t.like(await run(['restore', file, '--data', join(home, below)]), { code: 0 });
+    for (const name of await readdir(home, { recursive: true }))
+      t.like(await stat(join(home, name)), { uid: 1234, gid: 5678 }, name);
+  }
 });
 
 test('a restore that fails halfway leaves the directory as it was', async (t) => {

@@ -54,7 +54,7 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
     isKnown &&
       raised.has('historyAge') &&
       "some messages are past or near their cluster's history age, and a node with that age drops them; " +
-        'the command below keeps them for at least another hour',
+        'the command below keeps them for at least another hour. Restart the other nodes with the same age',
     isKnown &&
       (raised.has('history') || raised.has('historyBytes')) &&
       "some channels are longer than their cluster's options allow; the command below keeps them whole",

@@ -1,8 +1,9 @@
 /** `halod restore`: copies a backup into the `--data` directory of a stopped node, which reads it at its next start. */
-import { existsSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
+
+import { existsSync, lchownSync, readdirSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { chmod, copyFile, mkdir, rename, truncate } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { joinRevocations, RevocationFile } from '../../node/auth/revocation-file.js';
+import { joinRevocations, REVOCATIONS_FILE, RevocationFile } from '../../node/auth/revocation-file.js';
 import { type EndMark, hasEndMark, parseEndMark } from '../../node/store/backup-file.js';
 import { checkFormat, journalFile, journalFilesIn, syncDirectory, syncToDisk } from '../../node/store/directory.js';
 import type { Header } from '../../node/store/header.js';
@@ -106,6 +107,17 @@ async function install(backup: Backup, data: string): Promise<void> {
     if (created !== undefined) removeCreated(resolve(data), created);
   };
   await undoOnFailure(undo, () => copyInto(data, backup)).finally(() => lock.release());
+  if (process.getuid?.() === 0) giveToOwner(resolve(data), created);
+}
+
+/** After `sudo halod restore`, the service's user, who owns the directory or its parent, could not read the new files. */
+function giveToOwner(data: string, firstCreated: string | undefined): void {
+  const { uid, gid } = statSync(firstCreated === undefined ? data : dirname(firstCreated));
+  if (uid === 0) return;
+  const paths = [journalFilesIn(data).at(-1)!.path, join(data, REVOCATIONS_FILE)].filter(existsSync);
+  for (let path = data; firstCreated !== undefined && path.startsWith(firstCreated); path = dirname(path))
+    paths.push(path);
+  for (const path of paths) lchownSync(path, uid, gid);
 }
 
 /** `top` is the first directory that was created on the way to `data`. Another command may be using it by now. */

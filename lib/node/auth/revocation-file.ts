@@ -5,7 +5,7 @@ import { OptionError } from '../../config/options.js';
 import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/peer/revocations.js';
 import { readTextIfThere, syncToDisk, writeAtomically } from '../store/directory.js';
 
-const FILE_NAME = 'revocations.json';
+export const REVOCATIONS_FILE = 'revocations.json';
 
 /**
  * The newest revocation of each thing, and if there are too many, those that expire last. Unlike a node, it removes none that
@@ -32,7 +32,7 @@ export class RevocationFile {
 
   /** @throws Error if the file exists but cannot be read */
   async read(): Promise<readonly Revocation[]> {
-    const path = join(this.#directory, FILE_NAME);
+    const path = join(this.#directory, REVOCATIONS_FILE);
     const text = await readTextIfThere(path);
     if (text === null) return [];
     try {
@@ -61,7 +61,7 @@ export class RevocationFile {
   async #write(): Promise<void> {
     // the file has the format of the message with which nodes exchange revocations
     const message = encodeRevocations({ type: 'revocations', req: 0, wantsYours: false, items: this.#revocations() });
-    await writeAtomically(join(this.#directory, FILE_NAME), JSON.stringify(message), 0o600);
+    await writeAtomically(join(this.#directory, REVOCATIONS_FILE), JSON.stringify(message), 0o600);
     await syncToDisk(this.#directory);
   }
 }
