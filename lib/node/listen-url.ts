@@ -1,5 +1,5 @@
 /** The URL at which others reach a server that listens on a host and a port. */
-import { networkInterfaces } from 'node:os';
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 
 /** IPv6 addresses that only work within one network segment. */
 const LINK_LOCAL_PREFIX = 'fe80';
@@ -23,8 +23,16 @@ export function bareAddress(host: string): string {
 
 /** An address at which other machines reach this one, preferably IPv4; 127.0.0.1 if there is none. */
 function outsideAddress(allowsV6: boolean): string {
-  const addresses = Object.values(networkInterfaces()).flatMap((ofInterface) => ofInterface ?? []);
-  const outside = addresses.filter(({ internal, address }) => !internal && !address.startsWith(LINK_LOCAL_PREFIX));
+  const outside = ownAddresses().filter(({ internal, address }) => !internal && !address.startsWith(LINK_LOCAL_PREFIX));
   const found = outside.find(({ family }) => family === 'IPv4') ?? (allowsV6 ? outside[0] : undefined);
   return found?.address ?? '127.0.0.1';
+}
+
+/** Empty in a sandbox that forbids the question, so that such a node can still run with `--advertise`. */
+function ownAddresses(): NetworkInterfaceInfo[] {
+  try {
+    return Object.values(networkInterfaces()).flatMap((ofInterface) => ofInterface ?? []);
+  } catch {
+    return [];
+  }
 }

@@ -20,6 +20,10 @@ test('the unit uses no specifier that systemd 247 lacks, such as %d', (t) => {
   t.deepEqual([...new Set(unit.match(/%./g))], ['%S', '%t']);
 });
 
+test('the unit allows netlink, which Node needs to list the addresses of the machine', (t) => {
+  t.regex(valuesOf('RestrictAddressFamilies').join(' '), /\bAF_NETLINK\b/);
+});
+
 test('the commands of the unit start a node with the secrets in /etc/halod, and reload them', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'halod-'));
   t.teardown(() => rm(folder, { recursive: true, force: true }));
