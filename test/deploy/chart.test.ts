@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { devNull } from 'node:os';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
-import { DEFAULTS } from '../../lib/config/options.js';
+import { DEFAULTS, OPTIONS } from '../../lib/config/options.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { CLIENT_PATHS, PRIVATE_PATHS } from './paths.js';
 
@@ -204,4 +204,33 @@ testWithHelm('pods spread over zones and look theirs up, unless each machine is 
   const perMachine = await render(...WITH_SECRET, '--set', 'zonePerMachine=true');
   t.regex(perMachine, /HALOD_ZONE.*spec.nodeName/);
   t.notRegex(perMachine, /initContainers|kind: Role/);
+});
+
+const renderWith = (values: string) => render('--set', `existingSecret=secrets,${values}`);
+
+testWithHelm('every switch becomes a flag that halod knows, or none if it has its default', async (t) => {
+  const switches = OPTIONS.filter((spec) => typeof spec.default === 'boolean');
+  for (const value of [true, false]) {
+    const chart = await renderWith(switches.map(({ name }) => `options.${name}=${value}`).join());
+    t.notRegex(chart, /--[\w-]+=(true|false)/);
+    for (const spec of switches) {
+      const flag = new RegExp(`- "?--${value ? '' : 'no-'}${spec.name}"?\n`);
+      t.is(flag.test(chart), value !== spec.default, `${spec.name}=${value}`);
+    }
+  }
+});
+
+testWithHelm('the scaler can pull the image, and run, wherever the nodes can', async (t) => {
+  const chart = await renderWith(
+    'autoscaling.enabled=true,imagePullSecrets[0].name=r,nodeSelector.pool=a,tolerations[0].key=k',
+  );
+  for (const field of ['imagePullSecrets', 'nodeSelector', 'tolerations'])
+    t.is(chart.split(`\n      ${field}:`).length - 1, 2, field);
+});
+
+testWithHelm('the PodMonitor scrapes the port that has the metrics', async (t) => {
+  const values = 'podMonitor.enabled=true,options.admin-port=7401';
+  await t.throwsAsync(renderWith(values), { message: /set options.admin-host/ });
+  const chart = await renderWith(`${values},options.admin-host=0.0.0.0`);
+  t.true(chart.includes('- port: admin\n') && chart.includes('{name: admin, containerPort: 7401}'));
 });

@@ -5,7 +5,11 @@
 {{- range $each := kindIs "slice" $value | ternary $value (list $value) }}
 {{- /* toJson, because a million would become 1e+06 */}}
 {{- $text := kindIs "string" $each | ternary $each (toJson $each) }}
-{{- $args = append $args (eq $text "true" | ternary (print "--" $name) (print "--" $name "=" $text)) }}
+{{- /* the console is the only switch that is on by default */}}
+{{- if eq $name "console" }}{{ if eq $text "false" }}{{ $args = append $args "--no-console" }}{{ end }}
+{{- else if eq $text "true" }}{{ $args = append $args (print "--" $name) }}
+{{- else if not (has $text (list "false" "null")) }}{{ $args = append $args (print "--" $name "=" $text) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- toJson (dict "args" (concat $args (.Values.extraArgs | default list | toStrings))) }}
@@ -49,4 +53,21 @@ secret, so they get it, if there is one, only as a variable.
 
 {{- define "halod.needsMetricsKey" -}}
 {{ if or .Values.autoscaling.enabled .Values.podMonitor.enabled }}yes{{ end }}
+{{- end }}
+
+{{- define "halod.adminPort" -}}
+{{ include "halod.option" (list (include "halod.given" . | fromJson).args "admin-port") }}
+{{- end }}
+
+{{- /* What every pod of the chart needs to find a machine and to pull its image. */}}
+{{- define "halod.placement" }}
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
 {{- end }}

@@ -50,6 +50,7 @@ spec:
       enableServiceLinks: false
       serviceAccountName: {{ $name }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- include "halod.placement" . }}
       containers:
         - name: scaler
           image: {{ include "halod.image" . }}

@@ -35,15 +35,7 @@ spec:
       # Covers the drain, the 5 s before it, and the last answers.
       terminationGracePeriodSeconds: {{ add .Values.drainTimeoutSeconds 20 }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "halod.placement" . }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -112,7 +104,11 @@ spec:
             {{- end }}
           # For commands such as `halod status`, and for other options that the Secret holds.
           envFrom: [{secretRef: {name: {{ include "halod.secret" . }}}}]
-          ports: [{name: http, containerPort: 7400}]
+          ports:
+            - {name: http, containerPort: 7400}
+            {{- with include "halod.adminPort" . }}
+            - {name: admin, containerPort: {{ . }}}
+            {{- end }}
           {{- if not .Values.maintenance }}
           # A node answers only after it has read its history from disk.
           startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 300}
