@@ -1,6 +1,6 @@
 /**
- * Checks the given options and fills in the defaults, both for `createNode` and for the command line, whose texts are
- * converted before. Sizes are in bytes and times in milliseconds.
+ * Checks the given options and fills in the defaults, for `createNode` and for the command line. Sizes are in bytes
+ * and times in milliseconds; resolve.ts has already converted the texts of the command line.
  */
 import { LIMITS } from '../base/limits.js';
 import { suggestion } from '../base/nearest.js';
@@ -33,7 +33,7 @@ export function completeOptions(
       const help = key === 'keyAge' ? `; it belongs in a rule: channels: { '*': { keyAge } }` : suggestion(key, names);
       throw new OptionError(key, `unknown option ${key}${help}`);
     }
-    // '' means no secret, as for a variable that is not set. In an app's server that could leave the node open to everyone.
+    // '' means no secret, like an unset variable. An embedded node refuses '', because it could leave the node open.
     if (value === '' && spec.kind.type === 'secrets' && !appIdentifiesClients) continue;
     complete[key] = checkValue(spec, value);
   }
@@ -51,13 +51,8 @@ export function completeOptions(
 }
 
 export function isLoopback(host: string): boolean {
-  return (
-    host === 'localhost' ||
-    host === '::1' ||
-    host === '[::1]' ||
-    /^127(\.\d{1,3}){3}$/.test(host) ||
-    /^::ffff:127\./i.test(host)
-  );
+  if (['localhost', '::1', '[::1]'].includes(host)) return true;
+  return /^127(\.\d{1,3}){3}$/.test(host) || /^::ffff:127\./i.test(host);
 }
 
 /** The options that a node must have if other machines can reach it, but that are not set. */

@@ -49,7 +49,7 @@ export const secrets: OptionKind = { type: 'secrets' };
 
 const PLACEHOLDERS: Partial<Record<OptionKind['type'], string>> = { integer: 'N', bytes: 'SIZE', duration: 'TIME' };
 
-/** Unless they are given, the name follows from the key (`historyAgeMs` is `history-age`), and the placeholder from the kind. */
+/** By default the name follows from the key (`historyAgeMs` is `history-age`), and the placeholder from the kind. */
 export function option<K extends string, const V>(
   key: K,
   spec: Omit<OptionSpec<K, V>, 'key' | 'name' | 'placeholder'> & Partial<Pick<OptionSpec, 'name' | 'placeholder'>>,

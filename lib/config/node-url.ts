@@ -4,9 +4,8 @@ import { isIP } from 'node:net';
 export const DEFAULT_PORT = 7400;
 
 /**
- * Turns `host`, `host:port`, `[::1]:port` or a URL, each with or without a path, into a URL without a trailing slash. If the
- * port is missing, a URL gets the default port of its scheme, and the other forms get 7400. `hasTls`: the other forms get
- * https instead of http.
+ * Turns `host`, `host:port`, `[::1]:port` or a URL, with or without a path, into a URL without a trailing slash.
+ * An address without a scheme gets port 7400 by default, and https if `hasTls`.
  * @throws Error if `text` is none of these
  */
 export function nodeUrlOf(text: string, hasTls = false): string {

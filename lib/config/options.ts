@@ -3,10 +3,12 @@
  * Flags, environment, config file, `createNode` and docs/options.md are all derived from this table.
  * Each option is `--name` on the command line, `HALOD_NAME` in the environment and `name` in a config file.
  */
+
 import { LIMITS } from '../base/limits.js';
 import { HISTORY_OPTIONS } from './history-options.js';
 import { DAY, duration, flag, integer, KiB, MiB, type OptionSpec, option, SECOND, secrets, text } from './kinds.js';
 import { LIMIT_OPTIONS } from './limit-options.js';
+import { DEFAULT_PORT } from './node-url.js';
 import { SECURITY_OPTIONS } from './security-options.js';
 import type { SourceOptions } from './source.js';
 
@@ -37,7 +39,7 @@ export interface ChannelOptions {
   readonly historyBytes?: number | string;
   /** Seconds, or text such as `1h`. */
   readonly historyAge?: number | string;
-  /** The same limit as `historyAge` in milliseconds, which is how the node's own option is named. */
+  /** `historyAge` in milliseconds, named like the node's own option. */
   readonly historyAgeMs?: number;
   /** `historyBytes` and `historyAge` as a config file spells them. */
   readonly 'history-bytes'?: number | string;
@@ -85,6 +87,7 @@ export interface NodeOptions {
   readonly historyMemory: number;
   /** How fast a joining node gets the existing history, in bytes per second from all other nodes together. */
   readonly fillRate: number;
+  /** Keys kept for each channel. */
   readonly keys: number;
   /** Queues whose entries become messages. Give every node the same ones. */
   readonly sources: readonly SourceOptions[];
@@ -105,6 +108,7 @@ export interface NodeOptions {
   readonly tokenIssuer: string;
   /** URL of an app that says who clients are and what they may do; '' for none. */
   readonly authUrl: string;
+  /** URL of an app that accepts, changes or refuses each message of a client; '' for none. */
   readonly publishUrl: string;
   /** Maximum lifetime of a token, from issue to expiry. */
   readonly tokenLifetimeMs: number;
@@ -156,7 +160,7 @@ export interface NodeOptions {
   readonly connectRate: number;
   /** Clients per second that other nodes may move to this node. */
   readonly moveRate: number;
-  /** If the average load of the nodes is above one of these targets, the cluster reports that it needs more. */
+  /** If the average load of the nodes is above one of these targets, the cluster reports that it needs more nodes. */
   readonly targetClients: number;
   /** Percent of a processor core. */
   readonly targetCpu: number;
@@ -195,7 +199,7 @@ const ADDRESS_OPTIONS = [
   option('port', {
     placeholder: 'PORT',
     kind: integer(0, 65_535),
-    default: 7400,
+    default: DEFAULT_PORT,
     help: 'port for clients, apps and peers alike; 0 picks a free one',
   }),
   option('advertise', {
@@ -256,7 +260,7 @@ const CLUSTER_OPTIONS = [
     help: 'number of hash buckets for channels, a power of two',
   }),
   option('weight', {
-    kind: integer(1, 1_000),
+    kind: integer(1, LIMITS.weightMax),
     default: 1,
     help: 'share of the slots relative to other nodes, limited to eight times the median weight',
   }),
@@ -378,7 +382,7 @@ const OPERATION_OPTIONS = [
   }),
 ];
 
-/** By their heading in the help. */
+/** The options, grouped by their heading in `halod start --help`. */
 export const OPTION_GROUPS: Readonly<Record<string, readonly NodeOptionSpec[]>> = {
   Address: ADDRESS_OPTIONS,
   Cluster: CLUSTER_OPTIONS,

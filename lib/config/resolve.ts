@@ -12,8 +12,6 @@ import { parseJsonText, readTextFile } from './text.js';
 import { readSecretsFile, readTyped } from './typed.js';
 import { readValue } from './values.js';
 
-/** Read by the command, not the node: `--json` makes it print JSON. */
-const COMMAND_OPTIONS = ['json'] as const;
 /** Variables that are not options of a node. */
 const OTHER_ENVIRONMENT = ['HALOD_CONFIG', 'HALOD_JSON', 'HALOD_LOG', 'HALOD_NODE', 'HALOD_TOKEN'];
 /**
@@ -58,7 +56,7 @@ export async function readEnvironment(environment: OptionSources['environment'])
   return valuesOf(await sourcesOf({ flags: new Map(), environment }));
 }
 
-/** Warnings about variables that seem to list secrets as other variables list their values. Each counts as one secret. */
+/** Warns about a variable such as `HALOD_API_KEY=first,second`, which looks like a list but counts as one secret. */
 export function joinedSecrets(environment: OptionSources['environment']): string[] {
   const variables = OPTIONS.filter(({ kind }) => kind.type === 'secrets').map(({ name }) => environmentName(name));
   return variables
@@ -178,13 +176,11 @@ function readJsonFlag(sources: readonly Source[]): boolean {
 }
 
 export function optionNames(): string[] {
-  return [
-    ...OPTIONS.flatMap((spec) => (spec.kind.type === 'secrets' ? [spec.name, `${spec.name}-file`] : [spec.name])),
-    ...COMMAND_OPTIONS,
-  ];
+  const ofNode = OPTIONS.flatMap(({ kind, name }) => (kind.type === 'secrets' ? [name, `${name}-file`] : [name]));
+  return [...ofNode, 'json'];
 }
 
-/** `completeOptions` names the field (`adminPort`) in an error, whose message begins with the flag's name without dashes. */
+/** Rewrites an error of `completeOptions` for the command line: `admin-port: …` becomes `--admin-port: …`. */
 function withFlagName(error: OptionError): OptionError {
   const spec = OPTIONS.find((candidate) => candidate.key === error.option);
   return spec ? new OptionError(`--${spec.name}`, `--${error.message}`) : error;

@@ -1,4 +1,4 @@
-/** Takes the URL of a source apart. `URL` cannot, because the clients of queues also accept several hosts, or none. */
+/** Parses the URL of a source. The class `URL` cannot, because database and queue URLs may have several hosts, or none. */
 import { unescape as unescapeText } from 'node:querystring';
 
 export interface QueueAddress {
@@ -7,9 +7,9 @@ export interface QueueAddress {
   readonly port: number | undefined;
 }
 
-/** All parts are decoded. */
+/** All parts are percent-decoded. */
 export interface SourceUrl {
-  /** The option that says what to read. */
+  /** The option of the source that names what to read, which depends on the scheme. */
   readonly key: 'table' | 'stream' | 'topic';
   /** Whether the scheme asks for TLS. */
   readonly isSecure: boolean;
@@ -71,7 +71,7 @@ export function addressOf(text: string): QueueAddress | null {
   return { host: match[1] ?? decoded(match[2]!), port: match[3] ? Number(match[3]) : undefined };
 }
 
-/** A percent sign that encodes nothing stands for itself. */
+/** Percent-decodes the text. A `%` that does not begin a valid escape is kept. */
 function decoded(text: string): string {
   const result = unescapeText(text);
   return result.includes('\ufffd') ? text : result;

@@ -8,18 +8,18 @@ export interface SourceEntry<P = unknown> {
   readonly json: string | Uint8Array;
   /** Values for the `{field}`s of the channel. A field that is not among them is taken from `json`. */
   readonly fields?: Readonly<Record<string, unknown>>;
-  /** From where reading continues after this entry. It must not be changed later. */
+  /** The position from which reading continues after this entry. Do not mutate it after yielding it. */
   readonly position: P;
 }
 
 export interface SourceBatch<P = unknown> {
   /** In the order of the queue. A batch without entries says that the queue can be reached. */
   readonly entries: readonly SourceEntry<P>[];
-  /** From where reading continues after this batch, if that is beyond its last entry. */
+  /** The position from which reading continues after this batch, if it is beyond the last entry. */
   readonly position?: P;
   /** How many entries the queue has after these. */
   readonly lag?: number;
-  /** Tells the operator that the queue has dropped entries before they were read. */
+  /** A warning for the operator that the queue has dropped entries before they were read. */
   readonly lost?: string | undefined;
 }
 

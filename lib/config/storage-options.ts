@@ -1,4 +1,4 @@
-/** The options that decide what a cluster keeps. Backups state them, and commands that halod prints repeat them. */
+/** The options that decide what a cluster keeps. They are stored in backups, and repeated in suggested commands. */
 import { type ParsedChannelOptions, readChannelPatterns } from './channel-rules.js';
 import type { ChannelPatterns, NodeOptions } from './options.js';
 import { formatBytes, formatDuration } from './values.js';

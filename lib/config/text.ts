@@ -33,13 +33,13 @@ export function decodeWhole(bytes: Uint8Array): string {
 /** Turns chunks of bytes into lines, without their endings. Its methods throw an Error that names the cause. */
 export class LineDecoder {
   #decoder: TextDecoder | null = null;
-  /** The first byte, as long as it is too little to tell the encoding. */
+  /** Buffers a first chunk of one byte, because detecting the encoding takes two. */
   #head: Uint8Array = new Uint8Array(0);
   #unfinished = '';
   #lineNumber = 1;
   #endedWithReturn = false;
 
-  /** Yields the lines that this chunk completes. Those before an invalid one come before the error. */
+  /** Yields the lines that this chunk completes. At an invalid line it throws, after yielding the earlier ones. */
   *push(chunk: Uint8Array): Generator<string> {
     const bytes = this.#head.length === 0 ? chunk : Buffer.concat([this.#head, chunk]);
     this.#head = this.#decoder === null && bytes.length < 2 ? bytes : new Uint8Array(0);
@@ -47,7 +47,7 @@ export class LineDecoder {
     this.#decoder ??= new TextDecoder(encodingOf(bytes), { fatal: true });
     for (let from = 0; from < bytes.length; ) {
       const to = bytes.indexOf(LINE_FEED, from) + 1 || bytes.length;
-      yield* this.#split(this.#decode(bytes.subarray(from, to), true));
+      yield* this.#split(this.#decode(bytes.subarray(from, to), { stream: true }));
       from = to;
     }
   }
@@ -55,7 +55,8 @@ export class LineDecoder {
   /** Returns what follows the last line ending. */
   end(): string {
     this.#decoder ??= new TextDecoder('utf-8', { fatal: true });
-    return (this.#unfinished + this.#decode(this.#head, false).replace(LINE_END, '')).replace(BYTE_ORDER_MARKS, '');
+    const rest = this.#decode(this.#head, { stream: false }).replace(LINE_END, '');
+    return (this.#unfinished + rest).replace(BYTE_ORDER_MARKS, '');
   }
 
   *#split(text: string): Generator<string> {
@@ -71,9 +72,9 @@ export class LineDecoder {
     }
   }
 
-  #decode(bytes: Uint8Array, stream: boolean): string {
+  #decode(bytes: Uint8Array, options: { stream: boolean }): string {
     try {
-      return this.#decoder!.decode(bytes, { stream });
+      return this.#decoder!.decode(bytes, options);
     } catch {
       const expected = this.#decoder!.encoding.toUpperCase();
       throw new Error(`line ${this.#lineNumber} is not ${expected}, but perhaps Latin-1 or binary; save it as UTF-8`);
@@ -81,7 +82,7 @@ export class LineDecoder {
   }
 }
 
-/** Without a byte order mark, UTF-16 shows in the zero byte of an ASCII character. */
+/** Without a byte order mark, UTF-16 is recognized by the zero byte of an ASCII character. */
 function encodingOf([a, b, c, d]: Uint8Array): string {
   const isUtf32 = (a === 0 && b === 0) || (c === 0 && d === 0);
   if (isUtf32) throw new Error('it is UTF-32 or binary; save it as UTF-8');
@@ -89,12 +90,12 @@ function encodingOf([a, b, c, d]: Uint8Array): string {
   return (a === 0xfe && b === 0xff) || a === 0 ? 'utf-16be' : 'utf-8';
 }
 
-/** The strings and numbers of JSON, so that they are skipped, and then what people write in JSON although it does not allow it. */
+/** Matches common mistakes, such as comments and trailing commas. It also matches strings and numbers, to skip them. */
 const STRING_OR_MISTAKE =
   /"(?:[^"\\\n]|\\.)*"|\d[\d.eE+-]*|\/[/*]|#|,\s*[}\]]|['‘’“”„]|[^\S \t\n]|`|\b[A-Za-z_][\w-]*/g;
 const BAD_ESCAPE = /^(?:[^\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*\\(?!["\\/bfnrt]|u[\da-fA-F]{4})/;
 
-/** Unlike those of JSON.parse, its errors do not quote the text. @throws Error that names the line and the cause */
+/** Like JSON.parse, but errors never quote the text. @throws Error that names the line and the cause */
 export function parseJsonText(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -2,13 +2,13 @@
 import { HalodError } from '../base/errors.js';
 import { YEAR } from './kinds.js';
 
-/** Smaller numbers are more likely a date such as 20261225, or a duration, than a time before September 2001. */
+/** September 2001. A smaller number is more likely a duration, or a date such as 20261225. */
 const SECONDS_MIN = 1_000_000_000;
 /** Smaller numbers are seconds: as milliseconds they would lie before March 1973. */
 const MILLISECONDS_MIN = 100_000_000_000;
 
 const ISO = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$/i;
-/** As in HTTP headers, and in the texts that JavaScript makes of a Date. */
+/** The formats of HTTP headers and of `Date.prototype.toString`. */
 const WITH_MONTH_NAME =
   /^\w{3},? (?:\d\d? [a-z]{3}|[a-z]{3} \d\d?) \d{4} \d\d:\d\d:\d\d (?:GMT|(?:GMT)?[+-]\d{4})(?: \(.*\))?$/i;
 

@@ -2,7 +2,7 @@
 import { OptionError } from './options.js';
 import { readTextFile } from './text.js';
 
-/** What a shell would have removed or replaced, but Docker's env files, systemd and Kubernetes pass on as it is. */
+/** Syntax that a shell would remove or expand, but that Docker's env files, systemd and Kubernetes pass on unchanged. */
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^["'“”‘„].*["'“”’]$/s, 'is in quotes, which would become part of it; remove them'],
   [/\s#(?:\s|$)/, 'is followed by a comment, which would become part of it; put that on a line of its own'],
@@ -19,7 +19,7 @@ export function readTyped(text: string, label: string): string {
   return trimmed;
 }
 
-/** `//` and `;` count only before a space, because a random secret may begin with them. */
+/** `//` and `;` begin a comment only if a space follows, because a random secret may begin with them. */
 const COMMENT = /^(?:#|(?:\/\/|;)\s)/;
 const ASSIGNMENT = /^(?:export\s+\w+|[A-Z\d_]*(?:KEY|SECRET|TOKEN)[A-Z\d_]*)\s*=\s*[^=\s]/;
 

@@ -95,14 +95,14 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
   }
 }
 
-/** One secret a line, as in a file. A comma does not separate them, because a secret may contain one. */
+/** Splits a text into secrets, one per line. A comma does not separate secrets, because a secret may contain one. */
 export function secretsIn(text: string): string[] {
   if (!text.includes('\n')) return [text];
   const lines = text.split('\n').flatMap((line) => line.trim() || []);
   return lines.length === 0 ? [''] : lines;
 }
 
-/** Empty items, as after a last comma, are dropped. If there are no others, the text stays and is refused. */
+/** Drops empty items, as after a trailing comma. A list without any item becomes `['']`, which the caller refuses. */
 function splitList(text: string): string[] {
   const items = text.split(/[,\n]/).filter((item) => item.trim() !== '');
   return items.length === 0 ? [''] : items;
@@ -155,7 +155,7 @@ export function formatDuration(ms: number): string {
   return inLargestUnit(ms, { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 }) ?? (ms === 0 ? '0s' : `${ms}ms`);
 }
 
-/** Uses the first unit of which the value is a whole number; undefined if there is none. */
+/** Uses the first unit that divides the value evenly; undefined if none does. */
 function inLargestUnit(value: number, sizes: Readonly<Record<string, number>>): string | undefined {
   const found = Object.entries(sizes).find(([, size]) => value >= size && value % size === 0);
   return found && `${value / found[1]}${found[0]}`;
@@ -178,7 +178,7 @@ function readQuantity(raw: unknown, units: ReadonlyMap<string, number>): number 
   const match = /^(\d{1,12}(?:\.\d{1,3})?)\s*([a-z]*)$/i.exec(String(raw).trim());
   if (!match || (typeof raw !== 'number' && typeof raw !== 'string')) return undefined;
   const factor = units.get(match[2]!.toLowerCase()) ?? Number.NaN;
-  // a fraction of the smallest unit, such as 1.024 bytes, is more likely a separator of thousands
+  // "1.024 bytes" is refused instead of rounded, because the dot probably separates thousands
   const value = factor === 1 ? Number(match[1]) : Math.round(Number(match[1]) * factor);
   return Number.isSafeInteger(value) ? value : undefined;
 }
