@@ -6,7 +6,7 @@ import { type CommonOptions, call, pathOf } from './request.js';
 export async function runDelete(channel: string, id: string | undefined, options: CommonOptions): Promise<void> {
   checkArgument('channel', channel);
   if (id !== undefined) checkArgument('id', id);
-  const answer = await call<object>(options, pathOf('history', channel, id), undefined, 'DELETE');
+  const answer = await call<object>(options, pathOf('history', channel, id), undefined, { method: 'DELETE' });
   if (options.json) printJson(answer);
   else printLine(`${id === undefined ? 'the history' : `message ${escaped(id)}`} of ${escaped(channel)} is deleted`);
 }

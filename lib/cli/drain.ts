@@ -4,21 +4,13 @@ import { Readable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError } from './failure.js';
 import { colour, countOf, note, printJson, printLine } from './output.js';
-import {
-  type ClusterAnswer,
-  type ClusterNode,
-  type CommonOptions,
-  call,
-  getCluster,
-  nodeUrl,
-  openStream,
-} from './request.js';
+import { type ClusterAnswer, type CommonOptions, call, getCluster, nodeUrl, openStream } from './request.js';
 
 const STATE_POLL_INTERVAL_MS = 250;
 
 interface Drain {
   readonly id: string;
-  /** Resolves when the node has freed its ports and its directory, or can no longer say so. */
+  /** Resolves when the node has freed its ports and its directory, or when the connection breaks. */
   readonly freed?: Promise<unknown>;
 }
 
@@ -32,7 +24,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
     else printLine(`${url} is draining`);
     return;
   }
-  const nodeBefore = findNode(clusterBefore, id);
+  const nodeBefore = clusterBefore.nodes.find((node) => node.id === id);
   const plan = clusterBefore.nodes.some((node) => node.id !== id && ['alive', 'suspect'].includes(node.state))
     ? `it hands over ${countOf(nodeBefore?.slots ?? 0, 'slot')} and moves its clients`
     : 'no other node serves, so it disconnects its clients, and only --data keeps its history';
@@ -41,15 +33,10 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   let reportedClients = 0;
   for (;;) {
     await pause(STATE_POLL_INTERVAL_MS);
-    const node = findNode(await getClusterIfUp(options), id);
+    const node = (await getClusterIfUp(options))?.nodes.find((node) => node.id === id);
     if (!node || node.state === 'left') break;
-    // the generation rises with each start, so a supervisor has already started the node again
-    if (
-      nodeBefore?.generation !== undefined &&
-      node.generation !== undefined &&
-      node.generation > nodeBefore.generation
-    )
-      break;
+    // a higher generation means that a supervisor has already restarted the node
+    if (nodeBefore?.generation !== undefined && (node.generation ?? 0) > nodeBefore.generation) break;
     if (node.state === 'failed') throw new CommandError('node-failed', `${node.url} ended before it had left`);
     // -1 connections means that their number is not known yet
     const clients = Math.max(0, node.connections);
@@ -61,7 +48,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   else printLine(`${colour('green', 'done')} ${url} has left`);
 }
 
-/** With this header a node ends its answer only when it has stopped. Older releases end it at once. */
+/** With the header `halod-wait`, a node keeps its response open until it has stopped. Older releases end it at once. */
 async function drainAndWait(options: CommonOptions): Promise<Drain> {
   const input = Readable.from(
     await openStream(options, '/v1/drain', { method: 'POST', headers: { 'halod-wait': '1' } }),
@@ -79,8 +66,4 @@ async function getClusterIfUp(options: CommonOptions): Promise<ClusterAnswer | u
     if (error instanceof CommandError && (error.code === 'unreachable' || error.code === 'draining')) return undefined;
     throw error;
   }
-}
-
-function findNode(cluster: ClusterAnswer | undefined, id: string): ClusterNode | undefined {
-  return cluster?.nodes.find((node) => node.id === id);
 }

@@ -24,7 +24,7 @@ export class CommandError extends Error {
   /** Whether the same command may succeed later. */
   readonly retry: boolean;
 
-  constructor(code: string, message: string, retry = false) {
+  constructor(code: string, message: string, { retry = false } = {}) {
     super(message);
     this.code = code;
     this.retry = retry;
@@ -59,7 +59,7 @@ export function describeFailure(error: unknown): Failure {
   if (code === 'EADDRINUSE') return usage('port-taken', `${addressOf(error)} is already in use; choose another port`);
   if (code === 'EACCES' || code === 'EADDRNOTAVAIL') return usage('bad-address', message);
   if (code === 'history-failed') return failed(code, message);
-  // Codes of lower-case words and dashes come from halod itself. All that are not handled above mean that an argument is wrong.
+  // Codes such as `bad-option` come from halod itself. Those not handled above all mean that an argument is wrong.
   if (code !== undefined && /^[a-z][a-z-]*$/.test(code)) return usage(code, message);
   return { ...failed(code ?? 'internal', message), stack: error.stack };
 }

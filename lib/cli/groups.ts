@@ -25,7 +25,7 @@ export function formatGroups(groups: readonly GroupInfo[]): string[] {
   );
 }
 
-/** Names the kind, because the name of a channel may contain a `*` too. */
+/** Says "pattern" or "channel", because the name of a channel may contain a `*` too. */
 function readsOf(group: GroupInfo): string {
   if ('match' in group) return `pattern ${group.match}`;
   return `${group.channels.length === 1 ? 'channel' : 'channels'} ${group.channels.join(', ')}`;

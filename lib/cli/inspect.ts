@@ -15,9 +15,9 @@ import {
 import type { WireMessage } from '../wire/messages.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
-import { exactJson, parseWithLongNumbers } from './long-numbers.js';
+import { exactJson } from './long-numbers.js';
 import { colour, countOf, escaped, formatCount, formatTable, note, printLine } from './output.js';
-import { type CommonOptions, call } from './request.js';
+import { type CommonOptions, getExact } from './request.js';
 
 export interface ListFlags extends CommonOptions {
   readonly match?: string;
@@ -26,7 +26,7 @@ export interface ListFlags extends CommonOptions {
   readonly after?: string;
 }
 
-/** Of one channel, the newest messages and the first keys are shown. */
+/** `halod channels CHANNEL` shows this many of the newest messages and of the first keys. */
 const MESSAGES_SHOWN = 10;
 const KEYS_SHOWN = 20;
 const DATA_LENGTH_MAX = 100;
@@ -38,12 +38,12 @@ export async function runChannels(channel: string | undefined, flags: ListFlags)
       return [channel, ...[readers, rate, messages].map(formatCount), formatSize(bytes), formatCount(keys)];
     });
     printTable(['channel', '>readers', '>per second', '>messages', '>bytes', '>keys'], rows);
-    note(`${formatCount(rows.length)} of ${countOf(list.total, 'channel')}${moreOf(list)}`);
+    note(`${formatCount(rows.length)} of ${countOf(list.total, 'channel')}${nextPageHint(list)}`);
   });
 }
 
 /** A key with the right `inspect` alone sees the figures of a channel, but not its content. */
-function unlessForbidden(error: CommandError): { messages: WireMessage[]; state: Record<string, unknown> } {
+function emptyIfForbidden(error: CommandError): { messages: WireMessage[]; state: Record<string, unknown> } {
   if (error.code !== 'forbidden') throw error;
   note(escaped(error.message));
   return { messages: [], state: {} };
@@ -52,13 +52,13 @@ function unlessForbidden(error: CommandError): { messages: WireMessage[]; state:
 async function showChannel(channel: string, flags: ListFlags): Promise<void> {
   checkArgument('channel', channel);
   const info = await get<ChannelInfo>(flags, 'channels/', { channel });
-  // these two wait for the owner; while it does not answer the counts are 0, and the rest is shown without them
+  // Both calls would wait for an unreachable owner. The counts are 0 in that case, so the calls are skipped.
   const [{ messages }, { state }] = await Promise.all([
     info.messages > 0
-      ? get<{ messages: WireMessage[] }>(flags, 'history', { channel, last: MESSAGES_SHOWN }).catch(unlessForbidden)
+      ? get<{ messages: WireMessage[] }>(flags, 'history', { channel, last: MESSAGES_SHOWN }).catch(emptyIfForbidden)
       : { messages: [] },
     info.keys > 0
-      ? get<{ state: Record<string, unknown> }>(flags, 'state', { channel }).catch(unlessForbidden)
+      ? get<{ state: Record<string, unknown> }>(flags, 'state', { channel }).catch(emptyIfForbidden)
       : { state: {} },
   ]);
   return show({ ...info, state, latest: messages }, flags, ({ retention: kept, users, holders }) => {
@@ -77,16 +77,10 @@ async function showChannel(channel: string, flags: ListFlags): Promise<void> {
     };
     for (const [name, text] of Object.entries(facts)) printLine(`${colour('dim', name.padEnd(10))} ${escaped(text)}`);
     const values = Object.entries(state).slice(0, KEYS_SHOWN);
-    printTable(
-      ['key', 'value'],
-      values.map(([key, value]) => [key, shortJson(value)]),
-      'State',
-    );
-    printTable(
-      ['when', 'sender', 'data'],
-      messages.map((m) => [ago(m.time), m.user ?? '-', shortJson(m.data)]),
-      'Latest messages',
-    );
+    const valueRows = values.map(([key, value]) => [key, shortJson(value)]);
+    printTable(['key', 'value'], valueRows, 'State');
+    const messageRows = messages.map(({ time, user, data }) => [ago(time), user ?? '-', shortJson(data)]);
+    printTable(['when', 'sender', 'data'], messageRows, 'Latest messages');
     if (channel.includes('*')) note('this is one channel with a * in its name; to list by a pattern, use --match');
   });
 }
@@ -100,12 +94,11 @@ export async function runUsers(user: string | undefined, flags: ListFlags): Prom
       formatSize(backlog),
     ]);
     printTable(['user', '>connections', '>backlog'], rows);
-    note(`${countOf(rows.length, 'user')}, and ${countOf(list.anonymous, 'anonymous connection')}${moreOf(list)}`);
-    printTable(
-      ['user', ...EVENT_TITLES],
-      list.problems.map((event) => [event.user || '-', ...cellsOf(event)]),
-      'Latest problems',
+    note(
+      `${countOf(rows.length, 'user')}, and ${countOf(list.anonymous, 'anonymous connection')}${nextPageHint(list)}`,
     );
+    const problems = list.problems.map((event) => [event.user || '-', ...cellsOf(event)]);
+    printTable(['user', ...EVENT_TITLES], problems, 'Latest problems');
   });
 }
 
@@ -142,7 +135,7 @@ async function get<T>(
 ): Promise<T> {
   const given = Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]]));
   try {
-    return await call<T>(flags, `/v1/${name}?${new URLSearchParams(given)}`, undefined, 'GET', parseWithLongNumbers);
+    return await getExact<T>(flags, `/v1/${name}?${new URLSearchParams(given)}`);
   } catch (error) {
     if (!(error instanceof CommandError) || !error.message.startsWith('there is nothing at')) throw error;
     throw new CommandError('not-upgraded', `${error.message}; check --node, or upgrade that node`);
@@ -173,7 +166,7 @@ function cellsOf({ time, type, action, count, channel, code, message }: UserInci
   return [ago(time), what, channel || '-', `${code}: ${message}`];
 }
 
-function moreOf({ next }: { readonly next: string | null }): string {
+function nextPageHint({ next }: { readonly next: string | null }): string {
   return next === null ? '' : `; for more, add --after ${escaped(JSON.stringify(next))}`;
 }
 

@@ -7,7 +7,7 @@ import { replaceTokens } from '../wire/json.js';
 
 const MARK = randomUUID();
 const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');
-/** Matches every number that a double may not hold. No field of the protocol itself has such a value. */
+/** Matches every number that a double may not represent exactly. No field of the protocol itself has such a value. */
 const LONG = /[\d.]{16}|[eE][+-]?\d{3}/;
 
 export function parseWithLongNumbers(text: string): unknown {

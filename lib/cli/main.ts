@@ -12,12 +12,12 @@ import { OPTION_GROUPS } from '../config/options.js';
 import { formatBytes, formatDuration } from '../config/values.js';
 import { EXIT, UsageError } from './failure.js';
 import { escapedLines, printJson, reportFailure } from './output.js';
-import { holdHangups } from './start/hangup.js';
+import { catchHangups } from './start/hangup.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
 
 /** Advice for words that people may try as a command, although halod has none of that name. */
-const OTHER_WAYS = new Map([
+const COMMAND_HINTS = new Map([
   ['history', 'did you mean subscribe CHANNEL --after start?'],
   ['presence', 'ask a node with GET /v1/presence/CHANNEL'],
   ['pub', 'did you mean publish?'],
@@ -60,7 +60,7 @@ const start = program
   .description('start a node')
   .summary('start a node (the default command)')
   .allowExcessArguments(true)
-  .hook('preAction', holdHangups);
+  .hook('preAction', catchHangups);
 for (const [heading, specs] of Object.entries(OPTION_GROUPS)) {
   start.optionsGroup(`${heading}:`);
   for (const spec of specs) addNodeOption(start, spec);
@@ -105,7 +105,7 @@ program
   .option('--target-cpu <PERCENT>', 'percent of a processor core that a node should use at most')
   .option('--json', 'print one JSON object per line')
   .addHelpText('after', '\nCtrl-C stops all of them. Set other options of halod start in the environment.')
-  .hook('preAction', holdHangups)
+  .hook('preAction', catchHangups)
   .action(lazy('runCluster', () => import('./start/cluster.js')));
 
 withCommonOptions(program.command('publish'))
@@ -320,10 +320,8 @@ function withListOptions(command: Command, figures: string): Command {
 
 function addNodeOption(command: Command, spec: OptionSpec): void {
   if (spec.kind.type === 'flag') {
-    command.option(
-      spec.default === true ? `--no-${spec.name}` : `--${spec.name}`,
-      spec.default === true ? `do not ${spec.help}` : spec.help,
-    );
+    if (spec.default === true) command.option(`--no-${spec.name}`, `do not ${spec.help}`);
+    else command.option(`--${spec.name}`, spec.help);
     return;
   }
   const help = `${spec.help}${defaultNote(spec)}`;
@@ -357,7 +355,7 @@ function givenFlags(command: Command): Map<string, unknown> {
   return flags;
 }
 
-/** Reports a misspelt command first. Otherwise the default command would complain about that command's options. */
+/** Rejects a misspelt or misplaced command. Commander would run `start`, and complain about the options instead. */
 function checkCommandFirst(args: readonly string[]): void {
   const options = program.commands.flatMap((command) => command.options);
   for (let i = 0; i < args.length; i++) {
@@ -377,7 +375,7 @@ function commandNames(): string[] {
 function unknownCommand(word: string): UsageError {
   const names = commandNames();
   if (names.includes(word)) return new UsageError(`the command comes before its options: halod ${word} …`);
-  const other = OTHER_WAYS.get(word);
+  const other = COMMAND_HINTS.get(word);
   const hint = other === undefined ? suggestion(word, names) : `; ${other}`;
   return new UsageError(`unknown command ${word}${hint || `; the commands are ${names.join(', ')}`}`);
 }

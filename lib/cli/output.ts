@@ -2,23 +2,13 @@
  * Output of commands: short lines and aligned tables, with colours only on a terminal. With --json every line on stdout is
  * one JSON object. Control characters in text from elsewhere are escaped and never reach the terminal.
  */
+
 import { stripVTControlCharacters as plain } from 'node:util';
+import { escapeControls } from '../node/log.js';
 import { describeFailure } from './failure.js';
 
-const COLOURS = {
-  bold: '1',
-  dim: '2',
-  red: '31',
-  green: '32',
-  yellow: '33',
-  blue: '34',
-  magenta: '35',
-  cyan: '36',
-} as const;
+const COLOURS = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, blue: 34, magenta: 35, cyan: 36 } as const;
 export type Colour = keyof typeof COLOURS;
-
-/** The colours of nodes, by their place in the list of nodes. After six nodes they repeat. */
-export const NODE_COLOURS: readonly Colour[] = ['cyan', 'magenta', 'yellow', 'green', 'blue', 'red'];
 
 export function colour(name: Colour, text: string, stream: NodeJS.WriteStream = process.stdout): string {
   const isOn = process.env['NO_COLOR'] === undefined && (stream.isTTY || process.env['FORCE_COLOR'] !== undefined);
@@ -51,12 +41,7 @@ export function reportFailure(error: unknown, json: boolean): number {
 }
 
 /** Escapes control characters, so that no message can move the cursor or rename the terminal's window. */
-export function escaped(text: string): string {
-  return text.replace(
-    /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-}
+export const escaped = escapeControls;
 
 export function escapedLines(text: string): string {
   return text.split('\n').map(escaped).join('\n');

@@ -29,7 +29,7 @@ interface MoveForecast {
   readonly clients: number;
   readonly seconds: number;
   readonly bytes: number;
-  /** Clients per second that move to the node that needs the longest, which determines `seconds`. */
+  /** The `--move-rate` of the node that takes longest to receive its clients, and so determines `seconds`. */
   readonly moveRate: number;
 }
 
@@ -46,7 +46,7 @@ export async function runPlan(options: PlanOptions): Promise<void> {
   else for (const line of formatPlan(plan, moves, changes, cluster)) printLine(line);
 }
 
-/** Asks each live node for its own figures. If it does not answer, those of the node that was asked first are used. */
+/** Asks each live node for its figures. A node that does not answer is assumed to be like the one named by `--node`. */
 async function fetchFigures(cluster: ClusterAnswer, options: PlanOptions): Promise<ReadonlyMap<string, NodeFigures>> {
   const figures = new Map<string, NodeFigures>();
   const defaults = { moveRate: cluster.moveRate ?? DEFAULTS.moveRate, historyBytes: cluster.historyBytes ?? 0 };
@@ -60,8 +60,6 @@ async function fetchFigures(cluster: ClusterAnswer, options: PlanOptions): Promi
       figures.set(id, { moveRate, historyBytes });
     }),
   );
-  // '' stands for all new nodes, which have no ids yet
-  figures.set('', { moveRate: defaults.moveRate, historyBytes: 0 });
   return figures;
 }
 
@@ -119,10 +117,11 @@ function forecastOf(plan: ChangePlan, cluster: ClusterAnswer, figures: ReadonlyM
     if (ownedBefore > 0) clients += ((connections.get(id) ?? 0) * ownedLost) / ownedBefore;
   }
   let seconds = 0;
-  let moveRate = figures.get('')!.moveRate;
+  const newNodeRate = cluster.moveRate ?? DEFAULTS.moveRate;
+  let moveRate = newNodeRate;
   for (const { id, ownedGained } of plan.nodes) {
     if (ownedGained === 0) continue;
-    const rate = (figures.get(id) ?? figures.get('')!).moveRate;
+    const rate = figures.get(id)?.moveRate ?? newNodeRate;
     const nodeSeconds = (clients * ownedGained) / plan.slotsMoved / rate;
     if (nodeSeconds <= seconds) continue;
     seconds = nodeSeconds;

@@ -6,7 +6,7 @@ import { secretsIn } from '../config/values.js';
 import { readCertificates } from '../node/tls/pem.js';
 import { UsageError } from './failure.js';
 
-/** Cleans the options that can also be variables, and reads the files that they name. @throws OptionError, UsageError */
+/** Trims and checks the options that have an environment variable, and reads the files they name. @throws OptionError, UsageError */
 export async function prepareOptions(command: Command): Promise<void> {
   for (const option of command.options) {
     const name = option.attributeName();
@@ -25,12 +25,12 @@ export async function prepareOptions(command: Command): Promise<void> {
     if (/[^ -~\xa0-\xff]/.test(command.getOptionValue(name) ?? ''))
       throw new UsageError(`${flag}: it has characters that an HTTP header cannot hold`);
   }
-  // the variable may be meant for a node, and name a file that only the node can read
+  // HALOD_TLS_CA may be meant for a node on this machine, and name a file that only the node can read
   const needsCa = command.getOptionValueSource('tlsCa') === 'cli' || /^https:/i.test(node ?? '');
   if (tlsCa !== undefined && needsCa) trust(await readCertificates('--tls-ca', tlsCa));
 }
 
-/** For all connections of this process. `fetch` has no option for it, and Node 20 no `tls.setDefaultCACertificates`. */
+/** Patches `tls` for the whole process: `fetch` has no option for a CA, and Node 20 lacks `setDefaultCACertificates`. */
 function trust(certificates: string): void {
   const create = tls.createSecureContext;
   tls.createSecureContext = (options) => {

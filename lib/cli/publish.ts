@@ -28,7 +28,8 @@ interface MessageOptions {
 export type PublishFlags = CommonOptions & MessageOptions;
 
 const TRIES_MAX = 5;
-/** Lines of standard input that share a request. So few characters cannot exceed a node's limits for bytes or values. */
+const BACKOFF_MS = { base: 100, cap: 2_000 } as const;
+/** Limits of one request with lines of standard input. They keep it below a node's limits for bytes and JSON values. */
 const BATCH_LINES_MAX = 200;
 const BATCH_CHARACTERS_MAX = LIMITS.jsonValuesMax;
 
@@ -54,7 +55,7 @@ export function messageOf(channel: string, data: string, options: MessageOptions
   return `${fields.slice(0, -1)},"data":${!options.text && isJson(data) ? data : JSON.stringify(data)}}`;
 }
 
-/** A line of a JSON object that has a mistake, or that is spread over several lines. */
+/** Whether the text begins like JSON but is invalid, such as the first line of a pretty-printed object. */
 function isBrokenJson(text: string): boolean {
   return /^\s*(?:\{|\[\s*(?:\{|$))/.test(text) && !isJson(text);
 }
@@ -68,7 +69,7 @@ function isJson(text: string): boolean {
   }
 }
 
-/** Retries with the same ids, so a lost answer causes no second message. An unreachable address may be wrong: no retry. */
+/** Nodes deduplicate by id, so retries are safe. An unreachable node is not retried, because its address may be wrong. */
 async function postWithRetries<T>(body: string, options: PublishFlags): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
@@ -76,7 +77,7 @@ async function postWithRetries<T>(body: string, options: PublishFlags): Promise<
     } catch (error) {
       if (!(error instanceof CommandError) || !error.retry || error.code === 'unreachable' || tries === TRIES_MAX)
         throw error;
-      await pause(ceilingMs(100, Number.POSITIVE_INFINITY, tries) * Math.random());
+      await pause(ceilingMs(BACKOFF_MS.base, BACKOFF_MS.cap, tries) * Math.random());
     }
   }
 }
@@ -86,12 +87,12 @@ async function publishLines(channel: string, options: PublishFlags): Promise<voi
   const { end, ...dataOptions } = options;
   let stored = 0;
   let refused = 0;
-  let warns = !options.text;
+  let shouldWarn = !options.text;
   for await (const lines of linesOfInput()) {
-    const broken = warns ? lines.findIndex(isBrokenJson) : -1;
+    const broken = shouldWarn ? lines.findIndex(isBrokenJson) : -1;
     if (broken >= 0) {
       note(`line ${stored + refused + broken + 1} is not valid JSON; such lines are sent as text, one message each`);
-      warns = false;
+      shouldWarn = false;
     }
     for (const batch of inBatches(lines.map((line) => messageOf(channel, line, dataOptions)))) {
       for (const outcome of await publishBatch(batch, options)) {
@@ -111,7 +112,7 @@ async function publishLines(channel: string, options: PublishFlags): Promise<voi
   if (refused > 0) process.exitCode = EXIT.failed;
 }
 
-/** Yields the lines that have arrived, without waiting for more. @throws CommandError after the lines before an invalid one */
+/** Yields the lines that have arrived so far. @throws CommandError at a line that cannot be decoded, after yielding the earlier ones */
 async function* linesOfInput(): AsyncGenerator<string[]> {
   const decoder = new LineDecoder();
   const lines: string[] = [];
@@ -156,7 +157,7 @@ async function publishBatch(messages: readonly string[], options: PublishFlags):
 
 async function publishAlone(message: string, options: PublishFlags): Promise<Outcome> {
   try {
-    // a node closes the connection while such a body is still being sent, so its answer might not arrive
+    // checked here, because a node closes the connection during an oversized body, and its error might not arrive
     checkSize(message, 'the line', LIMITS.clientFrameBytesMax);
     return await postWithRetries<PublishedResult>(message, options);
   } catch (error) {

@@ -2,9 +2,9 @@
 
 /** Messages per second. */
 export interface Rates {
-  /** Those that the node receives for publishing. */
+  /** Messages that the node receives for publishing. */
   readonly published: number;
-  /** Those that it writes to clients' connections. */
+  /** Messages that the node writes to clients. */
   readonly delivered: number;
 }
 

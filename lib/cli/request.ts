@@ -4,6 +4,7 @@ import { nodeUrlOf } from '../config/node-url.js';
 import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
 import { targetOf } from '../wire/queries.js';
 import { CommandError, UsageError } from './failure.js';
+import { parseWithLongNumbers } from './long-numbers.js';
 
 export interface NodeTarget {
   /** The value of --node: a URL, host:port or host. */
@@ -17,7 +18,7 @@ export interface CommonOptions extends NodeTarget {
   readonly json?: true;
 }
 
-/** `T` as any release answers it: older ones leave out the fields `Newer`. */
+/** `T` with the fields `Newer` made optional, because older releases do not send them. */
 type OfAnyRelease<T, Newer extends keyof T> = Omit<T, Newer> & Partial<Pick<T, Newer>>;
 
 export type ClusterNode = OfAnyRelease<NodeInfo, 'generation' | 'boot'>;
@@ -51,8 +52,7 @@ export async function call<T>(
   target: NodeTarget,
   path: string,
   body?: unknown,
-  method = body === undefined ? 'GET' : 'POST',
-  parse: (text: string) => unknown = JSON.parse,
+  { method = body === undefined ? 'GET' : 'POST', parse = JSON.parse } = {},
 ): Promise<T> {
   const url = nodeUrl(target.node);
   const headers: Record<string, string> = {
@@ -72,8 +72,10 @@ export async function call<T>(
     text = await response.text();
   } catch (error) {
     if (error instanceof Error && error.name === 'TimeoutError')
-      throw new CommandError('timeout', `no answer from ${url} within ${REQUEST_TIMEOUT_MS / 1_000} s`, true);
-    throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, true);
+      throw new CommandError('timeout', `no answer from ${url} within ${REQUEST_TIMEOUT_MS / 1_000} s`, {
+        retry: true,
+      });
+    throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, { retry: true });
   }
   let answer: unknown;
   try {
@@ -85,6 +87,11 @@ export async function call<T>(
   throw refusalOf(answer, `${url}${path} answered ${response.status}`);
 }
 
+/** A GET whose answer keeps all digits of long numbers. Print the answer with `exactJson`. */
+export function getExact<T>(target: NodeTarget, path: string): Promise<T> {
+  return call<T>(target, path, undefined, { parse: parseWithLongNumbers });
+}
+
 /** Returns a large or slow answer as chunks, each as soon as it arrives. */
 export async function openStream(
   target: NodeTarget,
@@ -94,7 +101,7 @@ export async function openStream(
   const url = nodeUrl(target.node);
   const headers = { ...init.headers, ...authorization(target.apiKey || target.token) };
   const response = await fetch(url + path, { ...init, headers }).catch((error: unknown) => {
-    throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, true);
+    throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, { retry: true });
   });
   if (response.ok && response.body !== null) return response.body;
   throw refusalOf(await response.json().catch(() => ({})), `${url}${path} answered ${response.status}`);
@@ -106,7 +113,7 @@ export function authorization(bearer: string | undefined): Record<string, string
 
 function refusalOf(answer: unknown, fallback: string): CommandError {
   const { error } = (answer ?? {}) as { error?: { code?: string; message?: string; retry?: boolean } };
-  return new CommandError(error?.code ?? 'failed', error?.message ?? fallback, error?.retry ?? false);
+  return new CommandError(error?.code ?? 'failed', error?.message ?? fallback, { retry: error?.retry ?? false });
 }
 
 export function getCluster(target: NodeTarget): Promise<ClusterAnswer> {
@@ -115,13 +122,9 @@ export function getCluster(target: NodeTarget): Promise<ClusterAnswer> {
 
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const { cause } = error;
-  if (
-    cause instanceof Error &&
-    /SELF_SIGNED|UNABLE_TO_(?:VERIFY_LEAF|GET_ISSUER)/.test((cause as { code?: string }).code ?? '')
-  ) {
-    return `${cause.message}; name the authority that signed it with --tls-ca`;
-  }
-  if (cause instanceof AggregateError && cause.errors[0] instanceof Error) return cause.errors[0].message;
-  return cause instanceof Error ? cause.message || (cause as { code?: string }).code || error.message : error.message;
+  if (!(error.cause instanceof Error)) return error.message;
+  const { code = '', message, errors } = error.cause as NodeJS.ErrnoException & Partial<AggregateError>;
+  if (/SELF_SIGNED|UNABLE_TO_(?:VERIFY_LEAF|GET_ISSUER)/.test(code))
+    return `${message}; name the authority that signed it with --tls-ca`;
+  return errors?.[0] instanceof Error ? errors[0].message : message || code || error.message;
 }

@@ -38,7 +38,7 @@ export function runRevoke(options: RevokeOptions): Promise<void> {
   return postAndReport(options, '/v1/revoke', { id, user, before: time }, `${tokens} are revoked`);
 }
 
-/** Read here and sent in ISO 8601, because older nodes guess what other forms mean. */
+/** Converts the time to ISO 8601, because older nodes guess what other forms mean. */
 function readBefore(text: string): string {
   try {
     return new Date(readTime(text, '--before', Date.now())).toISOString();
@@ -57,6 +57,6 @@ async function postAndReport(options: CommonOptions, path: string, body: object,
   throw new CommandError(
     'unconfirmed',
     `${formatCount(missing)} ${missing === 1 ? 'node has' : 'nodes have'} not confirmed it yet, and will apply it once reachable`,
-    true,
+    { retry: true },
   );
 }

@@ -58,7 +58,7 @@ export class Scaler {
     const { nodes: needed, why } = await this.#nodesForLoad(serving);
     const wanted = Math.min(max, Math.max(min, needed));
     if (this.#isStopped) return;
-    // report a decision only once, although removing several nodes takes as many checks
+    // each check removes only one node, so do not report the same decision again
     if (wanted !== serving.length && wanted !== this.#lastWanted) onDecision(serving.length, wanted, why);
     this.#lastWanted = wanted;
     if (wanted < serving.length) await this.#nodes.removeOne();

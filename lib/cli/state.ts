@@ -1,9 +1,9 @@
 /** `halod state`: prints the value of each key of a channel, or of all channels that match a pattern. */
 import { checkArgument } from './arguments.js';
 import { UsageError } from './failure.js';
-import { exactJson, parseWithLongNumbers } from './long-numbers.js';
+import { exactJson } from './long-numbers.js';
 import { colour, escaped, note, printLine } from './output.js';
-import { type CommonOptions, call, pathOf } from './request.js';
+import { type CommonOptions, getExact, pathOf } from './request.js';
 
 interface StateOptions extends CommonOptions {
   /** Instead of a channel: all that match this pattern. */
@@ -21,7 +21,7 @@ export async function runState(channel: string | undefined, options: StateOption
 
 async function showChannel(channel: string, options: CommonOptions): Promise<void> {
   checkArgument('channel', channel);
-  const answer = await get<{ state: Values; gap: boolean }>(options, pathOf('state', channel));
+  const answer = await getExact<{ state: Values; gap: boolean }>(options, pathOf('state', channel));
   if (options.json) return printLine(escaped(exactJson(answer)));
   printValues(answer.state);
   const hint = channel.includes('*') ? '; this is one channel with a * in its name; for a pattern, use --match' : '';
@@ -31,15 +31,14 @@ async function showChannel(channel: string, options: CommonOptions): Promise<voi
 
 async function showPattern(match: string, options: CommonOptions): Promise<void> {
   checkArgument('channel', match, '--match');
-  const answer = await get<{ state: Record<string, Values> }>(options, `/v1/state?${new URLSearchParams({ match })}`);
+  const answer = await getExact<{ state: Record<string, Values> }>(
+    options,
+    `/v1/state?${new URLSearchParams({ match })}`,
+  );
   if (options.json) return printLine(escaped(exactJson(answer)));
   const channels = Object.keys(answer.state).sort();
   for (const channel of channels) printValues(answer.state[channel]!, `${colour('cyan', escaped(channel))}  `);
   if (channels.length === 0) note('no channel that matches has keys');
-}
-
-function get<T>(options: CommonOptions, path: string): Promise<T> {
-  return call<T>(options, path, undefined, 'GET', parseWithLongNumbers);
 }
 
 function printValues(values: Values, prefix = ''): void {

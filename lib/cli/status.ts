@@ -4,16 +4,17 @@ import { isLive } from '../core/cluster/membership/types.js';
 import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { formatGroups, getGroups } from './groups.js';
-import { colour, countOf, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
 import type { Rates } from './rates.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */
 const BAR_COLUMNS = 72;
+const NODE_COLOURS = ['cyan', 'magenta', 'yellow', 'green', 'blue', 'red'] as const;
 
 export async function runStatus(options: CommonOptions): Promise<void> {
   const cluster = await getCluster(options);
-  // older nodes lack these calls, and they need the API key
+  // errors are ignored, because older nodes lack these two routes, and both need the API key
   const { sources } = await call<{ sources: SourceStatus[] }>(options, '/v1/sources').catch(() => ({ sources: [] }));
   const groups = await getGroups(options).catch(() => []);
   if (options.json)
@@ -44,6 +45,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
   const nodes = cluster.nodes
     .map((node, i) => ({ ...node, colour: nodeColour(i) }))
     .filter(({ state }) => state !== 'left');
+  const rateTitles = rates ? ['>in/s', '>out/s'] : [];
   const live = nodes.filter(isLive);
   const clients = live.reduce((sum, node) => sum + Math.max(0, node.connections), 0);
   return [
@@ -53,18 +55,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
     shareBar(cluster),
     '',
     ...formatTable(
-      [
-        'node',
-        'url',
-        'state',
-        '>slots',
-        '>share',
-        '>clients',
-        ...(rates ? ['>in/s', '>out/s'] : []),
-        '>weight',
-        'zone',
-        'version',
-      ],
+      ['node', 'url', 'state', '>slots', '>share', '>clients', ...rateTitles, '>weight', 'zone', 'version'],
       nodes.map((node) => [
         colour(node.colour, escaped(node.id)) + (node.id === cluster.self ? colour('dim', ' *') : ''),
         escaped(node.url),

@@ -39,40 +39,38 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
   if (match !== undefined && last !== undefined) throw new UsageError('--last does not go with --match; use --after');
   if (match !== undefined) checkArgument('channel', match, '--match');
   checkAfter(after, match === undefined ? parsePosition : parsePlace);
-  const client = new Client(
-    { ...NODE, parseJson: parseWithLongNumbers },
-    [nodeUrl(options.node)],
-    credentials(options),
-  );
-  let messagesLeft = options.count ?? Number.POSITIVE_INFINITY;
+  const platform = { ...NODE, parseJson: parseWithLongNumbers };
+  const client = new Client(platform, [nodeUrl(options.node)], credentials(options));
+  let printed = 0;
   const ended = new Promise<void>((resolve, reject) => {
     const show = (message: PrintedMessage): void => {
-      if (messagesLeft === 0) return;
+      if (printed === options.count) return;
+      const showsChannel = channels.length !== 1 || message.channel.startsWith('@');
+      const label = showsChannel ? `${colour('cyan', escaped(message.channel))} ` : '';
       if (options.json) printLine(escaped(exactJson(printedFieldsOf(message))));
-      else
-        printLine(
-          `${colour('dim', clock(message.time))} ${channels.length !== 1 || message.channel.startsWith('@') ? `${colour('cyan', escaped(message.channel))} ` : ''}${escaped(textOf(message.data))}`,
-        );
-      if (--messagesLeft === 0) resolve();
+      else printLine(`${colour('dim', clock(message.time))} ${label}${escaped(textOf(message.data))}`);
+      printed++;
+      if (printed === options.count) resolve();
     };
-    // the client itself emits only messages of the user's own channel, `@user`
-    if (!match?.startsWith('@')) client.on('message', (message) => channels.includes(message.channel) || show(message));
+    // the client emits the messages of the user's own channel `@user`; skip them if a subscription prints them too
+    client.on('message', (message) => {
+      if (!match?.startsWith('@') && !channels.includes(message.channel)) show(message);
+    });
     let openSubscriptions = new Set(channels).size;
     const showGap = (gap: MissedMessages): void => printGap(gap, options);
     if (match !== undefined)
       client.subscribe({ match }, { after }).on('message', show).on('gap', showGap).on('error', reject);
     for (const channel of new Set(channels)) {
       const subscription = client.subscribe(channel, last === undefined ? { after } : { last });
-      subscription.on('message', show).on('gap', showGap);
-      subscription.on('error', (error) => reject(error));
+      subscription.on('message', show).on('gap', showGap).on('error', reject);
       subscription.on('close', () => {
-        // this channel has ended; with --user, the user's own one stays open, because it never ends
+        // with --user the command keeps running, because the user's own channel never ends
         if (--openSubscriptions === 0 && options.user === undefined) resolve();
       });
     }
     client.on('state', (state) => {
       if (state.state === 'closed' && state.error)
-        return reject(new CommandError(state.error.code, state.error.message, state.error.retry));
+        return reject(new CommandError(state.error.code, state.error.message, { retry: state.error.retry }));
       // printed even with --json, because otherwise there would be no output while no node answers
       note(colour('dim', `${state.state}${'url' in state ? ` ${state.url}` : ''}: ${state.reason}`, process.stderr));
     });
@@ -80,11 +78,7 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
     // programs such as `head` close the pipe when they have read enough
     process.stdout.on('error', () => resolve());
   });
-  try {
-    await ended;
-  } finally {
-    await client.close();
-  }
+  await ended.finally(() => client.close());
 }
 
 function printGap(gap: MissedMessages, { json, match = '' }: SubscribeOptions): void {

@@ -81,7 +81,7 @@ async function askAny(urls: readonly string[], options: CommonOptions): Promise<
   return undefined;
 }
 
-/** Rates by URL, only of nodes that answer now and have answered before. */
+/** Rates by URL. A rate needs two readings, so a node appears only from its second answer on. */
 async function readRates(
   urls: readonly string[],
   meters: Map<string, RateMeter>,

@@ -47,15 +47,15 @@ export async function runTrace(channel: string, data: string | undefined, option
       await once(events, 'arrival', { signal }).catch(() => undefined);
     // it is not known when another publisher sent its message, so measure from its first arrival
     const from =
-      published === null ? Math.min(...readers.map((reader) => reader.arrivals.get(id) ?? Infinity)) : startedAt;
+      published === null ? Math.min(...readers.flatMap(({ arrivals }) => arrivals.get(id) ?? [])) : startedAt;
     const delivered = readers.map(({ url, role, arrivals }) => ({ url, role, ms: roundedMs(arrivals.get(id), from) }));
-    const stored =
-      published === null ? {} : { stored: { copies: published.copies, ms: roundedMs(storedAt, startedAt) } };
-    if (options.json) printJson({ channel, id, slot: location.slot, ...stored, delivered });
-    else
-      show(location, id, published === null ? null : { copies: published.copies, ms: storedAt - startedAt }, delivered);
+    const stored = published && { copies: published.copies, ms: roundedMs(storedAt, startedAt)! };
+    if (options.json) printJson({ channel, id, slot: location.slot, ...(stored && { stored }), delivered });
+    else show(location, id, stored, delivered);
     if (delivered.every(({ ms }) => ms !== null)) return;
-    throw new CommandError('timeout', `some nodes did not deliver ${id} within ${DELIVERY_TIMEOUT_MS / 1_000} s`, true);
+    throw new CommandError('timeout', `some nodes did not deliver ${id} within ${DELIVERY_TIMEOUT_MS / 1_000} s`, {
+      retry: true,
+    });
   } finally {
     await Promise.all(readers.map(({ client }) => client.close()));
   }
@@ -71,7 +71,7 @@ async function openReaders(
   const { apiKey, token } = options;
   const copies = new Set(location.copies.map(({ id }) => id));
   const readers = nodes.filter(isLive).map(({ id, url }): Reader => {
-    // the node that answered keeps the address from the command line, because its own may not be reachable from here
+    // use --node for the node that answered, because its advertised address may not be reachable from here
     const client = connect([id === self ? nodeUrl(options.node) : url], {
       // read at this node, without a redirect to the owner
       relay: true,
@@ -85,7 +85,7 @@ async function openReaders(
     });
     return { url, role: id === location.owner.id ? 'owner' : copies.has(id) ? 'copy' : 'other', client, arrivals };
   });
-  // a node that cannot be read at is shown as "not delivered"
+  // a node whose reader does not connect in time is shown as "not delivered"
   const ready = Promise.all(readers.map(({ client }) => client.ready()));
   try {
     await Promise.race([ready, pause(DELIVERY_TIMEOUT_MS, undefined, { ref: false })]);

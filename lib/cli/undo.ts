@@ -1,4 +1,4 @@
-/** Lets a command that writes files leave nothing behind. */
+/** Cleans up the files of a command that fails or is interrupted. */
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** Calls `undo` if `work` fails, or if a signal ends the process first. */

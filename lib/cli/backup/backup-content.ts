@@ -1,4 +1,5 @@
-/** Measures history as a node would hold it, without keeping the messages. */
+/** Estimates how much of a node's limits a backup will use, without keeping its messages in memory. */
+import { PRODUCER_BYTES } from '../../core/log/storage/producers.js';
 import { bufferOver } from '../../wire/bytes.js';
 import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';
@@ -6,16 +7,16 @@ import { EntryReader } from '../../wire/entry/entry-reader.js';
 import { readFacts } from '../../wire/peer/push.js';
 
 /** Upper bounds of what `ChannelStore.bytes` counts besides the bytes of entries and names. */
-const OVERHEAD = { entry: 100, channel: 420, producer: 90, deletion: 150, key: 500, keyedChannel: 600 } as const;
+const OVERHEAD = { entry: 100, channel: 420, deletion: 150, key: 500, keyedChannel: 600 } as const;
 const HEAD_BYTES = 4;
-/** This many bits of a number fit into a small integer of V8. */
-const BITS = 30;
+/** With 30 bits, a word of a bit set is a small integer of V8, which needs no allocation. */
+const BITS_PER_WORD = 30;
 
 export interface ChannelContent {
   messages: number;
   bytes: number;
-  /** The time of the oldest entry, in ms since 1970. */
-  oldest: number;
+  /** The time of the oldest entry, in ms since 1970; null if the channel has no history. */
+  oldestAt: number | null;
   /** Some node has removed all entries up to this time. */
   removedUpTo: number;
 }
@@ -28,7 +29,7 @@ interface Tally extends ChannelContent {
 
 export class BackupContent {
   readonly #channels = new Map<string, Tally>();
-  /** The numbers of the entries that are counted, as a sparse bit set for each log. Several nodes send the same entries. */
+  /** Several nodes send the same entries. A sparse bit set for each log records which entries have been counted. */
   readonly #counted = new Map<string, Map<number, number>>();
   readonly #entry = new EntryReader();
   #memoryBytes = 0;
@@ -37,7 +38,7 @@ export class BackupContent {
     return this.#channels;
   }
 
-  /** At least the `--history-memory` that all of it takes. */
+  /** An upper bound of the `--history-memory` that a node needs for this content. */
   get memoryBytes(): number {
     return this.#memoryBytes;
   }
@@ -58,13 +59,13 @@ export class BackupContent {
   #addFacts(bytes: Buffer, at: number): void {
     const facts = readFacts(bytes, at, lengthAt(bytes, at));
     if (facts.type !== 'removed') return;
-    if (!this.#channels.has(facts.channel)) this.#memoryBytes += facts.producers.length * OVERHEAD.producer;
+    if (!this.#channels.has(facts.channel)) this.#memoryBytes += facts.producers.length * PRODUCER_BYTES;
     const tally = this.#tallyOf(facts.channel);
     tally.removedUpTo = Math.max(tally.removedUpTo, facts.removedStamp / STAMPS_PER_MS);
   }
 
   #addEntry(entry: EntryReader, part: number): void {
-    if (!this.#isNew(`${part} ${entry.slot} ${entry.log}`, entry.s)) return;
+    if (!this.#markCounted(`${part} ${entry.slot} ${entry.log}`, entry.s)) return;
     const tally = this.#tallyOf(entry.channel);
     const key = entry.tagged?.key;
     if (key !== undefined) this.#addValue(tally, key, entry.length);
@@ -72,11 +73,12 @@ export class BackupContent {
     this.#memoryBytes += OVERHEAD.entry;
     if (part === PART.kept) return;
     const producer = `${entry.user} ${entry.publisher}`;
-    this.#memoryBytes += entry.length + (entry.seq > 0 && producer !== tally.lastProducer ? OVERHEAD.producer : 0);
+    this.#memoryBytes += entry.length + (entry.seq > 0 && producer !== tally.lastProducer ? PRODUCER_BYTES : 0);
     tally.lastProducer = producer;
     if (entry.isMessage) tally.messages++;
     tally.bytes += entry.length;
-    tally.oldest = Math.min(tally.oldest, entry.stamp / STAMPS_PER_MS);
+    const storedAt = entry.stamp / STAMPS_PER_MS;
+    tally.oldestAt = Math.min(tally.oldestAt ?? storedAt, storedAt);
   }
 
   #addValue(tally: Tally, key: string, length: number): void {
@@ -88,9 +90,11 @@ export class BackupContent {
     this.#memoryBytes += size - before;
   }
 
-  #isNew(log: string, s: number): boolean {
-    const words = this.#counted.get(log) ?? this.#counted.set(log, new Map()).get(log)!;
-    const [index, bit] = [Math.floor(s / BITS), 1 << (s % BITS)];
+  /** Returns false if entry number `s` of the log was already counted. */
+  #markCounted(log: string, s: number): boolean {
+    const words = this.#counted.get(log) ?? new Map<number, number>();
+    this.#counted.set(log, words);
+    const [index, bit] = [Math.floor(s / BITS_PER_WORD), 1 << (s % BITS_PER_WORD)];
     const word = words.get(index) ?? 0;
     words.set(index, word | bit);
     return (word & bit) === 0;
@@ -99,14 +103,7 @@ export class BackupContent {
   #tallyOf(channel: string): Tally {
     const known = this.#channels.get(channel);
     if (known !== undefined) return known;
-    const tally = {
-      messages: 0,
-      bytes: 0,
-      oldest: Number.POSITIVE_INFINITY,
-      removedUpTo: 0,
-      lastProducer: '',
-      keys: null,
-    };
+    const tally = { messages: 0, bytes: 0, oldestAt: null, removedUpTo: 0, lastProducer: '', keys: null };
     this.#channels.set(channel, tally);
     this.#memoryBytes += OVERHEAD.channel + channel.length;
     return tally;

@@ -1,6 +1,6 @@
 /**
- * Leaves out of a backup the entries that it already has from another node, so that the file is about as large as the history and
- * not `copies` times that. A node that restores the file would ignore them anyway.
+ * Deduplicates the entries that several nodes send for a backup. Without this, the file would be `copies` times as
+ * large as the history.
  */
 import { Pieces } from '../../core/runtime/memory/pieces.js';
 import { bufferOver } from '../../wire/bytes.js';
@@ -9,31 +9,34 @@ import { EntryReader } from '../../wire/entry/entry-reader.js';
 import { readRun } from '../../wire/peer/push.js';
 
 export class BackupMerger {
-  /** For each slot and log, the number up to which the backup has it. */
+  /** The highest entry number that the backup has, by slot and log. */
   readonly #ends = new Map<string, number>();
   readonly #keptValues = new Set<string>();
   readonly #entry = new EntryReader();
 
-  /** What is new in the record; it may be empty. */
+  /** Returns the parts of the record that the backup does not have yet, which may be none. */
   newPartsOf(record: Uint8Array): Uint8Array {
     const bytes = bufferOver(record);
     const pieces = new Pieces();
     for (let at = 0; at < bytes.length; ) {
       const end = Math.min(bytes.length, at + (lengthAt(bytes, at) || bytes.length));
       const part = partAt(bytes, at);
-      if (part !== PART.run && (part !== PART.kept || this.#isNewValue(bytes, at))) pieces.addBytes(bytes, at, end);
+      if (part !== PART.run && (part !== PART.kept || this.#markValueSeen(bytes, at))) pieces.addBytes(bytes, at, end);
       at = part === PART.run ? this.#addRun(bytes, at, pieces) : end;
     }
     return pieces.take();
   }
 
-  #isNewValue(bytes: Buffer, at: number): boolean {
+  /** Returns false if the backup already has this value of a key. */
+  #markValueSeen(bytes: Buffer, at: number): boolean {
     const { slot, log, s, isErased } = this.#entry.read(bytes, at);
-    const { size } = this.#keptValues;
-    return this.#keptValues.add(`${slot} ${log} ${s} ${isErased}`).size > size;
+    const name = `${slot} ${log} ${s} ${isErased}`;
+    if (this.#keptValues.has(name)) return false;
+    this.#keptValues.add(name);
+    return true;
   }
 
-  /** Adds the run that begins at `start`, without the entries that the backup has. Returns where its last entry ends. */
+  /** Adds the new entries of the run (consecutive entries of one log) at `start`. Returns the offset after the run. */
   #addRun(bytes: Buffer, start: number, pieces: Pieces): number {
     const run = readRun(bytes, start, lengthAt(bytes, start));
     const name = `${run.slot} ${run.log}`;

@@ -1,6 +1,7 @@
 /**
- * Decides which nodes a backup reads, and whether they have every acknowledged message. Such a message is on `acks` nodes, so that
- * is the case if fewer are missing, and if the table is the same on all nodes before and after they are read.
+ * Decides which nodes a backup reads, and whether they have every acknowledged message. Each such message is on `acks`
+ * nodes. So a backup is complete if fewer than `acks` nodes are missing, and if all nodes have the same slot table
+ * before and after they are read.
  */
 import { isLive } from '../../core/cluster/membership/types.js';
 import type { BackupSource, LackingNode } from '../../node/store/backup-file.js';
@@ -10,7 +11,7 @@ import { NodeBackup } from './node-backup.js';
 
 export interface ReachedNode {
   readonly id: string;
-  /** The address at which it has answered, with the credentials. */
+  /** The address at which the node answered, and the credentials for it. */
   readonly target: NodeTarget;
   readonly view: ClusterAnswer;
   readonly source: BackupSource | null;
@@ -22,18 +23,18 @@ export interface Survey {
   readonly reached: readonly ReachedNode[];
   readonly lacks: readonly LackingNode[];
   /** Why acknowledged messages may be missing from the reached nodes; null if none are. */
-  readonly doubt: string | null;
+  readonly whyIncomplete: string | null;
   /** No node is joining, leaving or suspected, so the table is not about to change. */
   readonly isSettled: boolean;
 }
 
-/** `triesFailed`: nodes that count as failed are asked too, because they may be on the other side of a split. */
-export async function survey(target: NodeTarget, triesFailed: boolean): Promise<Survey> {
+/** With `partial`, failed nodes are asked too, because they may be alive on the other side of a partition. */
+export async function survey(target: NodeTarget & { readonly partial?: true }): Promise<Survey> {
   const cluster = await getCluster(target);
   const members = cluster.nodes.filter(({ state }) => state !== 'left');
   const results = await Promise.all(
     members.map((node) => {
-      if (!isLive(node) && !triesFailed) return { id: node.id, url: node.url, reason: 'has failed' };
+      if (!isLive(node) && !target.partial) return { id: node.id, url: node.url, reason: 'has failed' };
       // the advertised address of the node that has answered may not be reachable from here
       return reach(node, node.id === cluster.self ? [nodeUrl(target.node), node.url] : [node.url], target);
     }),
@@ -41,12 +42,13 @@ export async function survey(target: NodeTarget, triesFailed: boolean): Promise<
   const reached = results.filter((result) => 'view' in result);
   const missing = results.filter((result) => 'reason' in result);
   const lost = new Map(reached.flatMap(({ source }) => source?.lost ?? []).map((node) => [node.id, node]));
-  const doubt = lost.size > 0 ? 'the cluster has lost nodes for good' : doubtOf(cluster, reached, missing);
+  const whyIncomplete =
+    lost.size > 0 ? 'the cluster has lost nodes for good' : findIncompleteness(cluster, reached, missing);
   const isSettled = members.every(({ state }) => state === 'alive' || state === 'failed');
-  return { cluster, reached, lacks: [...missing, ...lost.values()], doubt, isSettled };
+  return { cluster, reached, lacks: [...missing, ...lost.values()], whyIncomplete, isSettled };
 }
 
-/** An address may lead to another node, for example through a load balancer. */
+/** Tries each URL, and checks the id in the answer, because a load balancer may lead to another node. */
 async function reach(
   { id, url }: ClusterNode,
   urls: readonly string[],
@@ -70,23 +72,24 @@ async function reach(
   return { id, url, reason };
 }
 
-/** @throws the error itself if it is not the fault of one node, such as a refused credential or a newer format */
+/** Says why a node cannot be read. Rethrows errors that concern all nodes, such as a refused key or a newer format. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof CommandError) || error.code === 'unauthorized' || error.code === 'forbidden') throw error;
   return `cannot be read (${error.message})`;
 }
 
-function doubtOf(
+function findIncompleteness(
   cluster: ClusterAnswer,
   reached: readonly ReachedNode[],
   missing: readonly LackingNode[],
 ): string | null {
   const live = new Set<string>(cluster.nodes.filter(isLive).map(({ id }) => id));
   if (missing.length >= holdersMin(cluster, reached)) return 'some may be only on nodes that it lacks';
-  // other nodes leave out what they have handed over to such a node
+  // the other nodes omit the entries that they have handed over to a live node
   if (missing.some(({ id }) => live.has(id))) return 'a node that is in service cannot be read';
-  if (cluster.owners.includes(-1)) return 'the node that was asked has not found its cluster';
-  return reached.every(({ view }) => isSame(view, cluster)) ? null : 'the nodes disagree about the members';
+  const hasSlotWithoutOwner = cluster.owners.includes(-1);
+  if (hasSlotWithoutOwner) return 'the node that was asked has not found its cluster';
+  return reached.every(({ view }) => haveSameOwners(view, cluster)) ? null : 'the nodes disagree about the members';
 }
 
 /** The fewest nodes that may hold an acknowledged message. */
@@ -96,14 +99,15 @@ function holdersMin({ nodes, acks = 1 }: ClusterAnswer, reached: readonly Reache
   return policies.includes('accept') || (policies.includes('auto') && machines.size <= 2) ? 1 : acks;
 }
 
-function isSame(a: ClusterAnswer, b: ClusterAnswer): boolean {
+function haveSameOwners(a: ClusterAnswer, b: ClusterAnswer): boolean {
   const processesOf = ({ nodes }: ClusterAnswer): string =>
     nodes.flatMap(({ id, generation, boot, slots }) => (slots > 0 ? [`${id} ${generation ?? boot}`] : [])).join();
   return a.iteration === b.iteration && processesOf(a) === processesOf(b);
 }
 
-/** Whether slots may have moved from a node that was read late to one that was read early. */
+/** Whether the table has changed since the survey. A slot could then have moved to a node that was already read. */
 export async function hasChanged({ reached }: Survey): Promise<boolean> {
-  const isUnchanged = async ({ target, view }: ReachedNode): Promise<boolean> => isSame(view, await getCluster(target));
+  const isUnchanged = async ({ target, view }: ReachedNode): Promise<boolean> =>
+    haveSameOwners(view, await getCluster(target));
   return (await Promise.all(reached.map((node) => isUnchanged(node).catch(() => false)))).includes(false);
 }

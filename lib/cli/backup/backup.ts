@@ -33,7 +33,7 @@ type Write = (bytes: Uint8Array) => Promise<void>;
 
 interface NodeRead {
   readonly node: ReachedNode;
-  /** Absent for all slots. */
+  /** Selects the slots to read. Without it, all slots are read. */
   readonly includes?: (slot: Slot) => boolean;
 }
 
@@ -72,68 +72,69 @@ function describe({ id, url, reason }: LackingNode): string {
   return escaped(`node ${id} at ${url} ${reason}`);
 }
 
-function incomplete(doubt: string, lacks: readonly LackingNode[]): CommandError {
+function incompleteError(whyIncomplete: string, lacks: readonly LackingNode[]): CommandError {
   const lines = [
-    `the backup may lack acknowledged messages, because ${doubt}`,
+    `the backup may lack acknowledged messages, because ${whyIncomplete}`,
     ...lacks.map((n) => `  ${describe(n)}`),
   ];
   const advice = 'try again when the cluster is whole, or save what is left to another file with --partial';
-  return new CommandError('incomplete', [...lines, advice].join('\n'), true);
+  return new CommandError('incomplete', [...lines, advice].join('\n'), { retry: true });
 }
 
 async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
-  if (options.partial) return survey(options, true);
-  let found = await survey(options, false);
+  let found = await survey(options);
+  if (options.partial) return found;
   const end = performance.now() + SETTLE_MS;
-  while ((found.doubt !== null || !found.isSettled) && performance.now() < end) {
+  while ((found.whyIncomplete !== null || !found.isSettled) && performance.now() < end) {
     await pause(SURVEY_INTERVAL_MS);
-    found = await survey(options, false);
+    found = await survey(options);
   }
-  if (found.doubt !== null) throw incomplete(found.doubt, found.lacks);
+  if (found.whyIncomplete !== null) throw incompleteError(found.whyIncomplete, found.lacks);
   return found;
 }
 
-/** @throws CommandError before the end mark is written, unless the backup is whole or may be partial */
+/** @throws CommandError if messages may be missing and `--partial` is not set; the file then has no end mark */
 async function writeBackup(found: Survey, { partial }: BackupOptions, write: Write): Promise<EndMark> {
   const { cluster } = found;
   await write(headerOf(cluster));
   const converter = new Format1Converter();
-  const ends = new Map<string, EndMark | null>();
+  const endMarks = new Map<string, EndMark | null>();
   const unread = new Map<string, LackingNode>();
   const merger = new BackupMerger();
   for (const { node, includes } of readsOf(found)) {
     const writeNew = async (record: Uint8Array): Promise<void> => {
-      const news = merger.newPartsOf(includes === undefined ? record : partsOfSlots(record, includes));
-      if (news.length > 0) await write(news);
+      const newParts = merger.newPartsOf(includes === undefined ? record : partsOfSlots(record, includes));
+      if (newParts.length > 0) await write(newParts);
     };
     try {
-      ends.set(node.id, await copyNode(node, writeNew, converter));
+      endMarks.set(node.id, await copyNode(node, writeNew, converter));
     } catch (error) {
       unread.set(node.id, { id: node.id, url: node.target.node, reason: reasonOf(error) });
       if (!partial) break;
     }
   }
   const lacks = [...found.lacks, ...unread.values()];
-  let doubt = unread.size > 0 ? 'a node stopped answering' : found.doubt;
-  if (doubt === null && (await hasChanged(found))) doubt = 'the members changed meanwhile';
-  if (doubt !== null && !partial) throw incomplete(doubt, lacks);
-  if (ends.size === 0) throw new CommandError('unreachable', lacks.map(describe).join('\n'), true);
+  let whyIncomplete = unread.size > 0 ? 'a node stopped answering' : found.whyIncomplete;
+  if (whyIncomplete === null && (await hasChanged(found))) whyIncomplete = 'the members changed meanwhile';
+  if (whyIncomplete !== null && !partial) throw incompleteError(whyIncomplete, lacks);
+  if (endMarks.size === 0) throw new CommandError('unreachable', lacks.map(describe).join('\n'), { retry: true });
   const { copies, acks } = cluster;
-  const sent = [...ends.values()].flatMap((end) => (end?.revocations ? [end.revocations] : []));
+  const revocationLists = [...endMarks.values()].flatMap((end) => (end?.revocations ? [end.revocations] : []));
   const end = {
     lacks,
-    isWhole: doubt === null,
-    options: [...ends.values()].map((end) => end?.options[0] ?? { copies, ...(acks !== undefined && { acks }) }),
-    revocations: sent.length === 0 ? null : joinRevocations(sent),
+    isWhole: whyIncomplete === null,
+    options: [...endMarks.values()].map((end) => end?.options[0] ?? { copies, ...(acks !== undefined && { acks }) }),
+    revocations: revocationLists.length === 0 ? null : joinRevocations(revocationLists),
   };
   await write(endMarkOf(end));
   return end;
 }
 
 /**
- * The nodes in the order in which they are read. Owners go first with their own slots, because a copy may have evicted more, and only
- * what follows the first node's entries is added. What a node is handing over is read before the nodes that receive it, or it could
- * pass from one to the other unseen.
+ * The reads of a backup, in order:
+ * 1. Each owner's own slots. Later reads only append to a log, and a copy may have evicted more than the owner.
+ * 2. Nodes that are handing over slots. If their receivers were read first, entries could move between them unseen.
+ * 3. All slots of all nodes.
  */
 function readsOf({ cluster: { nodes, owners }, reached }: Survey): NodeRead[] {
   const ofOwners = reached.map((node) => ({ node, includes: (slot: Slot) => nodes[owners[slot]!]?.id === node.id }));

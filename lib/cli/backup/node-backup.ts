@@ -30,7 +30,7 @@ export class NodeBackup {
     return parseSource(record!);
   }
 
-  /** Passes on the history in the current format. Returns the end mark, or null for a node before 1.0.0-rc.4. */
+  /** Writes the history in the current format. Returns the end mark, or null for a node before 1.0.0-rc.4. */
   async copy(write: (record: Uint8Array) => Promise<void>, converter: Format1Converter): Promise<EndMark | null> {
     for (let record = await this.#next(); record !== null; record = await this.#next()) {
       const end = parseEndMark(record);
@@ -54,8 +54,8 @@ export class NodeBackup {
   }
 
   async #next(): Promise<Uint8Array | null> {
-    const silence = (): Error => new Error(`no answer within ${REQUEST_TIMEOUT_MS / 1_000} s`);
-    const timer = setTimeout(() => this.#abort.abort(silence()), REQUEST_TIMEOUT_MS);
+    const timeoutError = (): Error => new Error(`no answer within ${REQUEST_TIMEOUT_MS / 1_000} s`);
+    const timer = setTimeout(() => this.#abort.abort(timeoutError()), REQUEST_TIMEOUT_MS);
     try {
       return (await this.#records.next()).value ?? null;
     } catch (error) {
@@ -66,6 +66,6 @@ export class NodeBackup {
   }
 
   #brokenOff(why: string): CommandError {
-    return new CommandError('unreachable', `the backup of ${this.#target.node} broke off: ${why}`, true);
+    return new CommandError('unreachable', `the backup of ${this.#target.node} broke off: ${why}`, { retry: true });
   }
 }

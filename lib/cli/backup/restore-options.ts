@@ -1,4 +1,4 @@
-/** Chooses the options with which a node keeps all of a backup: those that the backup states, raised where its content needs more. */
+/** Chooses options with which a node keeps a whole backup: the options stored in the backup, raised where needed. */
 import { isDeepStrictEqual } from 'node:util';
 import { readChannelPatterns } from '../../config/channel-rules.js';
 import { DAY, MiB, SECOND } from '../../config/kinds.js';
@@ -15,9 +15,9 @@ import { matches } from '../../wire/wildcards.js';
 import type { BackupContent } from './backup-content.js';
 
 const HOUR = 3_600 * SECOND;
-/** A message counts as past its age if it will be by the time that the node has started. */
+/** The time allowed for starting the node. A message that expires within it counts as expired. */
 const START_MS = 60 * SECOND;
-/** A node whose memory is nearly full begins to forget channels, and new messages need room too. */
+/** A node whose memory is nearly full begins to evict channels, and new messages need room too. */
 const MEMORY_MARGIN = 1.25;
 /** The name of each limit in a rule of `--channels`, and as an option for all channels. */
 const OPTION_OF = { history: 'history', historyBytes: 'historyBytes', historyAge: 'historyAgeMs' } as const;
@@ -27,7 +27,7 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export interface RestoreOptions {
   readonly options: StorageOptions;
-  /** Why they differ from those of the cluster that was backed up, as lines to print. */
+  /** Why these options differ from those of the original cluster, as lines to print. */
   readonly reasons: readonly string[];
 }
 
@@ -67,7 +67,10 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
   return { options: { ...options, historyMemory }, reasons: reasons.filter((reason) => reason !== false) };
 }
 
-/** Rules cannot be compared, so those of the node with the most are taken. The content corrects them afterwards. */
+/**
+ * Takes the highest value of each limit. Channel rules have no such order, so they come from the node with the most
+ * rules, and `raiseRetention` corrects them.
+ */
 function highestOf(stated: readonly Partial<StorageOptions>[]): StorageOptions {
   const ruleCount = ({ channels }: Partial<StorageOptions>): number => (channels ? Object.keys(channels).length : -1);
   const [first] = stated.toSorted((a, b) => ruleCount(b) - ruleCount(a));
@@ -86,9 +89,10 @@ function raiseRetention(
   const options: Mutable<StorageOptions> = { ...base };
   const rules = readChannelPatterns(base.channels).map((rule): Mutable<typeof rule> => ({ ...rule }));
   const raised = new Set<Limit | 'too-much'>();
-  for (const [name, { messages, bytes, oldest, removedUpTo }] of content.channels) {
+  for (const [name, { messages, bytes, oldestAt, removedUpTo }] of content.channels) {
     const rule = rules.find(({ pattern }) => matches(pattern, name));
-    if (bytes === 0 || rule?.history === 0 || name.startsWith(SOURCE_PREFIX)) continue;
+    if (oldestAt === null || rule?.history === 0 || name.startsWith(SOURCE_PREFIX)) continue;
+    /** If the limit is below `needed`, sets it to `wanted`, which includes some headroom. */
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
       if (needed <= (rule?.[limit] ?? options[key])) return;
@@ -96,11 +100,11 @@ function raiseRetention(
       if (rule?.[limit] === undefined) options[key] = Math.min(wanted, maxOf(key));
       else rule[limit] = Math.min(wanted, maxOf(key));
     };
-    const age = now - oldest;
+    const age = now - oldestAt;
     if (isKnown) raise('historyAge', age + START_MS, roundUp(age + HOUR, HOUR));
     else raise('historyAge', age + DAY, roundUp(age + DAY, DAY));
-    // the nodes were read one by one, so the first may have sent messages that the last had removed
-    if (isKnown && !hasOtherHistory && oldest <= removedUpTo) continue;
+    // the channel only seems too long: a node that was read early sent messages that a later one had already trimmed
+    if (isKnown && !hasOtherHistory && oldestAt <= removedUpTo) continue;
     raise('history', messages, roundUp(messages + 1, 1_000));
     raise('historyBytes', bytes, roundUp(bytes + 1, MiB));
   }

@@ -82,7 +82,7 @@ function readBackup(file: string, content: BackupContent): Backup {
   return { file, header, end, historyBytes };
 }
 
-/** Returns whether the directory has any. The node reports damage in it when it starts. */
+/** Returns whether the directory has any history. Damage is ignored here, because the node reports it at its start. */
 function addHistoryOf(data: string, content: BackupContent): boolean {
   const converter = new Format1Converter();
   let hasHistory = false;
@@ -120,14 +120,14 @@ function giveToOwner(data: string, firstCreated: string | undefined): void {
   for (const path of paths) lchownSync(path, uid, gid);
 }
 
-/** `top` is the first directory that was created on the way to `data`. Another command may be using it by now. */
+/** Removes `data` and its parents up to `top`, the highest one that was created. Parents that are in use by now stay. */
 function removeCreated(data: string, top: string): void {
   rmSync(data, { recursive: true, force: true });
   for (let path = dirname(data); path.startsWith(top) && readdirSync(path).length === 0; path = dirname(path))
     rmdirSync(path);
 }
 
-/** The history gets its name last, so that no node reads it without the revocations. */
+/** The journal file is renamed into place last, so that no node reads the history without the revocations. */
 async function copyInto(data: string, { file, header, end, historyBytes }: Backup): Promise<void> {
   const existing = journalFilesIn(data);
   // a directory without history can take a backup of any cluster

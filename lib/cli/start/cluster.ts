@@ -28,20 +28,21 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
   const json = options['json'] === true;
   const limits = limitsOf(options);
   const nodes = new LocalNodes(options);
-  const shutdown = new Shutdown(nodes, json);
+  const signalled = stopOnSignals(nodes, json);
   const initialCount = limits === null ? (count ?? 3) : Math.min(limits.max, Math.max(limits.min, count ?? 0));
   try {
-    for (let i = 0; i < initialCount && !shutdown.hasBegun; i++) await nodes.start();
+    for (let i = 0; i < initialCount && !nodes.isStopping; i++) await nodes.start();
   } catch (error) {
     // if one node cannot start, stop the others too, so that this process can end
-    shutdown.killNodes();
+    nodes.markStopping();
+    killAll(nodes.processes);
     throw error;
   }
   onHangup(() => killAll(nodes.processes, 'SIGHUP'));
-  if (!json && !shutdown.hasBegun) await printWelcome(nodes.processes, options, limits);
-  if (limits !== null && !shutdown.hasBegun) await followLoad(nodes, limits, shutdown, json);
+  if (!json && !nodes.isStopping) await printWelcome(nodes.processes, options, limits);
+  if (limits !== null && !nodes.isStopping) await followLoad(nodes, limits, signalled, json);
   const exits = await Promise.all(nodes.processes.map((node) => node.exited));
-  if (shutdown.hasBegun || exits.every((exit) => exit === EXIT.done)) return;
+  if (nodes.isStopping || exits.every((exit) => exit === EXIT.done)) return;
   throw new CommandError('node-failed', 'some nodes failed or were killed');
 }
 
@@ -56,7 +57,7 @@ function limitsOf(options: ClusterOptions): Limits | null {
 }
 
 /** Starts and drains nodes as the load changes, until Ctrl-C or SIGTERM. */
-async function followLoad(nodes: LocalNodes, limits: Limits, shutdown: Shutdown, json: boolean): Promise<void> {
+async function followLoad(nodes: LocalNodes, limits: Limits, signalled: Promise<void>, json: boolean): Promise<void> {
   const scaler = new Scaler(nodes, {
     ...limits,
     apiKey: secretsIn(process.env['HALOD_API_KEY'] ?? '')[0],
@@ -64,10 +65,10 @@ async function followLoad(nodes: LocalNodes, limits: Limits, shutdown: Shutdown,
       if (json) printJson({ event: 'scale', from, to, why });
       else note(`${from} → ${to} nodes: ${why}`);
     },
-    onError: (message) => note(message),
+    onError: note,
   });
   scaler.run();
-  await shutdown.signalled;
+  await signalled;
   scaler.stop();
 }
 
@@ -77,10 +78,18 @@ class LocalNodes implements ScaledNodes {
   readonly #nodes = new Map<number, NodeProcess>();
   readonly #starting = new Set<number>();
   readonly #leaving = new Set<NodeProcess>();
-  isStopping = false;
+  #isStopping = false;
 
   constructor(options: ClusterOptions) {
     this.#options = options;
+  }
+
+  get isStopping(): boolean {
+    return this.#isStopping;
+  }
+
+  markStopping(): void {
+    this.#isStopping = true;
   }
 
   get processes(): NodeProcess[] {
@@ -163,43 +172,23 @@ async function printWelcome(
   printLine('Stop all     Ctrl-C');
 }
 
-/** The first Ctrl-C or SIGTERM stops all nodes without a handover. A second one kills them. */
-class Shutdown {
-  readonly #nodes: LocalNodes;
-  #stopRequests = 0;
-  /** Resolves at the first signal. */
-  readonly signalled: Promise<void>;
-
-  constructor(nodes: LocalNodes, json: boolean) {
-    this.#nodes = nodes;
-    this.signalled = new Promise((resolve) => {
-      const stop = (): void => {
-        this.#stopRequests++;
-        nodes.isStopping = true;
-        if (this.#stopRequests > 1) {
-          killAll(nodes.processes);
-          process.exit(EXIT.failed);
-        }
-        if (!json) note('stopping; press Ctrl-C again to stop at once');
-        // No node will be left to take over slots, so send SIGTERM twice: then nodes exit without a handover. Wait in between,
-        // because two signals at the same time may arrive as one.
-        killAll(nodes.processes, 'SIGTERM');
-        setTimeout(() => killAll(nodes.processes, 'SIGTERM'), 200).unref();
-        resolve();
-      };
-      process.on('SIGINT', stop);
-      process.on('SIGTERM', stop);
-    });
-  }
-
-  /** Kills all nodes, because one of them could not be started. */
-  killNodes(): void {
-    this.#stopRequests++;
-    this.#nodes.isStopping = true;
-    killAll(this.#nodes.processes);
-  }
-
-  get hasBegun(): boolean {
-    return this.#stopRequests > 0;
-  }
+/** The first Ctrl-C or SIGTERM stops all nodes without a handover, and resolves the promise. A second one kills them. */
+function stopOnSignals(nodes: LocalNodes, json: boolean): Promise<void> {
+  return new Promise((resolve) => {
+    const stop = (): void => {
+      if (nodes.isStopping) {
+        killAll(nodes.processes);
+        process.exit(EXIT.failed);
+      }
+      nodes.markStopping();
+      if (!json) note('stopping; press Ctrl-C again to stop at once');
+      // No node will be left to take over slots, so send SIGTERM twice: then nodes exit without a handover. Wait in between,
+      // because two signals at the same time may arrive as one.
+      killAll(nodes.processes, 'SIGTERM');
+      setTimeout(() => killAll(nodes.processes, 'SIGTERM'), 200).unref();
+      resolve();
+    };
+    process.on('SIGINT', stop);
+    process.on('SIGTERM', stop);
+  });
 }

@@ -5,8 +5,8 @@ import { isatty } from 'node:tty';
 let handler: (() => void) | undefined;
 let isPending = false;
 
-/** From now on SIGHUP does not end the process. One that arrives before `onHangup` waits for it. */
-export function holdHangups(): void {
+/** Keeps SIGHUP from ending the process. A signal that arrives before `onHangup` is called is handled then. */
+export function catchHangups(): void {
   const terminals = [0, 1, 2].filter((fd) => isatty(fd));
   // Node.js aborts at its exit if it cannot restore the settings of a terminal that is gone
   process.once('exit', () => {
@@ -14,7 +14,7 @@ export function holdHangups(): void {
   });
   let hasLostTerminal = false;
   process.on('SIGHUP', () => {
-    // both the shell and the kernel may report it, and a second SIGTERM would cut the drain short
+    // both the shell and the kernel may send SIGHUP for a closed terminal, and a second SIGTERM would abort the drain
     if (hasLostTerminal) return;
     // a node must not be left behind when the window in which it runs is closed
     hasLostTerminal = terminals.some((fd) => fd > 0 && !isatty(fd));

@@ -14,16 +14,15 @@ export interface RunningProcess {
   readonly pid: number;
   /** Resolves when the process has ended, with the exit code or the signal. */
   readonly exited: Promise<Exit>;
-  /** True until the process has ended. */
   running(): boolean;
   kill(signal: NodeJS.Signals): void;
 }
 
 export interface ProcessSettings {
   readonly environment?: Readonly<Record<string, string>> | undefined;
-  /** Called with each line of its stdout. */
+  /** Called with each line of the process's stdout. */
   readonly onLine?: ((line: string) => void) | undefined;
-  /** Called with each line of its stderr. */
+  /** Called with each line of the process's stderr. */
   readonly onLog?: ((line: string) => void) | undefined;
 }
 
@@ -95,7 +94,8 @@ export async function startNodeProcess(
     child = startProcess(command, {
       environment: settings.environment,
       onLog(line) {
-        if (log.push(line) > LOG_LINES_KEPT) log.shift();
+        log.push(line);
+        if (log.length > LOG_LINES_KEPT) log.shift();
         settings.onLog?.(line);
       },
       onLine(line) {

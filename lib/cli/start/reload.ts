@@ -9,7 +9,7 @@ export interface ReloadPorts {
   warn(text: string): void;
 }
 
-/** `running`: the options that the node has now. Resolves with those that have changed, or with null if a part has failed. */
+/** `running`: the node's current options. Resolves with the names of the changed options, or null if any part failed. */
 export async function reload(node: Reloadable, running: NodeOptions, ports: ReloadPorts): Promise<string[] | null> {
   const parts = {
     secrets: async () => replaceSecrets(node, running, await ports.readOptions(), ports),

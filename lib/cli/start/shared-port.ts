@@ -1,7 +1,7 @@
 /**
- * The port that all workers share. The primary process accepts its connections and gives them to the workers in turn. It keeps
- * each one until the worker has taken it, and gives it to another worker if that one dies first. The same feature of
- * node:cluster leaves such a connection open and unanswered forever.
+ * The port that all workers share. The primary process accepts connections and passes them to the workers round-robin.
+ * It keeps each socket until the worker confirms it, so that another worker can take over if the first one dies.
+ * The port sharing of node:cluster would leave such a connection open and unanswered forever.
  */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
@@ -9,7 +9,10 @@ import { LIMITS } from '../../base/limits.js';
 import { acceptBacklog } from '../../node/accept-backlog.js';
 import { bareAddress } from '../../node/listen-url.js';
 
-/** A connection that has waited longer is closed, because its client may have sent the request to another node, and later ones too. */
+/**
+ * A connection that has waited longer is closed. Its client may have retried at another node and sent more requests
+ * since, so serving the old request now would reorder them.
+ */
 const WAIT_MS_MAX = 3_000;
 const STALL_CHECK_MS = 500;
 
@@ -24,13 +27,13 @@ export class SharedPort<W> {
   readonly #server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#onConnection(socket));
   /** Workers that want connections; the first has waited longest. */
   readonly #workers = new Set<W>();
-  /** A worker gets one connection at a time, so one that is blocked delays no more than that. */
-  readonly #given = new Map<W, Waiting>();
+  /** The connection that each worker has not confirmed yet. With one at a time, a blocked worker delays only that one. */
+  readonly #unconfirmed = new Map<W, Waiting>();
   readonly #waiting: Waiting[] = [];
-  #ranAt = performance.now();
+  #stallCheckedAt = performance.now();
   readonly #stallTimer = setInterval(() => void this.#dropBacklogIfStalled(), STALL_CHECK_MS).unref();
-  /** The number of stalls from which connections may still be in the system's backlog. */
-  #stalls = 0;
+  /** While this is above 0, new connections are closed, because they may have waited in the kernel during a stall. */
+  #backlogDrops = 0;
   #listening: Promise<unknown> | null = null;
 
   constructor(give: (worker: W, socket: Socket) => void) {
@@ -70,42 +73,43 @@ export class SharedPort<W> {
 
   onTaken(worker: W): void {
     // this closes only the file descriptor of this process
-    this.#given.get(worker)?.socket.destroy();
-    this.#given.delete(worker);
+    this.#unconfirmed.get(worker)?.socket.destroy();
+    this.#unconfirmed.delete(worker);
     this.#distribute();
   }
 
   onEnded(worker: W): void {
-    const given = this.#given.get(worker);
-    this.#given.delete(worker);
+    const unconfirmed = this.#unconfirmed.get(worker);
+    this.#unconfirmed.delete(worker);
     this.remove(worker);
-    if (given !== undefined) this.#waiting.unshift(given);
+    if (unconfirmed !== undefined) this.#waiting.unshift(unconfirmed);
     this.#distribute();
   }
 
   #onConnection(socket: Socket): void {
     void this.#dropBacklogIfStalled();
-    if (this.#stalls > 0 || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
+    if (this.#backlogDrops > 0 || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
     this.#waiting.push({ socket, since: performance.now() });
     this.#distribute();
   }
 
   async #dropBacklogIfStalled(): Promise<void> {
-    const stalledMs = performance.now() - this.#ranAt;
-    this.#ranAt += stalledMs;
+    const stalledMs = performance.now() - this.#stallCheckedAt;
+    this.#stallCheckedAt += stalledMs;
     if (stalledMs <= WAIT_MS_MAX) return;
-    this.#stalls++;
+    this.#backlogDrops++;
     await acceptBacklog(this.#server);
-    this.#stalls--;
+    this.#backlogDrops--;
   }
 
   #distribute(): void {
     const oldest = performance.now() - WAIT_MS_MAX;
-    while ((this.#waiting[0]?.since ?? oldest) < oldest) this.#waiting.shift()!.socket.destroy();
+    while (this.#waiting[0] && this.#waiting[0].since < oldest) this.#waiting.shift()!.socket.destroy();
     for (const worker of [...this.#workers]) {
-      const next = this.#given.has(worker) ? undefined : this.#waiting.shift();
+      const next = this.#unconfirmed.has(worker) ? undefined : this.#waiting.shift();
       if (next === undefined) continue;
-      this.#given.set(worker, next);
+      this.#unconfirmed.set(worker, next);
+      // moves the worker to the end of the queue
       this.#workers.delete(worker);
       this.#workers.add(worker);
       this.#give(worker, next.socket);

@@ -1,4 +1,4 @@
-/** Writes `halod start` commands for users to run. A node that is started without an option in them could drop messages. */
+/** Writes `halod start` commands for users to run. They repeat the storage options, because the defaults may drop messages. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -13,7 +13,7 @@ export function quoted(value: string): string {
   return /^[\w@%+=:,./-]+$/.test(value) ? value : `'${escaped(value).replaceAll("'", "'\\''")}'`;
 }
 
-/** The flags for those of the options that differ from their defaults, each after a space. */
+/** The flags for all options that differ from their defaults, such as ` --copies 2 --acks 1`. */
 export function flagsOf(options: Partial<NodeOptions>): string {
   const changed = OPTIONS.filter((spec) => spec.key in options && !isDeepStrictEqual(options[spec.key], spec.default));
   return changed.map(({ name, key, kind }) => ` --${name} ${quoted(textOf(kind, options[key]))}`).join('');
@@ -25,7 +25,7 @@ function textOf({ type }: OptionKind, value: unknown): string {
   return type === 'channels' ? JSON.stringify(value) : String(value);
 }
 
-/** Starts a node that joins the one at `url`, and keeps what that one keeps. Secrets are never printed. */
+/** The command for a node that joins the one at `url`, with the same storage options. It never includes secrets. */
 export function addOneCommand(options: NodeOptions, url: string): string {
   const { cluster, slots, preset } = options;
   const data = options.data === '' ? '' : unusedNameBeside(resolve(options.data));

@@ -76,14 +76,12 @@ async function start(node: Node, options: NodeOptions, reporter: StartReporter, 
 
 function reloadOnHangup(node: Reloadable, running: NodeOptions, sources: OptionSources, reporter: StartReporter): void {
   const readOptions = async (): Promise<NodeOptions> => (await resolveOptions(sources)).options;
-  let last = Promise.resolve();
+  const warn = (text: string): void => reporter.warn(text, { isAlarm: !cluster.isWorker });
+  let lastReload = Promise.resolve();
   onHangup(() => {
-    // one at a time, so that a slow reload cannot bring back what a later one has removed
-    last = last.then(async () => {
-      const changed = await reload(node, running, {
-        readOptions,
-        warn: (text) => reporter.warn(text, !cluster.isWorker),
-      });
+    // reloads run one at a time, so that a slow one cannot restore a secret that a later one has removed
+    lastReload = lastReload.then(async () => {
+      const changed = await reload(node, running, { readOptions, warn });
       if (changed !== null) reporter.reportReloaded(changed);
     });
   });
@@ -133,12 +131,12 @@ class StartReporter {
   constructor(node: Node, json: boolean) {
     this.#node = node;
     this.#json = json;
-    node.on('warning', (text, isAlarm) => this.warn(text, isAlarm));
+    node.on('warning', (text, isAlarm) => this.warn(text, { isAlarm }));
     node.on('draining', () => this.reportDraining());
     node.on('drain', (progress) => this.#reportProgress(progress));
   }
 
-  warn(text: string, isAlarm = false): void {
+  warn(text: string, { isAlarm = false } = {}): void {
     if (this.#isSilent) return;
     if (this.#json && this.#serving) printJson({ event: 'warning', message: text });
     else if (this.#json) this.#pendingWarnings.push(text);
@@ -147,7 +145,7 @@ class StartReporter {
       note(`${colour('yellow', 'warning', process.stderr)} ${escaped(text)}`);
   }
 
-  /** `changed`: the names of options. Like its warnings, a reload goes to stderr too, which is all that `halod cluster` shows. */
+  /** `changed`: the names of options. Also writes to stderr with --json, because `halod cluster` shows only stderr. */
   reportReloaded(changed: readonly string[]): void {
     if (this.#isSilent) return;
     if (this.#json) printJson({ event: 'reloaded', changed });

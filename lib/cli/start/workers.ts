@@ -32,24 +32,28 @@ interface ServingMessage {
 }
 
 /**
- * `taken`: the worker has the connection that it was given last. `leaving`: it was asked over HTTP to drain, so the whole group
- * drains, as on SIGTERM. `left`: it wants no more connections.
+ * - `taken`: the worker confirms the connection that it was sent last.
+ * - `leaving`: the worker was asked over HTTP to drain, so the whole group drains, as on SIGTERM.
+ * - `left`: the worker accepts no more connections.
  */
 type WorkerMessage = ServingMessage | { readonly halod: 'taken' | 'leaving' | 'left' };
 
-/** `connection`: comes with a connection of the shared port. `last`: all workers that have not sent `leaving` have ended. */
+/**
+ * - `connection`: carries a socket of the shared port.
+ * - `last`: only workers that sent `leaving` are still running, so they may now end too.
+ */
 interface PrimaryMessage {
   readonly halod: 'connection' | 'last';
 }
 
 /** Called in a worker whose node serves. */
 export function joinGroup(node: Node): void {
-  // the callback takes the error if the primary process has ended
+  // the empty callback ignores the error that occurs if the primary process has ended
   const send = (message: WorkerMessage): void => void process.send?.(message, undefined, {}, () => undefined);
-  const isLast = new Promise<void>((resolve) => {
+  const othersEnded = new Promise<void>((resolve) => {
     process.on('message', ({ halod }: PrimaryMessage, socket) => {
       if (halod === 'last') return resolve();
-      // before anything is read, because until then another worker could still serve the connection
+      // confirm before reading from the socket, because another worker could not serve a partly read connection
       send({ halod: 'taken' });
       if (socket instanceof Socket) node.acceptSocket(socket);
     });
@@ -58,7 +62,7 @@ export function joinGroup(node: Node): void {
   // the primary process has ended
   process.once('disconnect', () => void node.close());
   node.once('draining', () => {
-    node.endDrainAfter(isLast);
+    node.endDrainAfter(othersEnded);
     send({ halod: 'leaving' });
   });
   node.on('state', (state) => {
@@ -84,7 +88,7 @@ export async function runWorkers(options: NodeOptions, json: boolean): Promise<n
 class WorkerGroup {
   readonly #options: NodeOptions;
   readonly #json: boolean;
-  /** These three are by the worker's number, from 1. */
+  /** The keys of these three maps are the workers' numbers, from 1. */
   readonly #workers = new Map<number, Worker>();
   readonly #serving = new Map<number, ServingMessage>();
   readonly #restarts = new Map<number, number>();
@@ -95,7 +99,7 @@ class WorkerGroup {
   readonly #shared = new SharedPort<Worker>((worker, socket) => {
     worker.send({ halod: 'connection' } satisfies PrimaryMessage, socket, { keepOpen: true }, () => undefined);
   });
-  /** Workers that were starting when SIGHUP came. They get it once they serve, because at first it would end them. */
+  /** Workers that were starting when SIGHUP came. The signal could kill a starting worker, so it is sent once they serve. */
   readonly #mustReload = new WeakSet<Worker>();
   #sharedPort = 0;
   /** How often the group was asked to stop: by signals, or through a worker that leaves. */
@@ -161,7 +165,7 @@ class WorkerGroup {
         this.#shared.add(worker);
         if (this.#mustReload.delete(worker)) worker.process.kill('SIGHUP');
         // the port opens only now, because it may be a seed of other groups
-        this.#shared.listen(this.#options.host, this.#sharedPort).then(resolve, (error) => this.#giveUp(error));
+        this.#shared.listen(this.#options.host, this.#sharedPort).then(resolve, (error) => this.#abort(error));
       });
     });
   }
@@ -187,7 +191,7 @@ class WorkerGroup {
   /** The original command line, followed by the options of this worker, which override earlier ones. */
   #argsOf(index: number): string[] {
     const { adminPort, data, host, port, seeds, tlsCert, workers } = this.#options;
-    // `port` itself is the shared one, so worker 1 gets the next; the admin port is not shared, so worker 1 gets it
+    // with --port 7400, worker 1 listens on 7401; the admin port is not shared, so worker 1 uses that port itself
     const own = ['--workers', '1', '--json', '--port', String(port === 0 ? 0 : port + index)];
     if (adminPort !== null) own.push('--admin-port', String(adminPort === 0 ? 0 : adminPort + index - 1));
     if (data !== '') own.push('--data', join(data, `worker-${index}`));
@@ -228,7 +232,7 @@ class WorkerGroup {
     this.#earlyOutput = null;
   }
 
-  #giveUp(error: Error): void {
+  #abort(error: Error): void {
     this.#flushEarlyOutput();
     this.#fail(error);
   }
@@ -242,13 +246,13 @@ class WorkerGroup {
     }
     if (code === EXIT.done) return this.#leave();
     if (code === EXIT.usage)
-      return this.#giveUp(
+      return this.#abort(
         new UsageError(`worker ${index} did not accept its options; see its message above`, 'bad-option'),
       );
     const restarts = ranMs > STABLE_AFTER_MS ? 1 : (this.#restarts.get(index) ?? 0) + 1;
     this.#restarts.set(index, restarts);
     if (restarts > RESTARTS_MAX)
-      return this.#giveUp(new CommandError('node-failed', `worker ${index} exits again after every restart`));
+      return this.#abort(new CommandError('node-failed', `worker ${index} exits again after every restart`));
     note(`worker ${index} ${describeExit(code ?? 'a signal')}; starting it again`);
     this.#restartSoon(index);
   }
@@ -263,7 +267,7 @@ class WorkerGroup {
     }, RESTART_DELAY_MS);
   }
 
-  /** When one worker leaves, the whole group does. If another one is asked too, that does not count as a second request. */
+  /** When one worker leaves, the whole group drains. Unlike a second signal, a second leaving worker kills nothing. */
   #leave(): void {
     if (this.#stopRequests === 0) this.#stop();
   }
