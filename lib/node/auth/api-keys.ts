@@ -24,7 +24,7 @@ export class ApiKeys {
     return this.#keys.length === 0;
   }
 
-  /** The `keyId` of all that these keys identify. */
+  /** The `keyId` of each API key. A limited key has the id of the key that it was derived from. */
   get ids(): string[] {
     return this.#keys.map(({ app }) => app.keyId);
   }
@@ -50,7 +50,7 @@ export class ApiKeys {
   }
 }
 
-/** Takes as long whatever the key's content and length are. */
+/** Compares in constant time, so that the timing reveals neither the key's content nor its length. */
 function isSame(given: Buffer, key: Buffer): boolean {
   const hasSameLength = given.length === key.length;
   return timingSafeEqual(given, hasSameLength ? key : given) && hasSameLength;

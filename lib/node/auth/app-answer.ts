@@ -1,12 +1,12 @@
 /**
- * Reads the body of an app's answer with a status of 2xx. Such a status alone is no consent, because it also comes with a notice of
- * PHP, with the login page of a proxy, or with half of the JSON.
+ * Reads the body of an app's 2xx response. The status alone does not prove that the app agrees: a PHP error page, a
+ * proxy's login page and truncated JSON all come with 200 too.
  */
 
 import { meantName } from '../../base/misspelling.js';
 import type { Fields } from '../../wire/json.js';
 
-/** What frameworks and people write to say only "yes", such as `OK`. */
+/** A short plain text, such as the `OK` that frameworks send by default. */
 const FEW_WORDS = /^[\p{L}\p{N} .,!]{0,40}$/u;
 const QUOTED_MAX = 60;
 
@@ -30,7 +30,7 @@ export function readAnswer(
   if (saysOnlyYes(value)) return {};
   if (typeof value !== 'object' || Array.isArray(value)) throw unreadable('a JSON object', text);
   const fields = value as Fields;
-  // Go and C# write `Data` unless they are told otherwise
+  // catches misspelt fields; for example, Go and C# write `Data` by default
   for (const name of Object.keys(fields)) {
     const meant = name === 'date' ? undefined : meantName(name, known);
     if (meant !== undefined && !(meant in fields))

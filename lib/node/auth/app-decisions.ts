@@ -25,7 +25,7 @@ export class AppDecisions implements Decisions {
   readonly #ports: DecisionsPorts;
   /** When the app was asked about each channel that it has allowed. */
   readonly #allowedAt: Record<Action, Map<string, number>> = { subscribe: new Map(), publish: new Map() };
-  /** Counts refreshes, because an answer to a question from before a refresh is ignored. */
+  /** Counts refreshes. If one happens while the app is being asked, the answer may be stale, and `ask` asks again. */
   #refreshes = 0;
   #patterns: PatternDecisions | undefined;
 
@@ -34,14 +34,14 @@ export class AppDecisions implements Decisions {
     this.#ports = ports;
   }
 
-  /** New decisions about the same client, in which `subscribe` stands for opening the socket of that name. */
+  /** Separate decisions for the same client's sockets. In them, subscribing to a name means opening that socket. */
   forSockets(): AppDecisions {
     const { authorize, warn } = this.#ports;
     return new AppDecisions(this.#who, { authorize: (who, _, name) => authorize(who, 'socket', name), warn });
   }
 
   get patterns(): PatternDecisions {
-    this.#patterns ??= new PatternDecisions((name, pattern) => this.#answer('subscribe', name, pattern));
+    this.#patterns ??= new PatternDecisions((name, pattern) => this.#callAuthorize('subscribe', name, pattern));
     return this.#patterns;
   }
 
@@ -58,13 +58,13 @@ export class AppDecisions implements Decisions {
     return Math.min(...subscribe.values(), ...publish.values());
   }
 
-  /** Afterwards `allowedAt` has the decision. @throws HalodError if the app does not answer */
+  /** Asks the app, and records its decision for `allowedAt`. @throws HalodError if the app does not answer */
   async ask(action: Action, channel: string): Promise<void> {
     const allowed = this.#allowedAt[action];
     for (;;) {
       const refreshes = this.#refreshes;
       const askedAt = Date.now();
-      const isAllowed = await this.#answer(action, channel);
+      const isAllowed = await this.#callAuthorize(action, channel);
       if (refreshes !== this.#refreshes) continue;
       allowed.delete(channel);
       if (isAllowed) remember(allowed, channel, askedAt, LIMITS.decisionsPerClient);
@@ -92,7 +92,7 @@ export class AppDecisions implements Decisions {
     }
   }
 
-  async #answer(action: Action, channel: string, pattern?: AskedPattern): Promise<boolean> {
+  async #callAuthorize(action: Action, channel: string, pattern?: AskedPattern): Promise<boolean> {
     try {
       const more = pattern === undefined ? [] : [pattern];
       return (await withTimeout(this.#ports.authorize(this.#who, action, channel, ...more))) === true;

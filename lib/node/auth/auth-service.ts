@@ -24,7 +24,7 @@ import { readAnswer } from './app-answer.js';
 
 const IDENTITY_CACHE_MS = 5_000;
 const IDENTITIES_MAX = 10_000;
-/** At most this many questions about channels are open, so that there is always room to ask who a client is. */
+/** Questions about channels may use only a share of the concurrent calls, so that new clients can still be identified. */
 const OPEN_DECISIONS_MAX = LIMITS.authCallsMax / 4;
 
 interface CachedIdentity {
@@ -34,7 +34,7 @@ interface CachedIdentity {
 
 export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'authorize'>> {
   readonly #url: string;
-  /** A reload replaces the API key in them. */
+  /** The API key is read from here at each call, because a reload replaces it. */
   readonly #options: Pick<NodeOptions, 'apiKey'>;
   readonly #warn: (text: string) => void;
   readonly #identities = new Map<string, CachedIdentity>();
@@ -151,7 +151,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   }
 }
 
-/** The status decides, so an answer that also says "no" in one of the usual ways contradicts itself. @throws Error */
+/** Only the status allows or refuses. A 200 with `{"allow":false}` is reported as a mistake of the app. @throws Error */
 function readDecision(response: Response, body: string): Fields {
   const fields = readAnswer(response, body, []);
   const denial = Object.keys(fields).find((name) => /^(?:allow|allowed|ok)$/i.test(name) && fields[name] === false);
@@ -159,7 +159,7 @@ function readDecision(response: Response, body: string): Fields {
   return fields;
 }
 
-/** Unlike a decision, this needs JSON: a word such as `OK` may come from something that knows nothing of users. @throws Error */
+/** Requires JSON or an empty body, because a plain `OK` may come from a route that does not check users. @throws Error */
 function readIdentity(response: Response, body: string): Fields {
   const fields = readAnswer(response, body, ['user']);
   if (!/^\s*(?:[{[]|$)/.test(body)) throw new Error('its answer is not a JSON object');

@@ -1,7 +1,7 @@
 /**
- * Identifies the sender of a request: an app by the API key or a limited key, a user by a token or by asking the app (`authenticate`). If a node
- * has neither token settings nor `authenticate`, clients can claim to be any user. But if it has an API key and no `authorize`,
- * these clients may only read.
+ * Identifies the sender of a request. An app sends the API key or a limited key. A user sends a token, or is
+ * identified by the app's `authenticate`. Without token settings or `authenticate`, a client can claim to be any user.
+ * Such a client may only read if the node has an API key and no `authorize`.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -80,7 +80,7 @@ export class Authenticator {
     return this.#keys.isEmpty && this.#tokens === null && !authenticates && !authorizes;
   }
 
-  /** Whether it is an API key, or a limited key that was derived from one. */
+  /** Limited keys count too. */
   isApiKey(bearer: string): boolean {
     return this.#keys.identify(bearer) !== undefined;
   }
@@ -123,7 +123,7 @@ export class Authenticator {
       const identified = this.#identify(credentials, request);
       if (identified instanceof Promise)
         return identified.then((client) => this.#checkRevoked({ firstConnectedAt, ...client })).catch(refuse);
-      // a new field after a spread takes a slow path in V8, and gives each object a class of its own
+      // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
       return this.#checkRevoked({ firstConnectedAt, ...identified });
     } catch (error) {
       return refuse(error);
@@ -138,7 +138,7 @@ export class Authenticator {
     return { ...access, firstConnectedAt, grants: { ...access.grants, ...(decisions && { decisions }) } };
   }
 
-  /** For a token that a connected client shows for one channel. @throws HalodError */
+  /** Verifies a Centrifugo subscription token, which allows a connected client one channel. @throws HalodError */
   async verifyChannelToken({ user, firstConnectedAt }: ClientAccess, channel: string, token: string): Promise<Access> {
     try {
       const principal = await this.#tokens!.verify(token);
@@ -160,7 +160,7 @@ export class Authenticator {
     const { bearer, token } = credentials;
     const app = this.#keys.identify(bearer);
     if (app !== undefined && credentials.user === '') return app;
-    // a user reads its own channel, and is the sender of what it publishes
+    // acting as a user would let a limited key read that user's channel, and publish in that user's name
     if (app?.rights !== undefined) throw lacksRight('the API key itself, because it names a user');
     if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
     // a value with three parts is a JWT, and not a wrong API key
@@ -186,7 +186,7 @@ export class Authenticator {
     return { user, grants: { ...ALL_GRANTS, publish: [] }, info: '', keyId: '' };
   }
 
-  /** @throws HalodError `forbidden` for a limited key, and `unauthorized` for a client, if it is not one of `callers` */
+  /** @throws HalodError unless the caller is one of `callers`: `forbidden` for a limited key, `unauthorized` for a client */
   checkCaller(access: Access, callers: AllowedCallers): void {
     if (access.grants.isApp) return checkRights(access, callers);
     if (callers.includes('client') || (callers.includes('token') && this.requiresTokens)) return;
@@ -201,7 +201,8 @@ export class Authenticator {
       this.#guesses = 0;
       this.#guessesSince = now;
     }
-    if (++this.#guesses === GUESSES_MAX) {
+    this.#guesses++;
+    if (this.#guesses === GUESSES_MAX) {
       this.#ports.warn(
         `${GUESSES_MAX} requests with a wrong API key within a minute: a client may be guessing it, or has an old one`,
       );

@@ -56,10 +56,7 @@ export class Authorizer {
       if (this.#use !== undefined) await withTimeout(runMiddleware(request, this.#use));
       const identity = await withTimeout(this.#authenticate!(request));
       if (identity instanceof Error) throw identity;
-      if (
-        identity &&
-        (typeof identity !== 'object' || (!('user' in identity) && Object.keys(identity).some((key) => key !== 'info')))
-      )
+      if (identity && !isIdentity(identity))
         this.#ports.warn('authenticate must return { user } or null; this client is anonymous');
       const user = userNameOf(identity?.user ?? '');
       const info = readInfo(identity?.info);
@@ -133,6 +130,11 @@ export class Authorizer {
   }
 }
 
+/** An object with `user`, or for an anonymous client one with at most `info`. */
+function isIdentity(value: object): boolean {
+  return typeof value === 'object' && ('user' in value || Object.keys(value).every((key) => key === 'info'));
+}
+
 /**
  * Apps name users by strings, numbers, or objects such as the ids of a database. Values that many users would share, such as
  * `false`, `[object Object]` or a rounded number, are refused.
@@ -145,7 +147,7 @@ function userNameOf(user: unknown): string {
   throw new Error(`user must be a string or a whole number below 2 ** 53, not ${name.slice(0, 50)}`);
 }
 
-/** One request may name a thousand channels, so it must not send the app all questions at once. */
+/** Calls `ask` for each channel with limited concurrency, because one request may name a thousand channels. */
 export async function askAll(channels: readonly string[], ask: (channel: string) => Promise<unknown>): Promise<void> {
   // all calls of `work` take their next channel from the same iterator
   const remaining = channels.values();

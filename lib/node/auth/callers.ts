@@ -1,17 +1,19 @@
-/** The words in which routes say who may call them. */
+/** How a route declares who may call it. */
 import { HalodError } from '../../base/errors.js';
 import type { RightKind } from './limited-key.js';
 import type { Principal } from './tokens.js';
 
 /**
- * Who may make a call, besides an app with the API key. `client`: any client that the node admits. `token`: a client, if the node
- * requires tokens. The others: a limited key that has a right of this kind. The handler checks the channel or the group.
+ * Who may make a call, besides an app with the API key:
+ * - `client`: any client that the node admits.
+ * - `token`: a client, but only if the node requires tokens.
+ * - a `RightKind`: a limited key with such a right. The handler checks that it covers the channel or the group.
  */
 export type AllowedCallers = readonly ('client' | 'token' | RightKind)[];
 
 export const API_KEY_ONLY: AllowedCallers = [];
 
-/** Who may keep a connection open, over any protocol. A worker does, because it is a publisher too. */
+/** Who may keep a connection open, over any protocol. This includes `group`, because workers connect as publishers. */
 export const CONNECTING: AllowedCallers = ['client', 'publish', 'read', 'group'];
 
 /** Does nothing unless the caller has a limited key. @throws HalodError `forbidden` */

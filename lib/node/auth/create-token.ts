@@ -1,5 +1,6 @@
 /** Creates tokens for clients, signed with a secret that the nodes accept. */
 
+import type { JWTPayload } from 'jose';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { warnOfMisspellings } from '../../base/misspelling.js';
@@ -44,16 +45,11 @@ export async function createToken(token: NewToken): Promise<string> {
   if (typeof secret !== 'string' || secret === '')
     throw new HalodError('bad-request', 'the secret is empty or not a string');
   const infoJson = info === undefined ? '' : encodeJson(info, 'the info of the user', LIMITS.userInfoBytesMax);
+  const checkedInfo: unknown = infoJson === '' ? undefined : JSON.parse(infoJson);
   const validMs = readValue({ kind: duration(SECOND, YEAR) }, expires, 'expires') as number;
   const { SignJWT } = await import('jose');
-  const claims = {
-    ...(channels === undefined ? {} : { channels }),
-    ...(sockets === undefined ? {} : { sockets }),
-    ...(info === undefined ? {} : { info: JSON.parse(infoJson) as unknown }),
-    ...(audience === undefined ? {} : { aud: audience }),
-    ...(issuer === undefined ? {} : { iss: issuer }),
-  };
-  return new SignJWT(claims)
+  // claims that are undefined do not appear in the token's JSON
+  return new SignJWT({ channels, sockets, info: checkedInfo, aud: audience, iss: issuer } as JWTPayload)
     .setProtectedHeader({ alg: 'HS256', typ: 'JWT' })
     .setSubject(user)
     .setIssuedAt()

@@ -11,7 +11,7 @@ import { decodeText, parseJsonText } from '../../config/text.js';
 import { readText } from '../read-text.js';
 
 export interface VerificationKey {
-  /** The thumbprint of the key, because an issuer may reuse a key's name for a new key; for a `tokenSecret`, its `idOfSecret`. */
+  /** The key's thumbprint, or `idOfSecret` for a secret. It is not `kid`, which an issuer may reuse for a new key. */
   readonly id: string;
   readonly key: CryptoKey;
 }
@@ -49,7 +49,7 @@ export class KeySet {
   /** Thumbprints of the keys that were read last, even if they are too old to be used. */
   #ids: ReadonlySet<string> = new Set();
   #reading: Promise<void> | null = null;
-  #triedAt = Number.NEGATIVE_INFINITY;
+  #triedAt: number | null = null;
   /** Why the keys could not be read the last time; '' if they could. */
   #failure = '';
 
@@ -72,9 +72,10 @@ export class KeySet {
     return known.length > 0 ? known : this.newestKeysFor(header);
   }
 
-  /** For a token that no known key has signed. The issuer may have a new one. @throws HalodError `unavailable` */
+  /** Like `keysFor`, but reads the set again first, in case the issuer has a new key. @throws HalodError `unavailable` */
   async newestKeysFor(header: JWSHeaderParameters): Promise<VerificationKey[]> {
-    const mayRead = this.#reading !== null || this.#ports.now() - this.#triedAt >= KEY_SET_TIMES.onDemandMs;
+    const isDue = this.#triedAt === null || this.#ports.now() - this.#triedAt >= KEY_SET_TIMES.onDemandMs;
+    const mayRead = this.#reading !== null || isDue;
     if (!mayRead && this.#failure === '') {
       throw new HalodError(
         'unavailable',

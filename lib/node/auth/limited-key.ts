@@ -11,7 +11,7 @@ import { checkChannel } from '../../wire/names.js';
 
 export type RightKind = 'metrics' | 'inspect' | 'publish' | 'read' | 'group';
 
-/** For each kind, the patterns or names that follow it; `['']` for a kind that takes none. */
+/** The patterns or names of each kind: `read:a*` gives `read: ['a*']`, and `metrics` gives `metrics: ['']`. */
 export type Rights = Readonly<Record<RightKind, readonly string[]>>;
 
 const FORM = /^halod_([\w-]+)\.[\w-]{43}$/;
@@ -25,7 +25,7 @@ export function deriveKey(apiKey: string, rights: readonly string[]): string {
   throw new HalodError('too-large', `the key would be longer than ${LIMITS.tokenBytesMax} characters; use patterns`);
 }
 
-/** The encoded rights, if the text has the form of a limited key. They prove nothing until `signedKey` gives the same text. */
+/** The encoded rights, if the text looks like a limited key. To verify them, compare the text with `signedKey`. */
 export function claimOf(text: string): string | undefined {
   return text.length > LIMITS.tokenBytesMax ? undefined : FORM.exec(text)?.[1];
 }

@@ -36,13 +36,13 @@ export class Origins {
   readonly #usesCookies: boolean;
   /** From `--origin`. */
   readonly #patterns: readonly RegExp[];
-  /** The same without `*` and patterns such as `https://*`, which match every site. */
+  /** `#patterns` without those that match every site, such as `*` and `https://*`. */
   readonly #namedPatterns: readonly RegExp[];
   readonly #ownHosts: ReadonlySet<string>;
-  /** The last `Host` header that is allowed for good. Nearly all requests have the same one, and parsing it is slow. */
+  /** Caches the last `Host` header that is always allowed. Nearly all requests have the same one, and parsing is slow. */
   #allowedHost: string | null = null;
   #nodeHosts: ReadonlySet<string> = new Set();
-  #nodeHostsReadAt = Number.NEGATIVE_INFINITY;
+  #nodeHostsExpireAt = 0;
 
   /** `usesCookies`: an app identifies clients from their requests, usually by cookies. */
   constructor(
@@ -100,8 +100,8 @@ export class Origins {
   }
 
   /**
-   * Whether the page may read answers to requests with its user's cookies. Not if it is only accepted because all pages are, nor
-   * if it hides its origin, because any page can get a proof from elsewhere.
+   * Whether CORS may allow credentials. That needs a page of the node's own or of a named site, so `--origin '*'` is not
+   * enough. Nor is the origin `null` with a proof, because any page can obtain a proof elsewhere.
    */
   allowsCookies(request: RequestHead): boolean {
     const { origin } = request.headers;
@@ -179,8 +179,8 @@ export class Origins {
   }
 
   #isNode(host: string): boolean {
-    if (performance.now() - this.#nodeHostsReadAt > NODE_HOSTS_REFRESH_MS) {
-      this.#nodeHostsReadAt = performance.now();
+    if (performance.now() >= this.#nodeHostsExpireAt) {
+      this.#nodeHostsExpireAt = performance.now() + NODE_HOSTS_REFRESH_MS;
       this.#nodeHosts = new Set(this.#nodeUrls.map(hostOf));
     }
     return this.#nodeHosts.has(host);

@@ -1,6 +1,6 @@
 /**
- * What an app allows one client that reads patterns. An app that knows nothing of patterns takes `*` for a name, so after a plain
- * yes it is also asked about each channel that has something for the client.
+ * What an app allows one client that reads patterns. An app that is unaware of patterns may allow `room:*` as if it
+ * were one channel. So unless the app calls `allowAll`, it is also asked about each channel that the pattern yields.
  */
 import { remember } from '../../base/remember.js';
 import type { AskedPattern } from '../embedding.js';
@@ -16,10 +16,9 @@ export class PatternDecisions {
   /** The app was asked no earlier than this, in milliseconds since 1970. */
   readonly since = Date.now();
   readonly #ask: Ask;
-  /** Whether the app has allowed all channels of each pattern that it has allowed. */
+  /** The allowed patterns. The value says whether the app called `allowAll`. */
   readonly #patterns = new Map<string, boolean>();
-  /** True, or when the app refused the channel. */
-  readonly #channels = new Map<string, true | number>();
+  readonly #channels = new Map<string, { readonly isAllowed: boolean; readonly decidedAt: number }>();
 
   constructor(ask: Ask) {
     this.#ask = ask;
@@ -39,10 +38,10 @@ export class PatternDecisions {
   /** @throws HalodError if the app does not answer */
   async allowsChannel(channel: string): Promise<boolean> {
     let known = this.#channels.get(channel);
-    if (known === undefined || (known !== true && performance.now() > known + REFUSAL_MS))
-      known = (await this.#ask(channel)) || performance.now();
+    if (known === undefined || (!known.isAllowed && performance.now() > known.decidedAt + REFUSAL_MS))
+      known = { isAllowed: await this.#ask(channel), decidedAt: performance.now() };
     this.#channels.delete(channel);
     remember(this.#channels, channel, known, CHANNELS_MAX);
-    return known === true;
+    return known.isAllowed;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Takes the messages of a frame or request to `authorize` and to the publish hook. However slow these are, the client gets its
- * answer before it would send the messages again. If it does send one again to this node, the hook is not asked twice.
+ * Passes the messages of a frame or request to `authorize` and to the publish hook. However slow the app is, the client
+ * gets an answer before it would retry. If it does retry a message at this node, the hook is not called again.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { plainError } from '../../base/error-meanings.js';
@@ -17,7 +17,7 @@ import type { Authorizer } from './authorizer.js';
 import type { PublishHook } from './publish-hook.js';
 import type { Turns } from './turns.js';
 
-/** Of all remembered verdicts. Each counts the data of its message, and `VERDICT_BYTES`. */
+/** The memory for remembered verdicts. Each verdict counts as its message's data plus `VERDICT_BYTES`. */
 const REMEMBERED_BYTES_MAX = 16 * 1024 * 1024;
 const VERDICT_BYTES = 1_000;
 
@@ -42,17 +42,23 @@ interface Call {
   readonly arrivedAt: number;
   /** When `authorize` last answered; at first `arrivedAt`. */
   authorizedAt: number;
-  /** `authorize` has been asked about these. */
+  /** The channels that `authorize` has been asked about. */
   readonly askedChannels: Set<string>;
-  /** The app has not answered. The client sends the later messages again after that one, and so in order. */
+  /** Set when a message fails with a retryable error. The later messages then fail too, so that the retry keeps their order. */
   failure?: HalodError;
 }
 
 export class PublishChecks {
   readonly #context: () => CheckContext;
-  /** By publisher session, or by id without one: the last message that is being checked. Over HTTP they come in several requests. */
+  /**
+   * The last message being checked, by user, channel and publisher session (or message id, without a session). It orders
+   * the checks across calls, because over HTTP one session's messages come in several requests.
+   */
   readonly #pending = new Map<string, Promise<Verdict>>();
-  /** While messages may be sent again: the numbered ones that the hook has passed, and each session's last one if it has failed. */
+  /**
+   * Verdicts that are kept for as long as the client may retry. Under a key of `#pending`: the session's last message, if
+   * it failed. Under that key followed by a sequence number: a message that the hook accepted.
+   */
   readonly #remembered = new Map<string, Verdict>();
   readonly #rememberedBytes = new FairShares(REMEMBERED_BYTES_MAX);
 
@@ -90,18 +96,18 @@ export class PublishChecks {
     };
     const verdict = turns.run(sent.channel, judge, previous);
     if (name === undefined) return verdict;
-    const forget = (last?: Verdict): void => {
+    const onSettled = (last?: Verdict): void => {
       if (this.#pending.get(key) !== verdict) return;
       this.#pending.delete(key);
-      // later numbers may be on their way, and the app must not see them first
+      // later messages of the session may be in flight, and the app must not see them before the retry of this one
       if (last?.checked.error && sent.seq !== undefined) this.#remember(call.client, key, last);
     };
     this.#pending.set(key, verdict);
-    verdict.then(forget, () => forget());
+    verdict.then(onSettled, () => onSettled());
     return verdict;
   }
 
-  /** `previous`: of the message with the same key before this one, if that was still being checked or has failed. @throws HalodError */
+  /** `previous`: the verdict on the preceding message with this key, if it was pending or had failed. @throws HalodError */
   async #judge(call: Call, item: PublishItem, key: string, previous: Verdict | undefined): Promise<PublishItem> {
     const { core, publishHook } = this.#context();
     const { client } = call;
@@ -116,14 +122,15 @@ export class PublishChecks {
     const user = senderOf(item, client.user, client.grants);
     if (previous?.checked.error !== undefined && seq > (previous.sent.seq ?? seq)) throw plainError('order');
     if (!publishHook.appliesTo(client)) return item;
-    const earlier = seq > 0 ? this.#remembered.get(key + seq) : ageMs > 0 ? previous : undefined;
-    if (earlier !== undefined && !earlier.checked.error && isSameMessage(earlier.sent, item))
-      return { ...earlier.checked, ageMs };
+    // a retry is recognized by its sequence number or, without one, by its id and an age above 0
+    const firstAttempt = seq > 0 ? this.#remembered.get(key + seq) : ageMs > 0 ? previous : undefined;
+    if (firstAttempt !== undefined && !firstAttempt.checked.error && isSameMessage(firstAttempt.sent, item))
+      return { ...firstAttempt.checked, ageMs };
     const isNext = seq <= 1 || previous?.sent.seq === seq - 1 || this.#remembered.has(key + (seq - 1));
-    // requests overtake each other, and so do retries
+    // requests and retries can arrive out of order
     if (!isNext) await publishHook.checkOrder(user, item);
-    this.#checkTurn(item, call.authorizedAt);
-    const checked = await publishHook.check(client, user, item).catch((error) => noteFailure(call, error));
+    this.#refuseIfWaitedTooLong(item, call.authorizedAt);
+    const checked = await publishHook.check(client, user, item).catch((error) => recordAndRethrow(call, error));
     if (seq > 0) this.#remember(client, key + seq, { sent: item, checked });
     return checked;
   }
@@ -133,16 +140,16 @@ export class PublishChecks {
     const { core, authorizer, now } = this.#context();
     const { client, askedChannels } = call;
     if (client.grants.decisions !== undefined && !askedChannels.has(item.channel)) {
-      this.#checkTurn(item, call.arrivedAt);
+      this.#refuseIfWaitedTooLong(item, call.arrivedAt);
       askedChannels.add(item.channel);
-      await authorizer.ask(client, 'publish', [item.channel])?.catch((error) => noteFailure(call, error));
+      await authorizer.ask(client, 'publish', [item.channel])?.catch((error) => recordAndRethrow(call, error));
       call.authorizedAt = now();
     }
     if (!core.permissions.mayPublish(client, item.channel)) throw publishForbidden(client, item.channel);
   }
 
-  /** Only a numbered message is sent back, because its publisher has to be ready to repeat it anyway. @throws HalodError */
-  #checkTurn({ seq }: PublishItem, waitingSince: number): void {
+  /** Refuses only messages with a sequence number, because their publishers must be able to retry anyway. @throws HalodError */
+  #refuseIfWaitedTooLong({ seq }: PublishItem, waitingSince: number): void {
     if (seq !== undefined && this.#context().now() > waitingSince + TIMEOUTS.appTurnMs)
       throw new HalodError('too-many', 'the application was busy with earlier messages; try again');
   }
@@ -160,7 +167,7 @@ export class PublishChecks {
   }
 }
 
-function noteFailure(call: Call, error: unknown): never {
+function recordAndRethrow(call: Call, error: unknown): never {
   if (error instanceof HalodError && error.retry) call.failure = error;
   throw error;
 }

@@ -1,4 +1,4 @@
-/** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
+/** Checks each message of a client before it is stored: first with its channel's schema, then with `onPublish` or `--publish-url`. */
 
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
@@ -83,10 +83,10 @@ export class PublishHook {
   async check(sender: Sender, user: string, item: PublishItem): Promise<PublishItem> {
     if (item.kind === 'failure' || (item.kind === 'end' && item.data === 'null')) return item;
     const who = { user: item.as ?? sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
-    return this.#ask(who, item).catch((error: unknown) => this.#earlierAttempt(item, user, error));
+    return this.#ask(who, item).catch((error: unknown) => this.#acceptIfAlreadyStored(item, user, error));
   }
 
-  /** Asks the owner whether it has the publisher's earlier numbers, which the app may have seen at another node. @throws HalodError */
+  /** Checks that the owner has the publisher's earlier messages, which may have passed through another node. @throws HalodError */
   async checkOrder(user: string, item: PublishItem): Promise<void> {
     const { result } = await this.#probe(item, user);
     if (result.ok) return;
@@ -113,23 +113,19 @@ export class PublishHook {
       if (isRemoval) return undefined;
       return changed === undefined ? valid : changed;
     };
-    const answer = await withTimeout(
-      decide().then(
-        (data) => ({ data }),
-        (error: unknown) => this.#fail(error),
-      ),
-    ).catch((error: HalodError) => {
+    const decision = decide().catch((error: unknown) => this.#fail(error));
+    const replacement = await withTimeout(decision).catch((error: HalodError) => {
       throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
     });
-    return answer.data === undefined ? item : { ...item, data: this.#encode(answer.data) };
+    return replacement === undefined ? item : { ...item, data: this.#encode(replacement) };
   }
 
   /**
-   * The app may have passed a message that it refuses now, at a node that died before it could answer. If the owner has it, resolves
-   * with the probe, which gets the same answer again.
+   * Handles a refused retry. The app may have accepted the first attempt, at a node that died before acknowledging it. If
+   * the owner has the message, this resolves with the probe, which the owner will acknowledge as a duplicate.
    * @throws `error` if the message is not stored
    */
-  async #earlierAttempt(item: PublishItem, user: string, error: unknown): Promise<PublishItem> {
+  async #acceptIfAlreadyStored(item: PublishItem, user: string, error: unknown): Promise<PublishItem> {
     const { id, seq = 0, ageMs = 0 } = item;
     const mayBeRetry = item.kind !== 'ephemeral' && (seq > 0 ? ageMs > 0 : id !== undefined);
     if (!mayBeRetry || error instanceof NoAnswer) throw error;
@@ -141,8 +137,8 @@ export class PublishHook {
   }
 
   /**
-   * Sends the owner an edit of a message that does not exist, with the item's id and number. The owner never stores that, but first
-   * recognises a duplicate, or a hole in the numbers.
+   * Finds out whether the owner would see the item as a duplicate or as out of order, without storing anything. The probe
+   * is an edit of a nonexistent message, with the item's id and sequence number. The owner checks those two first.
    */
   async #probe(item: PublishItem, user: string): Promise<Probe> {
     const { channel, id = '', publisher = '', seq = 0, ageMs = 0 } = item;
@@ -232,7 +228,7 @@ function postingTo(options: NodeOptions, warn: (text: string) => void): OnPublis
   };
 }
 
-/** What to store; undefined for the message as it is. `data` is JSON text. @throws Error if it cannot be read */
+/** The data to store, or undefined to keep the original. The field `data` is JSON text. @throws Error if it cannot be read */
 function dataIn({ data, encoding }: Fields): Buffer | JsonText | undefined {
   if (data === TOO_DEEP) throw tooDeep();
   if (typeof data !== 'string') return undefined;

@@ -8,8 +8,8 @@ import { readTextIfThere, syncToDisk, writeAtomically } from '../store/directory
 export const REVOCATIONS_FILE = 'revocations.json';
 
 /**
- * The newest revocation of each thing, and if there are too many, those that expire last. Unlike a node, it removes none that
- * have expired, because the clock of the machine that makes or restores a backup may be wrong.
+ * Merges lists, keeping the newest revocation for each kind, subject and channel. Above the limit, those that expire
+ * last are kept. Expired ones stay, because the clock of the machine that makes or restores a backup may be wrong.
  */
 export function joinRevocations(lists: readonly (readonly Revocation[])[]): Revocation[] {
   const oldestFirst = lists.flat().sort((a, b) => a.version - b.version || a.before - b.before || a.until - b.until);

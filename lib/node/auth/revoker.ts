@@ -53,7 +53,7 @@ export class Revoker {
   readonly #ports: RevokerPorts;
   /** null without `--data`. */
   #file: RevocationFile | null = null;
-  /** What a core begins with: the revocations in the file or, when this process starts over, those of its last core. */
+  /** The revocations for a new core: those in the file or, if the core is recreated in this process, those of the last one. */
   #revocations: readonly Revocation[] = [];
 
   constructor(ports: RevokerPorts) {
@@ -121,7 +121,7 @@ export class Revoker {
     const { core, now, requestFlush } = this.#ports;
     let answer!: (result: RevocationResult) => void;
     const result = new Promise<RevocationResult>((resolve) => (answer = resolve));
-    // outside the promise, because a rejection that nothing awaits during the write would end the process
+    // this may throw; inside the promise, that would be an unhandled rejection while the file is written
     core().revoke(request, answer, now());
     requestFlush();
     await this.#file?.save().catch((error: Error) => {

@@ -30,11 +30,11 @@ export interface Principal {
   readonly sockets?: readonly string[];
   /** With `--centrifugo`: the token is only for subscribing to this channel, on a connection that its user has already. */
   readonly channel?: string;
-  /** With `--centrifugo`: the channels to which that protocol subscribes the client by itself, as far as `grants` allow them. */
+  /** With `--centrifugo`: the token's server-side subscriptions. They apply only where `grants` allow them. */
   readonly subscriptions?: readonly string[];
 }
 
-/** Another token of the same issuer may be accepted. */
+/** Unlike other refusals of a token, this one lets the client try again with a fresh token. */
 export class ExpiredToken extends HalodError {
   constructor() {
     super('unauthorized', 'the token has expired');
@@ -74,14 +74,15 @@ const ASYMMETRIC_ALGORITHMS = [
 ];
 /** How much the clocks of the issuer and of this node may differ. */
 export const CLOCK_SKEW_MS = 5_000;
+/** More than a wrong time zone can put an issuer's clock ahead. */
 const CLOCK_AHEAD_MAX_MS = 15 * 3_600_000;
-/** The first of these that a token has names the application that it is for. */
+/** Claims that name a token's audience. Only the first one present counts. */
 const AUDIENCE_CLAIMS = ['aud', 'azp', 'client_id'];
 /** Channel patterns that a token may have for reading, and as many for publishing. */
 const PATTERNS_MAX = 256;
 /** Cached tokens. Without the cache, each publish over HTTP would check the client's token again. */
 const CACHE_MAX = 10_000;
-/** Different warnings about claims. An issuer may put an id into the name of a claim. */
+/** Limits the distinct warnings about claims, because an issuer may put a unique id into a claim's name. */
 const WARNINGS_MAX = 20;
 
 /** Names a secret in memory, so that the connections that depend on it can be found when it is removed. */
@@ -248,7 +249,7 @@ export class Tokens {
     );
   }
 
-  /** A slip in this claim silently gives a token the default rights. @throws HalodError `unauthorized` */
+  /** Warns of a misspelt `channels` claim, which would silently give the default rights. @throws HalodError `unauthorized` */
   #checkChannelsClaim(payload: JWTPayload, isSymmetric: boolean): void {
     const claim = payload['channels'];
     if (claim !== undefined && claim !== null) {
@@ -257,14 +258,18 @@ export class Tokens {
       if (other === undefined) return;
       return this.#warnOnce(`${quoted(other)} in a token's claim channels is ignored; only sub and pub count`);
     }
-    const slip = Object.keys(payload).find((name) => /channel|^chans?$/i.test(name) || meantName(name, ['channels']));
+    const misspelling = Object.keys(payload).find(
+      (name) => /channel|^chans?$/i.test(name) || meantName(name, ['channels']),
+    );
     const found =
-      claim === null ? 'null as its claim channels' : `no claim channels${slip ? `, but ${quoted(slip)}` : ''}`;
+      claim === null
+        ? 'null as its claim channels'
+        : `no claim channels${misspelling ? `, but ${quoted(misspelling)}` : ''}`;
     if (this.#options.tokenRequireChannels) {
-      if (slip !== undefined) this.#warnOnce(`a token has ${found}, so it is refused`);
+      if (misspelling !== undefined) this.#warnOnce(`a token has ${found}, so it is refused`);
       throw invalid(`it has ${found} (--token-require-channels)`);
     }
-    if (slip === undefined) return;
+    if (misspelling === undefined) return;
     const effect = isSymmetric ? 'all shared channels' : "only its user's own channel";
     this.#warnOnce(`a token has ${found}, so it allows ${effect}; --token-require-channels refuses such tokens`);
   }
@@ -288,7 +293,7 @@ function invalid(why: string): HalodError {
   return new HalodError('unauthorized', `the token is not valid: ${why}`);
 }
 
-/** Names what is often left around a token. @throws HalodError `unauthorized` */
+/** Explains common mistakes in passing a token, such as quotes around it. @throws HalodError `unauthorized` */
 function checkForm(token: string): void {
   if (/^b['"]/.test(token)) throw invalid("it is written as b'…'; decode Python's bytes to a string");
   if (/^['"]/.test(token)) throw invalid('it is in quotes');
@@ -310,7 +315,7 @@ function toHalodError(error: unknown, errors: typeof import('jose')['errors']): 
   return new HalodError('unauthorized', 'the token is for another application: its iss does not match --token-issuer');
 }
 
-/** The client tries again, unless the time is further ahead than a wrong time zone can explain. */
+/** The error is retryable, unless the time is further ahead than a wrong time zone can explain. */
 function notYetValid(claim: 'nbf' | 'iat', aheadMs: number): HalodError {
   const message = `the token is not valid yet: its ${claim} is ${Math.ceil(aheadMs / 1_000)} s ahead of this node's clock; compare the clocks`;
   return new HalodError(aheadMs <= CLOCK_AHEAD_MAX_MS ? 'unavailable' : 'unauthorized', message);
@@ -355,7 +360,7 @@ function readClaims(
   };
 }
 
-/** A token with the claim `channel` allows reading that one. A `*` in its name would allow others, so then it allows none. */
+/** The claim `channel` allows reading that channel. A name with `*` allows nothing, because it would act as a pattern. */
 function readChannelToken(payload: JWTPayload, lifetimeMs: number): Omit<Principal, 'keyId'> {
   const { channel } = payload;
   if (typeof channel !== 'string') throw invalid(`its channel must be a string, not ${typeOf(channel)}`);
@@ -363,7 +368,7 @@ function readChannelToken(payload: JWTPayload, lifetimeMs: number): Omit<Princip
   return { ...readClaims({ ...payload, channels }, lifetimeMs, []), channel };
 }
 
-/** The names in the claim `subs`, and in `channels` if that is a list. A pattern is not a name. */
+/** The channels in the claim `subs`, and in `channels` if that is a list. Patterns in `channels` are skipped. */
 function subscriptionsOf({ channels, subs }: JWTPayload): readonly string[] {
   const listed = Array.isArray(channels) ? (channels as string[]).filter((name) => !name.includes('*')) : [];
   return [...new Set([...listed, ...Object.keys(typeof subs === 'object' ? (subs ?? {}) : {})])];

@@ -1,19 +1,21 @@
-/** Paces the questions to the app about one connection or request: those about one channel in their order, others side by side. */
+/** Limits the concurrent calls to the app for one connection or request. Calls about the same channel run in order. */
 import { LIMITS } from '../../base/limits.js';
 
 export class Turns {
   /** The last task of each channel. */
   readonly #last = new Map<string, Promise<unknown>>();
-  /** Tasks that only lack room to run. */
+  /** Tasks that wait only for the concurrency limit. */
   readonly #ready: (() => void)[] = [];
   #running = 0;
 
-  /** Runs the task once the earlier ones of its channel have ended, and `after` too. */
+  /** Runs the task once the channel's earlier tasks and the promise `after` have settled. */
   run<T>(channel: string, task: () => Promise<T>, after?: unknown): Promise<T> {
     const result = this.#runAfter([this.#last.get(channel), after], task);
-    const forget = (): void => void (this.#last.get(channel) === result && this.#last.delete(channel));
+    const onSettled = (): void => {
+      if (this.#last.get(channel) === result) this.#last.delete(channel);
+    };
     this.#last.set(channel, result);
-    result.then(forget, forget);
+    result.then(onSettled, onSettled);
     return result;
   }
 

@@ -17,7 +17,7 @@ export interface QuotaLimits {
 export interface Pausable {
   pause(): void;
   resume(): void;
-  /** Called when this connection is next in the queue, so that it notices before `resume` if its client has disconnected. */
+  /** Called when this connection is next in the queue. It can then detect a disconnected client before it is resumed. */
   probe?(): void;
 }
 
@@ -51,8 +51,11 @@ export class Quota {
     const { connections } = this.#limits;
     const now = this.#now();
     if (connections > 0 && this.#connections >= connections) return false;
-    if (kind === 'connection' && this.#connects.spend(0, now) > 0) return false;
-    if (kind === 'connection') this.#connects.spend(1, now);
+    if (kind === 'connection') {
+      const isInDebt = this.#connects.spend(0, now) > 0;
+      if (isInDebt) return false;
+      this.#connects.spend(1, now);
+    }
     this.#connections++;
     return true;
   }

@@ -20,7 +20,7 @@ class QuotasByName {
   readonly #limits: QuotaLimits;
   readonly #now: () => number;
   readonly #quotas = new Map<string, Quota>();
-  #cleanupAt = CLEANUP_MIN;
+  #cleanupAtSize = CLEANUP_MIN;
 
   constructor(limits: QuotaLimits, now: () => number) {
     this.#limits = limits;
@@ -32,7 +32,7 @@ class QuotasByName {
     if (name === '') return null;
     let quota = this.#quotas.get(name);
     if (quota === undefined) {
-      if (this.#quotas.size >= this.#cleanupAt) this.#deleteIdle();
+      if (this.#quotas.size >= this.#cleanupAtSize) this.#deleteIdle();
       quota = new Quota(this.#limits, this.#now);
       this.#quotas.set(name, quota);
     }
@@ -41,7 +41,7 @@ class QuotasByName {
 
   #deleteIdle(): void {
     for (const [name, quota] of this.#quotas) if (quota.isIdle()) this.#quotas.delete(name);
-    this.#cleanupAt = Math.max(CLEANUP_MIN, 2 * this.#quotas.size);
+    this.#cleanupAtSize = Math.max(CLEANUP_MIN, 2 * this.#quotas.size);
   }
 }
 
@@ -173,12 +173,12 @@ export class Allowance {
   pauseIfMustWait(connection: Pausable, user: string): boolean {
     const pausing = this.#ofAddress?.isPausing ? this.#ofAddress : this.#ofUser?.isPausing ? this.#ofUser : null;
     if (pausing === null) return this.#quotas.turnBudget.pauseIfUsedUp(connection, user, this.address);
-    // 0, because its timer is already running
+    // the delay of 0 is ignored, because the quota's timer is already running
     pausing.pause(connection, 0);
     return true;
   }
 
-  /** True if its user or address has sent or received too much. */
+  /** Whether the connection's user or address has sent or received too much. */
   get isInDebt(): boolean {
     return (this.#ofAddress?.debtMs ?? 0) + (this.#ofUser?.debtMs ?? 0) > 0;
   }

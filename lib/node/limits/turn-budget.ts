@@ -8,8 +8,8 @@ import { FairQueue } from '../../core/clients/session/fair-queue.js';
 import type { Pausable } from './quota.js';
 
 /**
- * While a thousand clients flood the node, others wait half as long with 5 ms as with 20. Less time means more pauses, and each
- * costs as much as a small message, but 500 clients that publish at full speed still get as much done as with 20 ms.
+ * During a flood from a thousand clients, other clients wait half as long with 5 ms as with 20 ms. A smaller budget
+ * causes more pauses, each as costly as a small message, but 500 busy publishers have the same throughput as with 20 ms.
  */
 const CLIENT_TIME_PER_TURN_MS = 5;
 /** A connection that has a turn to itself may use more, so that more of its messages share one write to each reader. */
@@ -21,8 +21,8 @@ export class TurnBudget {
   /** False until a client has sent something in this turn. */
   #isCounting = false;
   #beganAt = 0;
-  /** The only connection that has sent something in this turn; undefined if none has, and null if several have. */
-  #lone: Pausable | null | undefined;
+  /** The connection that has sent something in this turn, if there is exactly one. */
+  #sender: Pausable | 'none' | 'several' = 'none';
 
   constructor(now: () => number) {
     this.#now = now;
@@ -30,12 +30,12 @@ export class TurnBudget {
 
   /** If the time of this turn is used up, pauses the connection until a later turn, and returns true. */
   pauseIfUsedUp(connection: Pausable, user: string, address: string): boolean {
-    this.#lone = this.#lone === undefined || this.#lone === connection ? connection : null;
+    this.#sender = this.#sender === 'none' || this.#sender === connection ? connection : 'several';
     if (!this.#isCounting) this.#begin();
     else if (this.#isUsedUp) {
       connection.pause();
-      // null: it is not in the queue yet
-      if (this.#queue.messagesOf(connection) === null) this.#queue.add(connection, user, address);
+      const isQueued = this.#queue.messagesOf(connection) !== null;
+      if (!isQueued) this.#queue.add(connection, user, address);
       return true;
     }
     return false;
@@ -52,7 +52,7 @@ export class TurnBudget {
   }
 
   get #isUsedUp(): boolean {
-    const isAlone = this.#lone !== null && this.#queue.size === 0;
+    const isAlone = this.#sender !== 'several' && this.#queue.size === 0;
     return this.#now() - this.#beganAt >= (isAlone ? LONE_CLIENT_TIME_MS : CLIENT_TIME_PER_TURN_MS);
   }
 
@@ -64,7 +64,7 @@ export class TurnBudget {
 
   readonly #onNextTurn = (): void => {
     this.#isCounting = false;
-    this.#lone = undefined;
+    this.#sender = 'none';
     if (this.#queue.size === 0) return;
     this.#begin();
     this.#resumeNext();

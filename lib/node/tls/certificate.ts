@@ -1,7 +1,7 @@
 /**
  * The files of `--tls-cert`, `--tls-key` and `--tls-ca`. They are read again when they change, so that a renewed
  * certificate is used for new connections without a restart. If certificate and key do not match, for example while the
- * files are being replaced, the old ones stay in use. So they do if only the new ones are outside their period of validity.
+ * files are being replaced, the old ones stay in use. Valid files are also not replaced by expired or not yet valid ones.
  */
 import { X509Certificate } from 'node:crypto';
 import { unwatchFile, watchFile } from 'node:fs';
@@ -26,7 +26,7 @@ export class Certificate {
   readonly #options: Options;
   readonly #warn: (text: string) => void;
   #files: Files = {};
-  /** The newest files, while they are outside their period of validity. A new certificate may begin a moment from now. */
+  /** New files that are outside their period of validity. They are used as soon as they become valid. */
   #waiting: Files | null = null;
   #hasWarnedOfDates = false;
   #timer: NodeJS.Timeout | undefined;
@@ -134,7 +134,7 @@ export class Certificate {
   };
 }
 
-/** Of a chain only the first certificate counts, because clients may find another path. Of the authorities, one must be valid. */
+/** Only the leaf of a chain is checked, because clients may find another path. At least one authority must be valid. */
 function dateProblemOf({ cert, ca }: Files): string | undefined {
   const [own] = cert === undefined ? [] : whyOutOfDate(cert);
   if (own !== undefined) return `the certificate of --tls-cert ${own}`;

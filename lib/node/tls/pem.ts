@@ -58,7 +58,7 @@ async function readPem(option: string, path: string, check: (text: string) => vo
     // these formats begin with an ASN.1 sequence
     const isDer = bytes[0] === 0x30 && !bytes.includes('-----BEGIN');
     if (isDer) throw new Error('it is in a binary format such as DER or PKCS #12; convert it to PEM with openssl');
-    // as it was pasted from YAML or an email
+    // removes the indentation and blank lines of text that was pasted from YAML or an email
     const text = decodeText(bytes)
       .replace(/^[^\S\n]+|[^\S\n]+$/gm, '')
       .replace(/\n+(?=\n[^-\n])/g, '');
