@@ -1,4 +1,4 @@
-/** halod's own protocol over WebSocket (docs/protocol.md), whose messages are those of the session. */
+/** halod's own protocol over WebSocket (docs/protocol.md). The session uses the same messages, so none is translated. */
 import type { IncomingMessage } from 'node:http';
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
@@ -22,7 +22,7 @@ export const HALOD_PROTOCOL: WebSocketProtocol = {
   admit(request, { query }, context) {
     checkNotDraining(context);
     const upgrade = readUpgrade(request, query, context);
-    checkPlace(upgrade, context);
+    checkCapacity(upgrade, context);
     return (opened) => new HalodConnection(opened, upgrade);
   },
 };
@@ -44,7 +44,7 @@ function readUpgrade(request: IncomingMessage, query: URLSearchParams, context: 
     isIdentified: credentials.token !== '' || credentials.bearer !== '' || namesReader,
     relay: isSet(query, 'relay'),
     directUrlOf: context.directUrls?.for(request),
-    /** The client need not send `subscribe` for these, and starts at `after` in them. */
+    /** The channels in the URL. The client is subscribed to them from `after`, without sending `subscribe`. */
     channels,
     after: afterFrom(query) ?? 'now',
   };
@@ -55,7 +55,7 @@ function readUpgrade(request: IncomingMessage, query: URLSearchParams, context: 
  * allows. Without an API key, every client may be such an app.
  * @throws HalodError `too-many`
  */
-function checkPlace(upgrade: Upgrade, { core: { balance }, authenticator, options }: NodeContext): void {
+function checkCapacity(upgrade: Upgrade, { core: { balance }, authenticator, options }: NodeContext): void {
   if (!balance.isFull || authenticator.isApiKey(upgrade.credentials.bearer)) return;
   if (options.apiKey.length === 0 && !upgrade.isIdentified) return;
   if (options.relay || upgrade.relay || !balance.hasRoomElsewhere) throw balance.refusal();
@@ -162,11 +162,12 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   protected writeMessage(message: ServerMessage): void {
     if (message.type === 'subscribed') this.keepSocket(true);
     else if (message.type === 'redirect') this.context.stats.clientsRedirected++;
+    // only the position of a pattern begins with `m~`
     const isPage = message.type === 'history' && this.#framing === 'ws-json' && message.position.startsWith('m~');
     this.push(isPage ? pageFrame(message) : serverFrame(message, this.#framing));
   }
 
-  /** A message, because pages cannot see the pings of WebSocket. */
+  /** Sends an ordinary message, because scripts in browsers cannot see WebSocket pings. */
   protected sendHeartbeat(): void {
     if (!this.isClosed) this.push(HEARTBEAT[this.#framing]);
   }

@@ -18,7 +18,7 @@ import { type MessageReceiver, MeteredSocket } from './metered-socket.js';
 import { closingPacket, type PacketCarrier, type ResumableTunnel } from './resumable-tunnel.js';
 import { closeFor } from './tunnel.js';
 
-/** The head may hold a token. */
+/** A packet's head may contain a token. */
 const HEAD_BYTES_MAX = LIMITS.tokenBytesMax + 1_024;
 export const PACKET_BYTES_MAX = HEAD_BYTES_MAX + PACKET_DATA_BYTES_MAX;
 
@@ -67,7 +67,7 @@ export class WebSocketCarrier implements PacketCarrier, MessageReceiver {
   }
 
   send(packet: Uint8Array): void {
-    // this client acknowledges bytes that it has not read
+    // the buffer can only grow this large if the client acknowledges bytes that it has not read
     if (this.#client.unsentBytes > 2 * WINDOW_BYTES) this.#client.terminate();
     else this.#client.send(packet);
   }

@@ -1,6 +1,6 @@
 /**
- * Passes a client's packets on to the node that holds its socket, as a reverse proxy does. It uses connections of its own, so
- * that a busy socket does not delay the messages on the links between nodes. The key in the packets is their only credential.
+ * Proxies a client's packets to the holder of its socket, which is the node connected to the service. It uses separate
+ * connections, so that a busy socket does not delay the links between nodes. A packet's key is its only credential.
  */
 import http, { type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import https from 'node:https';

@@ -14,7 +14,7 @@ const [LENGTH_16, LENGTH_64] = [126, 127];
 const MASK_BYTES = 4;
 const NO_BYTES = Buffer.alloc(0);
 
-/** From now on, readers of the socket get split frames. Returns `head`, which came before them, in the same form. */
+/** Patches the socket, so that its readers get split frames. Returns `head` and any buffered bytes, also split. */
 export function splitFrames(socket: Duplex, head: Buffer): Buffer {
   const splitter = new FrameSplitter();
   const early: Buffer = socket.readableLength > 0 ? socket.read(socket.readableLength) : NO_BYTES;
@@ -26,9 +26,10 @@ export function splitFrames(socket: Duplex, head: Buffer): Buffer {
 export class FrameSplitter {
   /** The start of a header whose rest has not arrived. */
   #partial: Buffer = NO_BYTES;
-  /** Bytes to pass on before the next header, and those of the client's frame that follow them. */
-  #passing = 0;
-  #rest = 0;
+  /** Payload bytes to pass through before the next header is due. */
+  #pieceBytesLeft = 0;
+  /** Payload bytes of the client's frame that are left for later pieces. */
+  #laterBytes = 0;
   #mask: Buffer = NO_BYTES;
   #isInMessage = false;
 
@@ -42,11 +43,11 @@ export class FrameSplitter {
       from = at;
     };
     while (at < bytes.length) {
-      if (this.#passing > 0) {
-        const count = Math.min(this.#passing, bytes.length - at);
-        this.#passing -= count;
+      if (this.#pieceBytesLeft > 0) {
+        const count = Math.min(this.#pieceBytesLeft, bytes.length - at);
+        this.#pieceBytesLeft -= count;
         at += count;
-      } else if (this.#rest > 0) replace(0, this.#nextHeader());
+      } else if (this.#laterBytes > 0) replace(0, this.#nextHeader());
       else {
         const length = headerLength(bytes[at + 1] ?? 0);
         if (at + length > bytes.length) break;
@@ -60,27 +61,27 @@ export class FrameSplitter {
     return parts.length === 0 ? last : Buffer.concat([...parts, last]);
   }
 
-  /** Returns the header that takes its place, or null if it stays. One that is not valid stays, so that ws refuses it. */
+  /** Returns a replacement for the header, or null to keep it. An invalid header is kept, so that ws refuses it. */
   #onHeader(header: Buffer): Buffer | null {
     const [first, second] = [header[0]!, header[1]!];
     const [opcode, isFinal, length] = [first & OPCODE, (first & FINAL) !== 0, payloadLength(header)];
     const isData = opcode <= BINARY && (first & RESERVED) === 0 && (second & MASKED) !== 0;
-    this.#passing = length;
+    this.#pieceBytesLeft = length;
     if (!isData || !Number.isSafeInteger(length)) return null;
-    // ws never sees an unfinished message, so it refuses a continuation, which is right for both mistakes
+    // a stray continuation, or a new message inside another: pass on a continuation, which ws refuses as unexpected
     if ((opcode === CONTINUATION) !== this.#isInMessage) return Buffer.concat([Buffer.of(FINAL), header.subarray(1)]);
     if (isFinal && !this.#isInMessage && length <= WHOLE_BYTES_MAX) return null;
     this.#isInMessage = !isFinal;
     this.#mask = Buffer.from(header.subarray(-MASK_BYTES));
-    this.#rest = length;
+    this.#laterBytes = length;
     return this.#nextHeader();
   }
 
   /** Pieces are binary, because one may end within a character. */
   #nextHeader(): Buffer {
-    const length = Math.min(this.#rest, PIECE_BYTES);
-    this.#passing = length;
-    this.#rest -= length;
+    const length = Math.min(this.#laterBytes, PIECE_BYTES);
+    this.#pieceBytesLeft = length;
+    this.#laterBytes -= length;
     const size = length < LENGTH_16 ? [MASKED | length] : [MASKED | LENGTH_16, length >> 8, length & 0xff];
     return Buffer.of(FINAL | BINARY, ...size, ...this.#mask);
   }

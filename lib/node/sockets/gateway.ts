@@ -95,7 +95,7 @@ export class SocketGateway {
       return parts.allowance.release();
     }
     const holder = this.#otherHolder(call);
-    // a connection that replaces another is not a new one
+    // counted like a poll, because resuming a socket must not use up the rate of new connections
     const allowance = this.#context.quotas.connect(request, 'poll');
     if (socket.destroyed) return allowance.release();
     socket.once('close', () => allowance.release());
@@ -141,7 +141,8 @@ export class SocketGateway {
     const id = query.get('node');
     if (id === null || id === core.id) return null;
     if (request.headers[FORWARDED] !== undefined) throw new HalodError('moved', 'another node holds this socket');
-    this.#addressOf(name);
+    // throws for an unknown name, which must not be forwarded
+    this.#serviceNamed(name);
     if (this.#isStopped) throw plainError('draining');
     // a node that is starting may not know the holder yet
     if (core.state === 'starting') throw plainError('starting');
@@ -175,7 +176,7 @@ export class SocketGateway {
   async #open({ request, name }: SocketCall, credentials: Credentials): Promise<TunnelParts> {
     const context = this.#context;
     this.#checkServing();
-    const address = this.#addressOf(name);
+    const address = this.#serviceNamed(name);
     const allowance = context.quotas.connect(request, 'connection');
     let service: Socket | undefined;
     try {
@@ -219,7 +220,7 @@ export class SocketGateway {
   }
 
   /** @throws HalodError `not-found` */
-  #addressOf(name: string): Service {
+  #serviceNamed(name: string): Service {
     const address = this.#services.get(name);
     if (address === undefined) throw noSuchSocket(name);
     return address;
@@ -247,7 +248,7 @@ function upgrade(server: WebSocketServer, request: IncomingMessage, socket: Dupl
   return upgraded;
 }
 
-/** It is aborted if the client disconnects before it has the answer. */
+/** A signal that aborts if the client disconnects before it has the answer. */
 function signalOf(response: ServerResponse): AbortSignal {
   const abort = new AbortController();
   response.once('close', () => response.writableEnded || abort.abort());

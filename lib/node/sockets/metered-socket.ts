@@ -13,7 +13,7 @@ import { closeFor, NODE_LEAVES } from './tunnel.js';
 export interface MessageReceiver {
   readonly allowance: Allowance;
   readonly user: string;
-  /** While it is true, nothing is read. Call `resume` afterwards. */
+  /** While this is true, nothing is read. The receiver must call `resume` when it has room again. */
   readonly isFull: boolean;
   /** @throws HalodError, which closes the socket */
   onMessage(data: Buffer): void;
@@ -89,7 +89,8 @@ export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
     const receiver = this.#receiver;
     if (!this.#ws.isPaused || (!this.#isClosed && receiver.isFull)) return;
     this.alive = true;
-    if (!receiver.allowance.spend(this, 0, 0)) this.#ws.resume();
+    const isStillInDebt = receiver.allowance.spend(this, 0, 0);
+    if (!isStillInDebt) this.#ws.resume();
   }
 
   onPing(data: Buffer): void {
@@ -111,7 +112,7 @@ export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
   }
 
   ping(): void {
-    // a connection that is not read cannot deliver the answer, and a closed one has a timeout of its own
+    // a paused connection cannot receive the pong, and a closed one has its own timeout
     if (this.#isClosed || this.#ws.isPaused) this.alive = true;
     if (this.#isClosed) return;
     this.#ws.ping();

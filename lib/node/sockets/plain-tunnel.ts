@@ -1,4 +1,4 @@
-/** A socket for any WebSocket client: its messages, text or binary, are the bytes. It ends with that connection. */
+/** A socket for any WebSocket client. The payloads of its messages form the byte stream, which ends with the connection. */
 import { type SocketClose, WINDOW_BYTES } from '../../wire/client/socket-stream.js';
 import type { ClientSocket } from '../transports/client-socket.js';
 import { type MessageReceiver, MeteredSocket } from './metered-socket.js';

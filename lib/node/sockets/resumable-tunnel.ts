@@ -12,7 +12,7 @@ import {
 } from '../../wire/client/socket-stream.js';
 import { Tunnel, type TunnelParts } from './tunnel.js';
 
-/** Longer than a client tries, because the node may notice a break before the client does. */
+/** How long a socket waits to be resumed. It is longer than the client retries, because the node may notice a break first. */
 const KEEP_MS = RESUME_MS + 10_000;
 /** A client has one poll and one other request, and may have abandoned earlier ones. */
 const WAITING_REQUESTS_MAX = 8;
@@ -22,7 +22,7 @@ export interface PacketCarrier {
   /** A poll carries one packet, so it is not spent on an acknowledgement alone. */
   readonly isPoll: boolean;
   send(packet: Uint8Array): void;
-  /** The tunnel sends no more on it. */
+  /** Called when the tunnel stops using this carrier. */
   dismiss(): void;
 }
 
@@ -75,7 +75,7 @@ export class ResumableTunnel extends Tunnel {
     this.#carrier?.dismiss();
     this.#carrier = carrier;
     this.#stream.rewind();
-    this.#answerSoon(!carrier.isPoll);
+    this.#answerSoon({ evenIfEmpty: !carrier.isPoll });
   }
 
   detach(carrier: PacketCarrier): void {
@@ -109,10 +109,10 @@ export class ResumableTunnel extends Tunnel {
     if (head.token !== undefined && this.#token === 'expired') void this.#renew(head.token);
     if (head.end && this.#stream.hasAllOf(packet)) this.service.end();
     if (head.close && this.#stream.hasAllOf(packet)) this.close([CLOSE.normal, 'the client has closed the socket']);
-    this.#answerSoon(this.#carrier?.isPoll === false);
+    this.#answerSoon({ evenIfEmpty: this.#carrier?.isPoll === false });
   }
 
-  /** The next packet for the client. The answer to a request that is not a poll has no bytes, because it could overtake one. */
+  /** The next packet for the client. Requests other than polls pass `bytesMax` 0, because their data could overtake a poll's. */
   nextPacket(bytesMax?: number): Uint8Array {
     const state = this.#state;
     if (state.at === 'closed') return closingPacket(state.why, this.#receivedAtClose);
@@ -142,32 +142,32 @@ export class ResumableTunnel extends Tunnel {
   override onTokenExpiry(isWarning: boolean): void {
     super.onTokenExpiry(isWarning);
     this.#token = 'expired';
-    this.#answerSoon(true);
+    this.#answerSoon({ evenIfEmpty: true });
   }
 
   protected onServiceData(data: Buffer): void {
     this.#stream.write(data);
     if (this.#stream.pending >= WINDOW_BYTES) this.service.pause();
-    this.#answerSoon(false);
+    this.#answerSoon();
   }
 
   protected onServiceEnd(why: SocketClose): void {
     if (this.#state.at !== 'open') return;
     this.#state = { at: 'ending', why };
-    this.#answerSoon(true);
+    this.#answerSoon({ evenIfEmpty: true });
   }
 
   protected onServiceReady(): void {
-    this.#answerSoon(false);
+    this.#answerSoon();
   }
 
-  /** It never falls, because `received` rises by as much as waits for the service. */
+  /** The stream offset up to which the client may send. It never falls, because each buffered byte also adds to `received`. */
   get #limit(): number {
     return this.#stream.received - this.service.writableLength + WINDOW_BYTES;
   }
 
-  /** Sends what there is at the end of this turn. `evenIfEmpty`: the client needs the head of a packet. */
-  #answerSoon(evenIfEmpty: boolean): void {
+  /** Sends pending data at the end of this turn. `evenIfEmpty`: send a packet even without data, because its head has news. */
+  #answerSoon({ evenIfEmpty = false } = {}): void {
     this.#owesAnswer ||= evenIfEmpty;
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -202,7 +202,7 @@ export class ResumableTunnel extends Tunnel {
     try {
       await this.rights.renew(token);
     } catch (error) {
-      // the client may send another one until the time is up
+      // the client may send another token until the old one has finally expired
       this.context.boundary.handleError(error);
       this.#token = 'expired';
       return;

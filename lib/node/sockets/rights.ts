@@ -51,7 +51,7 @@ export class SocketRights {
   /** If the user was refreshed since the app has decided, asks it again, and calls `done` once it has answered. */
   refresh(done: () => void): void {
     const { core, authorizer } = this.#context;
-    // later, because the core may be running, and the app may call it
+    // deferred, because the core may be running, and the app's callback could re-enter it
     if (core.permissions.hasOutdatedDecisions(this.#access)) setImmediate(() => authorizer.refresh(this.#access, done));
   }
 

@@ -6,7 +6,7 @@ import { OptionError } from '../../config/options.js';
 import { readSockets, type ServiceAddress } from '../../config/sockets.js';
 import { readTextFile } from '../../config/text.js';
 
-/** After this silence the system probes the service, whose machine may have vanished. */
+/** After this idle time, TCP keep-alive checks that the service's machine is still there. */
 const KEEP_ALIVE_MS = 30_000;
 const TLS_ALERT_BYTES = 7;
 
@@ -41,7 +41,7 @@ async function readAuthority(name: string, file: string): Promise<string> {
 
 /** The socket can be used after the event `ready`, which over TLS means that the certificate is valid for the host. */
 export function dial({ host, port, secureContext }: Service): { readonly socket: Socket; readonly ready: string } {
-  // unlike `https`, `tls` sends the name only if it is given, and an address is not allowed there
+  // unlike `https`, `tls` sends SNI only if `servername` is set, which must not be an IP address
   const socket =
     secureContext === undefined
       ? connect({ host, port })
@@ -50,7 +50,7 @@ export function dial({ host, port, secureContext }: Service): { readonly socket:
   return { socket, ready: secureContext === undefined ? 'connect' : 'secureConnect' };
 }
 
-/** A port for TLS answers other bytes with an alert, or ends the connection without a word. */
+/** Detects a service that probably expects TLS: it answers plain bytes with a TLS alert, or closes without any answer. */
 export function watchForTls(socket: Socket, onSuspicion: () => void): void {
   const onEnd = (): void => {
     const { bytesRead, bytesWritten, writableEnded } = socket;

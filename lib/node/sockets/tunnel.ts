@@ -14,7 +14,7 @@ export const LINGER_MS = 30_000;
 export const NODE_LEAVES: SocketClose = [CLOSE.draining, 'draining: the node that held this socket is leaving'];
 
 export interface TunnelParts {
-  /** It is connected, and nothing has been read from it. */
+  /** Already connected, and not read from yet. */
   readonly service: Socket;
   readonly rights: SocketRights;
   readonly allowance: Allowance;
@@ -40,7 +40,8 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
     this.rights = rights;
     this.allowance = allowance;
     this.context = context;
-    this.#tunnels = tunnels.add(this);
+    this.#tunnels = tunnels;
+    tunnels.add(this);
     context.stats.tunnels++;
     context.stats.clientsAccepted++;
     context.expiry.add(this, rights.access);
@@ -63,7 +64,7 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
   abstract close(why: SocketClose): void;
   abstract get waitingBytes(): number;
   protected abstract onServiceData(data: Buffer): void;
-  /** The client must get all earlier bytes first. It may be called twice. */
+  /** Must deliver the remaining bytes to the client before closing. May be called twice. */
   protected abstract onServiceEnd(why: SocketClose): void;
   /** A write to the service has completed. */
   protected abstract onServiceReady(): void;
@@ -72,7 +73,7 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
     return this.rights.access.user;
   }
 
-  /** It only reads from the core, so the core may call it. */
+  /** Closes the socket if its client has lost access. The core may call this, because it does not change the core's state. */
   enforce(): void {
     this.#closeIfForbidden();
     this.rights.refresh(() => this.#closeIfForbidden());
@@ -82,7 +83,7 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
     if (!isWarning) this.close([CLOSE.unauthorized, 'unauthorized: the token has expired or is no longer accepted']);
   }
 
-  /** The memory for slow clients is used up. */
+  /** Called when the memory for slow clients is used up. */
   terminate(): void {
     this.service.destroy();
     this.close([CLOSE.slow, 'slow: too much is waiting to be read']);
@@ -92,7 +93,7 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
     const { service, context } = this;
     if (data.length === 0 || !service.writable) return;
     context.stats.tunnelBytesIn += data.length;
-    // a few bytes that have to wait must not keep the whole buffer alive that they arrived in
+    // bytes that have to wait are copied, so that a small slice does not keep its whole buffer alive
     service.write(service.writableLength > 0 ? Buffer.from(data) : data, this.#onWritten);
     if (service.writableLength > 0) context.backlog.update(this);
   }

@@ -1,11 +1,11 @@
-/** The tokens for single channels that one Centrifugo client has shown. Each adds its channel to what the client may read. */
+/** The subscription tokens of one Centrifugo client. Each token allows the client to read one more channel. */
 import type { Session } from '../../../core/clients/session/session.js';
 import type { Grants } from '../../../core/delivery/grants.js';
 import type { Principal } from '../../auth/tokens.js';
 import type { NodeContext } from '../../node-context.js';
 import type { TokenBearer } from '../../transports/token-expiry.js';
 
-interface ShownToken extends TokenBearer {
+interface ChannelToken extends TokenBearer {
   readonly grants: Grants;
 }
 
@@ -13,8 +13,8 @@ export class ChannelTokens {
   readonly #session: Session;
   readonly #context: NodeContext;
   readonly #onEnded: (channel: string) => void;
-  readonly #tokens = new Map<string, ShownToken>();
-  /** Those of the connection's own token. */
+  readonly #tokens = new Map<string, ChannelToken>();
+  /** The grants of the connection's own token. */
   #grants: Grants;
 
   /** `onEnded` is called when a token has expired or was revoked. It must call `delete`. */
@@ -25,24 +25,27 @@ export class ChannelTokens {
     this.#grants = session.grants;
   }
 
-  /** It replaces an earlier token for the channel. */
+  /** Replaces any earlier token for the channel. */
   add(channel: string, token: Principal): void {
-    this.#forget(channel);
+    this.#untrack(channel);
     const onTokenExpiry = (isWarning: boolean): void => {
-      // later, because the core is running
-      if (!isWarning) queueMicrotask(() => this.#tokens.get(channel) === shown && this.#onEnded(channel));
+      if (isWarning) return;
+      // deferred to avoid re-entering the core
+      queueMicrotask(() => {
+        if (this.#tokens.get(channel) === tracked) this.#onEnded(channel);
+      });
     };
-    const shown = { grants: token.grants, onTokenExpiry };
-    this.#tokens.set(channel, shown);
-    this.#context.expiry.add(shown, token);
+    const tracked = { grants: token.grants, onTokenExpiry };
+    this.#tokens.set(channel, tracked);
+    this.#context.expiry.add(tracked, token);
     this.regrant();
   }
 
   delete(channel: string): void {
-    if (this.#forget(channel)) this.regrant();
+    if (this.#untrack(channel)) this.regrant();
   }
 
-  /** `grants`: of a new token for the connection. */
+  /** Gives the session the connection's grants plus the tokens' channels. Pass `grants` if the connection has a new token. */
   regrant(grants = this.#grants): void {
     this.#grants = grants;
     const added = [...this.#tokens.values()].flatMap((token) => token.grants.subscribe);
@@ -65,12 +68,12 @@ export class ChannelTokens {
 
   /** The connection has ended. */
   clear(): void {
-    for (const channel of this.#tokens.keys()) this.#forget(channel);
+    for (const channel of this.#tokens.keys()) this.#untrack(channel);
   }
 
-  #forget(channel: string): boolean {
-    const shown = this.#tokens.get(channel);
-    if (shown !== undefined) this.#context.expiry.delete(shown);
+  #untrack(channel: string): boolean {
+    const tracked = this.#tokens.get(channel);
+    if (tracked !== undefined) this.#context.expiry.delete(tracked);
     return this.#tokens.delete(channel);
   }
 }

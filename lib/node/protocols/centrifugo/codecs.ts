@@ -17,7 +17,7 @@ export class ProtocolCodec {
   readonly frameOf: (reply: ProtocolReply) => ClientFrame;
   /** The entry whose frames are cached. All readers of a channel get an entry one after the other. */
   #entry: Entry | undefined;
-  /** By offset, which differs only between readers that know different logs of the channel. */
+  /** The entry's frames by offset. Readers have different offsets only if they know different logs of the channel. */
   readonly #frames = new Map<number | undefined, ClientFrame>();
   #offset: number | undefined;
   #frame: ClientFrame = '';
@@ -27,7 +27,7 @@ export class ProtocolCodec {
     this.frameOf = frameOf;
   }
 
-  /** The hot path. */
+  /** Runs for every delivery, so the last frame is cached outside the map. */
   publicationFrameOf(entry: Entry, offset: number | undefined): ClientFrame {
     if (entry === this.#entry && offset === this.#offset) return this.#frame;
     if (entry === this.#entry) this.#frames.set(this.#offset, this.#frame);
@@ -40,9 +40,12 @@ export class ProtocolCodec {
   }
 }
 
+/** As in `{"publish":{"data":…}}`. */
+const DATA_DEPTH = 2;
+
 function readJson(frame: Buffer): readonly ProtocolCommand[] {
   if (!isUtf8(frame)) throw new HalodError('bad-json', 'the frame is not UTF-8');
-  const commands = parseCommands(frame, 2);
+  const commands = parseCommands(frame, DATA_DEPTH);
   checkMessageCount(commands.length);
   return commands.map((command) => checked(command, COMMAND) as ProtocolCommand);
 }
@@ -85,8 +88,8 @@ const HAS_TYPE: Readonly<Record<Extract<FieldType, string>, (value: unknown) => 
 };
 
 /**
- * The data of a publish as halod stores it. Protobuf carries bytes: those that are JSON are stored as such, so that readers at other
- * protocols get a value. They stay as they are, except that an object or a list is put on one line.
+ * The data of a publish as halod stores it. Protobuf carries bytes. Valid JSON is stored as JSON, so that clients of
+ * other protocols get a value. The text is unchanged, except that an object or a list is put on one line.
  * @throws HalodError `bad-request`, `too-large`
  */
 export function dataOf(sent: Data | typeof TOO_DEEP | undefined): Data {

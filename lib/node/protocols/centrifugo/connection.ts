@@ -1,4 +1,4 @@
-/** A client of Centrifugo's protocol: turns its commands into requests at the pipeline, and what its session says into replies. */
+/** The connection of a Centrifugo client. It translates commands into session requests, and session output into replies. */
 import type { IncomingMessage } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HalodError } from '../../../base/errors.js';
@@ -12,7 +12,7 @@ import { ExpiredToken } from '../../auth/tokens.js';
 import { allowReading, checkMayRead } from '../../pipeline/requests.js';
 import { type OpenedSocket, WebSocketConnection } from '../../transports/websocket.js';
 import { VERSION } from '../../version.js';
-import { obey } from './api/connection-requests.js';
+import { applyNotice } from './api/connection-requests.js';
 import { dataOf, type ProtocolCodec } from './codecs.js';
 import { DISCONNECT, disconnectOf, type EndReason, ERROR, errorOf } from './errors.js';
 import { presenceOf, presenceStatsOf, queryHistory } from './queries.js';
@@ -23,7 +23,7 @@ import { ClientSubscriptions, expiryOf, type SubscriptionsHost } from './subscri
 /** What the upgrade request says about the client. */
 export interface UpgradeCredentials {
   readonly credentials: Credentials;
-  /** Null unless the app identifies clients by it. */
+  /** Kept only if the app's `authenticate` needs it. */
   readonly request: IncomingMessage | null;
 }
 
@@ -75,7 +75,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     if (command.subscribe) return this.#subscriptions.subscribe(id, command.subscribe);
     if (command.unsubscribe) return this.#subscriptions.unsubscribe(id, command.unsubscribe.channel ?? '');
     if (command.history) return this.#queryHistory(id, command.history);
-    // the session repeats the number in its answer, whose sign then says which of the two the client wants
+    // the session echoes `ref` in its answer; a negative one marks `presence_stats`
     if (command.presence) return this.request({ type: 'presence', ref: id, channel: command.presence.channel ?? '' });
     if (command.presence_stats)
       return this.request({ type: 'presence', ref: -id, channel: command.presence_stats.channel ?? '' });
@@ -90,7 +90,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.disconnect(DISCONNECT.badRequest.code, DISCONNECT.badRequest.reason);
   }
 
-  /** `frame`: all commands that came with it. */
+  /** `frame`: all commands in the same frame as `connect`. */
   #connect(
     id: number,
     connect: CommandOf<'connect'>,
@@ -107,23 +107,23 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       this.expectIdentity(() => this.dismiss(DISCONNECT.stale));
     };
     const enter = (access: Access): void => {
-      // a client cannot have two subscriptions to a channel, so its own one takes the place of that by the server
+      // a client can subscribe to a channel only once, so its own subscription replaces a server-side one
       const wanted = new Set(frame.map(({ subscribe }) => subscribe?.channel));
       const own = `@${access.user}`;
       const channels = (access.subscriptions ?? []).filter((name) => !wanted.has(name) && name !== own);
-      const entered = this.#enter(access, channels, connect.subs ?? {});
+      const entered = this.#openSession(access, channels, connect.subs ?? {});
       const welcome = (results: ReadonlyMap<string, TakeResult>): void => {
         if (wanted.has(own)) this.#subscriptions.unsubscribeByServer(own);
-        this.#welcome(id, access, results);
+        this.#sendConnectReply(id, access, results);
       };
-      // many clients may wait to be admitted before this one
+      // `true` marks the wait as long, because many clients may be queued for admission
       this.waitFor(entered, welcome, (refusal) => this.closeWith(refusal), true);
     };
     this.identify(() => this.context.authenticator.authenticate(credentials, upgrade.request), enter, refuse);
   }
 
-  /** Opens the session, and the subscriptions by the server. Leaves out those that the client may not have. @throws HalodError */
-  async #enter(access: Access, channels: readonly string[], known: NonNullable<CommandOf<'connect'>['subs']>) {
+  /** Opens the session and its server-side subscriptions, skipping those that are refused permanently. @throws HalodError */
+  async #openSession(access: Access, channels: readonly string[], known: NonNullable<CommandOf<'connect'>['subs']>) {
     const results = new Map<string, TakeResult>();
     const admit = (after: After): void => {
       if (!this.isClosed) this.admit(access, { relay: true, movable: 'when-leaving', after });
@@ -146,7 +146,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     return results;
   }
 
-  #welcome(id: number, { grants }: Access, results: ReadonlyMap<string, TakeResult>): void {
+  #sendConnectReply(id: number, { grants }: Access, results: ReadonlyMap<string, TakeResult>): void {
     const current = [...results].filter(([channel]) => this.#subscriptions.has(channel));
     const subs: Record<string, SubscribeResult> = Object.fromEntries(
       current.map(([channel, take]) => [channel, take()]),
@@ -187,7 +187,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.request({ type: 'publish', ref: id, messages: [{ channel, data: stored }] });
   }
 
-  /** One at a time, because a page takes several reads. */
+  /** Later commands wait for the answer, because a page takes several reads. */
   #queryHistory(id: number, request: CommandOf<'history'>): void {
     const { context, session } = this;
     const { channel = '' } = request;
@@ -215,7 +215,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     );
   }
 
-  // what the session says
+  // output of the session
 
   protected writeEntry(entry: Entry): void {
     this.#subscriptions.onEntry(entry);
@@ -235,7 +235,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       this.#onAdmitted?.();
       this.#onAdmitted = null;
     } else if (message.type === 'move') {
-      // the client cannot go to a certain node, but it finds another one through its address
+      // the protocol has no redirect, so the client reconnects to its configured address to reach another node
       setTimeout(() => this.dismiss(DISCONNECT.shutdown), message.afterMs).unref();
     } else if ('channel' in message && message.channel !== undefined) {
       this.#subscriptions.onMessage(message.channel, message);
@@ -250,18 +250,18 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.push(this.#codec.publicationFrameOf(entry, offset));
   }
 
-  onHeld(bytes: number, isMissed: boolean): void {
+  onBuffered(bytes: number, isMissed: boolean): void {
     if (isMissed) this.chargeAnswer(bytes);
     this.context.backlog.update(this);
   }
 
   override get waitingBytes(): number {
-    return super.waitingBytes + this.#subscriptions.heldBytes;
+    return super.waitingBytes + this.#subscriptions.bufferedBytes;
   }
 
   // lifecycle
 
-  /** Clients count on an empty message at each ping, because most of them cannot see the pings of WebSocket. */
+  /** Clients expect an empty message at each ping, because most of them cannot see WebSocket pings. */
   override ping(): void {
     super.ping();
     if (this.#isConnected) this.sendHeartbeat();
@@ -273,7 +273,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   }
 
   onAppRequest(text: string): void {
-    obey(this, text);
+    applyNotice(this, text);
   }
 
   unsubscribeByServer(channel: string): void {
@@ -281,7 +281,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   }
 
   dismiss({ code, reason }: EndReason): void {
-    // later, because the core may be running
+    // deferred to avoid re-entering the core
     setImmediate(() => {
       if (this.session === null) return this.disconnect(code, reason);
       this.session.closeAfterAnswers(code, reason, this.context.now());
@@ -289,7 +289,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     });
   }
 
-  /** With a code of Centrifugo's protocol, or of the app. */
+  /** Unlike `close`, this sends the code unchanged. It is a code of Centrifugo's protocol, or one that the app chose. */
   disconnect(code: number, reason: string): void {
     if (this.isClosed) return;
     this.logEnd('dismissed', `${reason} (${code})`);

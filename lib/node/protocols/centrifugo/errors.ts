@@ -22,8 +22,8 @@ export const ERROR = {
   unrecoverablePosition: { code: 112, message: 'unrecoverable position' },
 } as const satisfies Record<string, ReplyError>;
 
-/** The protocol leaves the codes from 400 to 1999 to applications. These are for refusals that it has no word for. */
-const STATUS_OF_OWN: Partial<Record<ErrorCode, number>> = { refused: 422, ended: 409 };
+/** Codes for errors that Centrifugo has no equivalent of. Its protocol reserves 400 to 1999 for applications. */
+const CUSTOM_CODES: Partial<Record<ErrorCode, number>> = { refused: 422, ended: 409 };
 
 const ERROR_OF: Partial<Record<ErrorCode, ReplyError>> = {
   'bad-request': ERROR.badRequest,
@@ -40,8 +40,8 @@ const ERROR_OF: Partial<Record<ErrorCode, ReplyError>> = {
 };
 
 export function errorOf({ code, message }: { readonly code: ErrorCode; readonly message: string }): ReplyError {
-  const own = STATUS_OF_OWN[code];
-  return own === undefined ? (ERROR_OF[code] ?? ERROR.internal) : { code: own, message };
+  const custom = CUSTOM_CODES[code];
+  return custom === undefined ? (ERROR_OF[code] ?? ERROR.internal) : { code: custom, message };
 }
 
 /** Why a connection or a subscription ends. */

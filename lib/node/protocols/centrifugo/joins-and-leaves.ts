@@ -3,18 +3,18 @@ import type { PresentMember, ServerMessageOf } from '../../../wire/messages.js';
 import { anonymousInfoOf, type ClientInfo, infoOf } from './publication.js';
 import type { ProtocolReply } from './schema.js';
 
-/** Events for one change of the number of anonymous readers. A crowd would otherwise cost each of its readers thousands. */
+/** The most events for one change in the number of anonymous readers. A crowd would otherwise cause thousands per reader. */
 const ANONYMOUS_EVENTS_MAX = 16;
 
 export class JoinsAndLeaves {
-  /** Resolves with the first list. The client gets its reply only then, so that it hears of everyone who comes later. */
+  /** Resolves when the first member list arrives. The subscribe reply waits for it, so that the client misses no later join. */
   readonly hasList: Promise<void>;
   readonly #user: string;
   #onList: (() => void) | null = null;
-  /** The users that the client has heard of, as long as the list is incomplete and another will replace it. */
+  /** The users known so far, to compare with the next list while the current one is incomplete; otherwise null. */
   #known: Set<string> | null = null;
   #anonymous = 0;
-  /** Events before the reply. */
+  /** Events that wait for the subscribe reply; null once it is sent. */
   #early: ProtocolReply[] | null = [];
 
   constructor(user: string) {
@@ -51,7 +51,7 @@ export class JoinsAndLeaves {
     this.#known = complete || members === null ? null : new Set([...(known ?? []), ...listed]);
     let joined: readonly PresentMember[] = known === null ? [] : (members ?? []).filter(({ user }) => !known.has(user));
     if (this.#onList !== null) {
-      // as in Centrifugo, a client hears of its own arrival
+      // as in Centrifugo, a client gets a join event for itself
       joined = (members ?? []).filter(({ user }) => user === this.#user);
       this.#anonymous = anonymous;
       this.stopWaiting();

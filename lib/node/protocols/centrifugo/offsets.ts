@@ -35,7 +35,7 @@ class OtherLogs {
     this.#checksum ^= checksumOf(log, s);
   }
 
-  /** The offset of entry 0 of `log`. `s` is what has been added of that log, which does not count. */
+  /** The offset of entry 0 of `log`. If `log` itself was added, pass its number as `s`, so that it is taken out again. */
   firstOffsetOf(log: LogId, s = 0): number {
     const checksum = this.#checksum ^ checksumOf(log, s) ^ hash32(log);
     return (this.#sum - s) * OFFSET_STEP + (checksum >>> (32 - CHECKSUM_BITS));
@@ -51,12 +51,12 @@ export function firstOffsetOf(log: LogId, position: Position): number {
   return new OtherLogs(position).firstOffsetOf(log, position.get(log));
 }
 
-/** `log`: that of the reader's last message. By default it is the last that the position names, which is usually the newest. */
+/** `log`: the log of the reader's last message. The default is the position's last log, which is usually the newest. */
 export function offsetOf(position: Position, log = [...position.keys()].at(-1)): number {
   return log === undefined ? 0 : firstOffsetOf(log, position) + position.get(log)! * OFFSET_STEP;
 }
 
-/** For the position of a message, which names its own log first. The epoch stays the same while the channel has the same owner. */
+/** Converts a message's position, whose first log is the message's own. The epoch changes only with the channel's owner. */
 export function streamPositionOf(text: string): StreamPosition {
   const position = parsePosition(text);
   const [log] = position.keys();
@@ -64,13 +64,13 @@ export function streamPositionOf(text: string): StreamPosition {
   return { offset: offsetOf(position, log), epoch: formatPosition(new Map(position).set(log, 0)) };
 }
 
-/** The epoch at `top`. Its logs are in the order of `logs`, so that the offsets of earlier messages can be read with it too. */
+/** The epoch for `top`, the newest position. Its logs are ordered like `logs`, so that it also decodes earlier offsets. */
 export function epochOf(top: Position, logs: Iterable<LogId>): Position {
   const ordered = [...logs].filter((log) => top.has(log)).map((log) => [log, top.get(log)!] as const);
   return new Map([...ordered, ...top]);
 }
 
-/** Null if halod has not written the epoch. Clients that have none yet send ''. */
+/** Null if the epoch does not come from halod. Clients that have no epoch yet send ''. */
 export function parseEpoch(epoch: string): Position | null {
   try {
     return epoch === '' ? EMPTY_POSITION : parsePosition(epoch);
@@ -80,8 +80,8 @@ export function parseEpoch(epoch: string): Position | null {
 }
 
 /**
- * The position that an offset stands for, with the log of its message first; null unless exactly one fits. `logs`: those in
- * which the message may be, besides the ones that the epoch names.
+ * Decodes an offset into a position, whose first log is that of the offset's message. Returns null unless exactly one
+ * position fits. `logs`: further logs to try, besides those of the epoch.
  */
 export function positionAt(offset: number, epoch: Position, logs: Iterable<LogId> = []): Position | null {
   if (offset === 0) return EMPTY_POSITION;

@@ -1,4 +1,4 @@
-/** Reads and writes the messages of schema.ts as Protobuf. In a frame, each message follows its length. */
+/** Reads and writes the messages of schema.ts as Protobuf. In a frame, each message is prefixed with its length. */
 import { isUtf8 } from 'node:buffer';
 import { type Reader, reader, type Writer, writer } from 'protons-runtime';
 import { HalodError } from '../../../base/errors.js';
@@ -27,7 +27,10 @@ export function readProtobuf(frame: Buffer, schema: MessageSchema): object[] {
   const messages: object[] = [];
   fieldsLeft = FIELDS_MAX;
   try {
-    while (input.pos < input.len) checkMessageCount(messages.push(readMessage(input, schema)));
+    while (input.pos < input.len) {
+      messages.push(readMessage(input, schema));
+      checkMessageCount(messages.length);
+    }
     return messages;
   } catch (error) {
     throw error instanceof HalodError ? error : new HalodError('bad-request', 'the frame is not valid Protobuf');
@@ -41,7 +44,8 @@ function readMessage(input: Reader, schema: MessageSchema): Values {
   const fields = fieldsOf(schema);
   const message: Values = {};
   while (input.pos < end) {
-    if (--fieldsLeft < 0) throw new HalodError('too-large', `the frame has more than ${FIELDS_MAX} fields`);
+    fieldsLeft--;
+    if (fieldsLeft < 0) throw new HalodError('too-large', `the frame has more than ${FIELDS_MAX} fields`);
     const tag = input.uint32();
     const known = fields.get(tag >>> 3);
     if (known === undefined) input.skipType(tag & 7);
@@ -81,7 +85,7 @@ function readValue(input: Reader, type: FieldType): unknown {
   // a copy, so that a waiting message does not keep its whole frame in memory
   const bytes = Buffer.from(input.bytes());
   if (type === 'data') return bytes;
-  // the library would turn invalid bytes into another name
+  // the library would silently replace invalid bytes, and so change a channel's name
   if (!isUtf8(bytes)) throw new TypeError('a string is not UTF-8');
   return bytes.toString();
 }
@@ -118,7 +122,7 @@ function bytesOf(data: Data): Uint8Array {
   return typeof data === 'string' ? Buffer.from(data) : data;
 }
 
-/** Maps are lists of such messages. */
+/** Protobuf encodes a map as a list of key-value messages. */
 function mapEntryOf(type: FieldType): MessageSchema {
   if (!mapEntries.has(type)) mapEntries.set(type, { key: [1, 'string'], value: [2, type] });
   return mapEntries.get(type)!;

@@ -1,4 +1,4 @@
-/** The protocol for Centrifugo's clients and its server API. A node loads this folder only with `--centrifugo`. */
+/** The entry point for Centrifugo's client protocol and server API. A node loads this folder only with `--centrifugo`. */
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -20,7 +20,7 @@ const PROTOBUF = 'centrifuge-protobuf';
 /** Older libraries post to `/api` itself, and name the method in the body. */
 const API_PATH = /^\/api(?:\/(\w{1,64}))?$/;
 
-/** As in Centrifugo, calls that a backend sends on one connection without waiting take effect in their order. */
+/** The last call on each connection. As in Centrifugo, pipelined calls take effect in order. */
 const lastCalls = new WeakMap<Socket, Promise<void>>();
 /** A proxy may send the calls of several backends on one connection, so each queue serves only one key. */
 const queues = new WeakMap<Socket, { readonly bearer: string; readonly queue: CommandQueue }>();
@@ -68,11 +68,11 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
       const body = await readBody(request);
       if (queues.get(socket)?.bearer !== bearer)
         queues.set(socket, { bearer, queue: new CommandQueue({ access, context, socket }) });
-      // in an object, so that the next call does not wait for it
+      // the promise is wrapped, so that the next call waits only until this one is queued, and not for its answer
       return { answer: callApi(method[1] ?? '', body, queues.get(socket)!.queue) };
     };
     const begun = lastCalls.get(socket)?.then(begin) ?? begin();
-    // without its result, which would keep the answer in memory
+    // the result is discarded, because it would keep the answer in memory
     lastCalls.set(socket, begun.then(ignore, ignore));
     return begun.then(async ({ answer }) => sendJson(response, 200, await answer));
   },

@@ -34,7 +34,7 @@ export function infoOf(user: string, info?: unknown): ClientInfo {
   return { user, client: user, conn_info: info === undefined ? undefined : JSON.stringify(info) };
 }
 
-/** Anonymous readers are only counted, so the `n`th of them is not a certain one. */
+/** halod only counts anonymous readers, so this id does not identify a particular client. */
 export function anonymousInfoOf(n: number): ClientInfo {
   return { user: '', client: `anonymous:${n}` };
 }

@@ -21,7 +21,7 @@ import {
 export interface PageRequest {
   /** 0 asks only for the offset and the epoch, and a negative number for as many messages as one answer may have. */
   readonly limit?: number | undefined;
-  /** The page begins next to this message. */
+  /** The page begins after this message, or before it with `reverse`. */
   readonly since?: { readonly offset?: number | undefined; readonly epoch?: string | undefined } | undefined;
   /** Newest first. */
   readonly reverse?: boolean | undefined;
@@ -32,7 +32,7 @@ export interface PublicationPage extends StreamPosition {
   readonly publications: readonly Publication[];
 }
 
-/** Reads for one page, so that a channel full of deletions cannot keep a node busy. */
+/** The most reads for one page, so that a channel full of deletions cannot keep a node busy. */
 const READS_MAX = 16;
 
 export function keepsHistory({ core }: NodeContext, channel: string): boolean {
@@ -74,7 +74,7 @@ async function readBefore(context: NodeContext, channel: string, before: string 
 
 /** Deletions and edits count towards the limit of a read, so a page may need several. @throws HalodError */
 async function readAfter(context: NodeContext, channel: string, from: string | undefined, count: number) {
-  // the messages of a page have the data of their edits already, but a reader that goes on lacks the edits of earlier ones
+  // messages already carry their edited data, so edits matter only to a reader that has earlier messages
   const isShown = (entry: Entry): boolean => isPublication(entry) && (from !== undefined || !entry.replaces);
   const shown: Entry[] = [];
   for (let after = from ?? 'start', reads = 0; shown.length < count && reads < READS_MAX; reads++) {

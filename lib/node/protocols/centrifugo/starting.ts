@@ -1,4 +1,4 @@
-/** Starts the subscription of a Centrifugo client in its session, from where the client was. */
+/** Starts the subscription of a Centrifugo client, and recovers the messages that it has missed. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { HalodError } from '../../../base/errors.js';
 import type { After } from '../../../wire/messages.js';
@@ -42,7 +42,7 @@ export function startOf(context: NodeContext, channel: string, request: Request)
 
 /**
  * As in Centrifugo, a client that cannot recover all that it has missed gets none of it, and starts with new messages.
- * `subscribe` asks the session.
+ * `subscribe` sends the request to the session.
  * @throws HalodError
  */
 export async function start(
@@ -61,8 +61,8 @@ export async function start(
   const isRecovering = after !== 'now';
   const giveUpAt = performance.now() + SEARCH_WAIT_MS;
   let isRecovered = (await startAt(after ?? 'now')) && after !== null;
-  // without a gap, the owner is still searching for the client's last messages, as it may just after a partition
-  while (isRecovering && after !== null && !isRecovered && !subscription.isCut && performance.now() < giveUpAt) {
+  // neither recovered nor a gap: the owner is still searching for the messages, for example just after a partition
+  while (isRecovering && after !== null && !isRecovered && !subscription.isTruncated && performance.now() < giveUpAt) {
     await delay(SEARCH_RETRY_MS, undefined, { ref: false });
     isRecovered = await startAt(after);
   }

@@ -1,7 +1,7 @@
 /**
- * One subscription of a Centrifugo client. It follows the client's position, and delivers only messages that the client's epoch and
- * their offset describe exactly (offsets.ts): those of one log. When a message of another log follows, the client has to subscribe
- * again for a new epoch, and the messages wait here meanwhile. After a gap it has to subscribe again too, and learns of the gap then.
+ * One subscription of a Centrifugo client. An epoch and an offset can describe progress in only one log (offsets.ts).
+ * So when a message of another log arrives, the client is asked to resubscribe for a new epoch, and messages are
+ * buffered meanwhile. A gap also makes the client resubscribe, and the reply then says that it has not recovered.
  */
 
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
@@ -28,10 +28,10 @@ export interface SubscriptionOwner {
   askToResubscribe(subscription: ChannelSubscription): void;
 }
 
-/** Messages that the client cannot take yet. `isCut`: later ones are missing, because of a gap or for lack of memory. */
-interface Held {
+/** Messages that the client cannot take yet. `isTruncated`: later ones are missing, because of a gap or for lack of memory. */
+interface Buffered {
   readonly entries: Entry[];
-  isCut: boolean;
+  isTruncated: boolean;
 }
 
 /** How the session has answered a `subscribe`. */
@@ -41,19 +41,19 @@ type State =
   /** The session has not answered yet. Entries belong to an earlier subscription. */
   | { readonly at: 'starting'; readonly onStart: (start: SubscriptionStart) => void }
   /** The client has not got its reply yet. */
-  | ({ readonly at: 'started' } & Held)
+  | ({ readonly at: 'started' } & Buffered)
   | { readonly at: 'live' }
   /** The client was asked to subscribe again. */
-  | ({ readonly at: 'interrupted' } & Held)
+  | ({ readonly at: 'interrupted' } & Buffered)
   | { readonly at: 'ended' };
 
 const LIVE: State = { at: 'live' };
 
 export class ChannelSubscription {
   readonly channel: string;
-  /** The client got it with its connect reply, and can only renew it by connecting again. */
-  readonly isByServer: boolean;
-  /** Null unless the client has asked for them. */
+  /** A server-side subscription comes with the connect reply, so the client can only renew it by reconnecting. */
+  readonly isServerSide: boolean;
+  /** Null unless the client has asked for join and leave events. */
   readonly joinsAndLeaves: JoinsAndLeaves | null;
   readonly #owner: SubscriptionOwner;
   readonly #isRecoverable: boolean;
@@ -62,17 +62,17 @@ export class ChannelSubscription {
   /** The log of the messages in this epoch; null before the first. */
   #log: LogId | null = null;
   #firstOffset = 0;
-  /** What the client has as its offset. */
+  /** The last offset that was sent to the client. */
   #offset = 0;
 
   constructor(
     owner: SubscriptionOwner,
     channel: string,
-    options: { isByServer: boolean; isRecoverable: boolean; joinsAndLeaves: JoinsAndLeaves | null },
+    options: { isServerSide: boolean; isRecoverable: boolean; joinsAndLeaves: JoinsAndLeaves | null },
   ) {
     this.#owner = owner;
     this.channel = channel;
-    this.isByServer = options.isByServer;
+    this.isServerSide = options.isServerSide;
     this.#isRecoverable = options.isRecoverable;
     this.joinsAndLeaves = options.joinsAndLeaves;
   }
@@ -81,12 +81,12 @@ export class ChannelSubscription {
     return this.#state.at;
   }
 
-  /** Whether messages are missing after those that wait. */
-  get isCut(): boolean {
-    return 'isCut' in this.#state && this.#state.isCut;
+  /** Whether messages are missing after the buffered ones. */
+  get isTruncated(): boolean {
+    return 'isTruncated' in this.#state && this.#state.isTruncated;
   }
 
-  /** Whether the client comes back to this interrupted subscription where it was, so that it can get the messages that wait. */
+  /** Whether the client resubscribes exactly where it was interrupted, so that the buffer can serve it. */
   continuesAt({ epoch, offset = 0 }: CommandOf<'subscribe'>): boolean {
     const state = this.#state;
     return state.at === 'interrupted' && state.entries.length > 0 && epoch === this.#epoch && offset === this.#offset;
@@ -104,8 +104,8 @@ export class ChannelSubscription {
   onSubscribed(position: string, recovered: boolean): void {
     const state = this.#state;
     if (state.at !== 'starting') return;
-    this.#state = { at: 'started', entries: [], isCut: false };
-    this.#begin(parsePosition(position));
+    this.#state = { at: 'started', entries: [], isTruncated: false };
+    this.#beginEpoch(parsePosition(position));
     state.onStart({ recovered });
   }
 
@@ -118,27 +118,28 @@ export class ChannelSubscription {
 
   onGap(): void {
     const state = this.#state;
-    if (state.at === 'live') this.#interrupt().isCut = true;
-    else if ('isCut' in state) state.isCut = true;
+    if (state.at === 'live') this.#interrupt().isTruncated = true;
+    else if ('isTruncated' in state) state.isTruncated = true;
   }
 
   onEntry(entry: Entry): void {
     const state = this.#state;
     if (!isPublication(entry)) return;
-    if (state.at !== 'live') return 'entries' in state ? this.#hold(state, entry) : undefined;
-    if (entry.kind === 'ephemeral' || !this.#isRecoverable) return this.#owner.pushPublication(entry, this.#noOffset);
-    if (entry.logId !== this.#log && !this.#enter(entry.logId)) return this.#hold(this.#interrupt(), entry);
+    if (state.at !== 'live') return 'entries' in state ? this.#buffer(state, entry) : undefined;
+    if (entry.kind === 'ephemeral' || !this.#isRecoverable)
+      return this.#owner.pushPublication(entry, this.#ephemeralOffset);
+    if (entry.logId !== this.#log && !this.#tryAdoptLog(entry.logId)) return this.#buffer(this.#interrupt(), entry);
     this.#offset = this.#firstOffset + entry.s * OFFSET_STEP;
     this.#owner.pushPublication(entry, this.#offset);
   }
 
-  /** The offset of a message that is not kept. In subscriptions by the server, the JavaScript client would store a missing offset as 0. */
-  get #noOffset(): number | undefined {
-    return this.isByServer && this.#isRecoverable ? this.#offset : undefined;
+  /** The offset of a message that is not kept. In server-side subscriptions, the JavaScript client would store a missing offset as 0. */
+  get #ephemeralOffset(): number | undefined {
+    return this.isServerSide && this.#isRecoverable ? this.#offset : undefined;
   }
 
-  /** Makes this the log of the epoch. Returns false if the epoch has one already, or if the checksum would name two. */
-  #enter(log: LogId): boolean {
+  /** Makes `log` the log of this epoch. Returns false if the epoch already has one, or if the checksum would be ambiguous. */
+  #tryAdoptLog(log: LogId): boolean {
     if (this.#log !== null) return false;
     const epoch = parsePosition(this.#epoch);
     this.#firstOffset = firstOffsetOf(log, epoch);
@@ -147,21 +148,21 @@ export class ChannelSubscription {
     return true;
   }
 
-  #interrupt(): Held {
-    const state = { at: 'interrupted', entries: [], isCut: false } satisfies State;
+  #interrupt(): Buffered {
+    const state = { at: 'interrupted', entries: [], isTruncated: false } satisfies State;
     this.#state = state;
     this.#owner.askToResubscribe(this);
     return state;
   }
 
-  #hold(held: Held, entry: Entry): void {
-    if (held.isCut) return;
-    // the message that exceeds the limit still waits, so that each attempt of the client gets further
-    held.isCut = !this.#owner.reserve(lengthOf(entry), this.#state.at === 'started');
-    held.entries.push(copyOf(entry));
+  #buffer(buffered: Buffered, entry: Entry): void {
+    if (buffered.isTruncated) return;
+    // the message that exceeds the limit is still buffered, so that each attempt of the client makes progress
+    buffered.isTruncated = !this.#owner.reserve(lengthOf(entry), this.#state.at === 'started');
+    buffered.entries.push(copyOf(entry));
   }
 
-  #begin(position: Position, lastLog?: LogId): void {
+  #beginEpoch(position: Position, lastLog?: LogId): void {
     this.#epoch = formatPosition(position);
     this.#offset = offsetOf(position, lastLog);
     this.#log = null;
@@ -175,7 +176,7 @@ export class ChannelSubscription {
 
   /** The reply to a client that has recovered from `offset`, with the first of the messages that it has missed. */
   recoveredResult(offset: number): SubscribeResult {
-    const { entries } = this.#state as Held;
+    const { entries } = this.#state as Buffered;
     const publications: Publication[] = [];
     let position = this.#position;
     const logs = new Set(position.keys());
@@ -187,7 +188,7 @@ export class ChannelSubscription {
       logs.add(entry.logId);
       publications.push(publicationOf(entry, offsetOf(position, entry.logId)));
     }
-    this.#begin(epochOf(position, logs), entries.splice(0, publications.length).at(-1)?.logId);
+    this.#beginEpoch(epochOf(position, logs), entries.splice(0, publications.length).at(-1)?.logId);
     this.#owner.reserve(-bytes);
     const result = { ...this.result(), was_recovering: true, recovered: true };
     // clients take the offset of the reply first, and then that of each publication
@@ -199,12 +200,12 @@ export class ChannelSubscription {
     return { recoverable: true, epoch: this.#epoch, offset: this.#offset || undefined, positioned: true };
   }
 
-  /** Call it after the reply. */
+  /** Delivers the buffered messages. Call it after the subscribe reply is sent. */
   goLive(): void {
-    const { entries, isCut } = this.#state as Held;
+    const { entries, isTruncated } = this.#state as Buffered;
     this.#release();
     for (const entry of entries) this.onEntry(entry);
-    if (isCut) this.onGap();
+    if (isTruncated) this.onGap();
   }
 
   end(): void {
@@ -219,7 +220,7 @@ export class ChannelSubscription {
     if (this.#state.at === 'ended') throw endedError();
   }
 
-  /** Frees the memory of the messages that wait. */
+  /** Discards the buffer, and resets the state to `live`. */
   #release(): void {
     const state = this.#state;
     if ('entries' in state) this.#owner.reserve(-state.entries.reduce((sum, entry) => sum + lengthOf(entry), 0));

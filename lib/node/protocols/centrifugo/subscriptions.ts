@@ -1,4 +1,4 @@
-/** All subscriptions of one Centrifugo client: its commands about them, and what its session says about them. */
+/** Handles the commands and the session output that concern the subscriptions of one Centrifugo client. */
 
 import type { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -20,7 +20,7 @@ import { ChannelSubscription, type SubscriptionOwner } from './subscription.js';
 type Request = CommandOf<'subscribe'>;
 
 /** Messages that wait in a client's subscriptions may take half of its queue, so that they fit when they are sent at once. */
-const HELD_BYTES_MAX = LIMITS.clientQueueBytesMax / 2;
+const BUFFERED_BYTES_MAX = LIMITS.clientQueueBytesMax / 2;
 
 /** The client's connection. */
 export interface SubscriptionsHost {
@@ -32,8 +32,8 @@ export interface SubscriptionsHost {
   pushPublication(entry: Entry, offset: number | undefined): void;
   /** Closes the connection, once its commands are answered. */
   dismiss(reason: EndReason): void;
-  /** A message has to wait here. `isMissed`: the client has asked for it. */
-  onHeld(bytes: number, isMissed: boolean): void;
+  /** A message was buffered. `isMissed`: the client has asked for it by recovering. */
+  onBuffered(bytes: number, isMissed: boolean): void;
 }
 
 /** The fields with which a reply says when the client has to bring a new token. */
@@ -45,17 +45,17 @@ export function expiryOf({ expiresAt }: Grants): { expires?: true; ttl?: number 
 export class ClientSubscriptions implements SubscriptionOwner {
   readonly #host: SubscriptionsHost;
   readonly #byChannel = new Map<string, ChannelSubscription>();
-  /** By channel: settles when the client has its reply. Null if it would be empty, to save memory for idle connections. */
+  /** The subscribe commands without a reply yet, by channel. Null instead of empty, to save memory on idle connections. */
   #opening: Map<string, Promise<void>> | null = null;
   #tokens: ChannelTokens | null = null;
-  #heldBytes = 0;
+  #bufferedBytes = 0;
 
   constructor(host: SubscriptionsHost) {
     this.#host = host;
   }
 
-  get heldBytes(): number {
-    return this.#heldBytes;
+  get bufferedBytes(): number {
+    return this.#bufferedBytes;
   }
 
   has(channel: string): boolean {
@@ -68,7 +68,7 @@ export class ClientSubscriptions implements SubscriptionOwner {
     const { channel = '', token = '' } = request;
     if (request.type || request.tf) return this.#host.reply({ id, error: ERROR.notAvailable });
     const old = this.#byChannel.get(channel);
-    if (old !== undefined && (old.isByServer || old.state !== 'interrupted'))
+    if (old !== undefined && (old.isServerSide || old.state !== 'interrupted'))
       return this.#host.reply({ id, error: ERROR.alreadySubscribed });
     if (token === '' || !this.#host.context.authenticator.acceptsTokens)
       return this.#subscribe(id, channel, request, {});
@@ -91,7 +91,7 @@ export class ClientSubscriptions implements SubscriptionOwner {
       this.#end(channel);
       this.#host.reply({ id, unsubscribe: {} });
     };
-    // otherwise the session's answer to this subscription could be taken for that to the next one
+    // wait for a pending subscribe, or the session's answer to it could be mistaken for the answer to the next one
     const opening = this.#opening?.get(channel);
     if (opening === undefined) finish();
     else this.#host.waitFor(opening, finish, finish);
@@ -106,7 +106,7 @@ export class ClientSubscriptions implements SubscriptionOwner {
     }
   }
 
-  /** A client that still waits for its reply gets an error there. */
+  /** Sends nothing before the subscribe reply, because that reply will then be an error. */
   #announceEnd({ channel, state }: ChannelSubscription, reason: EndReason): void {
     if (state === 'live' || state === 'interrupted') this.#host.reply({ push: { channel, unsubscribe: reason } });
   }
@@ -152,7 +152,7 @@ export class ClientSubscriptions implements SubscriptionOwner {
     const old = this.#byChannel.get(channel);
     if (request.recover && old?.continuesAt(request)) return succeed(old.recoveredResult(request.offset ?? 0));
     const open = (after: After | null): void => {
-      const subscription = this.#create(channel, request, false);
+      const subscription = this.#create(channel, request, { isServerSide: false });
       const replied: Promise<void> = start(subscription, after, request, (at) => this.#request(subscription, at))
         .then((takeResult) => succeed(takeResult()))
         .catch((error: unknown) => refuse(boundary.handleError(error)))
@@ -173,13 +173,13 @@ export class ClientSubscriptions implements SubscriptionOwner {
   }
 
   /**
-   * Starts a subscription for the connect reply. The first is that to the user's own channel, which begins with the session itself,
-   * when `admit` is called.
+   * Starts a server-side subscription. The first one is to the user's own channel. The session subscribes to that channel
+   * when it opens, so `admit` is called instead of sending a request.
    * @throws HalodError
    */
   async subscribeByServer(channel: string, request: Request, admit: (after: After) => void): Promise<TakeResult> {
     const after = await startOf(this.#host.context, channel, request);
-    const subscription = this.#create(channel, request, true);
+    const subscription = this.#create(channel, request, { isServerSide: true });
     const subscribe = (at: After): void => (this.#host.session === null ? admit(at) : this.#request(subscription, at));
     return start(subscription, after, request, subscribe).catch((error: unknown) => {
       this.#end(channel);
@@ -187,12 +187,12 @@ export class ClientSubscriptions implements SubscriptionOwner {
     });
   }
 
-  #create(channel: string, request: Request, isByServer: boolean): ChannelSubscription {
+  #create(channel: string, request: Request, { isServerSide }: { isServerSide: boolean }): ChannelSubscription {
     const { context, session } = this.#host;
     const { hasPresence } = ruleOf(context.core.channels.store.options, channel);
     const joinsAndLeaves = request.join_leave && hasPresence && session ? new JoinsAndLeaves(session.user) : null;
     const isRecoverable = keepsHistory(context, channel);
-    const subscription = new ChannelSubscription(this, channel, { isByServer, isRecoverable, joinsAndLeaves });
+    const subscription = new ChannelSubscription(this, channel, { isServerSide, isRecoverable, joinsAndLeaves });
     this.#byChannel.get(channel)?.end();
     this.#byChannel.set(channel, subscription);
     return subscription;
@@ -202,7 +202,7 @@ export class ClientSubscriptions implements SubscriptionOwner {
     this.#host.request({ type: 'subscribe', channel, after, ...(joinsAndLeaves && { presence: {} }) });
   }
 
-  /** Call it after the reply. */
+  /** Delivers the buffered events and messages. Call it after the subscribe reply is sent. */
   goLive(channel: string): void {
     const subscription = this.#byChannel.get(channel)!;
     for (const event of subscription.joinsAndLeaves?.takeEarly() ?? []) this.#host.reply(event);
@@ -251,17 +251,17 @@ export class ClientSubscriptions implements SubscriptionOwner {
   // from one subscription
 
   reserve(bytes: number, isMissed = false): boolean {
-    this.#heldBytes += bytes;
-    if (bytes > 0) this.#host.onHeld(bytes, isMissed);
-    return this.#heldBytes <= HELD_BYTES_MAX;
+    this.#bufferedBytes += bytes;
+    if (bytes > 0) this.#host.onBuffered(bytes, isMissed);
+    return this.#bufferedBytes <= BUFFERED_BYTES_MAX;
   }
 
   pushPublication(entry: Entry, offset: number | undefined): void {
     this.#host.pushPublication(entry, offset);
   }
 
-  askToResubscribe({ channel, isByServer }: ChannelSubscription): void {
-    if (isByServer) this.#host.dismiss(DISCONNECT.insufficientState);
+  askToResubscribe({ channel, isServerSide }: ChannelSubscription): void {
+    if (isServerSide) this.#host.dismiss(DISCONNECT.insufficientState);
     else this.#host.reply({ push: { channel, unsubscribe: UNSUBSCRIBE.insufficientState } });
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Centrifugo's server API, in its three forms: one command at `/api/METHOD`, a list of them at `/api/batch`, and the older form at
- * `/api`, which gocent uses: a command on each line. A command that fails has an error in an answer with the status 200.
+ * `/api`, which gocent uses: a command on each line. A failed command is reported in the body, with the status 200.
  */
 import { HalodError } from '../../../../base/errors.js';
 import { parseCommands } from '../../../../wire/json.js';
@@ -23,14 +23,14 @@ export async function callApi(method: string, body: string, queue: CommandQueue)
 
   if (method === 'batch') {
     const commands = request.list('commands').map(commandOfBatch);
-    const replies = await queue.run(commands, request.flag('parallel'));
+    const replies = await queue.run(commands, { isParallel: request.flag('parallel') });
     return `{"replies":[${replies.map((reply, i) => replyJson(reply, commands[i]!.method)).join(',')}]}`;
   }
-  if (method !== '') return replyJson((await queue.run([{ method, params: request }], false))[0]!);
+  if (method !== '') return replyJson((await queue.run([{ method, params: request }]))[0]!);
 
   const lines = values.map((value) => new Params(value));
   const ids = lines.map((line) => line.integer('id'));
-  const replies = await queue.run(lines.map(commandOfLine), false);
+  const replies = await queue.run(lines.map(commandOfLine));
   return replies.map((reply, i) => replyJson(reply, 'result', ids[i])).join('\n');
 }
 

@@ -1,7 +1,7 @@
 /**
- * Runs the commands that a backend sends on one connection, in rounds. Messages to different channels share a round, also those
- * of several calls, which saves round trips between nodes. A message waits until the one before it in its channel is stored, because
- * only that keeps their order. Any other command waits for all before it, and has a round of its own.
+ * Runs the commands that a backend sends on one connection, in rounds. Messages to different channels share a round,
+ * even across calls, which saves round trips between nodes. Messages to the same channel go into successive rounds, to
+ * keep their order: publishes to a, b, a run as [a, b], [a]. Any other command runs alone, after all earlier ones.
  */
 
 import { HalodError } from '../../../../base/errors.js';
@@ -27,15 +27,15 @@ type OnReply = (reply: ApiReply) => void;
 interface Round {
   readonly messages: PublishItem[];
   readonly onReplies: OnReply[];
-  /** In place of messages. */
+  /** A round has either messages or one other command. */
   command?: () => Promise<void>;
 }
 
 export class CommandQueue {
   readonly #caller: Caller;
-  /** By their number, those that have not begun. */
+  /** The rounds that have not begun, by number. */
   readonly #rounds = new Map<number, Round>();
-  /** By channel, the round of its last message, until that begins. */
+  /** The number of the last waiting round that has a message for each channel. */
   readonly #lastRounds = new Map<string, number>();
   #nextToRun = 0;
   /** The first round that takes new messages. */
@@ -47,7 +47,7 @@ export class CommandQueue {
   }
 
   /** `isParallel`: the messages of this call need not keep their order among each other. @throws HalodError */
-  run(commands: readonly ApiCommand[], isParallel: boolean): Promise<ApiReply[]> {
+  run(commands: readonly ApiCommand[], { isParallel = false } = {}): Promise<ApiReply[]> {
     if (this.#caller.access.rights !== undefined) this.#checkLimitedCall(commands);
     return new Promise((resolve) => {
       const replies = new Array<ApiReply>(commands.length);
@@ -58,7 +58,8 @@ export class CommandQueue {
         const onReply: OnReply = (reply) => {
           replies[index] = reply;
           if ('result' in reply) resultBytes += reply.result.length;
-          if (--unanswered === 0) resolve(replies);
+          unanswered--;
+          if (unanswered === 0) resolve(replies);
         };
         if (command.method === 'publish') this.#addMessage(command.params, isParallel ? ownChannels : null, onReply);
         else
@@ -75,7 +76,7 @@ export class CommandQueue {
     for (const { method, params } of commands) checkCommand(method, params, this.#caller.access);
   }
 
-  /** `unordered`: the channels whose last message this one need not wait for. */
+  /** `unordered`: in a parallel call, the channels that it has published to. Its messages to those may share a round. */
   #addMessage(params: Params, unordered: Set<string> | null, onReply: OnReply): void {
     let message: PublishItem;
     try {
@@ -84,8 +85,9 @@ export class CommandQueue {
       return onReply(this.#failureOf(error));
     }
     const { channel } = message;
-    const last = this.#lastRounds.get(channel) ?? -1;
-    const number = Math.max(this.#firstOpen, unordered?.has(channel) ? last : last + 1);
+    const last = this.#lastRounds.get(channel);
+    const distance = unordered?.has(channel) ? 0 : 1;
+    const number = last === undefined ? this.#firstOpen : Math.max(this.#firstOpen, last + distance);
     unordered?.add(channel);
     this.#lastRounds.set(channel, number);
     const round = this.#round(number);
@@ -100,7 +102,8 @@ export class CommandQueue {
   }
 
   #round(number: number): Round {
-    return this.#rounds.get(number) ?? this.#rounds.set(number, { messages: [], onReplies: [] }).get(number)!;
+    if (!this.#rounds.has(number)) this.#rounds.set(number, { messages: [], onReplies: [] });
+    return this.#rounds.get(number)!;
   }
 
   async #runRounds(): Promise<void> {

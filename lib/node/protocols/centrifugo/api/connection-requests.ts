@@ -1,7 +1,7 @@
 /** What a connection does when the server API, on any node, has sent a notice to the connections of its user. */
 
 export type ConnectionNotice = {
-  /** The one connection that is meant; '' for all except those of `whitelist`. */
+  /** The id of the target connection; '' for all except those in `whitelist`. */
   readonly client: string;
   readonly whitelist: readonly string[];
 } & ({ readonly close: { readonly code: number; readonly reason: string } } | { readonly unsubscribe: string });
@@ -13,8 +13,8 @@ export interface NoticeReceiver {
   unsubscribeByServer(channel: string): void;
 }
 
-/** The core calls this, so the connection acts a moment later. A text that is not a notice throws, and ends the sender's link. */
-export function obey(connection: NoticeReceiver, text: string): void {
+/** Acts in a microtask, to avoid re-entering the core. Throws for a malformed notice, which closes the sender's link. */
+export function applyNotice(connection: NoticeReceiver, text: string): void {
   const notice = JSON.parse(text) as ConnectionNotice;
   const { clientId } = connection;
   if ((notice.client !== '' && notice.client !== clientId) || notice.whitelist.includes(clientId)) return;

@@ -1,6 +1,6 @@
 /**
- * `disconnect` and `unsubscribe`. Where they mean all connections of a user, they apply over every protocol. Only this protocol knows client
- * ids and close codes of the app, so for those its connections get a notice, on all nodes.
+ * The methods `disconnect` and `unsubscribe`. For all connections of a user, they apply to clients of every protocol.
+ * Client ids and custom close codes exist only for Centrifugo's clients, which get them in a notice sent to all nodes.
  */
 import { CLOSE, HalodError } from '../../../../base/errors.js';
 import { checkChannel, checkUser, isLongerThan } from '../../../../wire/names.js';
@@ -12,7 +12,7 @@ import type { ConnectionNotice } from './connection-requests.js';
 import type { Params } from './params.js';
 import type { Caller } from './publishing.js';
 
-/** Centrifugo does not send this code, so that clients see a lost connection. They see the same after a code below 3000. */
+/** For this code Centrifugo just drops the connection. halod sends a code below 3000, which clients treat the same way. */
 const CONNECTION_CLOSED = 3000;
 /** What fits into the close frame of a WebSocket. */
 const REASON_BYTES_MAX = 123;

@@ -21,7 +21,7 @@ interface ApiMethod {
   readonly run?: (params: Params, caller: Caller) => Promise<string> | string;
 }
 
-const LEFT_OUT = [
+const UNSUPPORTED = [
   ...['subscribe', 'refresh', 'rpc', 'shared_poll_publish'],
   ...['map_publish', 'map_remove', 'map_read_state', 'map_read_stream', 'map_stats', 'map_clear'],
 ];
@@ -37,10 +37,10 @@ export const METHODS: ReadonlyMap<string, ApiMethod> = new Map<string, ApiMethod
   ['history_remove', { allow: API_KEY_ONLY, run: removeHistory }],
   ['disconnect', { allow: API_KEY_ONLY, run: disconnect }],
   ['unsubscribe', { allow: API_KEY_ONLY, run: unsubscribe }],
-  ...LEFT_OUT.map((name) => [name, { allow: API_KEY_ONLY, run: () => Promise.reject(notAvailable(name)) }] as const),
+  ...UNSUPPORTED.map((name) => [name, { allow: API_KEY_ONLY, run: () => Promise.reject(notAvailable(name)) }] as const),
 ]);
 
-/** Those who may call at least one method. */
+/** The callers that may use at least one method. */
 export const API_CALLERS: AllowedCallers = [...new Set([...METHODS.values()].flatMap(({ allow }) => allow))];
 
 export function isMethod(name: string): boolean {

@@ -4,7 +4,7 @@ import { HalodError } from '../../../../base/errors.js';
 import { isOfSource } from '../../../../core/delivery/grants.js';
 import { checkChannel } from '../../../../wire/names.js';
 
-/** For what halod leaves out. To ignore a part of a command would do something else than its sender meant. */
+/** Unsupported methods and fields are refused, because ignoring them would not do what the caller meant. */
 export function notAvailable(what: string): HalodError {
   return new HalodError('not-acceptable', `halod does not support ${what}`);
 }
@@ -62,7 +62,7 @@ export class Params {
     return this.any(name) === undefined ? undefined : new Params(this.any(name), name);
   }
 
-  /** @throws HalodError `bad-channel` too */
+  /** @throws HalodError `bad-channel` if the name is invalid or reserved */
   channel(): string {
     const channel = this.text('channel');
     checkChannel(channel);

@@ -21,7 +21,7 @@ export interface Caller {
   readonly socket: Duplex;
 }
 
-/** Keys that are a valid id as they are. */
+/** Idempotency keys that can be used as message ids. Others are hashed. */
 const PLAIN_KEY = new RegExp(`^[ -~]{1,${LIMITS.messageIdBytesMax}}$`);
 
 /** `delta` is only a hint, and is ignored. @throws HalodError */
@@ -36,7 +36,7 @@ export function messageOf(params: Params, channel: string): PublishItem {
   return message;
 }
 
-/** Resolves with a reply for each message. No more are under way at a time than in a request to halod's own API. */
+/** Resolves with a reply for each message. Publishes in batches of the size that halod's own API allows. */
 export async function publishAll(messages: readonly PublishItem[], { access, context }: Caller): Promise<ApiReply[]> {
   const replies: ApiReply[] = [];
   for (let from = 0; from < messages.length; from += LIMITS.batchMessagesMax) {
@@ -58,9 +58,7 @@ export async function broadcast(params: Params, caller: Caller): Promise<string>
   const channels = params.texts('channels');
   if (channels.length === 0) throw new HalodError('bad-request', 'channels is missing');
   const message = messageOf(params, '');
-  const replies = await publishAll(
-    channels.map((channel) => ({ ...message, channel })),
-    caller,
-  );
+  const messages = channels.map((channel) => ({ ...message, channel }));
+  const replies = await publishAll(messages, caller);
   return `{"responses":[${replies.map((reply) => replyJson(reply)).join(',')}]}`;
 }

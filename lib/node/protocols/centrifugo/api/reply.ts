@@ -7,7 +7,7 @@ export type ApiReply =
   | { readonly result: string }
   | { readonly error: { readonly code: number; readonly message: string } };
 
-/** Libraries go by the code. The message begins as Centrifugo's does, and goes on with halod's reason. */
+/** Libraries check only the code, so halod's reason can be appended to Centrifugo's message. */
 export function failure(error: Pick<ErrorBody, 'code' | 'message'>): ApiReply {
   const { code, message } = errorOf(error);
   return { error: { code, message: `${message}: ${error.message}` } };
