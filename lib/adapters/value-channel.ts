@@ -190,9 +190,8 @@ export class ValueChannel<T> {
   }
 
   #addToBatch(value: Uint8Array, destination: PublishOptions | string, options: PublishOptions): Promise<void> {
-    const isLarge = value.length > PART_BYTES;
     let batch = this.#batches.get(destination);
-    if (batch === undefined || isLarge || batch.bytes + value.length > PART_BYTES) {
+    if (batch === undefined || batch.bytes + value.length > PART_BYTES) {
       const values: Uint8Array[] = [];
       const sent = Promise.resolve().then(() => {
         if (this.#batches.get(destination)?.values === values) this.#batches.delete(destination);

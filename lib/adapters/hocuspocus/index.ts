@@ -14,7 +14,7 @@ export function createExtension(node: Node): Extension {
     async onLoadDocument({ document, instance }) {
       const shared = new SharedDocument(node, document);
       documents.set(document, shared);
-      // close it if another extension fails to load the document
+      // unsubscribe if another extension fails to load the document
       instance.loadingDocuments.get(document.name)?.catch(() => shared.close());
       await shared.beforeLoad();
     },

@@ -15,7 +15,7 @@ interface DocumentMessage {
   readonly update?: Uint8Array;
   readonly cursors?: Uint8Array;
   readonly stateless?: string;
-  /** The others answer with the updates that the sender lacks. */
+  /** The other servers answer with the updates that the sender lacks. */
   readonly stateVector?: Uint8Array;
   readonly step?: 'loading' | 'storing' | 'stored';
 }
@@ -58,7 +58,7 @@ export class SharedDocument {
   }
 
   async beforeLoad(): Promise<void> {
-    const onGap = (): void => void this.#askOthers();
+    const onGap = (): void => void this.#requestMissingUpdates();
     await this.#channel.listen(([from, message], _, time) => this.#onMessage(from, message, time), {
       after: 'start',
       onGap,
@@ -70,7 +70,7 @@ export class SharedDocument {
     const early = this.#early!;
     this.#early = null;
     for (const update of early) applyUpdate(this.#document, update, RECOVERED);
-    await this.#askOthers();
+    await this.#requestMissingUpdates();
   }
 
   async sendUpdate(update: Uint8Array): Promise<void> {
@@ -109,7 +109,7 @@ export class SharedDocument {
     );
   }
 
-  async #askOthers(): Promise<void> {
+  async #requestMissingUpdates(): Promise<void> {
     await this.send({ stateVector: encodeStateVector(this.#document) }, { keep: false });
   }
 

@@ -82,18 +82,18 @@ export class NodePublisher implements StreamPublisher {
   async #valueAt(key: string, changeId?: string): Promise<string | null> {
     const { messages } = await this.#changesOf(key);
     let value: string | null = null;
-    let expiresAt = Number.POSITIVE_INFINITY;
+    let expiresAt: number | null = null;
     const dropIfExpired = (now: number): void => {
-      if (now < expiresAt) return;
+      if (expiresAt === null || now < expiresAt) return;
       value = null;
-      expiresAt = Number.POSITIVE_INFINITY;
+      expiresAt = null;
     };
     for (const { id, time, data } of messages) {
       const { set, seconds, add } = (data ?? {}) as Change;
       dropIfExpired(time);
       if (typeof set === 'string') {
         value = set;
-        expiresAt = typeof seconds === 'number' ? time + seconds * 1_000 : Number.POSITIVE_INFINITY;
+        expiresAt = typeof seconds === 'number' ? time + seconds * 1_000 : null;
       } else if (typeof add === 'number' && isNumber(value)) value = String(Number(value) + add);
       if (id === changeId) return value;
     }

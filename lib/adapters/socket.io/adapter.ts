@@ -70,6 +70,8 @@ type Broadcast = Extract<ClusterMessage, { type: MessageType.BROADCAST }>;
 type Message = ClusterMessage | ClusterResponse | RoomsMessage | Introduction;
 type RestoredSession = Awaited<ReturnType<ClusterAdapterWithHeartbeat['restoreSession']>>;
 
+/** Socket.IO expects null for a session that cannot be restored, although its types do not allow that. */
+const NO_SESSION = null as never;
 /** The type of packets that carry an event, in the protocol of Socket.IO. */
 const EVENT = 2;
 /** `socket.io-adapter` does not list a sender with this id as a server. */
@@ -126,14 +128,14 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#waiting = null;
     this.uid = this.#servers.idWith(this.uid);
     if (this.#closing === null) {
-      this.#introduce(this.#servers.start(), true);
+      this.#introduce(this.#servers.start(), { isNew: true });
       void this.#channel.untilNodesReceived().then(() => this.#admission.open());
     }
     for (const send of waiting) send();
   }
 
   /** Bypasses the channel's owner, because the stored `INITIAL_HEARTBEAT` may be delayed: channels move when a node joins. */
-  #introduce(nodes: Iterable<string>, isNew: boolean): void {
+  #introduce(nodes: Iterable<string>, { isNew }: { isNew: boolean }): void {
     this.#channel.sendToNodes({ uid: this.uid, nsp: this.nsp.name, type: MessageType.HEARTBEAT, isNew }, nodes);
   }
 
@@ -295,19 +297,19 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     // a recovered client may skip the middleware, where new clients wait for admission
     await this.#admission.opened();
     const session = await this.#sessions?.take(pid).catch(() => undefined);
-    if (session === undefined) return null as unknown as RestoredSession;
+    if (session === undefined) return NO_SESSION;
     // the client may have events that this server has not received yet; catch up first, or it would get them twice
-    const isCaughtUp = await this.#channel.untilCaughtUp().then(
-      () => true,
-      () => false,
-    );
-    if (!isCaughtUp) return null as unknown as RestoredSession;
+    try {
+      await this.#channel.untilCaughtUp();
+    } catch {
+      return NO_SESSION;
+    }
     const buffer = new ReconnectBuffer<Received<Broadcast>>();
     this.#buffers.set(session.sid, buffer);
     const missed = (await this.#channel.valuesAfter(offset).catch(() => null)) as Received<Broadcast>[] | null;
     if (missed === null) {
       this.#buffers.delete(session.sid);
-      return null as unknown as RestoredSession;
+      return NO_SESSION;
     }
     buffer.exclude(missed);
     return { ...session, missedPackets: this.#eventsFor(session.rooms, missed) } as unknown as RestoredSession;
@@ -369,7 +371,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     // without state recovery, the clients of this server already have its own events
     if (sender === this.uid && this.#sessions === null) return;
     if (message.type === 'rooms') return this.#emptyRooms.onNote(sender, original(message.note));
-    if ('isNew' in message && message.isNew && this.#closing === null) this.#introduce([nodeOf(sender)], false);
+    if ('isNew' in message && message.isNew && this.#closing === null)
+      this.#introduce([nodeOf(sender)], { isNew: false });
     if ('data' in message) message.data = original(message.data);
     if (message.type === MessageType.INITIAL_HEARTBEAT) this.#servers.onGreeting(sender);
     if (message.type === MessageType.ADAPTER_CLOSE) this.#servers.onClosed(sender);
@@ -380,7 +383,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       // `onMessage` also handles responses
       else this.onMessage(request, offset);
     } finally {
-      this.#servers.onHeard(sender);
+      this.#servers.afterMessageFrom(sender);
     }
   }
 

@@ -7,7 +7,7 @@ export interface NodeWatcher {
   readonly channel: string;
   /** The node has failed or left, and its servers with it. */
   onNodeGone(id: string): void;
-  /** A node that was gone is back: it was only cut off, or it has started again. */
+  /** A node that was gone is back: it was only unreachable, or it has restarted. */
   onNodeBack(): void;
   /** The node of this process has stopped. */
   onStopped(): void;

@@ -77,7 +77,8 @@ function write(connection: Connection, frame: Uint8Array, options: PacketOptions
     // the client is slow, so leave it to Engine.IO, which buffers its further events and drops volatile ones
     if (tcp.writableLength > 0) return false;
     tcp.cork();
-    if (corked.push(tcp) === 1) process.nextTick(uncorkAll);
+    if (corked.length === 0) process.nextTick(uncorkAll);
+    corked.push(tcp);
   }
   tcp.write(frame);
   return true;

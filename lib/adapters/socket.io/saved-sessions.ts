@@ -54,7 +54,7 @@ export class SavedSessions {
     try {
       await this.#node.publish(channel, encode(portable(session)));
     } catch (error) {
-      // the node is stopping or cut off, and reports that itself
+      // the node is stopping or partitioned, and reports that itself
       if ((error as Partial<HalodError>).retry) return;
       warn(this.#node, `the rooms and data of a Socket.IO client cannot be saved for its recovery: ${String(error)}`);
       // an earlier state of the session must not be restored

@@ -11,7 +11,7 @@ export interface ServersPorts {
   /** The ids of the servers that `socket.io-adapter` lists. */
   listed(): Iterable<string>;
   remove(server: string): void;
-  /** Asks all servers for a heartbeat. */
+  /** Sends a greeting (`INITIAL_HEARTBEAT`), which all servers answer with a heartbeat. */
   greet(): void;
   onStopped(): void;
 }
@@ -90,7 +90,7 @@ export class Servers implements NodeWatcher {
   }
 
   /** Called after each message, because `socket.io-adapter` lists its sender again even if that server is gone. */
-  onHeard(server: string): void {
+  afterMessageFrom(server: string): void {
     if (this.#closed.has(server) || this.#nodes.isGone(nodeOf(server))) this.#ports.remove(server);
     else this.#endWaitIfComplete();
   }
