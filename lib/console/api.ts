@@ -3,7 +3,7 @@
 const STORAGE_KEY = 'halod-api-key';
 const TIMEOUT_MS = 8_000;
 
-/** An error that the node has answered. */
+/** An error response of the node. */
 export class RefusedCall extends Error {
   readonly status: number;
 

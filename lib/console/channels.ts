@@ -21,33 +21,27 @@ export const openChannels: OpenView = (query) => {
   return async () => {
     const list = await get<ChannelList>('channels', options);
     const rows = list.channels.map(({ channel, readers, rate, messages, bytes, keys }) => {
-      return [
-        channelLink(channel),
-        ...[readers, rate, messages].map(formatNumber),
-        formatSize(bytes),
-        formatNumber(keys),
-      ];
+      const counts = [readers, rate, messages].map(formatNumber);
+      return [channelLink(channel), ...counts, formatSize(bytes), formatNumber(keys)];
     });
     return () => {
-      show(
-        'list',
-        table(['channel', '>readers', '>per second', '>messages', '>bytes', '>keys'], rows, 'No channel matches.'),
-      );
+      const titles = ['channel', '>readers', '>per second', '>messages', '>bytes', '>keys'];
+      show('list', table(titles, rows, 'No channel matches.'));
       show('count', `${formatNumber(rows.length)} of ${countOf(list.total, 'channel')} `, nextLink(list.next));
       showMissing(list);
     };
   };
 };
 
-export const openChannel: OpenView = (query, left) => {
+export const openChannel: OpenView = (query, signal) => {
   const channel = query.get('name') ?? '';
   const [live, stateDetails] = [byId<HTMLInputElement>('live'), byId<HTMLDetailsElement>('state')];
   show('name', channel);
   bindActions(channel);
-  bindLive(live, channel, left);
+  bindLive(live, channel, signal);
   return async () => {
     const info = await get<ChannelInfo>('channels/', { channel });
-    if (!left.aborted) showFacts(info);
+    if (!signal.aborted) showFacts(info);
     // a large state is only read if the user opens it
     if (stateDetails.hidden) stateDetails.open = info.keys <= KEYS_SHOWN;
     const [history, { state }] = await Promise.all([
@@ -58,17 +52,10 @@ export const openChannel: OpenView = (query, left) => {
     return () => {
       if (history !== null && !live.checked) showMessages(history.messages, 'No message is stored.');
       stateDetails.hidden = info.keys === 0;
-      show(
-        'key-count',
-        `State: ${countOf(info.keys, 'key')}${info.keys > KEYS_SHOWN ? `, of which ${KEYS_SHOWN} are shown` : ''}`,
-      );
-      show(
-        'values',
-        table(
-          ['key', 'value'],
-          values.map(([key, value]) => [element('bdi', key), jsonElement(value)]),
-        ),
-      );
+      const limitNote = info.keys > KEYS_SHOWN ? `, of which ${KEYS_SHOWN} are shown` : '';
+      show('key-count', `State: ${countOf(info.keys, 'key')}${limitNote}`);
+      const rows = values.map(([key, value]) => [element('bdi', key), jsonElement(value)]);
+      show('values', table(['key', 'value'], rows));
     };
   };
 };
@@ -108,14 +95,14 @@ function showMessages(messages: readonly ShownMessage[], whenEmpty: string): voi
   show('messages', table(['time', 'sender', 'data', 'id or key'], rows, whenEmpty));
 }
 
-/** Only a subscription shows messages that are not stored. It makes the console a reader, so the user has to choose it. */
-function bindLive(live: HTMLInputElement, channel: string, left: AbortSignal): void {
+/** The live view subscribes, so it also shows messages that are not stored. It is opt-in, because it counts as a reader. */
+function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal): void {
   let client: ReturnType<ClientModule['connect']> | undefined;
-  left.addEventListener('abort', () => void client?.close());
+  signal.addEventListener('abort', () => void client?.close());
   live.addEventListener('change', async () => {
     const { connect } = (await import(CLIENT_MODULE)) as ClientModule;
     void client?.close();
-    if (!live.checked || left.aborted) return;
+    if (!live.checked || signal.aborted) return;
     const key = apiKey();
     // Browsers cannot send the key's header with a WebSocket. With `relay` the client is not redirected, so no other node gets the key.
     client = connect([location.origin], {
@@ -126,9 +113,12 @@ function bindLive(live: HTMLInputElement, channel: string, left: AbortSignal): v
     const messages: ShownMessage[] = [];
     let frame = 0;
     const add = (message: ShownMessage): void => {
-      if (messages.push(message) > MESSAGES_SHOWN) messages.shift();
+      messages.push(message);
+      if (messages.length > MESSAGES_SHOWN) messages.shift();
       cancelAnimationFrame(frame);
-      frame = requestAnimationFrame(() => left.aborted || showMessages(messages, ''));
+      frame = requestAnimationFrame(() => {
+        if (!signal.aborted) showMessages(messages, '');
+      });
     };
     const subscription = client.subscribe(channel, { last: MESSAGES_SHOWN });
     subscription.on('subscribed', () => showMessages(messages, 'Waiting for a message.'));
@@ -147,11 +137,8 @@ function bindActions(channel: string): void {
     'publish',
     (text) => `Publish ${jsonOf(text)} to ${name}? All its readers will get it.`,
     async (text) => {
-      const { copies } = await call<{ copies: number }>(
-        'POST',
-        'publish',
-        `{"channel":${name},"data":${jsonOf(text)}}`,
-      );
+      const body = `{"channel":${name},"data":${jsonOf(text)}}`;
+      const { copies } = await call<{ copies: number }>('POST', 'publish', body);
       return `Stored on ${countOf(copies, 'node')}.`;
     },
   );

@@ -5,7 +5,7 @@ import type { TrendMark, TrendSample, Trends } from '../wire/client/inspection.j
 import { byId, element, formatClock, formatNumber, show } from './text.js';
 
 const SHOWN_MS = 300_000;
-/** A sample that is newer may not have come from all nodes yet. */
+/** A sample younger than this may not have arrived from all nodes yet. */
 const SETTLED_MS = 500;
 const HEIGHT = 130;
 const MARKS_LISTED = 6;
@@ -31,23 +31,23 @@ const CHARTS: readonly ChartSpec[] = [
 const COUNT_STEPS = Array.from({ length: 30 }, (_, i) => [1, 2, 5][i % 3]! * 10 ** Math.floor(i / 3));
 const BYTE_STEPS = Array.from({ length: 40 }, (_, i) => 2 ** i);
 
-/** By time, then by node. They outlast the view, and a node that fails. */
+/** Samples by time, then by node. They are kept when the user leaves the view, and when a node fails. */
 const samples = new Map<number, Map<string, TrendSample>>();
 let marks: readonly TrendMark[] = [];
 
-/** The time after which samples are still wanted. Those of a few seconds are read again, in case a node was late. */
+/** The time from which to request samples. The last ten seconds are read again, in case a node was late. */
 export function samplesWantedAfter(): number {
   return Math.max(10_000, ...samples.keys()) - 10_000;
 }
 
 /** Returns a function that adds samples, and draws the charts again. */
-export function openCharts(left: AbortSignal): (trends: Trends) => void {
+export function openCharts(signal: AbortSignal): (trends: Trends) => void {
   const plots = CHARTS.map((spec) => new uPlot(optionsOf(spec), [[]], byId(`${spec.id}-chart`)));
   const resizer = new ResizeObserver(() => {
     for (const plot of plots) plot.setSize({ width: plot.root.parentElement!.clientWidth, height: HEIGHT });
   });
   resizer.observe(byId('charts'));
-  left.addEventListener('abort', () => {
+  signal.addEventListener('abort', () => {
     resizer.disconnect();
     for (const plot of plots) plot.destroy();
   });
@@ -60,13 +60,10 @@ export function openCharts(left: AbortSignal): (trends: Trends) => void {
       plots[i]!.setData([times, ...columns]);
       showValues(spec, plots[i]!);
     }
-    const listed = marks.slice(-MARKS_LISTED);
-    show(
-      'marks',
-      ...listed.map(({ time, node, change }) =>
-        element(`li.${MARK_LEVELS[change]}`, `${formatClock(time)} ${node} ${change}`),
-      ),
+    const items = marks.map(({ time, node, change }) =>
+      element(`li.${MARK_LEVELS[change]}`, `${formatClock(time)} ${node} ${change}`),
     );
+    show('marks', ...items.slice(-MARKS_LISTED));
   };
 }
 

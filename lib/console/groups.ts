@@ -17,10 +17,8 @@ export const openGroups: OpenView = () => async () => {
     setAside > 0 ? link(addressOf('channel', { name: `#failed:${name}` }), formatNumber(setAside)) : '0',
   ]);
   return () => {
-    show(
-      'groups',
-      table(['group', 'reads', 'node', '>lag', '>leased', '>set aside'], rows, 'There are no groups of workers.'),
-    );
+    const titles = ['group', 'reads', 'node', '>lag', '>leased', '>set aside'];
+    show('groups', table(titles, rows, 'There are no groups of workers.'));
     show('notice');
   };
 };

@@ -11,7 +11,7 @@ import { openUser, openUsers } from './users.js';
 import type { ClusterState, OpenView } from './view.js';
 
 const REFRESH_MS = 2_000;
-/** The pause after a refresh is at least this many times as long as it took, so that a large cluster is asked less often. */
+/** The pause after a refresh is this multiple of its duration, within bounds, so that a large cluster is asked less often. */
 const PAUSE_FACTOR = 5;
 const PAUSE_MS_MAX = 10_000;
 
@@ -46,14 +46,14 @@ function openView(): void {
   void keepRefreshing(VIEWS.get(name)!(query, current.signal), current.signal);
 }
 
-async function keepRefreshing(read: ReturnType<OpenView>, left: AbortSignal): Promise<void> {
-  while (!left.aborted) {
+async function keepRefreshing(read: ReturnType<OpenView>, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
     const beganAt = performance.now();
-    const state = document.hidden ? undefined : await readCluster(left);
+    const state = document.hidden ? undefined : await readCluster(signal);
     if (state === 'needs-key') return;
     if (state !== undefined) {
       const showAnswer = await read(state).catch((error: Error) => () => show('notice', error.message));
-      if (!left.aborted) showAnswer();
+      if (!signal.aborted) showAnswer();
     }
     const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(REFRESH_MS, PAUSE_FACTOR * (performance.now() - beganAt)));
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
@@ -61,9 +61,9 @@ async function keepRefreshing(read: ReturnType<OpenView>, left: AbortSignal): Pr
 }
 
 /** Shows the health. If the cluster cannot be read, what was shown before stays, marked as stale. */
-async function readCluster(left: AbortSignal): Promise<ClusterState | 'needs-key' | undefined> {
+async function readCluster(signal: AbortSignal): Promise<ClusterState | 'needs-key' | undefined> {
   const cluster = await get<ClusterInfo>('cluster').catch((error: Error) => error);
-  if (left.aborted) return undefined;
+  if (signal.aborted) return undefined;
   const needsKey = cluster instanceof RefusedCall && (cluster.status === 401 || cluster.status === 403);
   byId('key').hidden = !needsKey;
   byId('view').hidden = needsKey;

@@ -10,21 +10,19 @@ import { incidentTable, type OpenView, showMissing } from './view.js';
 const COLOURS = 8;
 const PROBLEMS_SHOWN = 5;
 
-export const openOverview: OpenView = (_, left) => {
-  const draw = openCharts(left);
+export const openOverview: OpenView = (_, signal) => {
+  const draw = openCharts(signal);
   return async ({ cluster }) => {
-    // a node that has just failed delays the other answers
-    if (!left.aborted) showNodes(cluster);
+    // show the nodes first, because a node that has just failed delays the calls below
+    if (!signal.aborted) showNodes(cluster);
     const [trends, { problems }] = await Promise.all([
       get<Trends>('trends', { since: String(samplesWantedAfter()) }),
       get<UserList>('users', { limit: '1' }),
     ]);
     return () => {
       draw(trends);
-      show(
-        'problems',
-        incidentTable(problems.slice(0, PROBLEMS_SHOWN), 'No refusal, gap or unusual disconnect in the last hour.'),
-      );
+      const latest = problems.slice(0, PROBLEMS_SHOWN);
+      show('problems', incidentTable(latest, 'No refusal, gap or unusual disconnect in the last hour.'));
       showMissing(trends);
     };
   };
@@ -39,13 +37,13 @@ function showNodes({ nodes, slots, copies, iteration, self, wanted }: ClusterInf
   const rows = members.map(({ node, colour }) => rowOf(node, colour, slots, node.id === self));
   show('table', `${countOf(slots, 'slot')}, each on ${countOf(copies, 'node')} · table ${iteration}`);
   show('wanted', `${countOf(wanted.nodes, 'node')} wanted: ${wanted.why}`);
-  show('bar', ...members.map(({ node, colour }) => patch(colour, percentOf(node.slots, slots))));
+  show('bar', ...members.map(({ node, colour }) => swatch(colour, percentOf(node.slots, slots))));
   show('nodes', table(['node', 'state', 'address', '>slots', '>clients', '>weight', '>zone', '>version'], rows));
 }
 
 function rowOf(node: NodeInfo, colour: string, slots: number, isSelf: boolean): Content[] {
   return [
-    element('code.node', patch(colour), node.id, element('small.quiet', isSelf ? ' this node' : '')),
+    element('code.node', swatch(colour), node.id, element('small.quiet', isSelf ? ' this node' : '')),
     element(`span.${node.state === 'alive' ? 'good' : isLive(node) ? 'warn' : 'bad'}`, node.state),
     // a node chooses its own URL, which might be `javascript:…`
     /^https?:\/\//.test(node.url) ? link(`${node.url}/console`, node.url) : node.url,
@@ -57,7 +55,7 @@ function rowOf(node: NodeInfo, colour: string, slots: number, isSelf: boolean): 
   ];
 }
 
-function patch(colour: string, width = ''): HTMLElement {
+function swatch(colour: string, width = ''): HTMLElement {
   const created = element('i');
   Object.assign(created.style, { background: colour, width });
   return created;
@@ -76,8 +74,6 @@ export const openSources: OpenView = () => async (state) => () => {
     lag === null ? '?' : formatNumber(lag),
     formatNumber(skipped),
   ]);
-  show(
-    'sources',
-    table(['source', 'state', 'node', 'last error', '>lag', '>skipped'], rows, 'This node has no sources.'),
-  );
+  const titles = ['source', 'state', 'node', 'last error', '>lag', '>skipped'];
+  show('sources', table(titles, rows, 'This node has no sources.'));
 };

@@ -1,4 +1,4 @@
-/** Builds the page from text that users and other nodes have chosen, so that it can neither become HTML nor change the text around it. */
+/** Builds DOM elements from untrusted text, which must neither become HTML nor reorder the text around it. */
 
 /** Characters that are invisible, or reverse the direction of what follows. */
 const CONTROLS = /[\p{Control}\p{Bidi_Control}\p{Line_Separator}\p{Paragraph_Separator}]/gu;
@@ -12,11 +12,11 @@ export function element(tag: string, ...children: Content[]): HTMLElement {
   const [name, ...classes] = tag.split('.');
   const created = document.createElement(name!);
   if (classes.length > 0) created.className = classes.join(' ');
-  created.append(...children.map((child) => (typeof child === 'string' ? visible(child) : child)));
+  created.append(...children.map((child) => (typeof child === 'string' ? escapeControls(child) : child)));
   return created;
 }
 
-function visible(text: string): string {
+function escapeControls(text: string): string {
   return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
@@ -32,8 +32,8 @@ export function jsonElement(data: unknown): HTMLElement {
 }
 
 /**
- * A title that begins with `>` is that of numbers. A narrow screen has no head of the table, and shows the title in each cell of
- * numbers. Without rows, the result is the text `whenEmpty`.
+ * A title that begins with `>` marks a numeric column. Narrow screens hide the table's head, and repeat such a title in
+ * each cell. Without rows, the result is the text `whenEmpty`.
  */
 export function table(titles: readonly string[], rows: readonly Content[][], whenEmpty = ''): HTMLElement {
   if (rows.length === 0) return element('p.quiet', whenEmpty);

@@ -23,20 +23,15 @@ export const openUsers: OpenView = (query) => {
   bindToAddress('why', 'user', new URLSearchParams());
   return async () => {
     const list = await get<UserList>('users', options);
-    const rows = list.users.map(({ user, connections, backlog }) => {
-      return [
-        userLink(user),
-        formatNumber(connections),
-        element(backlog > 0 ? 'span.warn' : 'span', formatSize(backlog)),
-      ];
-    });
+    const rows = list.users.map(({ user, connections, backlog }) => [
+      userLink(user),
+      formatNumber(connections),
+      element(backlog > 0 ? 'span.warn' : 'span', formatSize(backlog)),
+    ]);
     return () => {
       show('list', table(['user', '>connections', '>backlog'], rows, 'No connected user matches.'));
-      show(
-        'count',
-        `${countOf(rows.length, 'user')} shown · ${countOf(list.anonymous, 'anonymous connection')} `,
-        nextLink(list.next),
-      );
+      const counts = `${countOf(rows.length, 'user')} shown · ${countOf(list.anonymous, 'anonymous connection')} `;
+      show('count', counts, nextLink(list.next));
       show('problems', incidentTable(list.problems, 'No refusal, gap or unusual disconnect in the last hour.'));
       showMissing(list);
     };
@@ -53,20 +48,18 @@ export const openUser: OpenView = (query) => {
       get<UserInfo>('users/', { user }),
       channel === '' ? null : get<Explanation>('why', { user, channel }),
     ]);
-    const rows = info.connections.map(({ transport, node, channels, ageMs, backlog }) => {
-      return [
-        element('span.short', transport),
-        element('code.short', node),
-        joined(channels.map(channelLink)),
-        formatAge(ageMs),
-        formatSize(backlog),
-      ];
-    });
+    const rows = info.connections.map(({ transport, node, channels, ageMs, backlog }) => [
+      element('span.short', transport),
+      element('code.short', node),
+      joined(channels.map(channelLink)),
+      formatAge(ageMs),
+      formatSize(backlog),
+    ]);
     const incidents = [...info.refusals, ...info.gaps, ...info.disconnects].sort((a, b) => b.time - a.time);
     return () => {
       show('verdict', why === null ? '' : element(`p.${why.reason === 'receiving' ? 'good' : 'warn'}`, why.message));
       show('connections', table(['transport', 'node', 'channels', '>age', '>backlog'], rows, 'Not connected.'));
-      show('problems', incidentTable(incidents, 'None in the last hour.', false));
+      show('problems', incidentTable(incidents, 'None in the last hour.', { hasUsers: false }));
       showMissing(info);
     };
   };

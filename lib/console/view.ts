@@ -16,10 +16,10 @@ export interface ClusterState {
 }
 
 /**
- * Sets up a view whose template is on the page. The result reads what the view shows, and returns a function that shows it, which is
- * not called if the user has left meanwhile. `left` is aborted then.
+ * Sets up a view whose template is on the page, and returns its refresh function. That function fetches the data, and
+ * resolves with a function that renders it. When the user leaves the view, `signal` aborts and rendering is skipped.
  */
-export type OpenView = (query: URLSearchParams, left: AbortSignal) => (state: ClusterState) => Promise<() => void>;
+export type OpenView = (query: URLSearchParams, signal: AbortSignal) => (state: ClusterState) => Promise<() => void>;
 
 export function addressOf(view: string, query: Readonly<Record<string, string>> = {}): string {
   return withQuery(`#/${view}`, query);
@@ -29,7 +29,7 @@ export function channelLink(name: string): Content {
   return name === '' ? '' : link(addressOf('channel', { name }), name);
 }
 
-/** With a channel, the user's view says why the user gets it or not. */
+/** With a channel, the linked view also explains whether the user receives that channel. */
 export function userLink(name: string, channel = ''): Content {
   return name === '' ? element('span.quiet', 'anonymous') : link(addressOf('user', { name, channel }), name);
 }
@@ -49,7 +49,11 @@ export function showMissing({ missing }: ClusterWide): void {
   show('notice', reasons.length === 0 ? '' : `Incomplete: node ${reasons.join(', node ')}.`);
 }
 
-export function incidentTable(incidents: readonly UserIncident[], whenEmpty: string, hasUsers = true): HTMLElement {
+export function incidentTable(
+  incidents: readonly UserIncident[],
+  whenEmpty: string,
+  { hasUsers = true } = {},
+): HTMLElement {
   const rows = incidents.map(({ time, user, type, action, count, channel, code, message }) => [
     element('span.quiet.short', ago(time)),
     userLink(user, channel),
@@ -65,7 +69,7 @@ export function incidentTable(incidents: readonly UserIncident[], whenEmpty: str
   return table(columns(['when', 'user', 'what', 'channel', 'why']), rows.map(columns), whenEmpty);
 }
 
-/** Fills the form from the address, and goes to the address of what it is submitted with. */
+/** Fills the form from the URL's query. Submitting it navigates to `view`, with the form's fields as the query. */
 export function bindToAddress(id: string, view: string, query: URLSearchParams): void {
   const form = byId<HTMLFormElement>(id);
   for (const field of form.querySelectorAll<HTMLInputElement>('[name]'))
@@ -90,7 +94,7 @@ export function bindList(view: string, query: URLSearchParams) {
   };
 }
 
-/** An action that changes something. It asks the `question` first, and `act` resolves with what to report. */
+/** Binds a form to an action. The user must confirm `question` first. `act` resolves with the text to show afterwards. */
 export function bindAction(
   id: string,
   question: (value: string) => string,
