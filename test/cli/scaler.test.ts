@@ -1,4 +1,5 @@
 /** The number of nodes that a cluster wants, as operators see it, and how `halod cluster --min --max` follows it. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -60,6 +61,12 @@ test('--min above --max, or without it, is wrong usage', async (t) => {
     t.is(code, 2);
     t.regex(stderr, /--min/);
   }
+});
+
+test('with --max, an invalid option for the nodes is wrong usage', async (t) => {
+  const { code, stdout } = await run(['cluster', '--json', '--port', '0', '--max', '2', '--copies', 'two']);
+  t.regex(JSON.parse(stdout).error.message, /--copies: "two" is not a whole number/);
+  t.is(code, 2);
 });
 
 test('status and metrics say how many nodes are wanted', async (t) => {

@@ -2,9 +2,8 @@
  * `halod cluster N`: starts N node processes on this machine that form one cluster, for development. With `--min` and
  * `--max` their number follows the load.
  */
-import { DEFAULTS } from '../../config/options.js';
+import type { NodeOptions } from '../../config/options.js';
 import { resolveOptions } from '../../config/resolve.js';
-import { secretsIn } from '../../config/values.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
 import { colour, formatTable, note, printJson, printLine } from '../output.js';
 import { type ScaledNodes, Scaler } from '../scaler.js';
@@ -26,7 +25,9 @@ interface Limits {
 
 export async function runCluster(count: number | undefined, options: ClusterOptions): Promise<void> {
   const json = options['json'] === true;
-  const limits = limitsOf(options);
+  const flags = flagsForNodes(options).set('port', String(options['port']));
+  const { options: nodeOptions } = await resolveOptions({ flags, environment: process.env });
+  const limits = limitsOf(options, nodeOptions);
   const nodes = new LocalNodes(options);
   const signalled = stopOnSignals(nodes, json);
   const initialCount = limits === null ? (count ?? 3) : Math.min(limits.max, Math.max(limits.min, count ?? 0));
@@ -39,37 +40,33 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
     throw error;
   }
   onHangup(() => killAll(nodes.processes, 'SIGHUP'));
-  if (!json && !nodes.isStopping) await printWelcome(nodes.processes, options, limits);
-  if (limits !== null && !nodes.isStopping) await followLoad(nodes, limits, signalled, json);
+  if (!json && !nodes.isStopping) printWelcome(nodes.processes, nodeOptions, limits);
+  if (limits !== null && !nodes.isStopping) {
+    const scaler = new Scaler(nodes, {
+      ...limits,
+      apiKey: nodeOptions.apiKey[0],
+      onDecision(from, to, why) {
+        if (json) printJson({ event: 'scale', from, to, why });
+        else note(`${from} → ${to} nodes: ${why}`);
+      },
+      onError: note,
+    });
+    scaler.run();
+    await signalled;
+    scaler.stop();
+  }
   const exits = await Promise.all(nodes.processes.map((node) => node.exited));
   if (nodes.isStopping || exits.every((exit) => exit === EXIT.done)) return;
   throw new CommandError('node-failed', 'some nodes failed or were killed');
 }
 
 /** Returns null if the number of nodes is fixed. */
-function limitsOf(options: ClusterOptions): Limits | null {
-  const { min, max } = options;
+function limitsOf({ min, max }: ClusterOptions, { copies }: NodeOptions): Limits | null {
   if (min === undefined && max === undefined) return null;
   if (max === undefined) throw new UsageError('--min needs --max, the maximum number of nodes');
-  const minimum = Number(min ?? Math.min(Number(max), Number(options['copies'] ?? DEFAULTS.copies)));
+  const minimum = Number(min ?? Math.min(Number(max), copies));
   if (minimum > Number(max)) throw new UsageError('--min must not exceed --max');
   return { min: minimum, max: Number(max) };
-}
-
-/** Starts and drains nodes as the load changes, until Ctrl-C or SIGTERM. */
-async function followLoad(nodes: LocalNodes, limits: Limits, signalled: Promise<void>, json: boolean): Promise<void> {
-  const scaler = new Scaler(nodes, {
-    ...limits,
-    apiKey: secretsIn(process.env['HALOD_API_KEY'] ?? '')[0],
-    onDecision(from, to, why) {
-      if (json) printJson({ event: 'scale', from, to, why });
-      else note(`${from} → ${to} nodes: ${why}`);
-    },
-    onError: note,
-  });
-  scaler.run();
-  await signalled;
-  scaler.stop();
 }
 
 class LocalNodes implements ScaledNodes {
@@ -151,12 +148,7 @@ function flagsForNodes(options: ClusterOptions): Map<string, string> {
   return new Map([['preset', 'local'], ...given]);
 }
 
-async function printWelcome(
-  nodes: readonly NodeProcess[],
-  options: ClusterOptions,
-  limits: Limits | null,
-): Promise<void> {
-  const ofNodes = await resolveOptions({ flags: flagsForNodes(options), environment: process.env });
+function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, limits: Limits | null): void {
   const rows = nodes.map((node, i) => [
     colour(nodeColour(i), node.id),
     node.url,
@@ -165,7 +157,7 @@ async function printWelcome(
   ]);
   for (const line of formatTable(['node', 'url', 'console', '>pid'], rows)) printLine(line);
   printLine();
-  if (limits === null) printLine(`Add one      ${addOneCommand(ofNodes.options, nodes[0]!.url)}`);
+  if (limits === null) printLine(`Add one      ${addOneCommand(options, nodes[0]!.url)}`);
   else printLine(`Scales       with the load, from ${limits.min} to ${limits.max} nodes`);
   printLine(`Look at it   halod status --node ${nodes[0]!.url}`);
   printLine(`Kill one     kill -9 ${nodes.at(-1)!.pid}`);
