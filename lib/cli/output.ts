@@ -2,7 +2,6 @@
  * Output of commands: short lines and aligned tables, with colours only on a terminal. With --json every line on stdout is
  * one JSON object. Control characters in text from elsewhere are escaped and never reach the terminal.
  */
-
 import { stripVTControlCharacters as plain } from 'node:util';
 import { escapeControls } from '../node/log.js';
 import { describeFailure } from './failure.js';

@@ -1,5 +1,4 @@
 /** Calls to a node's HTTP interface. Each failed call throws a CommandError. */
-
 import { nodeUrlOf } from '../config/node-url.js';
 import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
 import { targetOf } from '../wire/queries.js';

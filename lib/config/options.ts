@@ -3,7 +3,6 @@
  * Flags, environment, config file, `createNode` and docs/options.md are all derived from this table.
  * Each option is `--name` on the command line, `HALOD_NAME` in the environment and `name` in a config file.
  */
-
 import { LIMITS } from '../base/limits.js';
 import { HISTORY_OPTIONS } from './history-options.js';
 import { DAY, duration, flag, integer, KiB, MiB, type OptionSpec, option, SECOND, secrets, text } from './kinds.js';

@@ -1,5 +1,4 @@
 /** `halod cluster --min --max` with real nodes. */
-
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,5 +1,4 @@
 /** The number of nodes that a cluster wants, as operators see it, and how `halod cluster --min --max` follows it. */
-
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -1,5 +1,4 @@
 /** Creates tokens for clients, signed with a secret that the nodes accept. */
-
 import type { JWTPayload } from 'jose';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
