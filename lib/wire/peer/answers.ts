@@ -15,8 +15,8 @@ import type { AppendResult } from '../entry/entry.js';
 /** The maximum size of a refusal's message. */
 const REFUSAL_BYTES_MAX = 4_096;
 
-/** Nodes of wire versions 2 and 3 send this code in place of `deleted`, but read both. Owners never use `bad-id` otherwise. */
-const FORMER_DELETED_CODE = 'bad-id';
+/** All releases send this code in place of `deleted`. Owners never use `bad-id` otherwise. */
+const DELETED_BETWEEN_NODES = 'bad-id';
 
 export class AnswersWriter extends ByteWriter {
   #req = 0;
@@ -36,7 +36,7 @@ export class AnswersWriter extends ByteWriter {
     this.#req = req;
     if (!result.ok) {
       this.uint(0);
-      this.text(result.code);
+      this.text(result.code === 'deleted' ? DELETED_BETWEEN_NODES : result.code);
       // a character takes up to three bytes
       this.text(result.message.slice(0, REFUSAL_BYTES_MAX / 3));
       return;
@@ -78,7 +78,7 @@ export class AnswersReader extends ByteReader {
 
   resultFor(id: string): AppendResult {
     if (this.#flags === 0) {
-      const code = this.#positionOrCode === FORMER_DELETED_CODE ? 'deleted' : (this.#positionOrCode as ErrorCode);
+      const code = this.#positionOrCode === DELETED_BETWEEN_NODES ? 'deleted' : (this.#positionOrCode as ErrorCode);
       return { ok: false, code, message: this.#message };
     }
     return { ok: true, id, position: this.#positionOrCode, copies: Math.floor(this.#flags / 4) };
