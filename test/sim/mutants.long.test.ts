@@ -24,7 +24,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
     'requests that waited through a stall are applied',
     'the ids of a channel stay taken after it was cleared',
     'a clearing is not passed on once its entry is removed',
-    'a summary also removes entries that its sender has never had',
+    'a slot summary also removes entries that its sender has never had',
     'a backup includes slots that the node has handed over',
     'the key of a user who has left is only hidden',
     'what an owner decides about a key outranks newer values',
