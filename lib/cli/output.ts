@@ -3,7 +3,7 @@
  * one JSON object. Control characters in text from elsewhere are escaped and never reach the terminal.
  */
 import { stripVTControlCharacters as plain } from 'node:util';
-import { escapeControls } from '../node/log.js';
+import { escapeControls } from '../base/control-characters.js';
 import { describeFailure } from './failure.js';
 
 const COLOURS = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, blue: 34, magenta: 35, cyan: 36 } as const;

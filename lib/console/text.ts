@@ -1,7 +1,6 @@
 /** Builds DOM elements from untrusted text, which must neither become HTML nor reorder the text around it. */
+import { escapeControls } from '../base/control-characters.js';
 
-/** Characters that are invisible, or reverse the direction of what follows. */
-const CONTROLS = /[\p{Control}\p{Bidi_Control}\p{Line_Separator}\p{Paragraph_Separator}]/gu;
 const JSON_STRING = /("(?:[^"\\]|\\.)*")/;
 const JSON_LENGTH_MAX = 2_000;
 
@@ -14,10 +13,6 @@ export function element(tag: string, ...children: Content[]): HTMLElement {
   if (classes.length > 0) created.className = classes.join(' ');
   created.append(...children.map((child) => (typeof child === 'string' ? escapeControls(child) : child)));
   return created;
-}
-
-function escapeControls(text: string): string {
-  return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 export function link(href: string, text: string): HTMLElement {

@@ -3,7 +3,9 @@
  * internal errors do not need this variable: they become `warning` events, and go to stderr if there is no listener. The log never
  * contains tokens, secrets or data. Control characters are escaped, and each topic is limited to 50 lines a second.
  */
+
 import createDebug from 'debug';
+import { escapeControls } from '../base/control-characters.js';
 
 export type Log = (topic: string, text: string) => void;
 
@@ -51,11 +53,4 @@ interface Topic {
   /** The last second in which something was logged, and its number of lines. */
   second: number;
   lines: number;
-}
-
-export function escapeControls(text: string): string {
-  return text.replace(
-    /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu,
-    (char) => `\\u${char.codePointAt(0)!.toString(16).padStart(4, '0')}`,
-  );
 }

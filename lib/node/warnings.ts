@@ -1,8 +1,8 @@
 /** Emits warnings for operators, and suppresses repetitions. */
 import type { EventEmitter } from 'node:events';
+import { escapeControls } from '../base/control-characters.js';
 import { OPTIONS } from '../config/options.js';
 import type { NodeEvents } from './events.js';
-import { escapeControls } from './log.js';
 
 /** The same warning is emitted again only after this time. */
 const REPEAT_INTERVAL_MS = 30_000;

@@ -1,10 +1,11 @@
 /** Small parts of a node: pings, the expiry of tokens, random numbers, log and scheduler. */
 
 import test from 'ava';
+import { escapeControls } from '../../lib/base/control-characters.js';
 import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import { Slices } from '../../lib/core/runtime/slices.js';
-import { createLog, escapeControls } from '../../lib/node/log.js';
+import { createLog } from '../../lib/node/log.js';
 import { CryptoRandom } from '../../lib/node/random.js';
 import { Scheduler } from '../../lib/node/scheduler.js';
 import { Pinger } from '../../lib/node/transports/pinger.js';

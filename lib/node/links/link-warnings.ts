@@ -1,10 +1,10 @@
 /** Warns the operator when this node does not form one cluster with its seeds, or with other nodes that it has met. */
 
+import { escapeControls } from '../../base/control-characters.js';
 import { type DialFailure, isLive } from '../../core/cluster/membership/types.js';
 import type { Core } from '../../core/core.js';
 import type { NodeId } from '../../wire/ids.js';
 import { isOtherRelease } from '../../wire/peer/handshake.js';
-import { escapeControls } from '../log.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import type { LinkEnd, PeerLink } from './link.js';
 

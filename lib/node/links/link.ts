@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { RawData, WebSocket } from 'ws';
+import { escapeControls } from '../../base/control-characters.js';
 import { CLOSE } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import {
@@ -22,7 +23,6 @@ import {
   type Role,
   refusalReason,
 } from '../../wire/peer/handshake.js';
-import { escapeControls } from '../log.js';
 import { binaryHead } from '../transports/frames.js';
 import { bypassesWs, limitPayload, readWholeMessages, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';

@@ -1,10 +1,11 @@
 /** Exchanges settings with the other members, and reports those that differ in the log and in a metric. */
+
+import { escapeControls } from '../../base/control-characters.js';
 import type { NodeOptions } from '../../config/options.js';
 import { isLive, type Member } from '../../core/cluster/membership/types.js';
 import type { NodeId } from '../../wire/ids.js';
 import { type Announcement, WIRE_WITH_ANNOUNCEMENTS } from '../../wire/peer/announcement.js';
 import type { LinkPeer } from '../links/handshake.js';
-import { escapeControls } from '../log.js';
 import { ClusterRetention, type ClusterRetentionPorts } from './cluster-retention.js';
 import { COMPARED_NAMES, compareDigests, digestsOf } from './compared.js';
 import { ABSENT_MS_MAX, type KnownPolicy } from './known-policies.js';
