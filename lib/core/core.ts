@@ -162,7 +162,7 @@ export class Core {
   /** Must be called at `nextWakeAt` or earlier. A late call shows the core that the event loop was blocked. */
   tick(now: number): void {
     this.slices.setTime(now);
-    if (this.#hasSearchedInVain(now)) this.#parts.publishRouter.refuseWaiting(STARTING);
+    if (this.#hasSearchTimedOut(now)) this.#parts.publishRouter.refuseWaiting(STARTING);
     this.#parts.timers.run();
     this.#afterInput(now);
   }
@@ -225,7 +225,8 @@ export class Core {
     this.slices.setTime(now);
     this.#inbox.onPeerEvent(peer, 'link-up', now);
     this.channels.onPeerUp(peer, generation, now, wire);
-    this.#parts.network.onLinkUp(peer, wire, now, now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs);
+    const hadLeaseLapse = now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs;
+    this.#parts.network.onLinkUp(peer, wire, now, hadLeaseLapse);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
@@ -263,11 +264,14 @@ export class Core {
       const hasSameTable = frame.iteration === this.placement.table.iteration;
       for (const message of frame.messages) this.#inbox.onMessage(peer, message, hasSameTable, now);
       this.membership.onDigest(peer, frame.viewDigest, now);
-      if (hasSameTable) this.#onSameTable(peer, frame.iteration, now);
-      // a message that was routed by another table may have come to the wrong node, so find out at once why the tables differ
-      else if (frame.messages.some((message) => (message[0] as number) >= ROUTING_FROM))
+      if (hasSameTable) {
+        this.#sharedIteration = frame.iteration;
+        this.channels.onSameTable(peer, now);
+      } else if (frame.messages.some((message) => (message[0] as number) >= ROUTING_FROM)) {
+        // a message routed by a different table may have reached the wrong node, so reconcile the views at once
         this.membership.compareViews(peer, frame.viewDigest, now);
-      this.#parts.network.onFrame(peer);
+      }
+      this.#parts.network.markReachable(peer);
     } catch (error) {
       if (error instanceof InvariantBroken || error instanceof JournalError) throw error;
       const isExpected = [MalformedFrame, HalodError, Contradiction].some((type) => error instanceof type);
@@ -275,11 +279,6 @@ export class Core {
       this.#ports.closeLink(peer, 'misbehaved', reason, isExpected ? undefined : error);
     }
     this.#afterInput(now);
-  }
-
-  #onSameTable(peer: NodeId, iteration: string, now: number): void {
-    this.#sharedIteration = iteration;
-    this.channels.onSameTable(peer, now);
   }
 
   /** A frame that proves to this `generation` of `peer` that a later one has replaced it; null if this node knows of none. */
@@ -305,13 +304,13 @@ export class Core {
   publish(request: AppendRequest, now: number): void {
     this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
-    if (this.#hasSearchedInVain(now)) return request.done(STARTING);
+    if (this.#hasSearchTimedOut(now)) return request.done(STARTING);
     this.#parts.publishRouter.publish(request, now);
     this.#requestFlush();
   }
 
   /** A node that has not found its cluster knows no owner, and after a moment its publishers had better try another node. */
-  #hasSearchedInVain(now: number): boolean {
+  #hasSearchTimedOut(now: number): boolean {
     const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
     return isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS;
   }
@@ -337,7 +336,8 @@ export class Core {
   }
 
   history(...query: Parameters<HistoryQueries['history']>): void {
-    this.#call(query[4], () => this.#parts.queries.history(...query));
+    const now = query[4];
+    this.#call(now, () => this.#parts.queries.history(...query));
   }
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
@@ -382,7 +382,8 @@ export class Core {
 
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
   observePresence(...args: Parameters<Parts['presence']['observe']>): void {
-    this.#call(args[1], () => this.#parts.presence.observe(...args));
+    const [, now] = args;
+    this.#call(now, () => this.#parts.presence.observe(...args));
   }
 
   /** The same, but events stay queued until their receiver confirms them. `onWaiting`: there may be a new batch, to be taken once the core has returned. */

@@ -29,7 +29,9 @@ export const LIFECYCLE_TIMES = {
   gossipMs: 200,
 } as const;
 
-export interface LifecycleParts extends DeliveryParts {
+type Remaining = Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>;
+
+interface LifecycleParts extends DeliveryParts {
   readonly handover: Handover;
   readonly presence: ChannelPresence;
   readonly sessions: Sessions;
@@ -51,7 +53,7 @@ export class Lifecycle {
   readonly #isFirstNode: boolean;
   /** The iteration of the table for which this node last began to fetch data. */
   #preparedFor = '';
-  #prepareDeadline = Number.POSITIVE_INFINITY;
+  #prepareDeadline: number | null = null;
   /** This node has announced that it is alive. */
   #isAlive = false;
   #adoptionDeadline = 0;
@@ -59,8 +61,8 @@ export class Lifecycle {
   #drainDeadline = 0;
   #hasWarnedOfWaiting = false;
   /** `upTo` and `oldest` are times of presence events. `takenAt`: when the app last accepted the oldest. */
-  #owed: { readonly upTo: number; oldest: number; takenAt: number } | undefined;
-  #leftAt = 0;
+  #pendingEvents: { readonly upTo: number; oldest: number; takenAt: number } | undefined;
+  #leftAt: number | null = null;
   readonly #nextStep: Timer;
 
   constructor(parts: LifecycleParts, isFirstNode: boolean) {
@@ -95,22 +97,20 @@ export class Lifecycle {
 
   #join(now: number): void {
     this.#nextStep.setAt(now + LIFECYCLE_TIMES.joinStepMs);
-    if (!this.#parts.membership.hasSynced(now)) return;
+    const { membership, placement, handover, presence } = this.#parts;
+    if (!membership.hasSynced(now)) return;
     if (!this.#others().some(isLive)) return this.#becomeAlive(now);
-    const table = this.#parts.placement.withSelf();
+    const table = placement.withSelf();
     if (table.iteration !== this.#preparedFor) {
       this.#preparedFor = table.iteration;
-      this.#prepareDeadline = Math.min(this.#prepareDeadline, now + LIFECYCLE_TIMES.prepareMs);
-      // other nodes hold back their answers to a node that has another table
-      this.#parts.membership.adoptTableNow(now);
-      this.#parts.handover.prepare(table, now);
+      // peers delay their answers to a node that uses a different table
+      membership.adoptTableNow(now);
+      handover.prepare(table, now);
     }
-    this.#parts.handover.fetchMissing(now);
-    this.#prepareDeadline = Math.max(
-      this.#prepareDeadline,
-      this.#parts.handover.progressAt + LIFECYCLE_TIMES.prepareMs,
-    );
-    const isPrepared = this.#parts.handover.isPrepared && !this.#parts.presence.hasBacklog;
+    handover.fetchMissing(now);
+    this.#prepareDeadline ??= now + LIFECYCLE_TIMES.prepareMs;
+    this.#prepareDeadline = Math.max(this.#prepareDeadline, handover.progressAt + LIFECYCLE_TIMES.prepareMs);
+    const isPrepared = handover.isPrepared && !presence.hasBacklog;
     if (isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
   }
 
@@ -130,7 +130,7 @@ export class Lifecycle {
 
   #continueDrain(now: number): void {
     this.#nextStep.setAt(now + LIFECYCLE_TIMES.drainStepMs);
-    if (this.#leftAt > 0) return this.#linger(now);
+    if (this.#leftAt !== null) return this.#linger(this.#leftAt, now);
     // it takes a moment to compute who gets its slots and clients
     const isPlanned = !this.#parts.placement.homeTable.members.some(({ id }) => id === this.#parts.self);
     if (!isPlanned && now < this.#drainDeadline) return;
@@ -144,22 +144,20 @@ export class Lifecycle {
     // the next owners must be sent who is present in their channels, or the app would hear of those users again
     const isReady = isCopied && areMovesDone && !this.#parts.presence.isPreparingNextOwners;
     if (!isReady && now < this.#drainDeadline) return;
-    if (this.#owesEvents(now)) return;
+    if (this.#awaitsPresenceEvents(now)) return;
     this.#report('leaving', unconfirmed);
     this.#leave(now);
   }
 
   /** Whether the app is still taking the events that waited when this node was first ready to leave. It loses them with its slots. */
-  #owesEvents(now: number): boolean {
+  #awaitsPresenceEvents(now: number): boolean {
     // if the app is down, the next owners of the slots send it these events, so wait only if there are none
     const oldest = this.#parts.presence.oldestEventTime(!this.#hasSuccessor());
-    this.#owed ??= { upTo: this.#parts.ports.wallNow(), oldest, takenAt: now };
-    if (oldest !== this.#owed.oldest) Object.assign(this.#owed, { oldest, takenAt: now });
-    const deadline = Math.min(
-      this.#owed.takenAt + TIMEOUTS.appAnswerMs,
-      this.#drainBeganAt + this.#parts.options.drainTimeoutMs,
-    );
-    return oldest <= this.#owed.upTo && now < deadline;
+    this.#pendingEvents ??= { upTo: this.#parts.ports.wallNow(), oldest, takenAt: now };
+    if (oldest !== this.#pendingEvents.oldest) Object.assign(this.#pendingEvents, { oldest, takenAt: now });
+    const isAppAnswering = now < this.#pendingEvents.takenAt + TIMEOUTS.appAnswerMs;
+    const hasTimeLeft = now < this.#drainBeganAt + this.#parts.options.drainTimeoutMs;
+    return oldest <= this.#pendingEvents.upTo && isAppAnswering && hasTimeLeft;
   }
 
   #warnOfWaiting({ entriesLeft }: Unconfirmed, now: number): void {
@@ -177,14 +175,14 @@ export class Lifecycle {
     this.#parts.membership.setState('left', now);
   }
 
-  #linger(now: number): void {
+  #linger(leftAt: number, now: number): void {
     const { lingerMs, extraLingerMs } = TIMEOUTS;
     const { gossipMs } = LIFECYCLE_TIMES;
-    const lingeredMs = now - this.#leftAt;
+    const lingeredMs = now - leftAt;
     const unconfirmed = this.#parts.handover.offerUnconfirmed(now);
     const { entriesLeft, oldestMs, countedAt } = unconfirmed;
     // entries written more than `gossipMs` after this node left are those of the new owners, and need not be handed over
-    const isCopied = countedAt >= this.#leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - gossipMs);
+    const isCopied = countedAt >= leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - gossipMs);
     if (lingeredMs < lingerMs + (!isCopied && this.#hasSuccessor() ? extraLingerMs : 0)) return;
     if (!isCopied && entriesLeft > 0)
       this.#parts.ports.warn?.(
@@ -196,7 +194,7 @@ export class Lifecycle {
 
   #whyNotCopied(): string {
     if (!this.#hasSuccessor()) return 'all other nodes have failed or are leaving';
-    return this.#leftAt >= this.#drainDeadline ? 'raise --drain-timeout' : 'a successor has not confirmed them';
+    return this.#leftAt! >= this.#drainDeadline ? 'raise --drain-timeout' : 'a successor has not confirmed them';
   }
 
   #hasSuccessor(): boolean {
@@ -210,16 +208,9 @@ export class Lifecycle {
     return haveAllFailed && peers.some(({ id }) => !this.#parts.network.isRefusing(id));
   }
 
-  #report(
-    phase: DrainProgress['phase'],
-    { slotsLeft, entriesLeft }: Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>,
-  ): void {
-    this.#parts.ports.onDrainProgress({
-      phase,
-      slotsLeft,
-      entriesLeft,
-      sessionsLeft: this.#parts.sessions.admitted.size,
-    });
+  #report(phase: DrainProgress['phase'], { slotsLeft, entriesLeft }: Remaining): void {
+    const { ports, sessions } = this.#parts;
+    ports.onDrainProgress({ phase, slotsLeft, entriesLeft, sessionsLeft: sessions.admitted.size });
   }
 
   #others(): Member[] {

@@ -13,7 +13,7 @@ export interface Home {
 }
 
 /** Settings of the cluster, and current figures of this node. */
-export interface OwnFigures extends Omit<ClusterInfo, 'iteration' | 'slots' | 'self' | 'nodes' | 'owners'> {
+interface OwnFigures extends Omit<ClusterInfo, 'iteration' | 'slots' | 'self' | 'nodes' | 'owners'> {
   readonly connections: number;
 }
 
@@ -30,10 +30,8 @@ export class Directory {
 
   /** All members that have not failed or left, including this node. */
   liveNodes(): NodeId[] {
-    return this.#membership
-      .members()
-      .filter(isLive)
-      .map((m) => m.id);
+    const live = this.#membership.members().filter(isLive);
+    return live.map(({ id }) => id);
   }
 
   /** `liveNodes` without this node. */
@@ -73,17 +71,12 @@ export class Directory {
 
   /** URLs for a client in case this node fails: the nodes that hold its channel, or up to `copies` others if it has none (''). */
   fallbackUrls(channel: string, copies: number): string[] {
-    if (channel === '')
-      return this.alivePeers()
-        .slice(0, copies)
-        .map((m) => m.record.url);
+    const urlOf = ({ record }: Member): string => record.url;
+    if (channel === '') return this.alivePeers().slice(0, copies).map(urlOf);
     const { homeTable } = this.#placement;
-    const urls: string[] = [];
-    for (const id of homeTable.holdersOf(homeTable.slotOf(channel))) {
-      const member = id === this.#membership.self.id ? undefined : this.#membership.get(id);
-      if (member?.state === 'alive') urls.push(member.record.url);
-    }
-    return urls;
+    const others = homeTable.holdersOf(homeTable.slotOf(channel)).filter((id) => id !== this.#membership.self.id);
+    const members = others.flatMap((id) => this.#membership.get(id) ?? []);
+    return members.filter(({ state }) => state === 'alive').map(urlOf);
   }
 
   /** The nodes that hold copies, one of which owns the channel after a failure, and the one that will own it after the pending joins and leaves. */

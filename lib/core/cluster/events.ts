@@ -15,10 +15,6 @@ export type ClusterEvent =
 
 /** The event as a log line. */
 export function describeEvent(event: ClusterEvent): string {
-  switch (event.type) {
-    case 'member':
-      return `${event.id} ${event.from ?? 'new'} → ${event.to}: ${event.because}`;
-    case 'table':
-      return `iteration ${event.iteration}: ${event.members} members`;
-  }
+  if (event.type === 'table') return `iteration ${event.iteration}: ${event.members} members`;
+  return `${event.id} ${event.from ?? 'new'} → ${event.to}: ${event.because}`;
 }

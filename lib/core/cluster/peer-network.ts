@@ -82,13 +82,13 @@ export class PeerNetwork {
     return this.#parts.membership.get(peer)?.record.url;
   }
 
-  /** `wasAway`: this node was lately out of touch, so the peer may have given up the frames that have waited for the link. */
-  onLinkUp(peer: NodeId, wire: number, now: number, wasAway = false): void {
+  /** `hadLeaseLapse`: this node was lately out of touch, so the peer may have given up the frames that have waited for the link. */
+  onLinkUp(peer: NodeId, wire: number, now: number, hadLeaseLapse = false): void {
     this.#wires.set(peer, wire);
     this.#linked.add(peer);
-    this.#heard.set(peer, { at: now, resumedAt: wasAway ? now : Number.NEGATIVE_INFINITY });
-    this.onFrame(peer);
-    this.#greet(peer, now);
+    this.#heard.set(peer, { at: now, resumedAt: hadLeaseLapse ? now : Number.NEGATIVE_INFINITY });
+    this.markReachable(peer);
+    this.#sendLoadAndTime(peer, now);
   }
 
   onLinkDown(peer: NodeId, why: LinkDownReason): void {
@@ -107,7 +107,7 @@ export class PeerNetwork {
   onTransition(peer: NodeId, from: MemberState | undefined, to: MemberState): void {
     // What this node sent before the peer was a member was dropped. Clocks must be compared at once, or a node with a wrong date
     // would store messages with that date.
-    if (from === undefined) this.#parts.timers.after(0, (now) => this.#greet(peer, now));
+    if (from === undefined) this.#parts.timers.after(0, (now) => this.#sendLoadAndTime(peer, now));
     if (from === 'suspect' && to === 'alive') this.#parts.sessionMoves.rescan();
     if (to === 'forgotten') this.#forget(peer);
     else if ([from, to].some((state) => state === 'suspect' || state === 'failed'))
@@ -128,7 +128,7 @@ export class PeerNetwork {
     return now < (this.#heard.get(peer)?.resumedAt ?? Number.NEGATIVE_INFINITY) + WAITING_REQUESTS_MS;
   }
 
-  onFrame(peer: NodeId): void {
+  markReachable(peer: NodeId): void {
     if (this.#unreachable.delete(peer)) this.#parts.sessionMoves.rescan();
   }
 
@@ -246,7 +246,7 @@ export class PeerNetwork {
   }
 
   /** A peer sends no readers to a node whose load it does not know. */
-  #greet(peer: NodeId, now: number): void {
+  #sendLoadAndTime(peer: NodeId, now: number): void {
     if (!this.#linked.has(peer)) return;
     if (this.#lastLoad !== null) this.sendRouting(peer, this.#lastLoad);
     this.#sendTime(peer, now);

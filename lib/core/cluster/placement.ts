@@ -3,6 +3,7 @@
  * clients. All are computed from this node's view of the members alone.
  */
 
+import { remember } from '../../base/remember.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { Slices } from '../runtime/slices.js';
 import type { Membership } from './membership/membership.js';
@@ -28,7 +29,7 @@ const TABLES_KEPT = 4;
 /** A small table is planned within this budget (slices.ts), and so at once. */
 const PLAN_AT_ONCE_BUDGET = 100;
 
-export interface PlacementParts {
+interface PlacementParts {
   readonly self: NodeId;
   readonly slices: Slices;
   readonly membership: Pick<Membership, 'members'>;
@@ -49,16 +50,13 @@ export class Placement {
   /** The members have changed since the work of `#plan` last began. */
   #isPlanOutdated = false;
   readonly #plan: (budget: number) => void;
-  readonly #prepare: (budget: number) => void;
+  readonly #prepare: () => void;
 
   constructor(parameters: TableParameters, parts: PlacementParts) {
     this.#parameters = parameters;
     this.#parts = parts;
     this.#table = buildTable(parameters, [], this.#cache);
-    this.#plan = parts.slices.job(
-      () => this.#computePlan(),
-      () => true,
-    );
+    this.#plan = parts.slices.backgroundJob(() => this.#computePlan());
     this.#prepare = parts.slices.job(() => this.#computeAhead());
   }
 
@@ -107,7 +105,7 @@ export class Placement {
 
   /** Begins to compute in slices what `adopt` is about to need. */
   prepare(): void {
-    this.#prepare(0);
+    this.#prepare();
   }
 
   /** Replaces `table` with the one for the current view of the members. Call `planNext` after it. */
@@ -149,8 +147,7 @@ export class Placement {
     const table =
       this.#tables.get(key) ?? (yield* tableInSteps(this.#parameters, withLimitedWeights(members), this.#cache));
     this.#tables.delete(key);
-    this.#tables.set(key, table);
-    if (this.#tables.size > TABLES_KEPT) this.#tables.delete(this.#tables.keys().next().value!);
+    remember(this.#tables, key, table, TABLES_KEPT);
     return table;
   }
 

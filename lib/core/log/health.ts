@@ -4,7 +4,6 @@
  * test/core/log/health.test.ts has a table of situations with the answer to each question.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
-import type { Table } from '../cluster/table/table.js';
 import type { ChannelsOptions } from './options.js';
 import type { PeerFacts } from './ports.js';
 import type { Copies } from './replication/copies.js';
@@ -58,12 +57,9 @@ export class ClusterHealth {
     const { copies } = this.#options;
     const failed = new Set(this.#copies.away);
     if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
-    const hasOnlyFailedHolders = (table: Table | null): boolean => {
-      const holders = table?.orderOf(slot).slice(0, copies);
-      return holders?.every((id) => failed.has(id)) ?? false;
-    };
     // while a whole cluster restarts, only the next table has all its members, and so names the former holders
-    return [this.#copies.table, this.#copies.nextTable].some(hasOnlyFailedHolders);
+    const orders = [this.#copies.table?.orderOf(slot), this.#copies.nextTable?.orderOf(slot)];
+    return orders.some((order) => order?.slice(0, copies).every((id) => failed.has(id)));
   }
 
   /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */

@@ -118,6 +118,11 @@ export class Slices {
     };
   }
 
+  /** A job for which no client ever waits. */
+  backgroundJob(begin: () => Iterable<number, void>): (budget?: number) => void {
+    return this.job(begin, () => true);
+  }
+
   /** For work that has fallen behind: makes the next slice this many times as long, up to `STRETCH_MAX`. */
   stretchNext(factor: number): void {
     this.#stretch = Math.max(this.#stretch, Math.min(factor, STRETCH_MAX));
@@ -169,11 +174,7 @@ export class Slices {
   }
 }
 
-function advance(
-  work: Work,
-  budget: number,
-  hasTime?: () => boolean,
-): { readonly cost: number; readonly isDone: boolean } {
+function advance(work: Work, budget: number, hasTime?: () => boolean): { cost: number; isDone: boolean } {
   let cost = 0;
   while (cost < budget) {
     const step = work.next();

@@ -21,18 +21,18 @@ import type { Owner } from './owner.js';
 /** A value this young is not removed for its user, because the owner may not have heard yet that the user has joined. */
 const BOUND_GRACE_MS = 1_000;
 /** A user who is missing after the cluster has been whole for this long was not kept away by a fault. */
-const USERS_RETURN_MS = 30_000;
+const RECONNECT_MS = 30_000;
 /** A hidden value is removed after this time even if the cluster is not whole. */
 const HIDDEN_MS_MAX = 3_600_000;
 /** A dispute is settled when the entries that came with its cause have surely arrived too. */
 const DISPUTE_WAIT_MS = 1_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
-const REMOVALS_FORGOTTEN =
+const TOMBSTONES_EVICTED =
   'removals fill their eighth of --history-memory while several nodes are away, so keys that only those nodes have may come back with them; bring them back soon, or raise it';
 
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
-export interface UpkeepPorts
+interface UpkeepPorts
   extends Pick<ChannelsPorts, 'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'warn'> {
   readonly health: ClusterHealth;
   isReadable(channel: string): boolean;
@@ -43,9 +43,9 @@ export class KeyUpkeep {
   readonly #copies: Copies;
   readonly #owner: Owner;
   readonly #ports: UpkeepPorts;
-  readonly #run: (budget: number) => void;
+  readonly #run: () => void;
   #warnAt = 0;
-  #lackedEntriesAt = Number.NEGATIVE_INFINITY;
+  #disputesBlockedAt = 0;
 
   constructor(store: ChannelStore, copies: Copies, owner: Owner, ports: UpkeepPorts) {
     this.#store = store;
@@ -59,9 +59,9 @@ export class KeyUpkeep {
   sweep(now: number): void {
     const { wasUsed, oldestTombstone } = this.#store.keys;
     if (!wasUsed && oldestTombstone === undefined) return;
-    this.#run(0);
+    this.#run();
     this.#warnIfNearlyFull(now);
-    if (this.#store.keys.takeWasCrowded() && this.#ports.health.mayLackEntries) this.#ports.warn?.(REMOVALS_FORGOTTEN);
+    if (this.#store.keys.takeWasCrowded() && this.#ports.health.mayLackEntries) this.#ports.warn?.(TOMBSTONES_EVICTED);
   }
 
   get #now(): number {
@@ -70,40 +70,50 @@ export class KeyUpkeep {
 
   *#work(): Generator<number, void> {
     const { keys } = this.#store;
-    // absent nodes may have deleted a disputed value, and its repeat would come after that deletion
-    if (this.#ports.health.mayLackEntries) this.#lackedEntriesAt = this.#now;
-    // after a stall, no node may have had the time to settle a dispute
-    if (!this.#ports.health.lease.isValid(this.#now)) this.#lackedEntriesAt = this.#now;
-    for (const [name, dispute] of keys.disputes) {
-      const waitedMs = this.#now - Math.max(dispute.since, this.#lackedEntriesAt);
-      if (!this.#copies.table || waitedMs < DISPUTE_WAIT_MS) continue;
-      if (this.#ports.isReadable(dispute.channel)) this.#settle(name, dispute);
-      else if (waitedMs > this.#store.options.extraCopyMs) keys.disputes.delete(name);
-      yield COST.send;
-    }
+    yield* this.#settleDisputes();
     for (const ofChannel of keys.withBound) {
       for (const value of [...ofChannel.bound]) {
         if (!this.#ports.isReadable(ofChannel.channel)) break;
-        yield this.#isNewest(ofChannel, value) && this.#followUser(ofChannel, value) ? COST.send : COST.check;
+        const change = this.#changeOfBound(ofChannel, value);
+        if (change === 'remove') this.#remove(ofChannel, value);
+        else if (change !== null) this.#republish(ofChannel, value, { hidden: change === 'hide' });
+        yield change === null ? COST.check : COST.send;
       }
     }
     if (!this.#ports.isTimeKnown()) return;
     for (const ofChannel of keys.withAge) yield* this.#removeExpired(ofChannel);
-    yield* this.#forgetTombstones();
+    yield* this.#expireTombstones();
+  }
+
+  *#settleDisputes(): Generator<number, void> {
+    const { disputes } = this.#store.keys;
+    const { health } = this.#ports;
+    // A node that is down may have deleted a disputed value, and republishing it would undo that deletion.
+    // Time without a lease does not count either, because no node may have been able to settle disputes then.
+    if (health.mayLackEntries || !health.lease.isValid(this.#now)) this.#disputesBlockedAt = this.#now;
+    // a node that cannot settle a dispute keeps it for as long as a takeover waits for entries
+    const disputeTtlMs = this.#store.options.extraCopyMs;
+    for (const [name, dispute] of disputes) {
+      const waitedMs = this.#now - Math.max(dispute.since, this.#disputesBlockedAt);
+      if (!this.#copies.table || waitedMs < DISPUTE_WAIT_MS) continue;
+      if (this.#ports.isReadable(dispute.channel)) this.#settle(name, dispute);
+      else if (waitedMs > disputeTtlMs) disputes.delete(name);
+      yield COST.send;
+    }
   }
 
   #isNewest({ channel }: Keys, value: Newest): boolean {
     return this.#store.keys.of(channel)?.newestOf(value.key) === value;
   }
 
-  /** Publishes the right value or edit once more, with a higher version than any that readers have, so that all of them agree. */
+  /** Publishes the winner value or edit once more, with a higher version than any that readers have, so that all of them agree. */
   #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
     const store = this.#store;
     const keys = store.keys.of(channel);
     const newest = key === undefined ? undefined : keys?.newestOf(key);
     if (newest?.isHidden) {
       // the dispute waits until the value is shown again or removed, but all readers have to hide it meanwhile
-      if (newest.version < version) this.#repeat(keys!, newest, { hidden: true }, version);
+      if (newest.version < version) this.#republish(keys!, newest, { hidden: true }, version);
       return;
     }
     store.keys.disputes.delete(name);
@@ -114,13 +124,13 @@ export class KeyUpkeep {
       return;
     }
     // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
-    const right = value ?? this.#heldValue(channel, key);
-    const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
-    const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
+    const winner = value ?? this.#storedValue(channel, key);
+    const message = { channel, user, key, data: 'null', ...winner, ifAbsent: false, kind: undefined };
+    const repeats = winner === undefined || winner.data === 'null' ? undefined : (winner.repeats ?? winner.id);
     this.#publishAfter(laterVersion(version, newest?.version), { ...message, repeats });
   }
 
-  #heldValue(channel: string, key: string): Entry | undefined {
+  #storedValue(channel: string, key: string): Entry | undefined {
     const [found] = findValues(this.#store, channel, new Set([key]));
     return (found?.ifAbsent ? claimedValueOf(this.#store, channel, key) : undefined) ?? found;
   }
@@ -129,23 +139,21 @@ export class KeyUpkeep {
    * A user who has left takes the key along. One who is only missing may be behind a stall or a split, so the value is hidden, and
    * shown again when the user is back. Returns whether it has published something.
    */
-  #followUser(keys: Keys, value: Newest): boolean {
+  #changeOfBound(keys: Keys, value: Newest): 'show' | 'hide' | 'remove' | null {
+    if (!this.#isNewest(keys, value)) return null;
     const { isHidden, boundTo, stamp } = value;
     const graceEndsAt = this.#now - this.#ageOf(stamp) + BOUND_GRACE_MS;
     const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
-    if (presence === 'unknown' || (presence === 'present' && !isHidden)) return false;
-    const isWhole =
-      this.#ports.health.isWholeFor(USERS_RETURN_MS, this.#now) &&
-      !this.#ports.health.hadFaultWithin(USERS_RETURN_MS, this.#now);
+    if (presence === 'unknown') return null;
+    if (presence === 'present') return isHidden ? 'show' : null;
+    const { health } = this.#ports;
+    const isHealthy = health.isWholeFor(RECONNECT_MS, this.#now) && !health.hadFaultWithin(RECONNECT_MS, this.#now);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
-    if (presence === 'present') this.#repeat(keys, value, { hidden: false });
-    else if (presence === 'left' || isWhole || isOverdue) this.#remove(keys, value);
-    else if (isHidden) return false;
-    else this.#repeat(keys, value, { hidden: true });
-    return true;
+    if (presence === 'left' || isHealthy || isOverdue) return 'remove';
+    return isHidden ? null : 'hide';
   }
 
-  #repeat(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }, after = value.version): void {
+  #republish(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }, after = value.version): void {
     const entry = entryOfValue(this.#store, keys, value);
     const { channel, user, data, tagged } = entry;
     const repeats = tagged!.repeats ?? messageIdOf(entry);
@@ -177,19 +185,19 @@ export class KeyUpkeep {
   *#removeExpired(keys: Keys): Generator<number, void> {
     yield COST.check;
     const hasExpired = (version: string): boolean => {
-      const [ageMs, ownMs] = [this.#ageOf(stampOfVersion(version)), keys.limits.keyAge!];
-      return ageMs >= ownMs && ageMs >= this.#store.limits.keyAgeMsOf(keys.channel, ownMs);
+      const [ageMs, localLimitMs] = [this.#ageOf(stampOfVersion(version)), keys.limits.keyAge!];
+      return ageMs >= localLimitMs && ageMs >= this.#store.limits.keyAgeMsOf(keys.channel, localLimitMs);
     };
     const { oldestVersion, channel } = keys;
     if (oldestVersion === null || !hasExpired(oldestVersion) || !this.#ports.isReadable(channel)) return;
     keys.forgetOldestVersion();
     for (const value of keys.newerThan('')) {
-      const { length, version } = value;
-      const isLast = !this.#ports.isReadable(channel) || (length > 0 && !hasExpired(version));
+      const hasValue = value.length > 0;
+      const mustStop = !this.#ports.isReadable(channel) || (hasValue && !hasExpired(value.version));
       // an expired value counts too, because its removal may fail
-      if (length > 0 || isLast) keys.noteVersion(version);
-      if (isLast) return;
-      const isDue = length > 0 && this.#isNewest(keys, value);
+      if (hasValue || mustStop) keys.noteVersion(value.version);
+      if (mustStop) return;
+      const isDue = hasValue && this.#isNewest(keys, value);
       if (isDue) this.#remove(keys, value);
       yield isDue ? COST.send : COST.check;
     }
@@ -199,11 +207,12 @@ export class KeyUpkeep {
    * A copy that has missed a removal learns of it from the slot summary (slot-summary.ts). A tombstone only has to outrank values that this
    * node has never seen, and there are none once the cluster has been whole for a while.
    */
-  *#forgetTombstones(): Generator<number, void> {
+  *#expireTombstones(): Generator<number, void> {
     const { keys, options } = this.#store;
-    const shortMs = 2 * options.formerHolderMs;
-    const isWhole = this.#ports.health.isWholeFor(shortMs, this.#now);
-    const keptMs = Math.min(options.removedKeyTtlMs, isWhole ? shortMs : Number.POSITIVE_INFINITY);
+    // by this time former holders, which receive no removals, have discarded their copies
+    const healthyTtlMs = 2 * options.formerHolderMs;
+    const isHealthy = this.#ports.health.isWholeFor(healthyTtlMs, this.#now);
+    const keptMs = isHealthy ? Math.min(healthyTtlMs, options.removedKeyTtlMs) : options.removedKeyTtlMs;
     for (let oldest = keys.oldestTombstone; oldest !== undefined; oldest = keys.oldestTombstone) {
       if (this.#ageOf(keys.read(oldest).stamp) < keptMs) return;
       keys.forget(oldest);

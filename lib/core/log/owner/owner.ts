@@ -34,7 +34,7 @@ const MESSAGE_DELETED = refusal('deleted');
 const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended");
 const OUT_OF_ORDER = refusal('order');
 const UNKNOWN_PUBLISHER = refusal('publisher-unknown');
-const MAY_BE_FREED = refusal(
+const MAY_BE_CLEARED = refusal(
   'copies',
   'this id was used before, and nodes that are down may know that the channel was cleared since; try later, or use another id',
 );
@@ -137,7 +137,7 @@ export class Owner {
     const known = channel === undefined ? null : this.#store.deduplicator.findPublished(channel, request, producer);
     if (known === 'deleted') return request.done(MESSAGE_DELETED);
     if (known !== null) {
-      const verdict = this.#judgeRepeat(request, channel!, known);
+      const verdict = this.#judgeDuplicate(request, channel!, known);
       if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
       if (verdict !== 'store') return request.done(verdict);
     }
@@ -154,11 +154,8 @@ export class Owner {
     if (refusedByState !== null) return this.#refuse(request, channel, refusedByState);
     if (request.entry.ifAbsent && this.#wasRefused(request)) return request.done(KEY_EXISTS);
     if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
-    this.#appendToLog(
-      request,
-      channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
-      now,
-    );
+    channel ??= this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now);
+    this.#appendToLog(request, channel, now);
   }
 
   /** A refusal says that no attempt was stored. If that is not certain, and the channel may have been different then, it is `unknown`. */
@@ -196,21 +193,21 @@ export class Owner {
   }
 
   /** Decides on a message whose number or id the channel has, or had. */
-  #judgeRepeat(
+  #judgeDuplicate(
     { entry, firstTriedAt }: EntryRequest,
     channel: Channel,
     known: OtherEntry,
   ): 'duplicate' | 'store' | AppendResult {
     const { seq, kind, key, replaces, ifAbsent } = entry;
-    const goesById = seq === 0 && kind !== 'deletion';
+    const isMatchedById = seq === 0 && kind !== 'deletion';
     // the entries that are on their way may clear the channel, or give the key to another publisher
-    if ((goesById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
-    if (goesById && this.#mayBeFreed(channel, known, firstTriedAt)) {
+    if ((isMatchedById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
+    if (isMatchedById && this.#mayHaveBeenCleared(channel, known, firstTriedAt)) {
       // a plain message can be stored again, because history hides it unless such a clearing turns up
       const isPlain = (kind ?? key ?? replaces) === undefined;
       // a former holder has missed all that was committed since, so its readers may have the clearing already
       const isFormerHolder = this.#ports.health.hasLostHolders(channel.slot.number);
-      return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_FREED;
+      return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_CLEARED;
     }
     if (!ifAbsent) return 'duplicate';
     const isRetry = seq > 0 || firstTriedAt < this.#slotsChangedAt;
@@ -219,7 +216,7 @@ export class Owner {
   }
 
   /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
-  #mayBeFreed(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
+  #mayHaveBeenCleared(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
     const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#ports.health;
     if ((!mayLackEntries && !mayBeSplitting) || this.#ports.health.expectsNoReturn) return false;
     // while this node has been the owner, only the other side of a split can have cleared the channel unseen
@@ -282,15 +279,14 @@ export class Owner {
 
   #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, slot: Slot, now: number): AppendResult | null {
     if (entry.seq > 1) {
-      const cannotCome = this.#ports.health.hasLostOnlyHolder(slot) || this.#ports.health.hasAllEntries(now);
+      const expectsNoEntries = this.#ports.health.hasLostOnlyHolder(slot) || this.#ports.health.hasAllEntries(now);
       // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
-      return cannotCome && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
+      return expectsNoEntries && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
     }
     // if the first try was this long ago, the message may have been stored, and its producer forgotten; half the TTL, to be safe
     const { deduplicator, options } = this.#store;
-    return firstTriedAt < Math.max(deduplicator.forgottenSeenAt(entry.user), now - options.publisherTtlMs / 2)
-      ? UNKNOWN_PUBLISHER
-      : null;
+    const knownSince = Math.max(deduplicator.forgottenSeenAt(entry.user), now - options.publisherTtlMs / 2);
+    return firstTriedAt < knownSince ? UNKNOWN_PUBLISHER : null;
   }
 
   #answerDuplicate(request: EntryRequest, channel: Channel, address: OtherEntry, now: number): void {

@@ -67,7 +67,7 @@ export class Takeover {
   /** By this time the peers must have been asked about all gained slots. */
   #askAllBy = 0;
   readonly #prioritized = new Set<Slot>();
-  #lastStep: Round | null = null;
+  #pacingRound: Round | null = null;
   readonly #nextRound: Timer;
   /** Slots whose round has ended, and that are about to be served. */
   readonly #ready = new Set<Slot>();
@@ -140,7 +140,7 @@ export class Takeover {
     if (hasMore) this.#nextRound.setAt(now + ROUNDS.stepMs);
     else this.#nextRound.cancel();
     const round = slots.length > 0 ? this.#askAll(slots, now) : null;
-    this.#lastStep = hasMore ? round : null;
+    this.#pacingRound = hasMore ? round : null;
   }
 
   /**
@@ -234,20 +234,16 @@ export class Takeover {
   }
 
   #endRound(round: Round, now: number): void {
-    this.#rounds.delete(round.request);
+    const { request, waitingFor } = round;
+    this.#rounds.delete(request);
     round.timeout.cancel();
     // usually empty after `askAgain`, whose slots are served already
     const slots = round.slots.filter((slot) => this.#copies.role(slot) === ROLE.takingOver);
-    if (round.waitingFor.size > 0) {
+    if (waitingFor.size > 0) {
       const empty = new Set(slots.filter((slot) => (this.#store.findSlot(slot)?.logs.length ?? 0) === 0));
       const { extraCopyMs, leaseMs } = this.#store.options;
       const times = { leasesEndAt: round.beganAt + leaseMs, until: now + extraCopyMs };
-      this.#unanswered.set(round.request, {
-        slots: new Set(round.slots),
-        empty,
-        waitingFor: round.waitingFor,
-        ...times,
-      });
+      this.#unanswered.set(request, { slots: new Set(round.slots), empty, waitingFor, ...times });
     }
     if (this.#rounds.size === 0 && this.#owner.isPaused) {
       this.#owner.resume(now);
@@ -255,17 +251,15 @@ export class Takeover {
     }
     for (const number of slots) this.#ready.add(number);
     this.#serveReady(SERVE_AT_ONCE_BUDGET);
-    if (round === this.#lastStep) this.#nextRound.setAtLatest(now + (now - this.#askedAt) * ROUNDS.restFactor);
+    if (round === this.#pacingRound) this.#nextRound.setAtLatest(now + (now - this.#askedAt) * ROUNDS.restFactor);
   }
 
   /** Slots for which publishes wait come first. */
   *#serveAll(): Generator<number, void> {
-    for (const next of this.#ready) {
-      while (this.#ready.has(next)) yield this.#serve(this.#findAwaitedReady() ?? next);
-    }
+    for (const next of this.#ready) while (this.#ready.has(next)) yield this.#serve(this.#findUrgent() ?? next);
   }
 
-  #findAwaitedReady(): Slot | undefined {
+  #findUrgent(): Slot | undefined {
     for (const slot of this.#owner.queuedSlots) if (this.#ready.has(slot)) return slot;
     return undefined;
   }

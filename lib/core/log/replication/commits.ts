@@ -36,7 +36,7 @@ export class Delivery {
   /** Channels to go through for entries that can be delivered: see `Channel.isBehind`. */
   #behind = new Set<Channel>();
   /** Channels that stay behind until more of their slot is committed. */
-  readonly #heldUp = new Map<ParentSlot, Set<Channel>>();
+  readonly #blocked = new Map<ParentSlot, Set<Channel>>();
   /** Publishes that this process has appended and not committed yet, by the `queueNumber` of their log. No queue is empty. */
   readonly #uncommitted = new NumberedList<Deque<WaitingPublish>>();
   /** Publishes to answer once readers have their messages. Readers are served first, because answers take longest to write. */
@@ -81,7 +81,7 @@ export class Delivery {
   /** Some channel has entries from other nodes that are not delivered yet. */
   get isBehind(): boolean {
     if (this.#behind.size > 0) return true;
-    for (const channels of this.#heldUp.values()) for (const { isBehind } of channels) if (isBehind) return true;
+    for (const channels of this.#blocked.values()) for (const { isBehind } of channels) if (isBehind) return true;
     return false;
   }
 
@@ -157,9 +157,9 @@ export class Delivery {
     for (const log of this.#toRecheck) {
       if (!log.slot.isServed || !log.commit(requiredHolders, self.id, this.#commitLimitOf(log))) continue;
       this.#deliverPending(log, now);
-      if (this.#heldUp.size === 0) continue;
-      for (const channel of this.#heldUp.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
-      this.#heldUp.delete(log.slot);
+      if (this.#blocked.size === 0) continue;
+      for (const channel of this.#blocked.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
+      this.#blocked.delete(log.slot);
     }
     for (const log of this.#toRecheck) log.needsRecheck = false;
     this.#toRecheck = [];
@@ -177,10 +177,8 @@ export class Delivery {
   #commitLimitOf(log: SlotLog): number {
     const limit = this.#copies.otherZones.committableUpTo(log);
     if (this.#barrier === null) return limit;
-    return Math.min(
-      limit,
-      this.#barrier.syncedEndOf(log, () => this.recheckCommit(log)),
-    );
+    const syncedEnd = this.#barrier.syncedEndOf(log, () => this.recheckCommit(log));
+    return Math.min(limit, syncedEnd);
   }
 
   /** The usual case: what this process appended is delivered in the order in which it was appended. */
@@ -208,13 +206,14 @@ export class Delivery {
 
   /** Delivers everything that is committed and not held up, in the channel's order. */
   #catchUp(channel: Channel, now: number): void {
-    const { entries } = this.#store;
+    const { entries, deletions } = this.#store;
+    const isDelivered = (address: number): boolean => entries.isDelivered(channel, address);
     const hasReaders = this.#ports.hasReaders(channel.name);
     if (this.#retention.removeLongExpired(channel, now) && !channel.isBeingTakenOver) this.addGap(channel, now);
     if (channel.length > SHORT_CHANNEL && (!hasReaders || channel.isBeingTakenOver))
       this.#skipUnread(channel, hasReaders, now);
     let isBehind = false;
-    let isHeldUp = false;
+    let isBlocked = false;
     for (let i = entries.indexOfUndelivered(channel); i < channel.length; i++) {
       const address = channel.at(i)!;
       const part = entries.partAt(channel, address);
@@ -223,19 +222,16 @@ export class Delivery {
       if (s <= part.deliveredUpTo) continue;
       const isCommitted = s <= log.committed;
       // an uncommitted entry holds up those after it, unless readers are already past its place
-      if (!isCommitted && stamp > channel.deliveredStamp) isHeldUp = true;
-      if (!isCommitted || isHeldUp) {
+      if (!isCommitted && stamp > channel.deliveredStamp) isBlocked = true;
+      if (!isCommitted || isBlocked) {
         // publishes that wait for their commit do not count, because `#deliverPending` delivers them
         isBehind ||= isCommitted || s < (this.#uncommitted.get(log.queueNumber)?.peek()?.s ?? Number.POSITIVE_INFINITY);
         continue;
       }
       // if readers lack the channel's previous entry in this log, retention has removed it
       if (channel.setDelivered(part, previous)) this.addGap(channel, now);
-      if (
-        channel.hasDeletions &&
-        this.#store.deletions.isLate(channel, i, (other) => entries.isDelivered(channel, other))
-      )
-        this.addGap(channel, now, 'reset');
+      const isLateDeletion = channel.hasDeletions && deletions.isLate(channel, i, isDelivered);
+      if (isLateDeletion) this.addGap(channel, now, 'reset');
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
       else {
         channel.setDelivered(part, s, stamp);
@@ -250,7 +246,7 @@ export class Delivery {
       if (endsWithHole && channel.setDelivered(part, part.last)) this.addGap(channel, now);
     }
     channel.setBehind(isBehind);
-    if (isBehind) this.#heldUp.set(channel.slot, (this.#heldUp.get(channel.slot) ?? new Set()).add(channel));
+    if (isBehind) this.#blocked.set(channel.slot, (this.#blocked.get(channel.slot) ?? new Set()).add(channel));
     else this.#ports.onReadable?.();
   }
 
@@ -361,7 +357,7 @@ export class Delivery {
    */
   onSlotsLost(): void {
     const isLost = ({ number }: ParentSlot): boolean => !this.#copies.owns(number);
-    for (const slot of this.#heldUp.keys()) if (isLost(slot)) this.#heldUp.delete(slot);
+    for (const slot of this.#blocked.keys()) if (isLost(slot)) this.#blocked.delete(slot);
     for (const [, pending] of this.#uncommitted) {
       const { log } = pending.peek()!;
       if (!isLost(log.slot)) continue;

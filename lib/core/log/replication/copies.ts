@@ -120,12 +120,7 @@ export class Copies {
   }
 
   /** Adopts a table; returns the slots that this node owns from now on, and those that it does not own any more. */
-  adopt(
-    table: Table,
-    live: readonly LivePeer[],
-    now: number,
-    machines: number,
-  ): { readonly gained: Slot[]; readonly lost: Slot[] } {
+  adopt(table: Table, live: readonly LivePeer[], now: number, machines: number): { gained: Slot[]; lost: Slot[] } {
     this.#noteMissing(table, now);
     this.#table = table;
     this.#targets = new Array(table.owners.length);
@@ -144,7 +139,7 @@ export class Copies {
     this.#refusesPublishes = others.length + 1 < this.#requiredHolders;
     this.otherZones.adopt(table, this.self.id);
     this.updateZones(now);
-    return this.#takeRoles(table);
+    return this.#assignRoles(table);
   }
 
   #noteMissing({ members }: Table, now: number): void {
@@ -153,7 +148,7 @@ export class Copies {
     for (const id of this.#missing.keys()) if (this.#missing.size > LIMITS.membersMax) this.#missing.delete(id);
   }
 
-  #takeRoles(table: Table): { gained: Slot[]; lost: Slot[] } {
+  #assignRoles(table: Table): { gained: Slot[]; lost: Slot[] } {
     const gained: Slot[] = [];
     const lost: Slot[] = [];
     if (this.#roles.length !== table.owners.length) this.#roles = new Uint8Array(table.owners.length);
@@ -198,13 +193,17 @@ export class Copies {
 
   // facts about the members, from which ../health.ts draws its conclusions
 
+  get #members(): Table['members'] {
+    return this.#table?.members ?? [];
+  }
+
   get hasOtherMembers(): boolean {
-    return this.#table?.members.some(({ id }) => id !== this.self.id) ?? false;
+    return this.#members.some(({ id }) => id !== this.self.id);
   }
 
   /** False while this node joins, and after it has left. */
   get isMember(): boolean {
-    return this.#table?.members.some(({ id }) => id === this.self.id) ?? false;
+    return this.#members.some(({ id }) => id === this.self.id);
   }
 
   /** No other node could serve in this one's place, not even a failed one that it has forgotten. */
@@ -214,7 +213,7 @@ export class Copies {
 
   /** The members that are not live. */
   get away(): NodeId[] {
-    return (this.#table?.members ?? []).filter(({ live }) => !live).map(({ id }) => id);
+    return this.#members.filter(({ live }) => !live).map(({ id }) => id);
   }
 
   /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
@@ -231,8 +230,7 @@ export class Copies {
    * know all members yet, so it needs at least one if any is running.
    */
   get witnessesNeeded(): number {
-    const members = this.#table?.members ?? [];
-    const running = members.filter(({ id }) => id !== this.self.id && !this.#ports.isRefusing(id));
+    const running = this.#members.filter(({ id }) => id !== this.self.id && !this.#ports.isRefusing(id));
     const needed = running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
     return this.isMember || running.length === 0 ? needed : Math.max(1, needed);
   }
@@ -253,7 +251,7 @@ export class Copies {
   }
 
   /** Forgets what former holders of the slot have confirmed, because they give it up, and their notice of that may be lost. */
-  forgetFormerHolders(slot: SlotState): void {
+  resetFormerHolders(slot: SlotState): void {
     const targets: readonly Replica[] = this.targetsOf(slot);
     for (const log of slot.logs) {
       const others = log.replicas.filter((peer) => !targets.includes(peer) && this.#peers.has(peer.id));
@@ -286,9 +284,9 @@ export class Copies {
   /** The slot's holders. If none that can be reached is in another zone, as after a failure with two copies, also the next node that is. */
   #holdersInTwoZones(slot: Slot): NodeId[] {
     const holders = this.#table!.holdersOf(slot);
-    const isElsewhere = (id: NodeId): boolean => this.otherZones.reaches(id);
-    if (!this.otherZones.areRequired || holders.some(isElsewhere)) return holders;
-    return [...holders, this.#table!.orderOf(slot).find(isElsewhere)!];
+    const isInOtherZone = (id: NodeId): boolean => this.otherZones.reaches(id);
+    if (!this.otherZones.areRequired || holders.some(isInOtherZone)) return holders;
+    return [...holders, this.#table!.orderOf(slot).find(isInOtherZone)!];
   }
 
   /** Gives a node a copy of the slot for a while, even if the table does not name it. */

@@ -13,36 +13,27 @@ export class FormerSlots {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #health: ClusterHealth;
-  readonly #slices: Pick<Slices, 'now'>;
-  readonly #checkAll: (budget: number) => void;
+  readonly #slices: Slices;
+  readonly #checkAll: () => void;
   #checkAt = 0;
   /** Slots of which this node is not a holder, and since when they have had this last stamp. */
   readonly #quiet = new Map<SlotState, { readonly since: number; readonly lastStamp: number }>();
   /** The slot whose entries are being removed. */
-  #leaving: SlotState | null = null;
+  #discarding: SlotState | null = null;
 
-  /** `onGivenUp` is called after each round of checks in which slots were given up. */
-  constructor(
-    store: ChannelStore,
-    copies: Copies,
-    health: ClusterHealth,
-    slices: Pick<Slices, 'now' | 'job'>,
-    onGivenUp: () => void,
-  ) {
+  /** `onDiscarded` is called after each round of checks in which slots were given up. */
+  constructor(store: ChannelStore, copies: Copies, health: ClusterHealth, slices: Slices, onDiscarded: () => void) {
     this.#store = store;
     this.#copies = copies;
     this.#health = health;
     this.#slices = slices;
-    this.#checkAll = slices.job(
-      () => this.#checkInSteps(onGivenUp),
-      () => true,
-    );
+    this.#checkAll = slices.backgroundJob(() => this.#checkInSteps(onDiscarded));
   }
 
   sweep(now: number): void {
     if (now < this.#checkAt || !this.#copies.hasOtherMembers) return;
     this.#checkAt = now + this.#store.options.formerHolderMs / CHECKS;
-    this.#checkAll(0);
+    this.#checkAll();
   }
 
   /**
@@ -50,8 +41,8 @@ export class FormerSlots {
    * arrive, because no peer would send this node the removed entries again.
    */
   finish(): void {
-    const slot = this.#leaving;
-    this.#leaving = null;
+    const slot = this.#discarding;
+    this.#discarding = null;
     if (slot === null || !this.#copies.hasHandedOver(slot)) return;
     this.#quiet.delete(slot);
     // a peer that still counted on this copy would never send it the slot again
@@ -60,24 +51,24 @@ export class FormerSlots {
     this.#store.giveUp(slot, this.#slices.now);
   }
 
-  *#checkInSteps(onGivenUp: () => void): Generator<number, void> {
-    let hasGivenUp = false;
+  *#checkInSteps(onDiscarded: () => void): Generator<number, void> {
+    let hasDiscarded = false;
     for (const slot of this.#store.slots) {
       yield COST.item;
       if (slot.logs.length === 0) continue;
-      this.#copies.forgetFormerHolders(slot);
+      this.#copies.resetFormerHolders(slot);
       if (!this.#isDue(slot)) continue;
-      yield* this.#giveUp(slot);
-      hasGivenUp = true;
+      yield* this.#discard(slot);
+      hasDiscarded = true;
     }
-    if (hasGivenUp) onGivenUp();
+    if (hasDiscarded) onDiscarded();
   }
 
   /** Its entries go first, one by one, as retention would remove them. */
-  *#giveUp(slot: SlotState): Generator<number, void> {
-    this.#leaving = slot;
+  *#discard(slot: SlotState): Generator<number, void> {
+    this.#discarding = slot;
     for (const channel of [...slot.channels]) {
-      while (this.#leaving === slot && channel.length > 0 && this.#copies.hasHandedOver(slot)) {
+      while (this.#discarding === slot && channel.length > 0 && this.#copies.hasHandedOver(slot)) {
         this.#store.removeFirst(channel, 'size', this.#slices.now);
         yield COST.update;
       }

@@ -34,7 +34,7 @@ export interface Unconfirmed {
 /** How far a joining node has got with one peer. */
 interface Fetch {
   /** The peer's entries of the slots before this index have arrived, except perhaps the last few of each log. −1 at first. */
-  done: number;
+  done: number | null;
   /** The request is about the slots from `done` up to this index. Its answer repeats the number. */
   end: number;
   request: number;
@@ -56,10 +56,9 @@ export class Handover {
   #slots: readonly Slot[] = [];
   /** The nodes to fetch them from. The table in use may not list them yet, because it follows the members a moment later. */
   #sources: readonly NodeId[] = [];
-  /** Null until `prepare` is called. */
-  #fetches: Map<NodeId, Fetch> | null = null;
+  readonly #fetches = new Map<NodeId, Fetch>();
   /** When `prepare` was first called. */
-  #beganAt = Number.POSITIVE_INFINITY;
+  #beganAt: number | null = null;
   #progressAt = 0;
   readonly #count: (budget: number) => void;
   #unconfirmed = NOT_COUNTED;
@@ -71,10 +70,7 @@ export class Handover {
     this.#copies = copies;
     this.#timeAt = timeAt;
     this.#slices = slices;
-    this.#count = slices.job(
-      () => this.#countAndOffer(),
-      () => true,
-    );
+    this.#count = slices.backgroundJob(() => this.#countAndOffer());
   }
 
   // a node that joins
@@ -87,13 +83,13 @@ export class Handover {
     for (let i = 0; i < next.holders.length; i++) if (next.holders[i] === self) slots.push(Math.floor(i / copies));
     this.#slots = slots;
     this.#sources = next.members.filter(({ live }, i) => live && i !== self).map(({ id }) => id);
-    this.#fetches = new Map();
-    this.#beganAt = Math.min(this.#beganAt, now);
+    this.#fetches.clear();
+    this.#beganAt ??= now;
     this.fetchMissing(now);
   }
 
   get isPrepared(): boolean {
-    return this.#fetches !== null && this.#sources.every((id) => this.#isDone(this.#fetches!.get(id)));
+    return this.#beganAt !== null && this.#sources.every((id) => this.#isDone(this.#fetches.get(id)));
   }
 
   /** When entries last arrived that this node has asked for, or that are older than its first request. */
@@ -103,22 +99,22 @@ export class Handover {
 
   /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
   fetchMissing(now: number): void {
-    if (this.#fetches === null) return;
+    if (this.#beganAt === null) return;
     // peers send the slots in their own order, so those of the current request may be long in coming
     if (this.#store.takeOldestReceivedTime() < this.#timeAt(this.#beganAt)) this.#progressAt = now;
     for (const id of this.#sources) {
       const peer = this.#copies.peer(id);
       if (!peer.isUp) continue;
       const end = Math.min(SLOTS_PER_REQUEST, this.#slots.length);
-      const fetch = this.#fetches.get(peer.id) ?? { done: -1, end, request: 0, repeatAt: 0, held: null, missing: 0 };
-      this.#fetches.set(peer.id, fetch);
+      const fetch = this.#fetches.get(id) ?? { done: null, end, request: 0, repeatAt: 0, held: null, missing: 0 };
+      this.#fetches.set(id, fetch);
       this.#continue(peer, fetch);
     }
   }
 
   /** Another node has answered the request: it sends what this node lacks, and lists what it holds. */
   onInventory(from: NodeId, request: number, held: readonly HeldLog[]): void {
-    const fetch = this.#fetches?.get(from);
+    const fetch = this.#fetches.get(from);
     if (fetch?.request !== request) return;
     fetch.held = held;
     this.#continue(this.#copies.peer(from), fetch);
@@ -126,7 +122,7 @@ export class Handover {
 
   /** The link to the node broke, or is new. */
   onPeerReset(peer: NodeId): void {
-    this.#fetches?.delete(peer);
+    this.#fetches.delete(peer);
   }
 
   #isDone(fetch: Fetch | undefined): boolean {
@@ -148,7 +144,7 @@ export class Handover {
     if (this.#isDone(fetch) || this.#slices.now < fetch.repeatAt) return;
     fetch.repeatAt = this.#slices.now + REPEAT_INTERVAL_MS;
     fetch.request = this.#copies.nextRequest();
-    const slots = this.#slots.slice(Math.max(0, fetch.done), fetch.end);
+    const slots = this.#slots.slice(fetch.done ?? 0, fetch.end);
     peer.queueMessage({ type: 'ask', request: fetch.request, slots, held: this.#store.heldOf(slots) });
   }
 

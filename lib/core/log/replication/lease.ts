@@ -22,7 +22,7 @@ export const LOST_FACTOR = 1.5;
 /** Node accepts one connection per turn, so refusals last until the process is idle. This limits them if it never is. */
 const WAITING_REQUESTS_MS_MAX = 10_000;
 
-export interface LeasePorts {
+interface LeasePorts {
   /** Another node may own this one's slots soon. */
   onLapsed(): void;
   /** The requests that wait on this node are too old to be applied. */
@@ -38,11 +38,11 @@ export class Lease {
   readonly #ports: LeasePorts;
   #state: 'held' | 'lapsed' | 'lost' = 'held';
   /** When this node sent the last question that enough peers have answered. Infinity until `begin`. */
-  #confirmedAt = Number.POSITIVE_INFINITY;
+  #confirmedAt: number | null = null;
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #refusesUntil = 0;
   /** Until this time, requests may be left from a stall unless the process has been idle for more than `idleMs`. */
-  #backlog = { until: 0, idleMs: 0 };
+  #socketBacklog = { until: 0, idleMs: 0 };
   readonly #renewal: Timer;
   /** When each recent question was sent, by its number. */
   readonly #askedAt = new Map<number, number>();
@@ -74,16 +74,16 @@ export class Lease {
 
   /** Whether requests may have waited for so long that their callers have stored them elsewhere, and have written more since. */
   isLost(now: number): boolean {
-    return now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+    return now < this.#extendRefusals(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }
 
   /** Whether a request that this node has read at `readAt` has waited through a stall or the beginning of a cut, here or in its socket. */
   isStale(readAt: number, now: number): boolean {
-    return readAt < this.#refusalsEndAt(now) || this.#isNewlyLost(now);
+    return readAt < this.#extendRefusals(now) || this.#isNewlyLost(now);
   }
 
-  #refusalsEndAt(now: number): number {
-    if (now < this.#backlog.until && this.#ports.idleMs!() === this.#backlog.idleMs)
+  #extendRefusals(now: number): number {
+    if (now < this.#socketBacklog.until && this.#ports.idleMs!() === this.#socketBacklog.idleMs)
       this.#refusesUntil = now + WAITING_REQUESTS_MS;
     return this.#refusesUntil;
   }
@@ -95,6 +95,7 @@ export class Lease {
   }
 
   #isSilentFor(ms: number, now: number): boolean {
+    if (this.#confirmedAt === null) return false;
     return now - this.#confirmedAt >= ms && !this.#copies.isAlone;
   }
 
@@ -112,13 +113,13 @@ export class Lease {
     this.#refusesUntil = now + WAITING_REQUESTS_MS;
     // a runtime that does not measure this time has 0
     const idleMs = this.#ports.idleMs?.();
-    if (idleMs) this.#backlog = { until: now + WAITING_REQUESTS_MS_MAX, idleMs };
+    if (idleMs) this.#socketBacklog = { until: now + WAITING_REQUESTS_MS_MAX, idleMs };
     this.#ports.onLost();
   }
 
   /** Requests may wait in sockets from now on. */
   begin(now: number): void {
-    if (this.#confirmedAt > now) this.#confirmedAt = now;
+    this.#confirmedAt ??= now;
   }
 
   #renew(now: number): void {
@@ -130,7 +131,7 @@ export class Lease {
     const request = this.#copies.nextRequest();
     this.#askedAt.set(request, now);
     for (const [earlier, askedAt] of this.#askedAt) if (now - askedAt >= this.#leaseMs) this.#askedAt.delete(earlier);
-    const isOverdue = now - this.#confirmedAt > 1.5 * intervalMs;
+    const isOverdue = now - this.#confirmedAt! > 1.5 * intervalMs;
     const linked = this.#latestWitnesses();
     // other spare peers each time, because the first ones may be out of reach together
     const from = needed + ((request * SPARE_PEERS) % Math.max(1, linked.length - needed));
@@ -158,7 +159,7 @@ export class Lease {
   }
 
   #confirm(askedAt: number, now: number): void {
-    if (askedAt > this.#confirmedAt) this.#confirmedAt = askedAt;
+    this.#confirmedAt = Math.max(this.#confirmedAt!, askedAt);
     if (this.isHeld || now - this.#confirmedAt >= this.#leaseMs) return;
     this.#state = 'held';
     this.#ports.onRegained(now);

@@ -8,6 +8,7 @@ import type { Generation, NodeId } from '../../../wire/ids.js';
 import { WIRE_VERSIONS } from '../../../wire/peer/handshake.js';
 import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
 import { Deque } from '../../runtime/memory/deque.js';
+import { NEVER } from '../../runtime/timers.js';
 import type { Replica, ReplicaProgress, SlotLog } from '../storage/log.js';
 import type { SlotState } from '../storage/slot.js';
 import type { SendTimes } from './send-times.js';
@@ -52,21 +53,21 @@ export class Peer implements Replica {
   #resetCount = 0;
   #queuedLogs: ReplicaProgress[] = [];
   /** When the queued logs have to be sent. */
-  #dueAt = Number.POSITIVE_INFINITY;
+  #dueAt = NEVER;
   /** Slots of which the peer lacks older entries, for which no publisher or reader waits. They are sent in steps, the next at `#backlogAt`. */
   readonly #backlog = new Set<SlotState>();
   #backlogAt = 0;
   #backlogInFlight = 0;
   /** The shortest time from a push to its confirmation on this link. */
-  #fastestMs = Number.POSITIVE_INFINITY;
+  #fastestMs: number | null = null;
   readonly #inFlight = new Deque<Batch>();
   #bytesInFlight = 0;
   /** When the peer should have sent the first confirmation that is missing. */
-  #expectedAt = Number.POSITIVE_INFINITY;
+  #expectedAt = NEVER;
   #delegated: WaitingPublish[] = [];
   /** The last batch from the peer that this node has yet to confirm; 0 if there is none. */
   #toConfirm = 0;
-  #confirmAt = Number.POSITIVE_INFINITY;
+  #confirmAt = NEVER;
   #refused: HeldLog[] = [];
   #offers = new Set<SlotLog>();
   #messages: ReplicationMessage[] = [];
@@ -135,7 +136,7 @@ export class Peer implements Replica {
 
   /** When the first thing that waits has to be sent. That wakes the peer, so all else goes with it. */
   get sendAt(): number {
-    if (!this.#isUp) return Number.POSITIVE_INFINITY;
+    if (!this.#isUp) return NEVER;
     if (this.#offers.size > 0 || this.#messages.length > 0) return 0;
     return this.windowBytes > 0 ? Math.min(this.#confirmAt, this.#dueAt, this.backlogAt) : this.#confirmAt;
   }
@@ -169,7 +170,7 @@ export class Peer implements Replica {
     const queued = this.#queuedLogs;
     for (const progress of queued) progress.isQueued = false;
     this.#queuedLogs = [];
-    this.#dueAt = Number.POSITIVE_INFINITY;
+    this.#dueAt = NEVER;
     return queued;
   }
 
@@ -180,16 +181,16 @@ export class Peer implements Replica {
 
   /** When to send the next step of the backlog. Infinity if there is none, or while too much is unconfirmed. */
   get backlogAt(): number {
-    if (!this.#isUp || this.#backlog.size === 0) return Number.POSITIVE_INFINITY;
+    if (!this.#isUp || this.#backlog.size === 0) return NEVER;
     const mustWait =
       this.#backlogInFlight >= BACKLOG_WINDOW_BYTES || this.windowBytes <= 0 || this.#isOverdueAtNextStep;
-    return mustWait ? Number.POSITIVE_INFINITY : this.#backlogAt;
+    return mustWait ? NEVER : this.#backlogAt;
   }
 
   get #isOverdueAtNextStep(): boolean {
     if (this.#isLive || this.#backlogInFlight === 0) return false;
     const waitedMs = this.#backlogAt - this.#inFlight.peek()!.sentAt;
-    return this.#fastestMs === Number.POSITIVE_INFINITY || waitedMs > this.#fastestMs + LATE_REST.overdueMs;
+    return this.#fastestMs === null || waitedMs > this.#fastestMs + LATE_REST.overdueMs;
   }
 
   /** The slots of the backlog, the oldest first. */
@@ -226,7 +227,7 @@ export class Peer implements Replica {
   /** Removes and returns the batches up to this number, which the peer has confirmed. */
   takeConfirmed(number: number, now: number): Batch[] {
     const batches: Batch[] = [];
-    while ((this.#inFlight.peek()?.number ?? Number.POSITIVE_INFINITY) <= number) {
+    while (this.#inFlight.length > 0 && this.#inFlight.peek()!.number <= number) {
       const batch = this.#inFlight.shift()!;
       this.#bytesInFlight -= batch.bytes;
       this.#backlogInFlight -= batch.backlogBytes;
@@ -239,7 +240,7 @@ export class Peer implements Replica {
   }
 
   #firstExpectedAt(): number {
-    let at = Number.POSITIVE_INFINITY;
+    let at = NEVER;
     for (let i = this.#inFlight.first; i < this.#inFlight.end; i++) {
       const { sentAt, slackMs } = this.#inFlight.at(i)!;
       if (sentAt >= at) break;
@@ -249,9 +250,10 @@ export class Peer implements Replica {
   }
 
   #onRoundTrip({ sentAt, backlogBytes }: Batch, now: number): void {
-    this.#fastestMs = Math.min(this.#fastestMs, now - sentAt);
+    const tookMs = now - sentAt;
+    this.#fastestMs = Math.min(this.#fastestMs ?? tookMs, tookMs);
     if (this.#isLive || backlogBytes === 0) return;
-    const delayMs = now - sentAt - this.#fastestMs;
+    const delayMs = tookMs - this.#fastestMs;
     this.#backlogAt = Math.max(this.#backlogAt, now + Math.min(delayMs * LATE_REST.factor, LATE_REST.msMax));
   }
 
@@ -284,7 +286,7 @@ export class Peer implements Replica {
     const messages: ReplicationMessage[] = [];
     if (this.#toConfirm > 0) messages.push({ type: 'confirm', batch: this.#toConfirm, refused: this.#refused });
     this.#toConfirm = 0;
-    this.#confirmAt = Number.POSITIVE_INFINITY;
+    this.#confirmAt = NEVER;
     if (this.#refused.length > 0) this.#refused = [];
     if (this.#offers.size === 0 && this.#messages.length === 0) return messages;
     const offers = [...this.#offers].map((log) => log.held);
@@ -305,9 +307,9 @@ export class Peer implements Replica {
     this.takeDelegated();
     this.#inFlight.clear();
     this.#bytesInFlight = 0;
-    this.#expectedAt = Number.POSITIVE_INFINITY;
+    this.#expectedAt = NEVER;
     this.#backlog.clear();
     this.#backlogInFlight = 0;
-    this.#fastestMs = Number.POSITIVE_INFINITY;
+    this.#fastestMs = null;
   }
 }

@@ -2,12 +2,13 @@
  * When each peer has to be sent something. A turn looks only at the peers whose time has come: with 100 nodes, asking all of them
  * would take longer than the turn's own work.
  */
+import { NEVER } from '../../runtime/timers.js';
 
 export class SendTimes<Peer> {
   /** The peers for which something waits, and their times. */
   readonly #peers: Peer[] = [];
   readonly #times: number[] = [];
-  #earliest = Number.POSITIVE_INFINITY;
+  #earliest = NEVER;
 
   get earliest(): number {
     return this.#earliest;
@@ -15,7 +16,7 @@ export class SendTimes<Peer> {
 
   /** If the peer already has an earlier time, that one stays. */
   add(peer: Peer, at: number): void {
-    if (at === Number.POSITIVE_INFINITY) return;
+    if (at === NEVER) return;
     const known = this.#peers.indexOf(peer);
     if (known < 0) {
       this.#peers.push(peer);
@@ -28,7 +29,7 @@ export class SendTimes<Peer> {
   takeDue(now: number): Peer[] {
     const due: Peer[] = [];
     if (now < this.#earliest) return due;
-    this.#earliest = Number.POSITIVE_INFINITY;
+    this.#earliest = NEVER;
     let kept = 0;
     for (let i = 0; i < this.#times.length; i++) {
       const at = this.#times[i]!;

@@ -79,14 +79,14 @@ export class Sender {
     const delegated = peer.takeDelegated();
     const number = ++this.#lastBatch;
     const backlogBytes = bytes.length - awaitedBytes;
-    const slackMs = backlogBytes === 0 && this.#hasTimeToConfirm(peer, lastEntries) ? LIMITS.confirmSlackMs : 0;
+    const slackMs = backlogBytes === 0 && this.#mayConfirmLate(peer, lastEntries) ? LIMITS.confirmSlackMs : 0;
     peer.onSent({ number, bytes: bytes.length, backlogBytes, sentAt: now, slackMs, lastEntries, delegated });
     this.#transmit(peer, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
     for (let i = 0; i < delegated.length; i++) this.#delegate(peer, delegated[i]!);
   }
 
   /** The entries are committed already, no node joins or leaves, and the window is far from full. */
-  #hasTimeToConfirm(peer: Peer, lastEntries: readonly LastEntry[]): boolean {
+  #mayConfirmLate(peer: Peer, lastEntries: readonly LastEntry[]): boolean {
     if (peer.wire < WIRE_WITH_SLACK || this.#copies.nextTable !== null) return false;
     if (peer.windowBytes < LIMITS.pushWindowBytes - LIMITS.pushBytes) return false;
     return lastEntries.every(({ progress: { log }, s }) => log.isOwn && log.slot.isServed && s <= log.committed);

@@ -33,7 +33,7 @@ export class SyncBarrier {
   }
 
   get hasWork(): boolean {
-    return (this.#waiting.peek()?.upTo ?? Number.POSITIVE_INFINITY) <= this.#port.synced;
+    return this.#waiting.length > 0 && this.#waiting.peek()!.upTo <= this.#port.synced;
   }
 
   /** Does what has waited for the fsyncs that have finished. */
@@ -46,8 +46,9 @@ export class SyncBarrier {
 
   /** Messages keep their order. Only those of the lease go ahead, because they say nothing about entries. */
   send(peer: Peer, message: ReplicationMessage): void {
-    const isOfLease = 'slots' in message && message.request > 0 && message.slots.length + message.held.length === 0;
-    if (isOfLease || this.#isSynced()) return this.#send(peer.id, message);
+    const isLeaseMessage =
+      'slots' in message && message.request > 0 && message.slots.length + message.held.length === 0;
+    if (isLeaseMessage || this.#isSynced()) return this.#send(peer.id, message);
     // the bytes of a push are only valid in this turn
     const lasting = message.type === 'push' ? { ...message, bytes: Buffer.from(message.bytes) } : message;
     const { resetCount } = peer;
