@@ -12,6 +12,7 @@ import type { DeliveryParts } from './delivery/parts.js';
 import type { ChannelPresence } from './features/presence/presence.js';
 import type { DrainProgress, NodeState } from './host/ports.js';
 import type { Handover, Unconfirmed } from './log/replication/handover.js';
+import { assert } from './runtime/errors.js';
 import type { Timer } from './runtime/timer-queue.js';
 
 export const LIFECYCLE_TIMES = {
@@ -62,6 +63,7 @@ export class Lifecycle {
   #hasWarnedOfWaiting = false;
   /** `upTo` and `oldest` are times of presence events. `takenAt`: when the app last accepted the oldest. */
   #pendingEvents: { readonly upTo: number; oldest: number; takenAt: number } | undefined;
+  /** When this node announced that it has left. It then lingers in the state `draining`, to finish copying. */
   #leftAt: number | null = null;
   readonly #nextStep: Timer;
 
@@ -170,6 +172,7 @@ export class Lifecycle {
   }
 
   #leave(now: number): void {
+    assert(this.state === 'draining' && this.#leftAt === null, 'a node leaves once, at the end of a drain');
     this.#parts.slices.add(this.#parts.sessions.closeAll());
     this.#leftAt = now;
     this.#parts.membership.setState('left', now);

@@ -37,7 +37,7 @@ export interface NetworkParts {
 export class PeerNetwork {
   readonly #parts: NetworkParts;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
-  /** The outboxes that have got something since the last flush, so that it need not look at all. */
+  /** The outboxes that `flush` visits. Invariant: every outbox that is not empty is among them. */
   #filled: PeerOutbox[] = [];
   readonly #linked = new Set<NodeId>();
   /** Peers whose link broke, and that have sent nothing since, each with the reason why the last connection ended. */

@@ -1,4 +1,5 @@
 /** The single timers of timers.ts, in a binary heap, so that setting and cancelling one stay cheap with thousands of open calls. */
+import { assert } from './errors.js';
 
 export class Timer {
   readonly kind: 'plain' | 'deadline';
@@ -72,6 +73,7 @@ export class TimerQueue {
 
   delete(timer: Timer): void {
     if (timer.index === null) return;
+    assert(this.#heap[timer.index] === timer, 'a timer that is set is at its index in the heap');
     const last = this.#heap.pop()!;
     if (last !== timer) this.#sift(last, timer.index);
     timer.index = null;

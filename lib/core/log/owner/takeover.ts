@@ -7,6 +7,7 @@
 
 import type { Slot } from '../../../wire/ids.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
+import { assert } from '../../runtime/errors.js';
 import { COST } from '../../runtime/slices.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { ClusterHealth } from '../health.js';
@@ -59,6 +60,7 @@ export class Takeover {
   readonly #delivery: Delivery;
   readonly #owner: Owner;
   readonly #ports: TakeoverPorts;
+  /** Open rounds, by request. Invariant: not empty while the owner is paused, because the last round resumes it. */
   readonly #rounds = new Map<number, Round>();
   /** Slots about which the peers have not been asked yet. Invariant: while there are any, `#nextRound` is set. */
   readonly #gained = new Set<Slot>();
@@ -69,7 +71,7 @@ export class Takeover {
   readonly #prioritized = new Set<Slot>();
   #pacingRound: Round | null = null;
   readonly #nextRound: Timer;
-  /** Slots whose round has ended, and that are about to be served. */
+  /** Slots whose round has ended, and that are about to be served. Invariant: this node owns them. */
   readonly #ready = new Set<Slot>();
   readonly #serveReady: (budget: number) => void;
   readonly #awaited = new Map<Slot, Awaited[]>();
@@ -208,6 +210,8 @@ export class Takeover {
 
   /** Stops waiting for entries that have arrived, or have taken too long. */
   forgetAwaited(now: number): void {
+    assert(this.#gained.size === 0 || this.#nextRound.isSet, 'a round is scheduled for every gained slot');
+    assert(!this.#owner.isPaused || this.#rounds.size > 0, 'the owner is paused only during a round');
     for (const [request, round] of this.#unanswered) {
       if (now >= round.leasesEndAt) round.slots = new Set();
       if (now >= Math.max(round.until, round.leasesEndAt)) this.#unanswered.delete(request);

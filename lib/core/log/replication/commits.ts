@@ -5,6 +5,7 @@
  */
 
 import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
+import { assert } from '../../runtime/errors.js';
 import { appended } from '../../runtime/memory/appended.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { NumberedList } from '../../runtime/memory/numbered-list.js';
@@ -31,13 +32,13 @@ export class Delivery {
   readonly #retention: Retention;
   readonly #barrier: SyncBarrier | null;
   readonly #ports: ChannelsPorts;
-  /** Logs in which more entries may be committed by now. */
+  /** Logs whose commit index may advance. Invariant: a log is here exactly while its `needsRecheck` is set. */
   #toRecheck: SlotLog[] = [];
   /** Channels to go through for entries that can be delivered: see `Channel.isBehind`. */
   #behind = new Set<Channel>();
   /** Channels that stay behind until more of their slot is committed. */
   readonly #blocked = new Map<ParentSlot, Set<Channel>>();
-  /** Publishes that this process has appended and not committed yet, by the `queueNumber` of their log. No queue is empty. */
+  /** Uncommitted publishes, by their log's `queueNumber` (0: no queue). Invariant: in log order, and never empty. */
   readonly #uncommitted = new NumberedList<Deque<WaitingPublish>>();
   /** Publishes to answer once readers have their messages. Readers are served first, because answers take longest to write. */
   #toAnswer: WaitingPublish[] = [];
@@ -46,6 +47,7 @@ export class Delivery {
   /** Messages of `#outgoingChannel` that readers get together. */
   #outgoing = NO_ENTRIES;
   #outgoingChannel: Channel | null = null;
+  /** Invariant: the number of unanswered publishes in `#uncommitted` and `#toAnswer`. */
   #inFlight = 0;
   #committed = 0;
   #gapCount = 0;
@@ -65,7 +67,6 @@ export class Delivery {
     this.#ports = ports;
   }
 
-  /** Publishes that are not answered yet. */
   get inFlight(): number {
     return this.#inFlight;
   }
@@ -113,6 +114,7 @@ export class Delivery {
 
   onAppended(publish: WaitingPublish): void {
     const { log } = publish;
+    assert(publish.s > log.committed, 'an entry is not committed before it is appended');
     log.queueNumber ||= this.#uncommitted.add(new Deque());
     this.#uncommitted.get(log.queueNumber)!.push(publish);
     this.#inFlight++;
@@ -317,6 +319,7 @@ export class Delivery {
     if (publish.isAnswered) return;
     publish.isAnswered = true;
     this.#inFlight--;
+    assert(this.#inFlight >= 0, 'only publishes in flight are answered');
     publish.request.done(result);
   }
 

@@ -3,6 +3,7 @@
 import { LIMITS } from '../../../base/limits.js';
 import type { Generation, NodeId, Slot } from '../../../wire/ids.js';
 import type { Table } from '../../cluster/table/table.js';
+import { assert } from '../../runtime/errors.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts, LivePeer } from '../ports.js';
 import type { ParentSlot, Replica, SlotLog } from '../storage/log.js';
@@ -32,7 +33,7 @@ export class Copies {
   #table: Table | null = null;
   /** The table that will follow when a node has finished joining or leaving. */
   #nextTable: Table | null = null;
-  /** The `ROLE` for each slot. */
+  /** The `ROLE` for each slot. Invariant: it is `none` exactly if `#table` does not name this node as the owner. */
   #roles = new Uint8Array(0);
   #changedAt = 0;
   /** Number of nodes that must hold an entry before it is committed: `acks`, or fewer if `whenShort` allows it. */
@@ -43,7 +44,7 @@ export class Copies {
   readonly #ports: CopiesPorts;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
   readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
-  /** Results of `targetsOf`, by slot. */
+  /** Cache of `targetsOf`, by slot. It must be cleared when a table, the zones or the extra copies change. */
   #targets: (readonly Peer[] | undefined)[] = [];
   /** The same lists by the ids in them. Slots share them, so they take less memory and stay in the processor's cache. */
   readonly #sharedTargets = new Map<string, readonly Peer[]>();
@@ -180,6 +181,7 @@ export class Copies {
   }
 
   serve(slot: Slot): void {
+    assert(this.owns(slot), 'a node serves only slots that it owns');
     this.#roles[slot] = ROLE.serving;
   }
 

@@ -33,7 +33,7 @@ export interface Unconfirmed {
 
 /** How far a joining node has got with one peer. */
 interface Fetch {
-  /** The peer's entries of the slots before this index have arrived, except perhaps the last few of each log. −1 at first. */
+  /** How many of `#slots` have arrived; null before the first step. Invariant: done ≤ end ≤ `#slots.length`. */
   done: number | null;
   /** The request is about the slots from `done` up to this index. Its answer repeats the number. */
   end: number;

@@ -37,7 +37,7 @@ export class Lease {
   readonly #leaseMs: number;
   readonly #ports: LeasePorts;
   #state: 'held' | 'lapsed' | 'lost' = 'held';
-  /** When this node sent the last question that enough peers have answered. Infinity until `begin`. */
+  /** When the last request was sent that enough peers have answered. Null until `begin`; then it only rises. */
   #confirmedAt: number | null = null;
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #refusesUntil = 0;

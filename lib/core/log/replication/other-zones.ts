@@ -12,6 +12,7 @@ export class OtherZones {
   readonly #options: Pick<ChannelsOptions, 'acks' | 'leaseMs'>;
   /** The members in other zones, live or not. Empty with `acks` 1, where a commit waits for no other node. */
   #members = new Set<NodeId>();
+  /** Invariant: after `update`, a subset of `#members`. */
   #reachable = new Set<NodeId>();
   /** Since when this node has had no link with each live member that lacks one. */
   #unlinkedSince = new Map<NodeId, number>();

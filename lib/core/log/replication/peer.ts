@@ -7,6 +7,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Generation, NodeId } from '../../../wire/ids.js';
 import { WIRE_VERSIONS } from '../../../wire/peer/handshake.js';
 import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
+import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { NEVER } from '../../runtime/timers.js';
 import type { Replica, ReplicaProgress, SlotLog } from '../storage/log.js';
@@ -51,6 +52,7 @@ export class Peer implements Replica {
   #isLive = false;
   /** Rises when what was sent before may be lost: with each new or broken link, and each new process of the peer. */
   #resetCount = 0;
+  /** Invariant: a log's progress is here, once, exactly while its `isQueued` is set. */
   #queuedLogs: ReplicaProgress[] = [];
   /** When the queued logs have to be sent. */
   #dueAt = NEVER;
@@ -60,6 +62,7 @@ export class Peer implements Replica {
   #backlogInFlight = 0;
   /** The shortest time from a push to its confirmation on this link. */
   #fastestMs: number | null = null;
+  /** Unconfirmed batches, oldest first. Invariant: `#bytesInFlight` and `#backlogInFlight` are their sums. */
   readonly #inFlight = new Deque<Batch>();
   #bytesInFlight = 0;
   /** When the peer should have sent the first confirmation that is missing. */
@@ -234,6 +237,7 @@ export class Peer implements Replica {
       this.#onRoundTrip(batch, now);
       batches.push(batch);
     }
+    assert(this.#inFlight.length > 0 || this.#bytesInFlight === 0, 'bytes in flight belong to unconfirmed batches');
     this.#expectedAt = this.#firstExpectedAt();
     this.schedule();
     return batches;

@@ -5,7 +5,7 @@
 import { NEVER } from '../../runtime/timers.js';
 
 export class SendTimes<Peer> {
-  /** The peers for which something waits, and their times. */
+  /** Invariant: each peer is listed once, with its time at the same index. `#earliest` is the lowest time. */
   readonly #peers: Peer[] = [];
   readonly #times: number[] = [];
   #earliest = NEVER;

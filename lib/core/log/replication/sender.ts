@@ -8,6 +8,7 @@
 import { LIMITS } from '../../../base/limits.js';
 import { WIRE_WITH_SLACK } from '../../../wire/peer/handshake.js';
 import type { ReplicationMessage } from '../../../wire/peer/replication.js';
+import { assert } from '../../runtime/errors.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { ReplicaProgress, SlotLog } from '../storage/log.js';
@@ -32,7 +33,7 @@ export class Sender {
   readonly #copies: Copies;
   readonly #barrier: SyncBarrier | null;
   readonly #ports: ChannelsPorts;
-  /** Bytes of the push that is being built. */
+  /** Bytes of the push that is being built. Invariant: empty between pushes. */
   readonly #pieces = new Pieces();
   #lastBatch = 0;
 
@@ -62,6 +63,7 @@ export class Sender {
   }
 
   #push(peer: Peer, now: number): void {
+    assert(this.#pieces.length === 0, 'a push has no bytes of an earlier one');
     const bytesMax = Math.min(peer.windowBytes, LIMITS.pushBytes);
     const lastEntries: LastEntry[] = [];
     for (const progress of peer.takeQueuedLogs()) {

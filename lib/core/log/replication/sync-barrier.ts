@@ -21,6 +21,7 @@ export class SyncBarrier {
   readonly #flushJournal: () => void;
   readonly #port: JournalPort;
   readonly #send: ChannelsPorts['send'];
+  /** Invariant: sorted by `upTo`. */
   readonly #waiting = new Deque<Waiting>();
   /** For each log, the last entry that is known to be on the disk. */
   readonly #syncedEnds = new WeakMap<SlotLog, number>();
