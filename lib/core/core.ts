@@ -58,7 +58,7 @@ export class Core {
   readonly sessionMoves: Parts['sessionMoves'];
   readonly balance: Parts['balance'];
   readonly permissions: Parts['permissions'];
-  /** For storing them, and for restoring them before `start`. New ones go through `revoke`. */
+  /** Lets the host save revocations, and restore them before `start`. New ones go through `revoke`. */
   readonly revocations: Pick<Revocations, 'all' | 'merge'>;
   readonly #ports: NodePorts;
   readonly #parts: Parts;
@@ -66,9 +66,8 @@ export class Core {
   /** Members that had not failed or left when the table was last adopted. */
   #live: readonly NodeId[] = [];
   #startedAt = 0;
-  /** This node's view of the members has changed. */
   #viewChanged = true;
-  /** The next table, or the one for homes, has changed. */
+  /** `Placement.nextTable` or `Placement.homeTable` has changed. */
   #planChanged = false;
   #tableChanged = false;
   /** Newly served slots, until `#onOwnershipChange` notifies the other parts. */
@@ -309,7 +308,7 @@ export class Core {
     this.#requestFlush();
   }
 
-  /** A node that has not found its cluster knows no owner, and after a moment its publishers had better try another node. */
+  /** A node that has not found its cluster knows no owners. It soon refuses publishes, so that they go elsewhere. */
   #hasSearchTimedOut(now: number): boolean {
     const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
     return isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS;
@@ -386,7 +385,10 @@ export class Core {
     this.#call(now, () => this.#parts.presence.observe(...args));
   }
 
-  /** The same, but events stay queued until their receiver confirms them. `onWaiting`: there may be a new batch, to be taken once the core has returned. */
+  /**
+   * Like `observePresence`, but events stay queued until their receiver confirms them. `onWaiting` signals that a batch
+   * may be ready; take it only after the core has returned.
+   */
   openEventFeed(onWaiting: () => void, now: number): EventQueue {
     return this.#call(now, () => this.#parts.presence.openFeed(onWaiting, now));
   }
@@ -405,7 +407,7 @@ export class Core {
     this.#call(now, () => this.#parts.surveys.ask(question, answer));
   }
 
-  /** Passes a question to the port `inspect` of all nodes but `skipped`. The answer names the nodes that it lacks. */
+  /** Passes a question to the port `inspect` of all nodes but `skipped`. The result lists silent nodes. */
   inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
     this.#call(now, () => this.#parts.surveys.inspect(question, skipped, answer));
   }
@@ -457,6 +459,7 @@ export class Core {
     this.#requestFlush();
   }
 
+  /** Runs a call of an app, and requests the flush that it needs. */
   #call<T>(now: number, start: () => T): T {
     this.slices.setTime(now);
     const result = start();

@@ -26,7 +26,7 @@ export const LIFECYCLE_TIMES = {
   drainStepMs: 100,
   /** Entries younger than this need not be copied before a node leaves, because the node still sends them while it lingers. */
   recentMs: 1_000,
-  /** After this time other nodes have heard that it left. */
+  /** The time that gossip takes to spread the news that a node has left. */
   gossipMs: 200,
 } as const;
 
@@ -48,7 +48,7 @@ export function kindOfStart(seeds: readonly string[], saved: SavedMembership | n
 
 export class Lifecycle {
   state: NodeState = 'starting';
-  /** It serves or has served, so it knows the other nodes of its cluster. */
+  /** This node serves or has served, so it knows the other nodes of its cluster. */
   hasJoined = false;
   readonly #parts: LifecycleParts;
   readonly #isFirstNode: boolean;
@@ -61,7 +61,7 @@ export class Lifecycle {
   #drainBeganAt = 0;
   #drainDeadline = 0;
   #hasWarnedOfWaiting = false;
-  /** `upTo` and `oldest` are times of presence events. `takenAt`: when the app last accepted the oldest. */
+  /** The drain waits for presence events up to the time `upTo`. `takenAt`: when the `oldest` pending one changed. */
   #pendingEvents: { readonly upTo: number; oldest: number; takenAt: number } | undefined;
   /** When this node announced that it has left. It then lingers in the state `draining`, to finish copying. */
   #leftAt: number | null = null;
@@ -133,7 +133,7 @@ export class Lifecycle {
   #continueDrain(now: number): void {
     this.#nextStep.setAt(now + LIFECYCLE_TIMES.drainStepMs);
     if (this.#leftAt !== null) return this.#linger(this.#leftAt, now);
-    // it takes a moment to compute who gets its slots and clients
+    // the table that assigns this node's slots and clients to others is computed in slices
     const isPlanned = !this.#parts.placement.homeTable.members.some(({ id }) => id === this.#parts.self);
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
@@ -143,7 +143,7 @@ export class Lifecycle {
     if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
     const areMovesDone = !this.#parts.sessionMoves.isUnderWay(now) || this.#parts.sessions.admitted.size === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
-    // the next owners must be sent who is present in their channels, or the app would hear of those users again
+    // the next owners need the rosters, or the app would get a second join event for each user
     const isReady = isCopied && areMovesDone && !this.#parts.presence.isPreparingNextOwners;
     if (!isReady && now < this.#drainDeadline) return;
     if (this.#awaitsPresenceEvents(now)) return;
@@ -151,7 +151,7 @@ export class Lifecycle {
     this.#leave(now);
   }
 
-  /** Whether the app is still taking the events that waited when this node was first ready to leave. It loses them with its slots. */
+  /** Whether the app is still accepting the events that were pending when this node first became ready to leave. */
   #awaitsPresenceEvents(now: number): boolean {
     // if the app is down, the next owners of the slots send it these events, so wait only if there are none
     const oldest = this.#parts.presence.oldestEventTime(!this.#hasSuccessor());

@@ -1,6 +1,7 @@
 /**
- * Creates the parts of a node and connects them. Most parts get this object, and declare in an interface which others they call. Their
- * constructors must not use parts that are created later, and their recurring tasks run in this order. Membership and channels also run alone in tests, so they get ports instead.
+ * Creates the parts of a node and connects them. Most parts get this object, and declare in an interface which others
+ * they call. A constructor must not use parts that are created later. Recurring tasks run in the order of creation.
+ * Membership and channels also run alone in tests, so they get ports instead.
  */
 
 import type { NodeId } from '../wire/ids.js';

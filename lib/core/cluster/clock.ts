@@ -42,7 +42,7 @@ export class ClusterClock {
     return this.at(now) + (this.#peers.get(peer)?.aheadMs ?? 0);
   }
 
-  /** When the first node started of which this one has heard, directly or not; 0 if one has restored a history. */
+  /** The earliest start of any node that this node has heard of, directly or not; 0 if any has restored history. */
   get beganAt(): number {
     return this.#beganAt;
   }
@@ -57,13 +57,13 @@ export class ClusterClock {
     return false;
   }
 
-  /** How far the clock of a peer is ahead of this one, at most. One that is further off is about to be corrected. */
+  /** The most by which a peer's clock is ahead. It is capped, because a larger difference is about to be corrected. */
   get aheadMs(): number {
     const known = [...this.#peers.values()].map(({ aheadMs }) => aheadMs ?? 0);
     return Math.min(WRONG_BY_MS, Math.max(0, ...known));
   }
 
-  /** Follows this machine's wall clock while that is less than a second away. Call it before `at` is asked about another time. */
+  /** Adopts the wall clock if it differs by under a second. Call it before `at` is used for a past or future time. */
   followWallClock(now: number): void {
     const wall = this.#wallNow();
     if (Math.abs(wall - this.at(now)) < WRONG_BY_MS) this.#offsetMs = wall - now;

@@ -41,7 +41,7 @@ export class Directory {
 
   /** `liveNodes` without those that are leaving. */
   stayingNodes(): NodeId[] {
-    // the state in its record, because the member's `state` is `suspect` if a leaving node is suspected
+    // uses the record, because the member's `state` is `suspect` while a draining node is suspected
     return this.liveNodes().filter((id) => this.#membership.get(id)?.record.state !== 'draining');
   }
 
@@ -69,7 +69,7 @@ export class Directory {
     return { self: false, id: member.id, url: member.record.url };
   }
 
-  /** URLs for a client in case this node fails: the nodes that hold its channel, or up to `copies` others if it has none (''). */
+  /** Where a client goes if this node fails: its channel's holders, or up to `copies` peers if `channel` is ''. */
   fallbackUrls(channel: string, copies: number): string[] {
     const urlOf = ({ record }: Member): string => record.url;
     if (channel === '') return this.alivePeers().slice(0, copies).map(urlOf);
@@ -79,7 +79,7 @@ export class Directory {
     return members.filter(({ state }) => state === 'alive').map(urlOf);
   }
 
-  /** The nodes that hold copies, one of which owns the channel after a failure, and the one that will own it after the pending joins and leaves. */
+  /** The channel's possible next owners: its copies, and its owner after the pending joins and leaves. */
   successorsOf(channel: string): NodeId[] {
     const { table, nextTable } = this.#placement;
     const slot = table.slotOf(channel);

@@ -13,7 +13,6 @@ export type ClusterEvent =
     }
   | { readonly type: 'table'; readonly iteration: string; readonly members: number };
 
-/** The event as a log line. */
 export function describeEvent(event: ClusterEvent): string {
   if (event.type === 'table') return `iteration ${event.iteration}: ${event.members} members`;
   return `${event.id} ${event.from ?? 'new'} → ${event.to}: ${event.because}`;

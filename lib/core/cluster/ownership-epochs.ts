@@ -1,10 +1,11 @@
 /**
- * State that depends on who serves a slot belongs to an ownership epoch. A new table or a broken link ends ownership epochs in one step, however many
- * feeds or rosters belong to them. These are void from then on, and are cleaned up later. A slot that comes back gets a new ownership epoch.
+ * State that depends on a slot's owner, such as a feed or a roster, belongs to an ownership epoch. A new table or a
+ * broken link ends the epoch, which invalidates all that state in one step; it is cleaned up later. An epoch never
+ * resumes: if the slot returns to the same owner, a new one begins.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 
-/** The time for which one node serves a slot, as this node sees it. If that is another node, it also lasts for only one link. */
+/** The period in which one node serves a slot, as this node sees it. For a remote owner it ends with the link. */
 export interface OwnershipEpoch {
   readonly owner: NodeId;
   /** `moved`: the slot has another owner now. `broken`: the link with the owner broke. */

@@ -16,7 +16,7 @@ import type { LinkDownReason, Member, MemberState } from './membership/types.js'
 import { PeerOutbox } from './peer-outbox.js';
 import type { Placement } from './placement.js';
 
-/** After a stall or a cut, it takes at least this long to read the requests that have waited in sockets. */
+/** After a stall or a partition, it takes at least this long to read the requests that waited in sockets. */
 export const WAITING_REQUESTS_MS = 250;
 export const REPORT_INTERVAL_MS = 2_000;
 
@@ -46,7 +46,7 @@ export class PeerNetwork {
   readonly #connections = new Map<NodeId, number>();
   /** The wire version of each peer's latest link. */
   readonly #wires = new Map<NodeId, number>();
-  /** When each linked peer was last heard, and when it last began to speak after a long silence. */
+  /** For each linked peer: when its last frame arrived, and when frames last resumed after a long silence. */
   readonly #heard = new Map<NodeId, { at: number; resumedAt: number }>();
   readonly #silenceMs: number;
   #lastLoad: LoadMessage | null = null;
@@ -63,7 +63,7 @@ export class PeerNetwork {
   }
 
   /**
-   * Whether a member is silent or unreachable now, or has been suspected, declared failed or found to be back since then. A member that
+   * Whether a member is silent or unreachable now, or has been suspected, declared failed or found to be back since `time`. A member that
    * refuses connections does not count as silent, because its clients go elsewhere at once.
    */
   hadFaultSince(time: number): boolean {
@@ -82,7 +82,7 @@ export class PeerNetwork {
     return this.#parts.membership.get(peer)?.record.url;
   }
 
-  /** `hadLeaseLapse`: this node was lately out of touch, so the peer may have given up the frames that have waited for the link. */
+  /** `hadLeaseLapse`: this node was recently cut off, so the first frames may carry requests that have timed out. */
   onLinkUp(peer: NodeId, wire: number, now: number, hadLeaseLapse = false): void {
     this.#wires.set(peer, wire);
     this.#linked.add(peer);
@@ -114,7 +114,7 @@ export class PeerNetwork {
       this.#faultAt = this.#parts.slices.now;
   }
 
-  /** Call it before the frame is handled. `lapsedAt`: when this node was last out of touch; links come back one by one after that. */
+  /** Call it before handling a frame. The first frame after `lapsedAt` (`Lease.lapsedAt`) also ends a silence. */
   onHeard(peer: NodeId, now: number, lapsedAt: number): void {
     const heard = this.#heard.get(peer);
     if (heard === undefined) return;
@@ -122,7 +122,7 @@ export class PeerNetwork {
     heard.at = now;
   }
 
-  /** The peer was declared failed or has long been silent, so what comes from it now may have waited in the link through a cut. */
+  /** Whether the peer's frames may have been delayed by a partition: it is declared failed, or was silent until now. */
   mayHaveOldFrames(peer: NodeId, now: number): boolean {
     if (this.#parts.membership.get(peer)?.state === 'failed') return true;
     return now < (this.#heard.get(peer)?.resumedAt ?? Number.NEGATIVE_INFINITY) + WAITING_REQUESTS_MS;
@@ -178,7 +178,7 @@ export class PeerNetwork {
     for (const peer of this.#linked) this.#sendTime(peer, now);
   }
 
-  /** Sends it to all linked peers, and to those that link before the next one. */
+  /** Sends the load to all linked peers, and to those that link before the next report. */
   sendLoad(load: LoadMessage): void {
     this.#lastLoad = load;
     for (const peer of this.#linked) this.sendRouting(peer, load);
@@ -233,12 +233,11 @@ export class PeerNetwork {
     }
   }
 
-  /** A frame with only this message. */
   frameOf(message: EncodedMessage): Uint8Array {
     return encodeFrame(this.#parts.membership.digest(), this.#parts.placement.table.iteration, [message]);
   }
 
-  /** The caller must add something to it. */
+  /** Also schedules the outbox for the next flush, so the caller must add a message to it. */
   #outboxOf(peer: NodeId): PeerOutbox {
     const outbox = this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox(peer)).get(peer)!;
     if (outbox.isEmpty) this.#filled.push(outbox);

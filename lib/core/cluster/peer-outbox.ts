@@ -8,7 +8,7 @@ import { type Forward, ForwardsWriter } from '../../wire/peer/forwards.js';
 import { FRAME_BYTES_TARGET } from '../../wire/peer/peer-frame.js';
 import { type EncodedMessage, encodeRouting } from '../../wire/peer/routing.js';
 
-/** Once the collected forwards or answers exceed this, they become one message, and the next one begins another. */
+/** Forwards and answers are batched into messages of about this size at most. */
 const BATCH_BYTES_MAX = 256 * 1024;
 const BATCH_BYTES_INITIAL = 4 * 1024;
 
@@ -34,7 +34,7 @@ export class PeerOutbox {
   }
 
   add(message: EncodedMessage): void {
-    // so that a read, for example, does not overtake a publish
+    // earlier forwards go first, so that a read, for example, does not overtake a publish
     this.#endBatch('forwards', this.#forwards);
     this.#push(message);
   }

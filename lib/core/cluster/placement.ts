@@ -41,7 +41,7 @@ export class Placement {
   readonly #parameters: TableParameters;
   readonly #parts: PlacementParts;
   readonly #cache = new LayoutCache();
-  /** The tables that were used last, by their members as text. */
+  /** An LRU cache of tables, keyed by their members as JSON. */
   readonly #tables = new Map<string, Table>();
   #table: Table;
   #nextTable: Table | null = null;
@@ -64,7 +64,7 @@ export class Placement {
     return this.#table;
   }
 
-  /** The table after joining nodes are alive and draining nodes have left; null if no node is joining or draining. It lasts until that table is adopted. */
+  /** The table after all pending joins and drains; null if there are none. It stays set until it is adopted. */
   get nextTable(): Table | null {
     return this.#nextTable;
   }
@@ -74,7 +74,6 @@ export class Placement {
     return this.#homeTable ?? this.#table;
   }
 
-  /** Whether `table` lists the node as live. */
   listsAsLive(id: NodeId): boolean {
     return this.#table.members.some((member) => member.id === id && member.live);
   }

@@ -19,7 +19,7 @@ export interface DrainProgress {
 
 /** A client without a session, which uses a byte stream to a service. */
 export interface OpenSocket {
-  /** Closes it if its client has lost the right to use it. */
+  /** Closes the socket if its client has lost access. */
   enforce(): void;
 }
 
@@ -49,7 +49,7 @@ export interface NodePorts {
   closeSilentLink(peer: NodeId): void;
   /** Other nodes reach this member, but this node has had no link with it for seconds. Repeated while that lasts. */
   onUnreachable?(peer: NodeId, url: string): void;
-  /** Opens a link to whichever nodes answer at this seed. */
+  /** Opens links to the nodes behind this seed URL. */
   dial(url: string): void;
   /** The core has something to send: call `flush` after this turn of the event loop. Called at most once before each `flush`. */
   flushSoon(): void;
@@ -59,11 +59,10 @@ export interface NodePorts {
   usage?(): { readonly cpu: number; readonly traffic: number };
   /** Since the last call: the share of the time in which the event loop was not idle. Absent if that is not measured. */
   readonly busyShare?: () => number;
-  /** For how long the event loop has been idle, in all. Absent if that is not measured. */
+  /** The total idle time of the event loop. Absent if that is not measured. */
   readonly idleMs?: () => number;
   sign(bytes: Uint8Array): Uint8Array;
   verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
-  /** The node id that belongs to a public key. */
   nodeIdOf(key: Uint8Array): NodeId;
   /** Monotonic ms, which advance while the core works. Absent in a simulation, which must repeat exactly. */
   readonly realNow?: () => number;

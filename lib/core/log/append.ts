@@ -31,12 +31,12 @@ export interface EntryRequest extends Pick<AppendRequest, 'firstTriedAt' | 'done
   readonly ackDelegate?: AckDelegate | undefined;
 }
 
-/** Lets the node that forwarded a publish answer the publisher by itself, which saves a message. */
+/** Lets the node that forwarded a publish acknowledge it by itself, which saves a message between nodes. */
 export interface AckDelegate {
   readonly node: NodeId;
-  /** That node gives this answer once it has stored the entry and all before it. A later `done` sends it nothing more. */
+  /** `node` gives this answer once it has stored the log up to the entry. A later `done` then sends nothing. */
   delegate(result: AppendResult): void;
-  /** That node has refused the entry, so the publisher gets the result of `done`: immediately, if that was called before. */
+  /** `node` has refused the entry, so the publisher gets the result of `done` after all, as soon as there is one. */
   revoke(): void;
 }
 

@@ -27,7 +27,7 @@ export class ClusterHealth {
   // may entries be missing?
 
   /**
-   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are down to hold an entry by themselves, and
+   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are down to have all copies of an entry, and
    * neither table nor links have changed for a while. With `acks` 1, messages may be lost with their node anyway, so failed members do
    * not matter, and a tenth of the wait is enough.
    */

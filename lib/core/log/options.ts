@@ -1,6 +1,6 @@
 /**
  * Options of the channels, with their defaults. All times are in ms of the node's own monotonic clock, except for the age of
- * messages, which is measured in the cluster's time (../clock.ts).
+ * messages, which is measured in the cluster's time (../cluster/clock.ts).
  */
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { matches } from '../../wire/wildcards.js';
@@ -28,7 +28,6 @@ export interface KeyLimits {
 }
 
 export interface ChannelsOptions {
-  /** Number of slots in the table. */
   readonly slots: number;
   /** Nodes that hold a slot, its owner included. */
   readonly copies: number;
@@ -43,7 +42,7 @@ export interface ChannelsOptions {
   readonly keyLimits: readonly KeyLimits[];
   /** While a node that has failed may return, a removed key is remembered for up to this long. */
   readonly removedKeyTtlMs: number;
-  /** A node gives up a slot that it has not been a holder of for this long, because it hears of no deletions. */
+  /** A former holder discards a slot after this long, because it no longer receives the slot's deletions. */
   readonly formerHolderMs: number;
   /** Memory for all channels that this node holds. When it is full, the oldest messages are removed. */
   readonly historyBytesPerNode: number;

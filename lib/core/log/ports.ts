@@ -35,9 +35,9 @@ export interface ChannelsPorts extends PeerFacts {
   readonly commits?: CommitWatcher | undefined;
   /** The cluster's time, in ms since 1970 (../cluster/clock.ts). */
   timeAt(now: number): number;
-  /** How far the clock of another node is ahead of that, at most. */
+  /** The most by which any peer's clock is ahead of `timeAt`. */
   aheadMs?(): number;
-  /** For how long the process has had nothing to do, in all. */
+  /** The total idle time of the event loop. */
   readonly idleMs?: (() => number) | undefined;
   /** False while only this machine's date is known, which may be wrong. */
   isTimeKnown(): boolean;
@@ -45,11 +45,11 @@ export interface ChannelsPorts extends PeerFacts {
   /** The channel has readers, on this node or on others. */
   hasReaders(channel: string): boolean;
   /**
-   * Whether the user reads this channel, which this node serves. An answer other than `present` takes all reports that came before
-   * `reportsUntil`. Asking makes the node find out.
+   * Whether the user reads this channel, which this node serves. A call starts tracking the channel's readers. A user
+   * only counts as absent once all presence reports that arrived before `reportsUntil` have been applied.
    */
   presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
-  /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */
+  /** The queued publishes have waited through a stall or a partition, and must not be applied. */
   onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */
   deliver(channel: Channel, entries: readonly Entry[], now: number): void;
@@ -66,7 +66,6 @@ export interface ChannelsPorts extends PeerFacts {
   /** `Channels.isReadable` may have become true for channels of slots that this node already serves. */
   onReadable?(): void;
   log(topic: string, text: string): void;
-  /** Tells the operator. */
   warn?(text: string): void;
 }
 
@@ -78,7 +77,7 @@ export interface CommitWatcher {
 
 /** Storage that outlives the process (journal-layout.ts). The next process passes `currentRecords` to `Channels.restore`. */
 export interface JournalPort {
-  /** Without a snapshot that is not saved yet. */
+  /** Excludes a snapshot that is still being saved. */
   readonly files: readonly JournalFile[];
   /** Files that are begun from now on get higher numbers. */
   readonly lastNumber: number;
@@ -93,9 +92,9 @@ export interface JournalPort {
   readonly synced: number;
   /** Asks for `synced` to reach the present `appended`. Each time it rises, `Channels.flush` is called. */
   sync(): void;
-  /** Gives the journal up. @throws JournalError */
+  /** Marks the journal as failed. @throws JournalError */
   fail(why: string): never;
-  /** Adds to `freeBytes` the room that was set aside for snapshots. */
+  /** Adds to `freeBytes` the room that was reserved for snapshots. */
   releaseReserve(): void;
   /** Later records go to a new log file. This and the next two return false if they fail, which discards the snapshot. */
   beginSnapshot(shard: number): boolean;
@@ -103,7 +102,7 @@ export interface JournalPort {
   /** Saves the snapshot in the background, and then deletes the `obsoleteFiles`. */
   endSnapshot(): boolean;
   readonly isSavingSnapshot: boolean;
-  /** Blocks until that is done. */
+  /** Blocks until the snapshot is saved. */
   saveSnapshotNow(): void;
 }
 
@@ -125,11 +124,10 @@ export interface Restored {
   readonly damaged: number;
 }
 
-/** A live node, and the generation of its process. */
 export interface LivePeer {
   readonly id: NodeId;
   readonly generation: Generation;
 }
 
-/** Whether a user reads a channel. `left`: the user's node has said so, in a calm time. `missing`: a fault may keep the user away. */
+/** `left`: the user's node reported the leave while the cluster was healthy. `missing`: a fault may be the cause. */
 export type UserPresence = 'present' | 'left' | 'missing' | 'unknown';

@@ -30,7 +30,7 @@ export interface PeerRequest<A extends Answer> {
   readonly timeoutMs?: number;
   /** The events that end the request. By default it outlasts its link. */
   readonly endsOn?: readonly LinkEvent[];
-  /** For a request without an effect: it is sent again at this interval, and soon after each link event. */
+  /** For an idempotent request: it is sent again at this interval, and soon after each link event. */
   readonly resendMs?: number;
 }
 
@@ -67,7 +67,7 @@ export class PeerRequests {
     return () => void this.#remove(req);
   }
 
-  /** Asks each of `nodes`, and calls `done` when all requests have ended. */
+  /** Asks each of `nodes`, which must be distinct, and calls `done` when all requests have ended. */
   askAll<A extends Answer>(
     nodes: readonly NodeId[],
     request: PeerRequest<A>,

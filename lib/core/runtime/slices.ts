@@ -42,15 +42,15 @@ export const STRETCH_MAX = 32;
 export const COST_PER_SHARE = COST_PER_TURN / 4;
 
 /**
- * After a slice of work for which nobody waits, such work rests for a multiple of the time that the slice took. So it leaves most of
- * a core to messages, and to other processes.
+ * Background work, for which no client waits, rests after each slice for a multiple of the time that the slice took. So
+ * it leaves most of a processor core to messages and to other processes.
  */
 const REST = { factor: 3, msMax: 20 } as const;
 
 export class Slices {
   readonly #queue = new Deque<Work>();
   readonly #backgroundQueue = new Deque<Work>();
-  /** Says of the work of a job whether nobody waits for it now. */
+  /** The `isBackground` callback of each running job that has one. */
   readonly #isBackground = new WeakMap<Work, () => boolean>();
   #restEndsAt = 0;
   readonly #requestFlush: () => void;
@@ -97,9 +97,9 @@ export class Slices {
   }
 
   /**
-   * Returns a function that adds the work of `begin`, unless that is still under way. Use it for a loop that empties a queue.
-   * With a `budget`, the function also does that much of the work at once, for work that must keep up with its input.
-   * While `isBackground` returns true, the work rests between its slices.
+   * Returns a function that starts the work of `begin` unless it is still running, such as a loop that empties a queue.
+   * Given a `budget`, the function does that much of the work at once, so that the work keeps up with its input. While
+   * `isBackground` returns true, the work rests between its slices.
    */
   job(begin: () => Iterable<number, void>, isBackground?: () => boolean): (budget?: number) => void {
     let current: Work | null = null;

@@ -19,19 +19,19 @@ test('what a peer sends just after a long silence may have waited in the link, b
   const network = createNetwork();
   const peer = 'peer' as NodeId;
   network.onLinkUp(peer, 3, 0);
-  const isSuspectAt = (now: number): boolean => {
+  const mayBeOldAt = (now: number): boolean => {
     network.onHeard(peer, now, Number.NEGATIVE_INFINITY);
     return network.mayHaveOldFrames(peer, now);
   };
-  t.deepEqual([2_000, 4_000, 8_000, 8_100, 8_500].map(isSuspectAt), [false, false, true, true, false]);
+  t.deepEqual([2_000, 4_000, 8_000, 8_100, 8_500].map(mayBeOldAt), [false, false, true, true, false]);
 });
 
-test('so may what it sends first after the lease of this node has lapsed, however short its silence', (t) => {
+test('the first frames after a lapse of the lease may be old, however short the silence', (t) => {
   const network = createNetwork();
   network.onLinkUp(A, 3, 0);
-  const isSuspectAt = (now: number): boolean => {
+  const mayBeOldAt = (now: number): boolean => {
     network.onHeard(A, now, 1_900);
     return network.mayHaveOldFrames(A, now);
   };
-  t.deepEqual([2_000, 2_100, 2_500].map(isSuspectAt), [true, true, false]);
+  t.deepEqual([2_000, 2_100, 2_500].map(mayBeOldAt), [true, true, false]);
 });

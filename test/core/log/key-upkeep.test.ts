@@ -27,7 +27,7 @@ for (const [fault, nodes] of [
   ['a cut of its node', 3],
   ['a split', 5],
 ] as const) {
-  test(`a bound key goes during ${fault} and returns after it, unless it was replaced`, (t) => {
+  test(`a bound key is hidden during ${fault} and returns after it, unless it was replaced`, (t) => {
     const { cluster, owner, home, neighbour } = holding(nodes);
     cluster.isolate(home, ...(nodes > 3 ? [neighbour] : []));
     cluster.run(20_000);
@@ -43,7 +43,7 @@ for (const [fault, nodes] of [
   });
 }
 
-test('the side of a split that misses a user does not remove the value that has replaced her key', (t) => {
+test('the side of a partition that misses a user does not remove the value that has replaced her key', (t) => {
   const { cluster, owner, home, neighbour } = holding(5);
   const side = cluster.live.filter((node) => ![owner, home, neighbour].includes(node));
   cluster.isolate(...side);
@@ -65,7 +65,7 @@ test('a user who has left does not get her keys back, even while a node is down'
   t.deepEqual(cluster.state(), {});
 });
 
-test('a bound key goes in a channel that has ended, which stays ended', (t) => {
+test('a bound key is removed in a channel that has ended, which stays ended', (t) => {
   const { cluster, session } = holding(3);
   cluster.send('last', { kind: 'end' });
   session.onClosed(cluster.now);
@@ -95,7 +95,7 @@ test('a key expires `keyAge` after it was last set, also under a new owner, and 
   );
 });
 
-test('a value that arrives when it has already expired, as from a node that was away, goes at once', (t) => {
+test('a value that arrives when it has already expired, as from a node that was down, is removed at once', (t) => {
   const cluster = new KeyedCluster(3, { keyLimits: [{ pattern: '*', keys: 100, keyAge: 50_000 }] });
   cluster.set('first', 1);
   const { version } = cluster.ownerOf('room').core.channels.store.keys.of('room')!.newestOf('first')!;
@@ -172,7 +172,7 @@ test('a user whose connection ends while the owner cannot reach a node gets her 
   t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
 });
 
-test('a node warns if it has to forget removals, but only while nodes are away that may have unseen values', (t) => {
+test('a node warns if it has to evict tombstones, but only while nodes are down that may have unseen values', (t) => {
   const cluster = new KeyedCluster(4, { historyBytesPerNode: 100_000 });
   const [a, b] = cluster.live;
   const warns = (): boolean => {

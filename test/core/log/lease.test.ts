@@ -1,4 +1,4 @@
-/** An owner that may have been replaced neither reads nor writes. */
+/** An owner that may have been replaced neither reads nor writes. Setting `alive` to false and back stalls a node. */
 import test from 'ava';
 import { PeerNetwork } from '../../../lib/core/cluster/peer-network.js';
 import { GROUP_PREFIX } from '../../../lib/wire/client/groups.js';
@@ -137,7 +137,7 @@ test('a claim that a cut-off owner could not commit loses against the one that i
   t.is(cluster.state()['lock'], 'bob');
 });
 
-test('such a claim also stays beaten if the winner turns out to have the id of an earlier message', (t) => {
+test('an uncommitted claim still loses if the winner turns out to have the id of an earlier message', (t) => {
   const { cluster, owner, other } = withOwner();
   cluster.isolate(owner);
   cluster.publish(owner, 'room', 'earlier', 'id');
@@ -182,7 +182,7 @@ test('in a healthy cluster, a read at the owner waits for no other node', (t) =>
   }
 });
 
-test('a publisher that was idle for longer than nodes remember it is told so while a node is down', (t) => {
+test('a publisher that was idle for longer than nodes remember it learns that while a node is down', (t) => {
   const cluster = new KeyedCluster(3, { publisherTtlMs: 5_000 });
   const send = (seq: number) => codeOf(cluster.send('hello', { explicitId: '', publisher: 'publisher', seq }));
   t.is(send(1), 'ok');
@@ -218,7 +218,7 @@ test('a node that does not find its cluster keeps no publish for the time when i
   t.deepEqual(cluster.state(), { key: 'new' });
 });
 
-test('nor does a node that is cut off while it joins', (t) => {
+test('a node that is cut off while it joins refuses its waiting publishes', (t) => {
   const { cluster } = withOwner();
   const newcomer = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16 });
   cluster.runUntil(() => newcomer.core.placement.table.members.length === 3, 1_000);
@@ -245,7 +245,7 @@ test('a node that stalls before it has found its cluster refuses what has waited
   t.deepEqual(newcomer.warnings, []);
 });
 
-test('an edit that a cut-off owner may have stored is not refused for certain by the next one', (t) => {
+test('an edit that a cut-off owner may have stored gets `unknown` from the next owner', (t) => {
   const { cluster, owner, other } = withOwner();
   cluster.isolate(owner);
   const firstTriedAt = cluster.now;

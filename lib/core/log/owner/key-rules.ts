@@ -33,7 +33,7 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   const ofChannel = keys.of(entry.channel);
   const hasValue = isShown(ofChannel?.newestOf(key));
   if (entry.ifAbsent && hasValue && !isValue(store, entry)) return KEY_EXISTS;
-  // a group that could not store its position would stop, although its workers may be the ones that remove keys
+  // groups may always update their position, because their workers may be the ones that free memory for keys
   if (entry.data === 'null' || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
   const limit = keys.limitsOf(entry.channel).keys;
   if (!hasValue && (ofChannel?.count ?? 0) >= limit)
@@ -44,9 +44,9 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
 }
 
 /**
- * For the repeat of a publish with `ifAbsent` that retention has removed; null if it is confirmed. In a channel that has had several
- * owners, another claim may have beaten it, so while its key has another value it is confirmed only if it is known to have won.
- * `isRetry`: the same call has tried it before.
+ * Judges a duplicate of a claim (a publish with `ifAbsent`) whose entry retention has removed; null means success. If
+ * the channel has had several owners, a rival claim may have won, so success needs proof that this one did. `isRetry`:
+ * the duplicate may be another attempt of the same call, rather than a new call that reuses the id.
  */
 export function refusalOfRemovedClaim(
   store: ChannelStore,
@@ -69,7 +69,7 @@ function isValue(store: ChannelStore, claim: Entry): boolean {
   return value?.deletedAs === claim.id && value.isOfUser(claim.user);
 }
 
-/** Null if the message may be stored. `id`: of the message to edit. */
+/** Null if the edit of the message with this `id` may be stored. */
 export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, user }: Entry): AppendResult | null {
   // all anonymous clients count as one user
   if (user === ANONYMOUS) return NOT_OWN;

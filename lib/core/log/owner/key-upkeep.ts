@@ -1,6 +1,7 @@
 /**
- * Periodic work on keys. The owner makes bound keys follow their users, removes keys that have expired, and publishes a value again
- * if readers may disagree on it. Every node forgets old removals, and warns before keys are refused.
+ * Periodic work on keys. The owner removes expired keys, and hides or removes bound keys (`while: 'connected'`) whose
+ * user is absent. It also settles disputes: values on which readers may disagree, because two owners stored them. Every
+ * node expires old tombstones, and warns before keys are refused. See docs/design/keys.md.
  */
 
 import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
@@ -18,13 +19,13 @@ import { entryOfValue, findValues } from '../storage/keys/values.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Owner } from './owner.js';
 
-/** A value this young is not removed for its user, because the owner may not have heard yet that the user has joined. */
+/** A bound value is kept at least this long, because the report that its user has joined may still be on its way. */
 const BOUND_GRACE_MS = 1_000;
-/** A user who is missing after the cluster has been whole for this long was not kept away by a fault. */
+/** After a fault has ended, users have this long to reconnect before their bound keys are removed. */
 const RECONNECT_MS = 30_000;
-/** A hidden value is removed after this time even if the cluster is not whole. */
+/** A hidden value is removed after this time even if the cluster has not recovered. */
 const HIDDEN_MS_MAX = 3_600_000;
-/** A dispute is settled when the entries that came with its cause have surely arrived too. */
+/** A dispute waits this long, so that the other entries of the duplicate's log can arrive first. */
 const DISPUTE_WAIT_MS = 1_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 const TOMBSTONES_EVICTED =
@@ -106,7 +107,7 @@ export class KeyUpkeep {
     return this.#store.keys.of(channel)?.newestOf(value.key) === value;
   }
 
-  /** Publishes the winner value or edit once more, with a higher version than any that readers have, so that all of them agree. */
+  /** Republishes the winning value or edit with a higher version than any reader has, so that all readers agree. */
   #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
     const store = this.#store;
     const keys = store.keys.of(channel);
@@ -123,7 +124,7 @@ export class KeyUpkeep {
       if (edit !== undefined) this.#publish({ ...edit, kind: undefined });
       return;
     }
-    // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
+    // there is no winner if the key's only entry reused an earlier message's id; readers that got it need a removal
     const winner = value ?? this.#storedValue(channel, key);
     const message = { channel, user, key, data: 'null', ...winner, ifAbsent: false, kind: undefined };
     const repeats = winner === undefined || winner.data === 'null' ? undefined : (winner.repeats ?? winner.id);
@@ -136,8 +137,8 @@ export class KeyUpkeep {
   }
 
   /**
-   * A user who has left takes the key along. One who is only missing may be behind a stall or a split, so the value is hidden, and
-   * shown again when the user is back. Returns whether it has published something.
+   * What must happen to a bound value. It is removed if its user has left. A user who is only missing may be cut off by
+   * a stall or a partition, so the value is hidden, and shown again when the user is back.
    */
   #changeOfBound(keys: Keys, value: Newest): 'show' | 'hide' | 'remove' | null {
     if (!this.#isNewest(keys, value)) return null;
@@ -194,7 +195,7 @@ export class KeyUpkeep {
     for (const value of keys.newerThan('')) {
       const hasValue = value.length > 0;
       const mustStop = !this.#ports.isReadable(channel) || (hasValue && !hasExpired(value.version));
-      // an expired value counts too, because its removal may fail
+      // recomputes `oldestVersion`; an expired value counts too, because its removal may fail
       if (hasValue || mustStop) keys.noteVersion(value.version);
       if (mustStop) return;
       const isDue = hasValue && this.#isNewest(keys, value);
@@ -204,8 +205,8 @@ export class KeyUpkeep {
   }
 
   /**
-   * A copy that has missed a removal learns of it from the slot summary (slot-summary.ts). A tombstone only has to outrank values that this
-   * node has never seen, and there are none once the cluster has been whole for a while.
+   * A copy that has missed a removal learns of it from the slot summary. So a tombstone only has to outrank values that
+   * this node has never seen, and there are none once all nodes have been connected for a while.
    */
   *#expireTombstones(): Generator<number, void> {
     const { keys, options } = this.#store;

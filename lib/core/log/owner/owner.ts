@@ -62,9 +62,9 @@ export class Owner {
   #isPaused = false;
   /** When this node last began to serve a slot, or lost one. */
   #slotsChangedAt = Number.NEGATIVE_INFINITY;
-  /** The bound keys that were set since the last `takeBound`. */
+  /** The entries with `while: 'connected'` that were appended since the last `takeBound`. */
   #bound: Entry[] = [];
-  /** When each of the latest claims was refused, by `nameOfClaim`. */
+  /** When each recent claim (a publish with `ifAbsent`) was refused, by `nameOfClaim`. */
   readonly #refusedClaims = new Map<string, number>();
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, journal: Journal | null, ports: OwnerPorts) {
@@ -102,7 +102,6 @@ export class Owner {
     for (const request of queue) this.append(request, now);
   }
 
-  /** The slots for which publishes wait. */
   get queuedSlots(): Iterable<Slot> {
     return this.#queues.keys();
   }
@@ -119,7 +118,7 @@ export class Owner {
     return this.#bound.length === 0 ? NONE_BOUND : this.#bound.splice(0);
   }
 
-  /** For a node that may have been replaced for a while: all publishes wait until `resume`. */
+  /** Queues all publishes until `resume`, while this node checks whether another has written to its slots. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -141,9 +140,9 @@ export class Owner {
       if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
       if (verdict !== 'store') return request.done(verdict);
     }
-    // only deletions, and the values that this node itself removes or repeats, may follow the end
+    // only deletions, and the values that this node itself removes or republishes, may follow the end
     const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
-    // checked before the numbers, because the first such refusal leaves a hole in them
+    // checked before `seq`, or the messages that follow a refused one would get `order` instead of `ended`
     if (channel?.hasEnded && !mayFollowEnd) return this.#refuse(request, channel, CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
@@ -158,14 +157,14 @@ export class Owner {
     this.#appendToLog(request, channel, now);
   }
 
-  /** A refusal says that no attempt was stored. If that is not certain, and the channel may have been different then, it is `unknown`. */
+  /** A refusal promises that no attempt was stored. If an earlier one may have been, the answer is `unknown`. */
   #refuse(request: EntryRequest, channel: Channel | undefined, result: AppendResult): void {
     const dependsOnState = !result.ok && ['ended', 'not-found', 'forbidden', 'keys-full'].includes(result.code);
     if (!dependsOnState || !this.#mayMissAttempt(request, channel)) return request.done(result);
     request.done(refusal('unknown', `it is now refused with ${result.code}, but an earlier attempt may be stored`));
   }
 
-  /** Whether an earlier attempt may be with a previous owner, and turn up when that returns, or may have been cleared. */
+  /** Whether an earlier attempt may be stored on a previous owner, or may have been stored and then cleared. */
   #mayMissAttempt(request: EntryRequest, channel: Channel | undefined): boolean {
     const { firstTriedAt } = request;
     if (channel !== undefined && this.#store.deduplicator.mayHideEarlierAttempt(channel, request)) return true;
@@ -173,7 +172,7 @@ export class Owner {
     return firstTriedAt < this.#slotsChangedAt && (wasTriedBeforeEnd || this.#copies.away.length > 0);
   }
 
-  /** Another attempt of this claim was refused. Its caller may have that answer, so this one must not get a key that is free by now. */
+  /** Whether another attempt of this claim was refused. The caller may have seen that, so this one must fail too. */
   #wasRefused({ entry, firstTriedAt }: EntryRequest): boolean {
     // + 1, because the age of a request travels rounded to a millisecond
     return firstTriedAt + 1 < (this.#refusedClaims.get(nameOfClaim(entry)) ?? Number.NEGATIVE_INFINITY);
@@ -188,7 +187,7 @@ export class Owner {
     if (address === undefined || entries.isDelivered(channel!, address)) return request.done(KEY_EXISTS);
     const { entry, firstTriedAt } = request;
     const done = (result: AppendResult): void => request.done(result.ok ? KEY_EXISTS : result);
-    // it waits like a repeat of that value
+    // the claim waits for the commit in the same way as a duplicate of that value would
     this.#answerDuplicate({ entry, firstTriedAt, done }, channel!, address, now);
   }
 
@@ -203,9 +202,9 @@ export class Owner {
     // the entries that are on their way may clear the channel, or give the key to another publisher
     if ((isMatchedById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
     if (isMatchedById && this.#mayHaveBeenCleared(channel, known, firstTriedAt)) {
-      // a plain message can be stored again, because history hides it unless such a clearing turns up
+      // storing a plain message again is safe: history hides it as a duplicate unless a clear arrives in between
       const isPlain = (kind ?? key ?? replaces) === undefined;
-      // a former holder has missed all that was committed since, so its readers may have the clearing already
+      // if all holders have failed, this node's copy is outdated, and readers may already have seen the clear
       const isFormerHolder = this.#ports.health.hasLostHolders(channel.slot.number);
       return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_CLEARED;
     }
@@ -215,11 +214,11 @@ export class Owner {
     return isBeatenClaim(this.#store.entries, this.#store.keys, channel, known) ? KEY_EXISTS : 'duplicate';
   }
 
-  /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
+  /** Whether unreachable nodes may have cleared the channel after the `known` entry, which would free its id. */
   #mayHaveBeenCleared(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
     const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#ports.health;
     if ((!mayLackEntries && !mayBeSplitting) || this.#ports.health.expectsNoReturn) return false;
-    // while this node has been the owner, only the other side of a split can have cleared the channel unseen
+    // while this node has been the owner, only the other side of a partition can have cleared the channel unseen
     const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
     if (known === 'removed') return channel.parts.some(mayMissClearing);
     const { stamp, isErased } = this.#store.entries.at(known);
@@ -227,7 +226,7 @@ export class Owner {
     return isEarlier && mayMissClearing(this.#store.entries.partAt(channel, known));
   }
 
-  /** A new owner has to know all values first: it cannot judge without them, and a new one must get a higher version. */
+  /** Applies key-rules.ts. A new owner first needs all values, to check the rules and to assign a higher version. */
   #refusalByState(entry: Entry, slot: Slot): AppendResult | null {
     const { key, replaces, kind } = entry;
     if (kind === 'deletion') return refusalOfDeletion(this.#store, entry);
@@ -251,11 +250,11 @@ export class Owner {
   }
 
   /**
-   * Whether the node that forwarded the publish may answer it as soon as it holds the entry. Two nodes hold it then, in two zones if required.
-   * That must be enough for the commit, and nothing but earlier publishes in this log may still wait for delivery.
+   * Whether the forwarding node may acknowledge the publish as soon as it stores the entry. Two copies must be enough
+   * for the commit, and no entries from other logs may be waiting for delivery.
    */
   #mayDelegate(channel: Channel): boolean {
-    // that node would not wait for an fsync
+    // the forwarding node would not wait for an fsync
     if (this.#journal?.barrier) return false;
     return this.#copies.requiredHolders === 2 && !channel.isBehind && !channel.hasDuplicates;
   }
@@ -283,7 +282,7 @@ export class Owner {
       // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
       return expectsNoEntries && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
     }
-    // if the first try was this long ago, the message may have been stored, and its producer forgotten; half the TTL, to be safe
+    // an old first attempt may have been stored, and its producer state may have expired; half the TTL, to be safe
     const { deduplicator, options } = this.#store;
     const knownSince = Math.max(deduplicator.forgottenSeenAt(entry.user), now - options.publisherTtlMs / 2);
     return firstTriedAt < knownSince ? UNKNOWN_PUBLISHER : null;

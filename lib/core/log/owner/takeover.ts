@@ -27,18 +27,19 @@ interface Round {
   readonly timeout: Timer;
 }
 
-/** A peer holds more of a log than this node, and sends it until `until`. */
+/** A log of which `peer` has more entries than this node. Reads wait for them, but not beyond `until`. */
 interface Awaited extends HeldLog {
   readonly peer: Peer;
   readonly until: number;
 }
 
+/** A round that timed out before the peers in `waitingFor` had answered. */
 interface Unanswered {
   readonly waitingFor: Set<Peer>;
   /** One of the silent peers may still act as the owner of these slots, until `leasesEndAt`. */
   slots: ReadonlySet<Slot>;
   readonly leasesEndAt: number;
-  /** The slots of which this node held nothing. Only a silent peer may know them, so it waits for linked peers until `until`. */
+  /** Slots of which this node has nothing. Their reads wait for silent but linked peers, up to the time `until`. */
   readonly empty: ReadonlySet<Slot>;
   readonly until: number;
 }
@@ -46,7 +47,7 @@ interface Unanswered {
 /** Enough for a few slots with waiting publishes. The rest follow in slices, because this code is usually not optimised yet. */
 const SERVE_AT_ONCE_BUDGET = 100;
 /**
- * An answer about thousands of slots would stop its node for tens of milliseconds. So a round is about `slots` of them. The next begins
+ * An answer about thousands of slots would block the peer for tens of milliseconds. So a round is about `slots` of them. The next begins
  * after a rest of `restFactor` times as long as the answers took, or after `stepMs`. Rounds get larger if they would not reach all slots
  * in time otherwise: in `plannedMs` after a join or a drain, and in `failedMs` after a failure.
  */
@@ -69,13 +70,13 @@ export class Takeover {
   /** By this time the peers must have been asked about all gained slots. */
   #askAllBy = 0;
   readonly #prioritized = new Set<Slot>();
+  /** The latest scheduled round, if more must follow. The time that it takes determines when the next begins. */
   #pacingRound: Round | null = null;
   readonly #nextRound: Timer;
   /** Slots whose round has ended, and that are about to be served. Invariant: this node owns them. */
   readonly #ready = new Set<Slot>();
   readonly #serveReady: (budget: number) => void;
   readonly #awaited = new Map<Slot, Awaited[]>();
-  /** Rounds that ended without all answers. */
   readonly #unanswered = new Map<number, Unanswered>();
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, owner: Owner, ports: TakeoverPorts) {
@@ -88,7 +89,7 @@ export class Takeover {
     this.#nextRound = ports.timers.create((now) => this.#askForGained(now));
   }
 
-  /** `wasPlanned`: a node has finished joining or leaving. If not, the table may soon change back, so the peers are asked a moment later. */
+  /** `wasPlanned`: a join or drain has finished. After a failure the first round waits, as the table may revert. */
   gain(slots: readonly Slot[], wasPlanned: boolean, now: number): void {
     if (slots.length === 0) return;
     for (const slot of slots) this.#gained.add(slot);
@@ -146,8 +147,8 @@ export class Takeover {
   }
 
   /**
-   * Call it when this node has a lease again, because another may have owned its slots meanwhile. Publishes and reads wait for the answers of all
-   * nodes, or for a short time, so that this node recognises messages that another owner has already stored.
+   * Call it when this node regains its lease, because another node may have owned its slots meanwhile. Publishes and
+   * reads pause for one round, so that this node recognises messages that the other owner has stored.
    */
   askAgain(now: number): void {
     const slots = this.#copies.servedSlots();
@@ -166,7 +167,7 @@ export class Takeover {
     return round;
   }
 
-  /** A node that was cut off may wrongly consider others failed. If those could hold entries alone, it waits for the deadline. */
+  /** After a partition, "failed" peers may be alive. If they may have unseen entries, the round runs to its timeout. */
   #endIfAnswered(round: Round, now: number): void {
     const waitsForAbsent = this.#owner.isPaused && this.#ports.health.mayLackEntries;
     if (round.waitingFor.size === 0 && !waitsForAbsent) this.#endRound(round, now);
@@ -268,7 +269,7 @@ export class Takeover {
     return undefined;
   }
 
-  /** Returns the cost. */
+  /** Begins to serve the slot, and returns the cost of that for `Slices`. */
   #serve(number: Slot): number {
     const { now } = this.#ports.slices;
     this.#ready.delete(number);

@@ -1,6 +1,6 @@
 /**
  * Delivers committed entries to readers, and answers publishers. The entries of a channel are delivered in order ("One order" in
- * docs/design/channels.md), so one that is not committed yet holds up those after it. An entry that arrives late, as after a partition, is
+ * docs/design/channels.md), so one that is not committed yet blocks those after it. An entry that arrives late, as after a partition, is
  * delivered as soon as it is committed. A publisher gets its answer only after its message was delivered (R2).
  */
 
@@ -99,7 +99,6 @@ export class Delivery {
     this.#toRecheck.push(log);
   }
 
-  /** An entry came from another node. */
   onEntryReceived(channel: Channel): void {
     if (!channel.slot.isServed) return;
     channel.setBehind(true);
@@ -148,7 +147,7 @@ export class Delivery {
     const gap = this.#gaps.get(channel);
     if (gap === undefined) return;
     this.#gaps.delete(channel);
-    // a clearing among the missed entries may have become known only after the gap
+    // a clear among the missed entries may have become known only after the gap
     this.#ports.gapFound(channel.name, channel.removalReason === 'reset' ? { ...gap, reason: 'reset' } : gap, now);
     this.#store.onMissed(channel, channel.removedStamp || channel.lastStamp);
   }
@@ -166,7 +165,7 @@ export class Delivery {
     for (const log of this.#toRecheck) log.needsRecheck = false;
     this.#toRecheck = [];
     for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
-    // a new set is cheaper for the garbage collector than an old one that is reused: see ../memory/numbered-list.ts
+    // a new set is cheaper for the garbage collector than an old one that is reused: see numbered-list.ts
     if (this.#behind.size > 0) this.#behind = new Set();
     this.#flushOutgoing(now);
     for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);
@@ -175,7 +174,7 @@ export class Delivery {
     for (const publish of publishes) this.#answerOrWait(publish);
   }
 
-  /** Later entries are not in another zone yet, or not on this node's disk. */
+  /** The last entry that may be committed. Later ones are not in another zone yet, or not on this node's disk. */
   #commitLimitOf(log: SlotLog): number {
     const limit = this.#copies.otherZones.committableUpTo(log);
     if (this.#barrier === null) return limit;
@@ -194,7 +193,7 @@ export class Delivery {
       const { channel, s, stamp } = next;
       const { commits } = this.#ports;
       if (commits?.watches(channel.name)) commits.onCommitted(next.toEntry());
-      // it has waited through a cut, for so long that its deletion may be forgotten
+      // after a very long partition the entry may have expired, along with its deletion; `#catchUp` checks that
       if (next.isAnswered && stamp < this.#store.stampAt(now - channel.limits.ageMs)) this.onEntryReceived(channel);
       // earlier entries wait for delivery, so `#catchUp` delivers this one after them
       if (channel.isBehind) continue;
@@ -206,7 +205,7 @@ export class Delivery {
     if (pending.length === 0) this.#deleteQueue(log);
   }
 
-  /** Delivers everything that is committed and not held up, in the channel's order. */
+  /** Delivers everything that is committed and not blocked, in the channel's order. */
   #catchUp(channel: Channel, now: number): void {
     const { entries, deletions } = this.#store;
     const isDelivered = (address: number): boolean => entries.isDelivered(channel, address);
@@ -223,7 +222,7 @@ export class Delivery {
       const { log } = part;
       if (s <= part.deliveredUpTo) continue;
       const isCommitted = s <= log.committed;
-      // an uncommitted entry holds up those after it, unless readers are already past its place
+      // an uncommitted entry blocks those after it, unless readers are already past its place
       if (!isCommitted && stamp > channel.deliveredStamp) isBlocked = true;
       if (!isCommitted || isBlocked) {
         // publishes that wait for their commit do not count, because `#deliverPending` delivers them
@@ -253,8 +252,8 @@ export class Delivery {
   }
 
   /**
-   * Marks committed entries as delivered without looking at them, because no live reader would get them. A feed gets the new
-   * position, and still the last entry and the end of the channel, from which it knows whether the channel has ended.
+   * Marks committed entries as delivered without decoding them, because no live reader would get them. If the channel
+   * has a feed, the last entry (or all from the end marker on) is left to deliver, so the feed sees whether it ended.
    */
   #skipUnread(channel: Channel, hasFeed: boolean, now: number): void {
     const { entries } = this.#store;
@@ -270,7 +269,7 @@ export class Delivery {
     if (hasFeed) this.#ports.positionMoved(channel.name, channel.head(), now);
   }
 
-  /** Readers have the message from another log, or need nothing of a deleted one. */
+  /** Whether the entry is a duplicate of one that readers have, or a deleted message that they need not see. */
   #mustSkip(channel: Channel, address: number | undefined): boolean {
     if (address === undefined) return false;
     const { entries } = this.#store;
@@ -302,7 +301,7 @@ export class Delivery {
     this.#ports.deliver(this.#outgoingChannel!, entries, now);
   }
 
-  // answers
+  // answers to publishers
 
   #answerOrWait(publish: WaitingPublish): void {
     const { channel, log, s, isAnswered } = publish;
@@ -347,7 +346,7 @@ export class Delivery {
     this.#answerWaiting(({ since }) => since <= oldest, TIMED_OUT);
   }
 
-  /** Other nodes may own this one's slots soon, so publishers have to ask again whether their messages count. */
+  /** Other nodes may take over this node's slots soon, so publishers must retry to learn the outcome. */
   onLeaseLapsed(): void {
     for (const [, pending] of this.#uncommitted)
       for (let i = pending.first; i < pending.end; i++) this.#answer(pending.at(i)!, SLOT_MOVED);

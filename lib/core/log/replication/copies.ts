@@ -15,7 +15,7 @@ import { SendTimes } from './send-times.js';
 /** The role of this node for a slot. `takingOver`: it owns the slot, but does not serve it until it has what other nodes hold. */
 export const ROLE = { none: 0, takingOver: 1, serving: 2 } as const;
 
-/** A peer that confirms within this time is only slow. */
+/** A peer whose confirmation is at most this late counts as slow, not as unresponsive. */
 const SLOW_PEER_MS = 1_000;
 
 const ONE_ZONE_LEFT =
@@ -46,7 +46,7 @@ export class Copies {
   readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
   /** Cache of `targetsOf`, by slot. It must be cleared when a table, the zones or the extra copies change. */
   #targets: (readonly Peer[] | undefined)[] = [];
-  /** The same lists by the ids in them. Slots share them, so they take less memory and stay in the processor's cache. */
+  /** Interns the lists in `#targets`, so that they take less memory and stay in the processor's cache. */
   readonly #sharedTargets = new Map<string, readonly Peer[]>();
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: CopiesPorts) {
@@ -86,7 +86,6 @@ export class Copies {
     return this.#peers.get(id) ?? this.#peers.set(id, new Peer(id, this.sendTimes)).get(id)!;
   }
 
-  /** Live nodes other than this one. */
   livePeers(): Peer[] {
     return [...this.#peers.values()].filter((peer) => peer.isLive);
   }
@@ -120,7 +119,7 @@ export class Copies {
     return ++this.#lastRequest;
   }
 
-  /** Adopts a table; returns the slots that this node owns from now on, and those that it does not own any more. */
+  /** Returns the change in this node's slots. `machines`: the cluster's size, without nodes that were replaced. */
   adopt(table: Table, live: readonly LivePeer[], now: number, machines: number): { gained: Slot[]; lost: Slot[] } {
     this.#noteMissing(table, now);
     this.#table = table;
@@ -208,7 +207,7 @@ export class Copies {
     return this.#members.some(({ id }) => id === this.self.id);
   }
 
-  /** No other node could serve in this one's place, not even a failed one that it has forgotten. */
+  /** No other node could take over, not even a failed one that has been removed from the members. */
   get isAlone(): boolean {
     return this.isMember && !this.hasOtherMembers && this.#missing.size === 0;
   }
@@ -252,7 +251,7 @@ export class Copies {
     return slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end);
   }
 
-  /** Forgets what former holders of the slot have confirmed, because they give it up, and their notice of that may be lost. */
+  /** Deletes the replication progress of former holders. They discard the slot, and their notice may be lost. */
   resetFormerHolders(slot: SlotState): void {
     const targets: readonly Replica[] = this.targetsOf(slot);
     for (const log of slot.logs) {
@@ -262,7 +261,7 @@ export class Copies {
     }
   }
 
-  /** Who gets what this node holds of the slot: the other holders if it is the owner, else the owner; and any extra copies. */
+  /** The peers to replicate the slot to: extra copies, and the owner or, at the owner, the other holders. */
   targetsOf(slot: ParentSlot): readonly Peer[] {
     return this.#targets[slot.number] ?? this.#findTargets(slot);
   }
@@ -283,7 +282,7 @@ export class Copies {
     return targets;
   }
 
-  /** The slot's holders. If none that can be reached is in another zone, as after a failure with two copies, also the next node that is. */
+  /** The slot's holders, plus the next node in another zone if no reachable holder is in one. */
   #holdersInTwoZones(slot: Slot): NodeId[] {
     const holders = this.#table!.holdersOf(slot);
     const isInOtherZone = (id: NodeId): boolean => this.otherZones.reaches(id);
@@ -299,7 +298,6 @@ export class Copies {
     this.#targets[slot.number] = undefined;
   }
 
-  /** Ends the copies of `addExtraCopy` whose time is over. */
   expireExtraCopies(now: number): void {
     for (const [slot, extra] of this.#extra) {
       for (const [peer, until] of extra) if (until <= now) extra.delete(peer);
@@ -345,7 +343,7 @@ export class Copies {
     return first !== null && first.id === forwarder ? first : null;
   }
 
-  /** The prompt copy that must get a new entry at once, if any: the forwarder, but one in another zone if the commit needs that. */
+  /** The copy that gets a new entry first: the forwarder, unless it is slow or the commit needs another zone. */
   #firstCopy(targets: readonly Peer[], forwarder: NodeId | undefined, now: number): Peer | null {
     const { otherZones } = this;
     let first: Peer | null = null;
@@ -370,8 +368,8 @@ export class Copies {
   }
 
   /**
-   * The commit waits for `needed` of the peers that `counts` accepts. A new copy needs the slot's whole history, which would make a
-   * busy cluster slower still. So it waits longer for each of the present copies that may yet confirm.
+   * Adds a copy among the peers that `counts` accepts, of which the commit needs `needed`. A new copy must be sent the
+   * whole slot, which slows a busy cluster further. So each current copy that may still confirm lengthens the wait.
    */
   #addCopyAmong(
     counts: (peer: Peer) => boolean,
@@ -393,7 +391,7 @@ export class Copies {
     return false;
   }
 
-  /** Forgets peers that are no longer members, with their replication progress. Those that return are asked what they hold. */
+  /** Also deletes their replication progress. A peer that returns is asked which entries it has. */
   removeFormerMembers(slots: Iterable<SlotState>): void {
     const tables = [this.#table, this.#nextTable];
     const members = new Set(tables.flatMap((table) => table?.members ?? []).map(({ id }) => id));

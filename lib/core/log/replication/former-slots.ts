@@ -1,4 +1,4 @@
-/** A former holder of a slot hears of no deletions, so it gives the slot up, and must be sent all of it if it is a holder again. */
+/** Discards the slots of which this node is no longer a holder, because it receives no deletions for them. */
 
 import { COST, type Slices } from '../../runtime/slices.js';
 import type { ClusterHealth } from '../health.js';
@@ -16,12 +16,11 @@ export class FormerSlots {
   readonly #slices: Slices;
   readonly #checkAll: () => void;
   #checkAt = 0;
-  /** Slots of which this node is not a holder, and since when they have had this last stamp. */
+  /** Slots of which this node is not a holder, and since when they have received no entry. */
   readonly #quiet = new Map<SlotState, { readonly since: number; readonly lastStamp: number }>();
-  /** The slot whose entries are being removed. */
   #discarding: SlotState | null = null;
 
-  /** `onDiscarded` is called after each round of checks in which slots were given up. */
+  /** `onDiscarded` is called after each round of checks in which slots were discarded. */
   constructor(store: ChannelStore, copies: Copies, health: ClusterHealth, slices: Slices, onDiscarded: () => void) {
     this.#store = store;
     this.#copies = copies;
@@ -37,8 +36,8 @@ export class FormerSlots {
   }
 
   /**
-   * Gives up at once what is left of the slot that is half given up. Call it before a table changes, a peer connects or entries
-   * arrive, because no peer would send this node the removed entries again.
+   * Discards the rest of a partly discarded slot. Call it before a table changes, a peer connects or entries arrive,
+   * because peers still assume that this node has the removed entries, and would not send them again.
    */
   finish(): void {
     const slot = this.#discarding;
@@ -64,7 +63,7 @@ export class FormerSlots {
     if (hasDiscarded) onDiscarded();
   }
 
-  /** Its entries go first, one by one, as retention would remove them. */
+  /** Removes the entries one by one, as retention would, and then the slot itself. */
   *#discard(slot: SlotState): Generator<number, void> {
     this.#discarding = slot;
     for (const channel of [...slot.channels]) {

@@ -14,7 +14,7 @@ import type { Peer } from './peer.js';
 
 /** How often a joining node repeats its requests, and a leaving node its offers. */
 const REPEAT_INTERVAL_MS = 300;
-/** A joining node asks about this many slots at a time, and about more while they have few logs, so that no answer takes long. */
+/** Slots per request of a joining node, so that no answer takes long. Four times as many if they have few logs. */
 const SLOTS_PER_REQUEST = 128;
 /** A joining node does not wait for the last entries of each log, up to this many, because logs keep growing. */
 const MISSING_ENTRIES_MAX = 100;
@@ -35,7 +35,7 @@ export interface Unconfirmed {
 interface Fetch {
   /** How many of `#slots` have arrived; null before the first step. Invariant: done ≤ end ≤ `#slots.length`. */
   done: number | null;
-  /** The request is about the slots from `done` up to this index. Its answer repeats the number. */
+  /** The current request covers `#slots` from `done` up to this index. */
   end: number;
   request: number;
   repeatAt: number;
@@ -100,7 +100,7 @@ export class Handover {
   /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
   fetchMissing(now: number): void {
     if (this.#beganAt === null) return;
-    // peers send the slots in their own order, so those of the current request may be long in coming
+    // peers send the slots in their own order, so those of the current request may come last
     if (this.#store.takeOldestReceivedTime() < this.#timeAt(this.#beganAt)) this.#progressAt = now;
     for (const id of this.#sources) {
       const peer = this.#copies.peer(id);
@@ -120,7 +120,6 @@ export class Handover {
     this.#continue(this.#copies.peer(from), fetch);
   }
 
-  /** The link to the node broke, or is new. */
   onPeerReset(peer: NodeId): void {
     this.#fetches.delete(peer);
   }

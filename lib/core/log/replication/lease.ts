@@ -1,8 +1,8 @@
 /**
- * Tells whether other nodes may have replaced this one. They declare it failed only after it has been silent for a while, so
- * for a little less than that after enough of them have answered it, it is still the owner of its slots. It asks them in the
- * background, so no publish or read waits for a round trip. The time counts from the question, because an answer may have waited
- * in a socket through a stall or a cut.
+ * The owner lease, like a leader lease in Raft. Peers declare a node failed only after a period of silence. So once
+ * enough peers (witnesses) have answered a request, this node remains the owner of its slots for almost that period.
+ * The lease is renewed in the background, so no publish or read waits for a round trip. It counts from the sending of
+ * the request, because the answer may have waited in a socket during a stall or a partition.
  */
 
 import { WAITING_REQUESTS_MS } from '../../cluster/peer-network.js';
@@ -13,13 +13,13 @@ import type { Peer } from './peer.js';
 
 /** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
 const RENEWALS = 6;
-/** Questions per lease period while the lease has lapsed and peers answer with a different table. */
+/** Requests per lease period while the lease has lapsed and peers answer with a different table. */
 const RETRIES = 30;
 /** If a renewal is overdue, this many more peers are asked. */
 const SPARE_PEERS = 8;
 /** After a silence of this many leases, callers may have given up and sent their requests to another node. */
 export const LOST_FACTOR = 1.5;
-/** Node accepts one connection per turn, so refusals last until the process is idle. This limits them if it never is. */
+/** The longest refusal after a stall, for a process that never becomes idle. */
 const WAITING_REQUESTS_MS_MAX = 10_000;
 
 interface LeasePorts {
@@ -36,17 +36,18 @@ export class Lease {
   readonly #copies: Copies;
   readonly #leaseMs: number;
   readonly #ports: LeasePorts;
+  /** `lapsed`: unconfirmed for one lease period, so requests wait. `lost`: for `LOST_FACTOR` periods, so they fail. */
   #state: 'held' | 'lapsed' | 'lost' = 'held';
   /** When the last request was sent that enough peers have answered. Null until `begin`; then it only rises. */
   #confirmedAt: number | null = null;
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #refusesUntil = 0;
-  /** Until this time, requests may be left from a stall unless the process has been idle for more than `idleMs`. */
+  /** Set when the lease is lost: the latest end of the refusals, and the process's total idle time so far. */
   #socketBacklog = { until: 0, idleMs: 0 };
   readonly #renewal: Timer;
-  /** When each recent question was sent, by its number. */
+  /** When each recent request was sent, by its number. */
   readonly #askedAt = new Map<number, number>();
-  /** When the last question was sent that each peer has answered. */
+  /** For each peer, the send time of the last request that it has answered. */
   readonly #answered = new WeakMap<Peer, number>();
 
   constructor(copies: Copies, leaseMs: number, ports: LeasePorts) {
@@ -72,23 +73,27 @@ export class Lease {
     return this.isHeld && !this.#isSilentFor(this.#leaseMs, now);
   }
 
-  /** Whether requests may have waited for so long that their callers have stored them elsewhere, and have written more since. */
+  /** Whether waiting requests are so old that their callers may have retried elsewhere, and written newer data. */
   isLost(now: number): boolean {
     return now < this.#extendRefusals(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }
 
-  /** Whether a request that this node has read at `readAt` has waited through a stall or the beginning of a cut, here or in its socket. */
+  /** Whether a request read at `readAt` has waited, here or in its socket, through the loss of the lease. */
   isStale(readAt: number, now: number): boolean {
     return readAt < this.#extendRefusals(now) || this.#isNewlyLost(now);
   }
 
+  /**
+   * Returns when the refusals after a stall end. Node.js accepts one connection per turn, so old requests may keep
+   * arriving until the process has been idle. Until then each call postpones the end.
+   */
   #extendRefusals(now: number): number {
     if (now < this.#socketBacklog.until && this.#ports.idleMs!() === this.#socketBacklog.idleMs)
       this.#refusesUntil = now + WAITING_REQUESTS_MS;
     return this.#refusesUntil;
   }
 
-  /** A node that is cut off may stall too. */
+  /** Also true if the lease was already lost, but `update` has not run for a lease period, which shows a new stall. */
   #isNewlyLost(now: number): boolean {
     const isKnown = this.#state === 'lost' && now - this.#lapsedAt < this.#leaseMs;
     return !isKnown && this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
@@ -111,13 +116,13 @@ export class Lease {
     if (!isNewlyLost) return;
     this.#state = 'lost';
     this.#refusesUntil = now + WAITING_REQUESTS_MS;
-    // a runtime that does not measure this time has 0
+    // runtimes that do not measure idle time report 0
     const idleMs = this.#ports.idleMs?.();
     if (idleMs) this.#socketBacklog = { until: now + WAITING_REQUESTS_MS_MAX, idleMs };
     this.#ports.onLost();
   }
 
-  /** Requests may wait in sockets from now on. */
+  /** Starts the first lease period. From now on, a long pause such as reading the journal counts as a stall. */
   begin(now: number): void {
     this.#confirmedAt ??= now;
   }
@@ -133,20 +138,20 @@ export class Lease {
     for (const [earlier, askedAt] of this.#askedAt) if (now - askedAt >= this.#leaseMs) this.#askedAt.delete(earlier);
     const isOverdue = now - this.#confirmedAt! > 1.5 * intervalMs;
     const linked = this.#latestWitnesses();
-    // other spare peers each time, because the first ones may be out of reach together
+    // the spare peers rotate, because the first ones may all be unreachable
     const from = needed + ((request * SPARE_PEERS) % Math.max(1, linked.length - needed));
     const spare = isOverdue ? [...linked.slice(from), ...linked.slice(needed, from)].slice(0, SPARE_PEERS) : [];
-    // a question about no slots, which nodes of all releases answer at once
+    // a request about no slots, which nodes of all releases answer at once
     for (const peer of [...linked.slice(0, needed), ...spare])
       peer.queueMessage({ type: 'ask', request, slots: [], held: [] });
   }
 
-  /** The peer has answered an `ask`, which may be one of other parts of the core. */
+  /** The peer has answered an `ask`. Answers to the requests of a takeover or a join are ignored. */
   onAnswer(peer: Peer, request: number, hasSameTable: boolean, now: number): void {
     const askedAt = this.#askedAt.get(request);
     if (askedAt === undefined) return;
     this.update(now);
-    // while this node was out of touch, nodes that it does not know yet may have got its slots
+    // while this node had no lease, nodes that it does not know yet may have got its slots
     if (!this.isHeld && !hasSameTable) return this.#renewal.setAtLatest(now + this.#leaseMs / RETRIES);
     this.#answered.set(peer, askedAt);
     const last = this.#latestWitnesses()[Math.max(1, this.#copies.witnessesNeeded) - 1];

@@ -14,7 +14,7 @@ export class OtherZones {
   #members = new Set<NodeId>();
   /** Invariant: after `update`, a subset of `#members`. */
   #reachable = new Set<NodeId>();
-  /** Since when this node has had no link with each live member that lacks one. */
+  /** The live members without a link to this node, and since when. */
   #unlinkedSince = new Map<NodeId, number>();
 
   constructor(options: Pick<ChannelsOptions, 'acks' | 'leaseMs'>) {
@@ -63,7 +63,7 @@ export class OtherZones {
     return this.areRequired ? log.heldByOneOf(this.#members) : log.end;
   }
 
-  /** The same for commits. A writer in another zone has held all that this node has of its log, even if it has failed since. */
+  /** Like `heldUpTo`, but the log's writer counts as a holder of all its entries, even if it has failed since. */
   committableUpTo(log: SlotLog): number {
     if (!this.areRequired) return log.end;
     return log.writer !== null && this.#members.has(log.writer.node) ? log.end : this.heldUpTo(log);

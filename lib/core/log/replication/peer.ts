@@ -36,7 +36,7 @@ export interface Batch {
   /** How many of the bytes are from the backlog. */
   readonly backlogBytes: number;
   readonly sentAt: number;
-  /** How long the peer may keep its confirmation back. */
+  /** How long the peer may delay its confirmation. */
   readonly slackMs: number;
   readonly lastEntries: readonly LastEntry[];
   /** Publishes that the peer forwarded, and may answer itself once it holds their entries. */
@@ -56,7 +56,7 @@ export class Peer implements Replica {
   #queuedLogs: ReplicaProgress[] = [];
   /** When the queued logs have to be sent. */
   #dueAt = NEVER;
-  /** Slots of which the peer lacks older entries, for which no publisher or reader waits. They are sent in steps, the next at `#backlogAt`. */
+  /** Slots with older entries to send, for which no client waits. They go out in steps, the next at `#backlogAt`. */
   readonly #backlog = new Set<SlotState>();
   #backlogAt = 0;
   #backlogInFlight = 0;
@@ -137,7 +137,7 @@ export class Peer implements Replica {
     this.#reset();
   }
 
-  /** When the first thing that waits has to be sent. That wakes the peer, so all else goes with it. */
+  /** When the most urgent queued item is due. The rest is sent with it, because the frame wakes the peer anyway. */
   get sendAt(): number {
     if (!this.#isUp) return NEVER;
     if (this.#offers.size > 0 || this.#messages.length > 0) return 0;
@@ -182,7 +182,7 @@ export class Peer implements Replica {
     this.schedule();
   }
 
-  /** When to send the next step of the backlog. Infinity if there is none, or while too much is unconfirmed. */
+  /** When to send the next step of the backlog. `NEVER` if there is none, or while too much is unconfirmed. */
   get backlogAt(): number {
     if (!this.#isUp || this.#backlog.size === 0) return NEVER;
     const mustWait =
@@ -263,7 +263,7 @@ export class Peer implements Replica {
 
   // other messages to send
 
-  /** It is sent at `dueAt`, or earlier. */
+  /** The confirmation is sent at `dueAt`, or earlier. */
   queueConfirmation(batch: number, dueAt: number): void {
     this.#toConfirm = batch;
     this.#confirmAt = this.#refused.length > 0 ? 0 : Math.min(this.#confirmAt, dueAt);

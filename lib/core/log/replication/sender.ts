@@ -46,7 +46,7 @@ export class Sender {
 
   flush(now: number): void {
     for (const peer of this.#copies.sendTimes.takeDue(now)) {
-      // its link may have broken since, or its backlog may have to rest for longer
+      // the peer's link may have broken since, or its backlog may have to rest for longer
       if (peer.sendAt <= now) this.#send(peer, now);
       peer.schedule();
     }
@@ -87,7 +87,7 @@ export class Sender {
     for (let i = 0; i < delegated.length; i++) this.#delegate(peer, delegated[i]!);
   }
 
-  /** The entries are committed already, no node joins or leaves, and the window is far from full. */
+  /** Confirmation is not urgent if the entries are committed, no node joins or leaves, and the window has room. */
   #mayConfirmLate(peer: Peer, lastEntries: readonly LastEntry[]): boolean {
     if (peer.wire < WIRE_WITH_SLACK || this.#copies.nextTable !== null) return false;
     if (peer.windowBytes < LIMITS.pushWindowBytes - LIMITS.pushBytes) return false;

@@ -37,7 +37,7 @@ export class SyncBarrier {
     return this.#waiting.length > 0 && this.#waiting.peek()!.upTo <= this.#port.synced;
   }
 
-  /** Does what has waited for the fsyncs that have finished. */
+  /** Runs the actions whose fsync has finished. */
   release(): void {
     while (this.hasWork) {
       this.#stuckChecks = 0;
@@ -45,7 +45,7 @@ export class SyncBarrier {
     }
   }
 
-  /** Messages keep their order. Only those of the lease go ahead, because they say nothing about entries. */
+  /** Sends in order, after the fsync. Lease messages skip the queue, because they say nothing about entries. */
   send(peer: Peer, message: ReplicationMessage): void {
     const isLeaseMessage =
       'slots' in message && message.request > 0 && message.slots.length + message.held.length === 0;
