@@ -148,9 +148,9 @@ export class KeyUpkeep {
     if (presence === 'unknown') return null;
     if (presence === 'present') return isHidden ? 'show' : null;
     const { health } = this.#ports;
-    const isHealthy = health.isWholeFor(RECONNECT_MS, this.#now) && !health.hadFaultWithin(RECONNECT_MS, this.#now);
+    const isWhole = health.isWholeFor(RECONNECT_MS, this.#now) && !health.hadFaultWithin(RECONNECT_MS, this.#now);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
-    if (presence === 'left' || isHealthy || isOverdue) return 'remove';
+    if (presence === 'left' || isWhole || isOverdue) return 'remove';
     return isHidden ? null : 'hide';
   }
 
@@ -212,8 +212,8 @@ export class KeyUpkeep {
     const { keys, options } = this.#store;
     // by this time former holders, which receive no removals, have discarded their copies
     const healthyTtlMs = 2 * options.formerHolderMs;
-    const isHealthy = this.#ports.health.isWholeFor(healthyTtlMs, this.#now);
-    const keptMs = isHealthy ? Math.min(healthyTtlMs, options.removedKeyTtlMs) : options.removedKeyTtlMs;
+    const isWhole = this.#ports.health.isWholeFor(healthyTtlMs, this.#now);
+    const keptMs = isWhole ? Math.min(healthyTtlMs, options.removedKeyTtlMs) : options.removedKeyTtlMs;
     for (let oldest = keys.oldestTombstone; oldest !== undefined; oldest = keys.oldestTombstone) {
       if (this.#ageOf(keys.read(oldest).stamp) < keptMs) return;
       keys.forget(oldest);

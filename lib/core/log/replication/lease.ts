@@ -75,19 +75,19 @@ export class Lease {
 
   /** Whether waiting requests are so old that their callers may have retried elsewhere, and written newer data. */
   isLost(now: number): boolean {
-    return now < this.#extendRefusals(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+    return now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }
 
   /** Whether a request read at `readAt` has waited, here or in its socket, through the loss of the lease. */
   isStale(readAt: number, now: number): boolean {
-    return readAt < this.#extendRefusals(now) || this.#isNewlyLost(now);
+    return readAt < this.#refusalsEndAt(now) || this.#isNewlyLost(now);
   }
 
   /**
    * Returns when the refusals after a stall end. Node.js accepts one connection per turn, so old requests may keep
    * arriving until the process has been idle. Until then each call postpones the end.
    */
-  #extendRefusals(now: number): number {
+  #refusalsEndAt(now: number): number {
     if (now < this.#socketBacklog.until && this.#ports.idleMs!() === this.#socketBacklog.idleMs)
       this.#refusesUntil = now + WAITING_REQUESTS_MS;
     return this.#refusesUntil;
