@@ -16,7 +16,7 @@ import type { ClientAccess } from './clients/access/revocations.js';
 import { NewestValues } from './clients/session/newest-values.js';
 import type { Session } from './clients/session/session.js';
 import type { StreamPositions } from './clients/session/stream-positions.js';
-import type { DirectUrlOf, SessionSink } from './clients/session/types.js';
+import type { DirectUrlOf, SessionRequest, SessionSink } from './clients/session/types.js';
 import type { Core } from './core.js';
 import type { HistoryResult } from './delivery/history/history-answer.js';
 import type { ResultCallback } from './runtime/result.js';
@@ -59,6 +59,7 @@ export interface LongPollPorts<M> {
 
 /** The first reads of a poll with several channels ask for about this many messages together, because these may all be large. */
 const FIRST_READS_MESSAGES = 64;
+const DISCARDING_SINK: SessionSink = { entry() {}, send() {}, close() {} };
 
 export class LongPoll<M> implements SessionSink {
   readonly messages: M[] = [];
@@ -162,11 +163,6 @@ export class LongPoll<M> implements SessionSink {
     }
   }
 
-  /** Keeps the user present while the reads are slow, with a session whose messages are dropped. */
-  #holdPresence(): void {
-    this.#openSession({ entry() {}, send() {}, close() {} }, true);
-  }
-
   #onCaughtUp(): void {
     const { waitMs, presence, directUrlOf } = this.#request;
     this.#isCatchingUp = false;
@@ -200,34 +196,31 @@ export class LongPoll<M> implements SessionSink {
   #open(): void {
     this.#isDue = this.#hasMissed;
     if (!this.#isFinished) this.#ports.setTimer(this.#request.waitMs);
-    this.#openSession(this, this.#isFinished);
+    this.#openSession(this);
   }
 
-  /** `onlyForPresence`: the session need not deliver anything. */
-  #openSession(sink: SessionSink, onlyForPresence: boolean): void {
+  #openSession(sink: SessionSink): void {
+    const onlyForPresence = sink === DISCARDING_SINK || this.#isFinished;
     const { user, address = '', grants, firstConnectedAt, info = '', positions } = this.#request;
     const { core, now } = this.#ports;
     const startOf = (channel: string): After =>
       onlyForPresence ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
+    const sessionRequest: SessionRequest = {
+      user,
+      address,
+      grants,
+      firstConnectedAt,
+      info,
+      relay: true,
+      isAnswered: onlyForPresence,
+      // a session that must be relayed never moves, but this makes it get `next`
+      movable: this.#request.directUrlOf !== undefined,
+      directUrlOf: this.#request.directUrlOf,
+      hidden: this.#isHidden,
+      ...(user === '' ? {} : { after: startOf(`@${user}`) }),
+    };
     this.#session?.onClosed(now(), true);
-    this.#session = core.openSession(
-      sink,
-      {
-        user,
-        address,
-        grants,
-        firstConnectedAt,
-        info,
-        relay: true,
-        isAnswered: onlyForPresence,
-        // a session that must be relayed never moves, but this makes it get `next`
-        movable: this.#request.directUrlOf !== undefined,
-        directUrlOf: this.#request.directUrlOf,
-        hidden: this.#isHidden,
-        ...(user === '' ? {} : { after: startOf(`@${user}`) }),
-      },
-      now(),
-    );
+    this.#session = core.openSession(sink, sessionRequest, now());
     for (const channel of positions.channels) {
       if (user !== '' && channel === `@${user}`) continue;
       const presence = this.#request.presence?.get(channel);
@@ -325,7 +318,8 @@ export class LongPoll<M> implements SessionSink {
   /** The time given to `setTimer` is over. */
   onTimer(): void {
     if (this.#isFinished) return;
-    if (this.#isCatchingUp) return this.#holdPresence();
+    // the reads are slow, so a session has to keep the user present meanwhile
+    if (this.#isCatchingUp) return this.#openSession(DISCARDING_SINK);
     if (this.#request.positions.isComplete) return this.finish(null);
     if (this.#isLate) return this.finish(plainError('timeout').toBody());
     this.#isLate = true;

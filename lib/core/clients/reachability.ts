@@ -15,7 +15,7 @@ import { type Session, SessionReader } from './session/session.js';
 
 const CHECK_INTERVAL_MS = 500;
 /** A member that is unreachable for this long, and still not suspected, is alive. A node may also search this long at its start. */
-const PATIENCE_MS = 3_000;
+const GRACE_MS = 3_000;
 /** A client that is still not served this long after it got the error is disconnected, so that it can try another node. */
 const DISCONNECT_AFTER_MS = 5_000;
 
@@ -26,9 +26,9 @@ export class Reachability {
   readonly #parts: DeliveryParts;
   #unreachableSince = new Map<NodeId, number>();
   /** The sessions that are not served, and when they got the error. */
-  #toldAt = new Map<Session, number>();
+  #notifiedAt = new Map<Session, number>();
   #startedAt: number | undefined;
-  #isTelling = false;
+  #isNotifying = false;
 
   constructor(parts: DeliveryParts) {
     this.#parts = parts;
@@ -36,16 +36,18 @@ export class Reachability {
   }
 
   #check(now: number): void {
-    if (this.#isTelling) return;
+    if (this.#isNotifying) return;
     this.#startedAt ??= now;
-    const { table } = this.#parts.placement;
+    const { placement, channels, slices } = this.#parts;
+    const { table } = placement;
     const cutOff = this.#findCutOff(now);
-    if (table.members.length === 0 && now - this.#startedAt >= PATIENCE_MS) this.#tell(() => true, NO_CLUSTER, now);
-    else if (cutOff.size > 0)
-      this.#tell(({ channel }) => cutOff.has(table.ownerOf(table.slotOf(channel))!), noLinkTo(cutOff), now);
-    else if (this.#parts.channels.copies.refusesPublishes)
-      this.#tell(({ hasStarted, attachedAt }) => !hasStarted && now - attachedAt >= PATIENCE_MS, NO_COPIES, now);
-    else this.#toldAt.clear();
+    const isCutOff = ({ channel }: FeedReader): boolean => cutOff.has(table.ownerOf(table.slotOf(channel))!);
+    const isOverdue = ({ hasStarted, attachedAt }: FeedReader): boolean => !hasStarted && now - attachedAt >= GRACE_MS;
+    const hasNoCluster = table.members.length === 0 && now - this.#startedAt >= GRACE_MS;
+    if (hasNoCluster) slices.start(this.#notify(() => true, NO_CLUSTER, now));
+    else if (cutOff.size > 0) slices.start(this.#notify(isCutOff, noLinkTo(cutOff), now));
+    else if (channels.copies.refusesPublishes) slices.start(this.#notify(isOverdue, NO_COPIES, now));
+    else this.#notifiedAt.clear();
   }
 
   #findCutOff(now: number): Set<NodeId> {
@@ -57,7 +59,7 @@ export class Reachability {
       if (member === undefined || !isLive(member)) continue;
       const since = previous.get(id) ?? now;
       this.#unreachableSince.set(id, since);
-      if (member.state === 'suspect' || now - since < PATIENCE_MS) continue;
+      if (member.state === 'suspect' || now - since < GRACE_MS) continue;
       cutOff.add(id);
       this.#parts.ports.onUnreachable?.(id, member.record.url);
     }
@@ -65,29 +67,25 @@ export class Reachability {
   }
 
   /** The error names no channel, because that would end the subscription, which continues once the link is back. */
-  #tell(isUnserved: (reader: FeedReader) => boolean, error: HalodError, now: number): void {
-    this.#isTelling = true;
-    this.#parts.slices.start(this.#tellInSteps(isUnserved, error, now));
-  }
-
-  *#tellInSteps(isUnserved: (reader: FeedReader) => boolean, error: HalodError, now: number): Work {
+  *#notify(isUnserved: (reader: FeedReader) => boolean, error: HalodError, now: number): Work {
+    this.#isNotifying = true;
     const { feeds } = this.#parts;
-    const previous = this.#toldAt;
-    this.#toldAt = new Map();
+    const previous = this.#notifiedAt;
+    this.#notifiedAt = new Map();
     for (const channel of feeds.channels()) {
       for (const reader of feeds.readersOf(channel)) {
         yield COST.check;
         // a subscription of the app has no other node to try, and the app gets the node's warning
         if (!(reader instanceof SessionReader) || reader.session.isHidden || !isUnserved(reader)) continue;
-        this.#toldAt.set(reader.session, previous.get(reader.session) ?? now);
+        this.#notifiedAt.set(reader.session, previous.get(reader.session) ?? now);
       }
     }
-    for (const [session, toldAt] of this.#toldAt) {
-      if (toldAt === now) session.send({ type: 'error', error: error.toBody() });
-      else if (now - toldAt >= DISCONNECT_AFTER_MS) session.closeAfterAnswers(CLOSE.draining, error.message, now);
+    for (const [session, notifiedAt] of this.#notifiedAt) {
+      if (notifiedAt === now) session.send({ type: 'error', error: error.toBody() });
+      else if (now - notifiedAt >= DISCONNECT_AFTER_MS) session.closeAfterAnswers(CLOSE.draining, error.message, now);
       yield COST.send;
     }
-    this.#isTelling = false;
+    this.#isNotifying = false;
   }
 }
 

@@ -18,8 +18,7 @@ import {
 import { ALL_GRANTS, maySubscribe } from '../delivery/grants.js';
 import type { DeliveryParts } from '../delivery/parts.js';
 import { findSilent, type PeerRequest } from '../runtime/peer-requests.js';
-import type { ResultCallback } from '../runtime/result.js';
-import { failure } from '../runtime/result.js';
+import { failure, type ResultCallback } from '../runtime/result.js';
 import { COST, type Work } from '../runtime/slices.js';
 import { SessionReader } from './session/session.js';
 import type { Sessions } from './session/sessions.js';

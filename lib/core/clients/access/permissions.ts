@@ -1,7 +1,6 @@
 /** What a client may do now: what its token and the app allow, minus revocations. */
 import { HalodError } from '../../../base/errors.js';
-import type { Action, Decisions } from '../../delivery/grants.js';
-import { mayPublish, maySubscribe } from '../../delivery/grants.js';
+import { type Action, mayPublish, maySubscribe } from '../../delivery/grants.js';
 import { whyRefused } from './refusal-reason.js';
 import type { ClientAccess, Revocations } from './revocations.js';
 
@@ -22,11 +21,9 @@ export class Permissions {
 
   maySubscribe(client: ClientAccess, channel: string): boolean {
     if (!maySubscribe(client.grants, client.user, channel)) return false;
-    const { decisions } = client.grants;
-    // users may always read their own channel; about others, the node has already asked the app
-    if (decisions !== undefined && channel !== `@${client.user}`)
-      return this.#isAllowed(decisions, client, 'subscribe', channel);
-    return !this.#revocations.isKicked(client, channel);
+    // the app is not asked about a user's own channel
+    if (channel === `@${client.user}`) return !this.#revocations.isKicked(client, channel);
+    return this.#isAllowedByApp(client, 'subscribe', channel);
   }
 
   /** Reports to operators that `maySubscribe` is false, or `error` if there is another reason. Returns the error for the client. */
@@ -36,10 +33,7 @@ export class Permissions {
   }
 
   mayPublish(client: ClientAccess, channel: string): boolean {
-    if (!mayPublish(client.grants, client.user, channel)) return false;
-    const { decisions } = client.grants;
-    if (decisions !== undefined) return this.#isAllowed(decisions, client, 'publish', channel);
-    return !this.#revocations.isKicked(client, channel);
+    return mayPublish(client.grants, client.user, channel) && this.#isAllowedByApp(client, 'publish', channel);
   }
 
   /** Whether the app decided about this client before the last `refresh` of its user, so that it must be asked again. */
@@ -52,7 +46,9 @@ export class Permissions {
     return new HalodError('forbidden', `this client may not read ${JSON.stringify(channel)}: ${why}`);
   }
 
-  #isAllowed(decisions: Decisions, client: ClientAccess, action: Action, channel: string): boolean {
+  #isAllowedByApp(client: ClientAccess, action: Action, channel: string): boolean {
+    const { decisions } = client.grants;
+    if (decisions === undefined) return !this.#revocations.isKicked(client, channel);
     const allowedAt = decisions.allowedAt(action, channel);
     return allowedAt !== undefined && !this.#revocations.isKicked(client, channel, allowedAt);
   }

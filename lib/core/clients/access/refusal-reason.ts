@@ -1,17 +1,14 @@
 /** Says in words why a client may not read a channel or publish to it. It tells the client nothing about other users. */
 import { HalodError } from '../../../base/errors.js';
-import type { Action, Grants } from '../../delivery/grants.js';
-import { isForApps, isOfSource, mayPublish, maySubscribe } from '../../delivery/grants.js';
+import { type Action, isForApps, isOfSource, mayPublish, maySubscribe } from '../../delivery/grants.js';
+import type { ClientAccess } from './revocations.js';
 
 /** A token may have hundreds of patterns. */
 const PATTERNS_SHOWN = 5;
 
 export const KICKED = 'the user was kicked from it';
 
-interface Client {
-  readonly user: string;
-  readonly grants: Grants;
-}
+type Client = Pick<ClientAccess, 'user' | 'grants'>;
 
 /** The error for a client that may not publish to a channel, which it may still be allowed to read. */
 export function publishForbidden(client: Client, channel: string): HalodError {

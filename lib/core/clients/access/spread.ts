@@ -30,22 +30,17 @@ export interface SpreadParts extends DeliveryParts {
 type Merged = Extract<RevocationMessage, { type: 'revocations-merged' }>;
 
 export class RevocationSpread {
-  readonly #revocations: Revocations;
   readonly #parts: SpreadParts;
 
   constructor(parts: SpreadParts) {
-    this.#revocations = parts.revocations;
     this.#parts = parts;
-    parts.timers.every(
-      REVOKE_TIMES.digestMs,
-      () => this.#sendDigests(),
-      () => this.#revocations.size > 0,
-    );
+    const hasRevocations = (): boolean => parts.revocations.size > 0;
+    parts.timers.every(REVOKE_TIMES.digestMs, () => this.#sendDigests(), hasRevocations);
   }
 
   /** @throws HalodError `overloaded` if there are too many revocations */
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void): void {
-    const entry = this.#revocations.add(request);
+    const entry = this.#parts.revocations.add(request);
     this.#apply([entry]);
     const { self, directory, enforcement, requests } = this.#parts;
     const toAll: PeerRequest<Merged> = {
@@ -69,15 +64,15 @@ export class RevocationSpread {
 
   /** A peer that may have just started needs all revocations before it serves clients. */
   onLinkUp(peer: NodeId, mayHaveRestarted: boolean): void {
-    if (this.#revocations.size === 0) return;
+    if (this.#parts.revocations.size === 0) return;
     if (mayHaveRestarted) this.#sendAll(peer, { wantsYours: true });
-    else this.#send(peer, { type: 'revocations-digest', digest: this.#revocations.digest });
+    else this.#send(peer, { type: 'revocations-digest', digest: this.#parts.revocations.digest });
   }
 
   onMessage(from: NodeId, m: RevocationMessage): void {
     switch (m.type) {
       case 'revocations': {
-        const added = this.#revocations.merge(m.items);
+        const added = this.#parts.revocations.merge(m.items);
         if (added.length > 0) this.#apply(added);
         const reply = this.#parts.requests.replyTo(from, (merged: Merged) => this.#send(from, merged));
         if (m.req > 0) this.#parts.enforcement.whenDone(() => reply({ type: 'revocations-merged', req: m.req }));
@@ -87,7 +82,7 @@ export class RevocationSpread {
       case 'revocations-merged':
         return this.#parts.requests.onAnswer(from, m);
       case 'revocations-digest':
-        if (m.digest !== this.#revocations.digest) this.#sendAll(from, { wantsYours: true });
+        if (m.digest !== this.#parts.revocations.digest) this.#sendAll(from, { wantsYours: true });
         return;
       default:
         m satisfies never;
@@ -95,8 +90,8 @@ export class RevocationSpread {
   }
 
   #sendDigests(): void {
-    if (this.#revocations.size === 0) return;
-    const { digest } = this.#revocations;
+    if (this.#parts.revocations.size === 0) return;
+    const { digest } = this.#parts.revocations;
     for (const peer of this.#parts.network.linked) this.#send(peer, { type: 'revocations-digest', digest });
   }
 
@@ -107,6 +102,6 @@ export class RevocationSpread {
 
   /** Waits for no confirmation, so `req` is 0. */
   #sendAll(to: NodeId, { wantsYours }: { wantsYours: boolean }): void {
-    this.#send(to, { type: 'revocations', req: 0, wantsYours, items: this.#revocations.all });
+    this.#send(to, { type: 'revocations', req: 0, wantsYours, items: this.#parts.revocations.all });
   }
 }

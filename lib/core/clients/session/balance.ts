@@ -127,7 +127,7 @@ export class ClientBalance {
     if (!isCrowd && hasOtherHome && leaves === 'freely') return home;
     const mustLeave = isFull || lifecycle.state === 'draining';
     if (!isCrowd && !mustLeave) return 'here';
-    const shares = this.shares(mustLeave);
+    const shares = this.shares({ withoutSelf: mustLeave });
     const peer = mustLeave || shares.isAboveShare ? shares.draw(ports.random) : undefined;
     if (peer === undefined) return mustLeave && hasOtherHome ? home : stay;
     this.#peers.get(peer.id)!.sent++;
@@ -135,17 +135,15 @@ export class ClientBalance {
   }
 
   /** How the clients are divided among the nodes with room. `withoutSelf`: this node takes none. */
-  shares(withoutSelf: boolean): Shares {
+  shares({ withoutSelf = false } = {}): Shares {
     const peers: NodeLoad[] = [];
     for (const { id, record } of this.#parts.directory.reachablePeers()) {
       const peer = this.#peers.get(id);
       if (peer === undefined || peer.report.room === 0) continue;
       peers.push({ id, url: record.url, weight: record.weight, clients: peer.report.clients + peer.sent });
     }
-    return new Shares(
-      { clients: this.#clients, weight: withoutSelf ? 0 : this.#parts.options.membership.weight },
-      peers,
-    );
+    const weight = withoutSelf ? 0 : this.#parts.options.membership.weight;
+    return new Shares({ clients: this.#clients, weight }, peers);
   }
 
   /** An anonymous reader has subscribed to its first channel here. */

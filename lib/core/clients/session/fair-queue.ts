@@ -35,9 +35,8 @@ export class FairQueue<S, M> {
     const round = Math.max(this.#currentRound, ...keys.map((key) => (this.#lastRoundOf.get(key) ?? -1) + 1));
     for (const key of keys) this.#lastRoundOf.set(key, round);
     this.#queued.set(session, { round, messages: [] });
-    const sessions = this.#rounds.get(round);
-    if (sessions === undefined) this.#rounds.set(round, new Set([session]));
-    else sessions.add(session);
+    const sessions = this.#rounds.get(round) ?? new Set();
+    this.#rounds.set(round, sessions.add(session));
     // a waiting session needs at most two keys: its user and its address
     if (this.#lastRoundOf.size > 2 * this.#queued.size + SERVED_KEYS_MAX) this.#deleteServed();
   }

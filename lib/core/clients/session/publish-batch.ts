@@ -5,8 +5,7 @@ import type { AppendResult } from '../../../wire/entry/entry.js';
 import type { PublishItem, PublishOutcome } from '../../../wire/messages.js';
 import { checkChannel, checkId } from '../../../wire/names.js';
 import { taggedFieldsOf } from '../../../wire/tagged-fields.js';
-import type { Grants } from '../../delivery/grants.js';
-import { checkMayEnd, senderOf } from '../../delivery/grants.js';
+import { checkMayEnd, type Grants, senderOf } from '../../delivery/grants.js';
 import type { AppendRequest } from '../../log/append.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { publishForbidden } from '../access/refusal-reason.js';
@@ -64,11 +63,21 @@ class Batch {
       if (item.id !== undefined) checkId(item.id);
       if (!ports.mayPublish(item.channel)) throw publishForbidden(ports, item.channel);
       checkMayEnd(item, ports.grants);
-      const user = senderOf(item, ports.user, ports.grants);
-      ports.publish(requestOf(item, user, ports, now, this.#doneOf(index, item.channel)), now);
+      ports.publish(this.#requestOf(index, item, now), now);
     } catch (error) {
       this.#set(index, { error: ports.refusalOf(error).toBody() });
     }
+  }
+
+  #requestOf(index: number, item: PublishItem, now: number): AppendRequest {
+    const { channel, data, kind, publisher = '', seq = 0, ageMs = 0 } = item;
+    const user = senderOf(item, this.#ports.user, this.#ports.grants);
+    // a numbered message without an id gets `<publisher>.<seq>`
+    const explicitId = item.id ?? (seq > 0 ? '' : this.#ports.newId());
+    const done = this.#doneOf(index, channel);
+    const request = { channel, user, explicitId, publisher, seq, data, kind, firstTriedAt: now - ageMs, done };
+    const tagged = taggedFieldsOf(item);
+    return tagged === null ? request : Object.assign(request, tagged);
   }
 
   /** In a method of its own, so that the function does not keep the item in memory. */
@@ -80,21 +89,6 @@ class Batch {
     this.#outcomes[index] = outcome;
     if (--this.#pendingCount === 0) this.#ports.onAnswered(this.#outcomes);
   }
-}
-
-function requestOf(
-  item: PublishItem,
-  user: string,
-  ports: BatchPorts,
-  now: number,
-  done: AppendRequest['done'],
-): AppendRequest {
-  const { channel, data, kind, publisher = '', seq = 0, ageMs = 0 } = item;
-  // a numbered message without an id gets `<publisher>.<seq>`
-  const explicitId = item.id ?? (seq > 0 ? '' : ports.newId());
-  const request = { channel, user, explicitId, publisher, seq, data, kind, firstTriedAt: now - ageMs, done };
-  const tagged = taggedFieldsOf(item);
-  return tagged === null ? request : Object.assign(request, tagged);
 }
 
 function outcomeOf(result: AppendResult, channel: string): PublishOutcome {

@@ -28,7 +28,7 @@ export const MOVE_TIMES = {
    * Readers of a crowd move once their node has been above its share for this long while the cluster has not grown. So a wave of
    * arrivals moves none, and neither do readers that have left for another node and are not counted there yet.
    */
-  unevenMs: 1_000,
+  overloadMs: 1_000,
 } as const;
 
 /**
@@ -54,10 +54,8 @@ export class SessionMoves {
   #pace = 0;
   /** The fraction of a move left over from the last round. Without it, low rates would round down to zero. */
   #fraction = 0;
-  /** Since when this node has had more than its share of the clients, with no move under way. */
-  #unevenSince = Number.POSITIVE_INFINITY;
-  /** The clients of all nodes at that time. */
-  #unevenTotal = 0;
+  /** Set while this node is far above its share and no move is under way. `total`: the clients of all nodes at `since`. */
+  #overload: { readonly since: number; readonly total: number } | null = null;
   /** Sessions to move, by their destination, which is checked again before each move. */
   readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
   #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
@@ -114,13 +112,9 @@ export class SessionMoves {
       if (this.#homeOf(session).id !== to && !this.#fitsAnywhere(session)) continue;
       const afterMs = Math.floor(((sent + this.#parts.ports.random.next()) * spreadMs) / count);
       session.state = 'moving';
-      session.send({
-        type: 'move',
-        url: this.#parts.options.relay ? (session.directUrlOf?.(url) ?? '') : url,
-        afterMs,
-        // not `retryMs`: the client may take longer, because it ignores another `move` meanwhile
-        deadlineMs: TIMEOUTS.moveMs,
-      });
+      const clientUrl = this.#parts.options.relay ? (session.directUrlOf?.(url) ?? '') : url;
+      // the deadline may be longer than `retryMs`, because a client that is moving ignores another `move`
+      session.send({ type: 'move', url: clientUrl, afterMs, deadlineMs: TIMEOUTS.moveMs });
       this.#moving.push({ session, home: to, deadlineAt: now + spreadMs + retryMs });
       this.#movedAt = Math.max(this.#movedAt, now + afterMs);
       sent++;
@@ -128,7 +122,9 @@ export class SessionMoves {
   }
 
   #runRound(now: number): void {
-    if (this.#isUneven(now) || (this.#needsScan && !this.#isScanning)) this.#beginScan();
+    this.#trackOverload(now);
+    const mustRebalance = this.#overload !== null && now - this.#overload.since >= MOVE_TIMES.overloadMs;
+    if (mustRebalance || (this.#needsScan && !this.#isScanning)) this.#beginScan();
     this.#expire(now);
     this.#requestGrants();
     this.#grant(now);
@@ -148,36 +144,32 @@ export class SessionMoves {
     return user === '' && this.#parts.balance.isCrowd(homeChannel);
   }
 
-  /** Whether this node has been far above its share for `unevenMs`. */
-  #isUneven(now: number): boolean {
-    const { balance, options } = this.#parts;
-    const shares = balance.hasCrowds && !options.relay && this.isIdle ? balance.shares(false) : null;
-    if (shares === null || !shares.isFarAboveShare) {
-      this.#unevenSince = Number.POSITIVE_INFINITY;
-      return false;
-    }
-    const hasGrown = shares.total - this.#unevenTotal > Shares.toleranceAt(this.#parts.sessions.admitted.size);
-    if (this.#unevenSince > now || hasGrown) [this.#unevenSince, this.#unevenTotal] = [now, shares.total];
-    return now - this.#unevenSince >= MOVE_TIMES.unevenMs;
+  #trackOverload(now: number): void {
+    const { balance, options, sessions } = this.#parts;
+    const shares = balance.hasCrowds && !options.relay && this.isIdle ? balance.shares() : null;
+    const tolerance = Shares.toleranceAt(sessions.admitted.size);
+    if (shares === null || !shares.isFarAboveShare) this.#overload = null;
+    else if (this.#overload === null || shares.total - this.#overload.total > tolerance)
+      this.#overload = { since: now, total: shares.total };
   }
 
   #beginScan(): void {
-    const givesSurplus = this.#unevenSince !== Number.POSITIVE_INFINITY;
-    this.#unevenSince = Number.POSITIVE_INFINITY;
+    const movesSurplus = this.#overload !== null;
+    this.#overload = null;
     this.#needsScan = false;
     this.#queued.clear();
     // if all nodes share one address, a client stays until this node leaves, and then reconnects through that address
     if (this.#parts.options.relay && this.#parts.lifecycle.state !== 'draining') return;
     this.#isScanning = true;
-    this.#parts.slices.add(this.#scan(givesSurplus));
+    this.#parts.slices.add(this.#scan(movesSurplus));
   }
 
-  /** `givesSurplus`: readers of crowds move until this node has its share. */
-  *#scan(givesSurplus: boolean): Generator<number, void> {
+  /** `movesSurplus`: readers of crowds move until this node has its share. */
+  *#scan(movesSurplus: boolean): Generator<number, void> {
     const { balance, ports } = this.#parts;
     const isLeaving = this.#parts.lifecycle.state === 'draining';
-    const shares = balance.shares(isLeaving);
-    let surplus = givesSurplus ? shares.surplus : 0;
+    const shares = balance.shares({ withoutSelf: isLeaving });
+    let surplus = movesSurplus ? shares.surplus : 0;
     for (const session of this.#parts.sessions.admitted) {
       yield COST.item;
       const mayMove = session.movable === 'when-leaving' ? isLeaving : session.movable && !session.mustRelay;
@@ -186,9 +178,9 @@ export class SessionMoves {
       if (session.homeChannel === '' && !(session.hasPublished && isLeaving)) continue;
       if (this.#fitsAnywhere(session)) {
         // a client that has ignored a move is left alone while others can go in its place
-        const goes = isLeaving
-          ? session.ignoredMoves < MOVE_TIMES.attemptsMax
-          : session.ignoredMoves === 0 && this.#isInCrowd(session) && surplus-- > 0;
+        const isSurplus = surplus > 0 && session.ignoredMoves === 0 && this.#isInCrowd(session);
+        if (isSurplus) surplus--;
+        const goes = isLeaving ? session.ignoredMoves < MOVE_TIMES.attemptsMax : isSurplus;
         const peer = goes ? shares.draw(ports.random) : undefined;
         if (peer !== undefined) this.#enqueue(session, peer);
         continue;
@@ -225,9 +217,8 @@ export class SessionMoves {
   }
 
   #requestGrants(): void {
-    for (const [to, { sessions }] of this.#queued) {
+    for (const [to, { sessions }] of this.#queued)
       this.#parts.network.sendRouting(to, { type: 'move-ask', waiting: sessions.length });
-    }
   }
 
   /** Divides this round's remaining budget among the other nodes, in proportion to their waiting sessions, at least one each. */

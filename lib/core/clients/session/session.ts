@@ -8,15 +8,14 @@ import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { HistoryMessage } from '../../../wire/client/codec-json.js';
 import type { Entry } from '../../../wire/entry/entry.js';
-import type { After, ClientMessage, PresenceRequest, PublishItem, ServerMessage } from '../../../wire/messages.js';
+import type { After, ClientMessage, PublishItem, ServerMessage } from '../../../wire/messages.js';
 import { checkChannel } from '../../../wire/names.js';
 import { checkState } from '../../../wire/payload.js';
 import { historyPlace, parseAfter, type StartWord } from '../../../wire/position/after.js';
 import { EMPTY_POSITION, formatPosition, type Position } from '../../../wire/position/position.js';
 import { FeedReader } from '../../delivery/feed/reader.js';
 import type { Grants } from '../../delivery/grants.js';
-import type { HistoryResult } from '../../delivery/history/history-answer.js';
-import { historyAnswer } from '../../delivery/history/history-answer.js';
+import { type HistoryResult, historyAnswer } from '../../delivery/history/history-answer.js';
 import type { HistoryQueries } from '../../delivery/history/history-queries.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
@@ -49,7 +48,7 @@ export interface SessionParts extends DeliveryParts {
 export interface SessionHost {
   readonly parts: SessionParts;
   welcome(session: Session): ServerMessage;
-  place(session: Session, channel: string, isAdmitted: boolean): boolean;
+  place(session: Session, channel: string): boolean;
   keepForLater(session: Session, message: ClientMessage): void;
   remove(session: Session): void;
 }
@@ -165,8 +164,7 @@ export class Session {
     if (this.user !== '') this.#subscribe(`@${this.user}`, this.#ownAfter, now);
   }
 
-  /** `now` is only used if the session has subscriptions; otherwise it may be 0. */
-  close(code: number, reason: string, now: number): void {
+  close(code: number, reason: string, now = this.#parts.slices.now): void {
     if (this.state === 'closed') return;
     for (const reader of this.readers()) this.#parts.feeds.deliverWaiting(reader);
     this.sink.close(code, reason);
@@ -254,7 +252,7 @@ export class Session {
         return;
       case 'subscribe':
         this.#checkMayRead(message.channel);
-        return this.#subscribeWith(message.presence, message.channel, message.after ?? 'now', now);
+        return this.#onSubscribe(message, now);
       case 'unsubscribe':
         return this.#unsubscribe(message.channel);
       case 'state': {
@@ -299,7 +297,7 @@ export class Session {
   #subscribe(channel: string, after: After, now: number): void {
     const start = parseAfter(after);
     const isFirst = this.homeChannel === '';
-    if (isFirst && !this.#sessions.place(this, channel, true)) return;
+    if (isFirst && !this.#sessions.place(this, channel)) return;
     this.#endSubscription(channel);
     const reader = new SessionReader(this, channel, start, now);
     if (this.user !== '' && channel === `@${this.user}`) {
@@ -318,9 +316,9 @@ export class Session {
     if (isFirst) this.#parts.balance.onAnonymousReader(channel, now);
   }
 
-  #subscribeWith(presence: PresenceRequest | undefined, channel: string, after: After, now: number): void {
-    const state = presence?.state === undefined ? '' : stateText(presence.state);
-    this.#subscribe(channel, after, now);
+  #onSubscribe({ channel, after, presence }: Extract<ClientMessage, { type: 'subscribe' }>, now: number): void {
+    const state = stateText(presence?.state);
+    this.#subscribe(channel, after ?? 'now', now);
     const reader = this.#readerOf(channel);
     // a redirected client has no reader
     if (presence === undefined || reader === undefined) return;
@@ -394,10 +392,8 @@ export class Session {
   /** @throws HalodError `too-many`, because otherwise one small frame could make nodes send each other gigabytes */
   #query<T>(answer: ResultCallback<T>, send: (done: ResultCallback<T>) => void): void {
     if (this.#openQueries >= LIMITS.queriesPerSession) {
-      throw new HalodError(
-        'too-many',
-        `a connection may have at most ${LIMITS.queriesPerSession} unanswered requests for history or presence`,
-      );
+      const limit = `at most ${LIMITS.queriesPerSession} unanswered requests for history or presence`;
+      throw new HalodError('too-many', `a connection may have ${limit}`);
     }
     this.#openQueries++;
     this.#unanswered++;

@@ -15,17 +15,9 @@ import { FairQueue } from './fair-queue.js';
 import { Session, type SessionHost, type SessionParts, SessionReader } from './session.js';
 import type { SessionRequest, SessionSink } from './types.js';
 
-export const SESSION_TIMES = {
-  /** How often waiting sessions are admitted. */
-  admitMs: 20,
-  /** The most clients that get new fallback URLs in one step. */
-  notifySessions: 100,
-  /** The most clients whose fallback URLs are checked in one step. */
-  checkSessions: 500,
-  /** The pause between two steps. */
-  notifyMs: 25,
-} as const;
-
+const ADMIT_INTERVAL_MS = 20;
+/** Clients get new fallback URLs in steps, each of which checks and notifies a limited number of sessions. */
+const NOTIFY = { checkedMax: 500, sentMax: 100, pauseMs: 25 } as const;
 /** Number of messages that a client may send before its session is admitted. */
 const WAITING_MESSAGES_MAX = 256;
 /** Smaller changes of `spreadMs` are not worth a message. */
@@ -49,7 +41,7 @@ export class Sessions implements SessionHost {
     this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
     this.#notifyTimer = parts.timers.create((now) => this.#notifySome(now));
     const hasWaiting = (): boolean => this.#waiting.size > 0;
-    parts.timers.every(SESSION_TIMES.admitMs, (now) => this.#admitWaiting(now), hasWaiting);
+    parts.timers.every(ADMIT_INTERVAL_MS, (now) => this.#admitWaiting(now), hasWaiting);
   }
 
   get admissionQueueLength(): number {
@@ -63,12 +55,9 @@ export class Sessions implements SessionHost {
     if (this.parts.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
     // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
     const isPlacedNow = request.user !== '' || (this.parts.balance.isFull && request.grants.isApp !== true);
-    if (isPlacedNow && !this.place(session, '', false)) return session;
-    if (session.isAnswered || (this.#waiting.size === 0 && this.#admission.take(now))) {
-      this.#admit(session, now);
-    } else {
-      this.#waiting.add(session, request.user, request.address ?? '');
-    }
+    if (isPlacedNow && !this.place(session)) return session;
+    if (session.isAnswered || (this.#waiting.size === 0 && this.#admission.take(now))) this.#admit(session, now);
+    else this.#waiting.add(session, request.user, request.address ?? '');
     return session;
   }
 
@@ -77,7 +66,7 @@ export class Sessions implements SessionHost {
     const messages = this.#waiting.messagesOf(session);
     if (messages === null) return;
     if (messages.length < WAITING_MESSAGES_MAX) messages.push(message);
-    else session.close(CLOSE.tooMany, 'too many messages before the connection was accepted', 0);
+    else session.close(CLOSE.tooMany, 'too many messages before the connection was accepted');
   }
 
   /** Closes the sessions that this node has now, because it leaves. */
@@ -93,22 +82,20 @@ export class Sessions implements SessionHost {
     this.#waiting.delete(session);
   }
 
-  /**
-   * Returns whether this node serves the client. If not, redirects or refuses it, and closes the session. `channel`: the first
-   * that it reads; '' if that is not known yet. `isAdmitted`: the session is already counted.
-   */
-  place(session: Session, channel: string, isAdmitted: boolean): boolean {
+  /** Returns whether this node serves the client. If not, redirects or refuses it. `channel`: the first that it reads, if known. */
+  place(session: Session, channel = ''): boolean {
     // the app on an embedded node needs no descriptor, and a poll that does not wait, or has its answer, ends at once
     if (session.isHidden || session.isAnswered) return true;
     const leaves = session.mayRedirect && !this.parts.options.relay ? 'freely' : 'never';
-    const place = this.parts.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
+    const hasSession = this.admitted.has(session);
+    const place = this.parts.balance.place({ user: session.user, channel, hasSession, leaves });
     if (place === 'here') return true;
     if (place === 'nowhere') {
-      session.close(CLOSE.tooMany, this.parts.balance.refusal().message, 0);
+      session.close(CLOSE.tooMany, this.parts.balance.refusal().message);
     } else {
       const reason = `${place.id} serves ${session.user === '' ? channel || 'this client' : `@${session.user}`}`;
       session.send({ type: 'redirect', url: place.url, reason });
-      session.close(CLOSE.redirect, 'served by another node', 0);
+      session.close(CLOSE.redirect, 'served by another node');
     }
     return false;
   }
@@ -169,11 +156,7 @@ export class Sessions implements SessionHost {
 
   #notifySome(now: number): void {
     const spreadMs = this.#announcedSpreadMs;
-    for (
-      let checked = 0, sent = 0;
-      checked < SESSION_TIMES.checkSessions && sent < SESSION_TIMES.notifySessions;
-      checked++
-    ) {
+    for (let checked = 0, sent = 0; checked < NOTIFY.checkedMax && sent < NOTIFY.sentMax; checked++) {
       const session = this.#toNotify.pop();
       if (session === undefined) break;
       if (session.state !== 'open' || session.movable !== true) continue;
@@ -184,7 +167,7 @@ export class Sessions implements SessionHost {
       session.send({ type: 'next', next, spreadMs });
       sent++;
     }
-    if (this.#toNotify.length > 0) this.#notifyTimer.setAt(now + SESSION_TIMES.notifyMs);
+    if (this.#toNotify.length > 0) this.#notifyTimer.setAt(now + NOTIFY.pauseMs);
   }
 
   #admit(session: Session, now: number): void {
@@ -197,7 +180,7 @@ export class Sessions implements SessionHost {
   #notifyAll(now: number): void {
     this.#announcedSpreadMs = this.spreadMs();
     this.#toNotify = [...this.admitted];
-    this.#notifyTimer.setAtLatest(now + SESSION_TIMES.notifyMs);
+    this.#notifyTimer.setAtLatest(now + NOTIFY.pauseMs);
   }
 
   #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {

@@ -81,10 +81,10 @@ export class ReaderCatchUp {
     }
     reader.catchUpFrom(reader.after);
     if (feed.state.kind === 'remote') return this.#readFromOwner(feed, reader, feed.state.epoch.owner);
-    const { localReads, slices } = this.#parts;
+    const { self, localReads, slices } = this.#parts;
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
-      if (!this.#onRead(feed, reader, localReads.read(feed.channel, nextRead(reader, slices.now), slices.now), true))
-        return;
+      const result = localReads.read(feed.channel, nextRead(reader, slices.now), slices.now);
+      if (this.#onRead(feed, reader, result, self) === 'stop') return;
     }
     this.#feeds.revisit(feed);
   }
@@ -110,35 +110,32 @@ export class ReaderCatchUp {
     if (this.#remoteReads.has(reader)) return;
     const onEnd = (result: ReadResult): void => {
       this.#remoteReads.delete(reader);
-      // if the node that answered also streams the feed, the read ends at the feed's cursor, because links keep the order
-      const endsAtCursor = feed.state.kind === 'remote' && feed.state.epoch.owner === owner;
-      if (this.#onRead(feed, reader, result, endsAtCursor)) this.continue(feed, reader);
+      if (this.#onRead(feed, reader, result, owner) === 'read-on') this.continue(feed, reader);
     };
     const read = nextRead(reader, this.#parts.slices.now);
     this.#remoteReads.set(reader, readRemotely(this.#parts, owner, feed.channel, read, onEnd));
   }
 
-  /**
-   * Handles one read by a reader that catches up. `endsAtCursor`: if it is complete, it ends at the feed's cursor. Returns whether the
-   * next read may follow at once.
-   */
-  #onRead(feed: Feed, reader: FeedReader, result: ReadResult, endsAtCursor: boolean): boolean {
+  /** Gives the reader the result of one read. With `read-on`, the next read may follow at once. */
+  #onRead(feed: Feed, reader: FeedReader, result: ReadResult, answeredBy: NodeId): 'read-on' | 'stop' {
     const { gap, position, complete, notYet } = result;
     if (notYet === 'unreadable') {
       this.#feeds.revisit(feed);
-      return false;
+      return 'stop';
     }
     if (typeof reader.after === 'string' && reader.after !== 'start') {
       // the owner has only said where `now` or `last-50` is. If it knows of fewer messages than there may be, `start` brings the gap
       reader.catchUpFrom(gap === null ? position : 'start');
-      return true;
+      return 'read-on';
     }
     const waitedMs = this.#parts.slices.now - Math.max(reader.attachedAt, feed.interruptedAt);
     reader.takeRead(result, feed.hasEnded, waitedMs < FEED_TIMES.startWaitMs);
     this.#entriesSent += result.entries.length;
+    // a complete read from the feed's upstream ends at the feed's cursor, because links keep the order
+    const endsAtCursor = feed.isEstablished && feed.upstream?.epoch.owner === answeredBy;
     if (complete && endsAtCursor && notYet === null) this.#join(feed, reader, reader.after as Position);
     else this.#feeds.revisit(feed);
-    return reader.state === 'catching' && !(complete && notYet !== null);
+    return reader.state === 'catching' && !(complete && notYet !== null) ? 'read-on' : 'stop';
   }
 
   /**

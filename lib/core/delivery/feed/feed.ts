@@ -207,13 +207,13 @@ export class Feed {
   remove(reader: FeedReader): void {
     reader.onDetached();
     this.#outdatedReaders?.delete(reader);
-    if (!this.#removeLagging(reader)) this.liveReaders.delete(reader);
+    if (this.laggingReaders.has(reader)) this.#removeLagging(reader);
+    else this.liveReaders.delete(reader);
   }
 
-  #removeLagging(reader: FeedReader): boolean {
-    if (this.#laggingReaders === null || !this.#laggingReaders.delete(reader)) return false;
-    if (this.#laggingReaders.size === 0) this.#laggingReaders = null;
-    return true;
+  #removeLagging(reader: FeedReader): void {
+    this.#laggingReaders?.delete(reader);
+    if (this.#laggingReaders?.size === 0) this.#laggingReaders = null;
   }
 
   /**
@@ -244,7 +244,8 @@ export class Feed {
   /** The hot path: one message to all live readers. Few are ever ahead of the feed: see `FeedReader.isAhead`. */
   deliver(stored: Entry): void {
     if (this.#cursor === EMPTY_CURSOR) this.#cursor = new Map();
-    this.#advance(stored);
+    this.#cursor.set(stored.logId, stored.s);
+    if (this.#cursor.size > LIMITS.positionLogsMax) this.#cursor = new Map(shortened(this.#cursor));
     this.#endId = endIdAfter(stored, this.#endId);
     const entry = this.#lasting(stored);
     // which of the waiting readers skip the value is not known yet
@@ -292,12 +293,6 @@ export class Feed {
       if (isHereOnly && reader.isPeer) return;
       reader.onEntry(reader.isAhead ? ephemeralEntry(entry, reader.withOwn(cursor)) : entry);
     }, lengthOf(entry));
-  }
-
-  #advance({ logId, s }: Entry): void {
-    const cursor = this.#cursor;
-    cursor.set(logId, s);
-    if (cursor.size > LIMITS.positionLogsMax) this.#cursor = new Map(shortened(cursor));
   }
 
   /** The hash by which the feed recognises a message that it has delivered. */

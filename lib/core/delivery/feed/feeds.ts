@@ -243,9 +243,12 @@ export class Feeds {
 
   #findOwnersInSteps(): Iterable<number, void> {
     this.#needsOwners = false;
-    return visitInSteps(this.#feeds, (feed) =>
-      feed.isEstablished || feed.state.kind === 'requested' ? COST.glance : COST.update + this.#openOrQueue(feed),
-    );
+    return visitInSteps(this.#feeds, (feed) => {
+      if (feed.isEstablished || feed.state.kind === 'requested') return COST.glance;
+      const cost = COST.update + costOfVisit(feed);
+      this.#openOrQueue(feed);
+      return cost;
+    });
   }
 
   *#revisitInSteps(): Generator<number, void> {
@@ -272,10 +275,8 @@ export class Feeds {
     return state.kind === 'retrying' && this.#parts.slices.now < state.retryAt && !this.#parts.channels.serves(slot);
   }
 
-  /** Returns the cost. */
-  #openOrQueue(feed: Feed): number {
+  #openOrQueue(feed: Feed): void {
     const { placement, presence, slices } = this.#parts;
-    const cost = costOfVisit(feed);
     if (feed.state.kind === 'orphaned') this.#interrupt(feed, 0);
     if (!this.#mayQueue(feed)) this.#open(feed);
     else if (feed.state.kind !== 'queued') {
@@ -283,7 +284,6 @@ export class Feeds {
       this.#queue.add(feed, placement.ownerOf(feed.slot), !presence.isTracked(feed.channel), slices.now);
       this.#openQueued(0);
     }
-    return cost;
   }
 
   /** A feed may wait for its turn if it is quiet, and if this node would notice a stored message for it, as a copy of its slot. */
@@ -328,7 +328,8 @@ export class Feeds {
     this.#enter(feed, { kind: 'local', epoch: this.#epochs.of(slot, self) });
     feed.beginLocal(localReads.head(channel), localReads.hasEnded(channel), () => void this.#toRevisit.add(feed));
     this.#catchUp.onEstablished(feed);
-    if (feed.interruptedAt >= 0) presence.onFeedMovedHere(channel);
+    const wasInterrupted = Number.isFinite(feed.interruptedAt);
+    if (wasInterrupted) presence.onFeedMovedHere(channel);
   }
 
   /** Gives up the feed's upstream. The feed is opened again after `waitMs`. */
@@ -344,11 +345,8 @@ export class Feeds {
   /** Tells the node that streams to the feed, if any, to stop. If the link has broken, it has stopped already. */
   #dropStream({ channel, upstream }: Feed): void {
     if (upstream === undefined || upstream.kind === 'local' || upstream.epoch.state === 'broken') return;
-    this.#parts.network.sendRouting(upstream.epoch.owner, {
-      type: 'interest-drop',
-      channel,
-      streamId: upstream.streamId,
-    });
+    const { epoch, streamId } = upstream;
+    this.#parts.network.sendRouting(epoch.owner, { type: 'interest-drop', channel, streamId });
   }
 
   #retryLater(feed: Feed, waitMs: number): void {

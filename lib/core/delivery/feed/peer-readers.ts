@@ -119,10 +119,8 @@ export class PeerReaders {
   onInterest(from: NodeId, m: Interest, now: number): void {
     const earlier = this.#readerOf(from, m.channel);
     if (earlier !== undefined) this.detach(earlier);
-    if (!this.parts.channels.isReadable(m.channel)) {
-      this.parts.network.sendRouting(from, { type: 'feed-end', channel: m.channel, streamId: m.streamId });
-      return;
-    }
+    if (!this.parts.channels.isReadable(m.channel))
+      return this.parts.network.sendRouting(from, { type: 'feed-end', channel: m.channel, streamId: m.streamId });
     const link = this.#links.get(from) ?? { peer: from, readers: new Map<string, PeerReader>(), isBroken: false };
     this.#links.set(from, link);
     const reader = new PeerReader(this, link, m, now);

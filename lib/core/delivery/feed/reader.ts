@@ -44,7 +44,6 @@ export abstract class FeedReader {
    * each log. The reader skips the entries up to there. Nearly always null, and then it costs nothing on the hot path.
    */
   #ahead: Map<LogId, number> | null = null;
-
   #hasCaughtUp = false;
 
   constructor(channel: string, after: StartWord | Position, now: number) {
@@ -130,11 +129,8 @@ export abstract class FeedReader {
   }
 
   /** While the owner searches for entries, it cannot tell whether the reader is at the end of a channel that has ended. */
-  #confirmStartByRead(
-    { gap, entries, position, complete, notYet }: ReadResult,
-    hasEnded: boolean,
-    mayWait: boolean,
-  ): void {
+  #confirmStartByRead(result: ReadResult, hasEnded: boolean, mayWait: boolean): void {
+    const { gap, entries, position, complete, notYet } = result;
     const from = typeof this.#after === 'string' ? position : this.#after;
     const hasAll = complete && entries.length === 0 && notYet === null;
     const isOwnerUnsure = notYet !== null && entries.length === 0;

@@ -1,8 +1,7 @@
 /** The result of a query for history, and the form in which apps and clients receive it. */
 import { type Entry, positionAfter } from '../../../wire/entry/entry.js';
 import type { GapReason } from '../../../wire/messages.js';
-import type { Position } from '../../../wire/position/position.js';
-import { formatPosition } from '../../../wire/position/position.js';
+import { formatPosition, type Position } from '../../../wire/position/position.js';
 import type { History } from '../../../wire/queries.js';
 
 type Answer<Message> = Omit<History, 'messages' | 'edited'> & { messages: Message[]; edited?: Message[] };

@@ -10,15 +10,14 @@ import type { GapReason } from '../../../wire/messages.js';
 import type { RoutingMessage } from '../../../wire/peer/routing.js';
 import { parseAfter, parseBefore, parseState } from '../../../wire/position/after.js';
 import { formatPosition, parsePosition } from '../../../wire/position/position.js';
-import type { ResultCallback } from '../../runtime/result.js';
-import { failure } from '../../runtime/result.js';
+import { failure, type ResultCallback } from '../../runtime/result.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { DeliveryParts } from '../parts.js';
 import type { HistoryResult, QueryOptions } from './history-answer.js';
 import { type ReadResult, UNREADABLE } from './read-result.js';
 import { answerTo, readRemotely } from './remote-reads.js';
 
-export const QUERY_TIMES = {
+const QUERY_TIMES = {
   /** How long a read waits for subscribers to get the messages published before it. Then it is tried again. */
   deliveryWaitMs: 500,
   /** How long a query waits for entries that its position names, but the owner lacks. Then its answer has a gap. */
@@ -30,6 +29,7 @@ export const QUERY_TIMES = {
 const NO_ANSWER = failure(
   new HalodError('timeout', 'the owner of the channel does not answer, or cannot confirm yet what it holds'),
 );
+const TOO_MANY = failure(plainError('too-many'));
 const TOO_FEW_NODES = failure(
   new HalodError(
     'copies',
@@ -153,62 +153,58 @@ export class HistoryQueries {
 
   /** Does the next read, here or at the owner. */
   #readNext(query: HistoryQuery, now: number): void {
-    if (!this.#mayContinue(query)) return;
+    if (!query.mayContinue()) return this.#end(query, TOO_MANY);
     const slot = this.#parts.placement.slotOf(query.channel);
-    if (this.#parts.channels.serves(slot))
-      return this.#whenDelivered(query.channel, now, (readAt, isBehind) => this.#readHere(query, readAt, isBehind));
+    if (this.#parts.channels.serves(slot)) {
+      return this.#whenDelivered(query.channel, now, (readAt, isBehind) => {
+        const bytesBefore = query.bytes;
+        if (this.#queries.has(query)) this.#readHere(query, readAt, isBehind);
+        return query.bytes - bytesBefore;
+      });
+    }
     this.#parts.channels.prioritize(slot, now);
     const owner = this.#parts.placement.ownerOf(slot);
     // no owner, or this node is still taking over the slot
     if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);
     readRemotely(this.#parts, owner, query.channel, nextRead(query), (result) => {
+      if (!this.#queries.has(query)) return;
       const endedAt = this.#parts.slices.now;
-      if (this.#queries.has(query) && this.#addResult(query, result, endedAt)) this.#readNext(query, endedAt);
+      this.#addResult(query, result, endedAt);
+      if (this.#mayReadOn(query)) this.#readNext(query, endedAt);
     });
   }
 
-  #readHere(query: HistoryQuery, now: number, isBehind: boolean): number {
-    const bytesBefore = query.bytes;
-    for (let readsOn = this.#queries.has(query) && this.#mayContinue(query); readsOn; ) {
+  #readHere(query: HistoryQuery, now: number, isBehind: boolean): void {
+    if (!query.mayContinue()) return this.#end(query, TOO_MANY);
+    while (this.#mayReadOn(query)) {
       const result = this.#read(query.channel, nextRead(query), now, isBehind);
       if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
-        readsOn = this.#end(query, TOO_FEW_NODES);
-      else readsOn = this.#addResult(query, result, now);
+        return this.#end(query, TOO_FEW_NODES);
+      this.#addResult(query, result, now);
       // a read that only skipped deleted messages may have many more ahead, so other channels are served first
-      if (readsOn && result.entries.length === 0 && result.gap === null) {
-        query.retry.setAt(now);
-        break;
-      }
+      if (this.#mayReadOn(query) && result.entries.length === 0 && result.gap === null) query.retry.setAt(now);
     }
-    return query.bytes - bytesBefore;
   }
 
-  #mayContinue(query: HistoryQuery): boolean {
-    return query.mayContinue() || this.#end(query, failure(plainError('too-many')));
+  #mayReadOn(query: HistoryQuery): boolean {
+    return this.#queries.has(query) && !query.retry.isSet;
   }
 
-  #end(query: HistoryQuery, result: Parameters<HistoryQuery['answer']>[0]): false {
+  #end(query: HistoryQuery, result: Parameters<HistoryQuery['answer']>[0]): void {
     this.#queries.delete(query);
     query.deadline.cancel();
     query.retry.cancel();
     query.answer(result);
-    return false;
   }
 
-  /** Whether the query ignores this result and asks again. It waits for the owner's search only for a while, and a catch-up not at all. */
-  #mustWait(query: HistoryQuery, { notYet }: ReadResult, now: number): boolean {
-    if (notYet === 'unreadable') return true;
-    if (notYet === null || query.isCatchingUp) return false;
-    query.pauseMs = QUERY_TIMES.retryMs;
-    query.searchingSince ??= now;
-    return now - query.searchingSince < QUERY_TIMES.searchWaitMs;
-  }
-
-  /** Adds the result of one read. Returns true if the next read can follow at once. */
-  #addResult(query: HistoryQuery, read: ReadResult, now: number): boolean {
-    if (this.#mustWait(query, read, now)) {
-      retryLater(query, now);
-      return false;
+  /** Adds the result of one read. Ends the query if its answer is complete, and sets its retry if the owner cannot answer yet. */
+  #addResult(query: HistoryQuery, read: ReadResult, now: number): void {
+    if (read.notYet === 'unreadable') return retryLater(query, now);
+    const mayLackEntries = read.notYet === 'searching' && !query.isCatchingUp;
+    if (mayLackEntries) {
+      query.pauseMs = QUERY_TIMES.retryMs;
+      query.searchingSince ??= now;
+      if (now - query.searchingSince < QUERY_TIMES.searchWaitMs) return retryLater(query, now);
     }
     const { entries } = query;
     const { position } = read;
@@ -216,7 +212,7 @@ export class HistoryQueries {
       entries.push(entry);
       query.bytes += entry.data.length;
     }
-    query.gap ??= read.gap?.reason ?? (read.notYet !== null && !query.isCatchingUp ? 'unknown' : null);
+    query.gap ??= read.gap?.reason ?? (mayLackEntries ? 'unknown' : null);
     const previous = query.cursor;
     if (parseState(previous) !== null) {
       const value = { entries, position, gap: query.gap !== null, isState: true, hasMore: !read.complete };
@@ -226,20 +222,14 @@ export class HistoryQueries {
     const isStuck = read.entries.length === 0 && read.gap === null && query.cursor === previous;
     const isFull = entries.length >= query.limit || query.bytes >= LIMITS.historyAnswerBytes;
     const hasMore = !read.complete && read.notYet === null;
-    if (hasMore && !isStuck && !isFull) return true;
-    return this.#end(query, {
-      ok: true,
-      value: { entries, position, gap: query.gap !== null, gapReason: query.gap ?? undefined },
-    });
+    if (hasMore && !isStuck && !isFull) return;
+    const value = { entries, position, gap: query.gap !== null, gapReason: query.gap ?? undefined };
+    this.#end(query, { ok: true, value });
   }
 
   /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
-  #read(
-    channel: string,
-    { after, limit, waitedMs, isEdited }: WireRequest,
-    now: number,
-    isBehind: boolean,
-  ): ReadResult {
+  #read(channel: string, read: WireRequest, now: number, isBehind: boolean): ReadResult {
+    const { after, limit, waitedMs, isEdited } = read;
     const { localReads, channels } = this.#parts;
     // a subscriber that catches up gets the rest later, and without enough nodes there is nothing to wait for
     const mayLackAcknowledged = isBehind && isEdited && !channels.copies.refusesPublishes;

@@ -8,8 +8,7 @@
  */
 
 import { LIMITS } from '../../../base/limits.js';
-import type { Entry } from '../../../wire/entry/entry.js';
-import { messageIdOf } from '../../../wire/entry/entry.js';
+import { type Entry, messageIdOf } from '../../../wire/entry/entry.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { lengthOf } from '../../../wire/entry/entry-head.js';
 import type { LogId, Slot } from '../../../wire/ids.js';
@@ -29,7 +28,6 @@ import type { ClusterClock } from '../../cluster/clock.js';
 import type { Gap } from '../../log/append.js';
 import type { Channels } from '../../log/channels.js';
 import { lostUpTo } from '../../log/journal/damage.js';
-import type { Copies } from '../../log/replication/copies.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelPart } from '../../log/storage/channel-part.js';
 import { newestEdit, withNewestEdit } from '../../log/storage/edits.js';
@@ -51,21 +49,17 @@ const EVICTED_LOG = lostName('evicted_' as LogId);
 /** A position names this log once its reader has had the gap for a damaged journal, with the second of the loss as its number. */
 const DAMAGED_LOG = lostName('damaged_' as LogId);
 
+type ReadableChannels = Pick<Channels, 'store' | 'copies' | 'isReadable' | 'health'>;
+
 export class LocalReads {
-  readonly #channels: Pick<Channels, 'isReadable' | 'health'>;
+  readonly #channels: ReadableChannels;
   readonly #store: ChannelStore;
-  readonly #copies: Copies;
   readonly #lostLogs: LostLogs;
   readonly #clock: Pick<ClusterClock, 'at'>;
 
-  constructor(
-    channels: Pick<Channels, 'store' | 'copies' | 'isReadable' | 'health'>,
-    lostLogs: LostLogs,
-    clock: Pick<ClusterClock, 'at'>,
-  ) {
+  constructor(channels: ReadableChannels, lostLogs: LostLogs, clock: Pick<ClusterClock, 'at'>) {
     this.#channels = channels;
     this.#store = channels.store;
-    this.#copies = channels.copies;
     this.#clock = clock;
     this.#lostLogs = lostLogs;
   }
@@ -110,7 +104,7 @@ export class LocalReads {
     if (channel !== undefined) {
       const end = before === undefined ? channel.length : this.#indexOf(channel, before);
       start = this.#startOfLast(channel, end, limit);
-      const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), true);
+      const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), { isEdited: true });
       for (let i = start; i < end; i++) reading.add(i);
       // an edit is shown as part of the message it changes, and a republished value is not a new message
       entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
@@ -147,15 +141,12 @@ export class LocalReads {
     const mayMissKeys = (hasKeys || channel === undefined || this.#store.valuesGoneAt.has(channel)) && from.size > 0;
     const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
-    const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
     const wasDamaged = this.#skipDamage(slot, position);
-    const reading = channel && new Reading(this.#store, channel, position, isEdited);
+    const reading = channel && new Reading(this.#store, channel, position, { isEdited });
     const added = reading?.addFrom(this.#startAfter(channel!, position), limit);
-    const gap = this.#gapAt(name, added?.afterGap ?? position, {
-      ...evidence,
-      wasDamaged,
-      interruption: added?.interruption ?? null,
-    });
+    const interruption = added?.interruption ?? null;
+    const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning, wasDamaged, interruption };
+    const gap = this.#gapAt(name, added?.afterGap ?? position, evidence);
     // after a gap the reader loads the state, which would lack what is still being searched for, and no later gap would tell it
     if (gap !== null && hasKeys && notYet !== null) return nothingYet;
     const complete = added?.complete ?? true;
@@ -165,7 +156,9 @@ export class LocalReads {
   /** Finds the position that `now` or `last-50` stands for. */
   #readStart(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
     const channel = this.#store.channel(name);
-    const position = new Map(channel && this.#startPosition(channel, after, waitedMs, now));
+    const startOf = (channel: Channel): number =>
+      after === 'now' ? this.#indexSince(channel, waitedMs, now) : this.#indexOfLast(channel, countOfLast(after));
+    const position = new Map(channel && shortened(this.#positionBefore(channel, startOf(channel))));
     if (after === 'now') {
       this.#skipDamage(this.#slotOf(name), position);
       return { gap: null, entries: [], position, complete: true, notYet: null };
@@ -200,7 +193,7 @@ export class LocalReads {
 
   #slotOf(name: string): Slot {
     // a node that serves a channel has a table
-    return this.#copies.table!.slotOf(name);
+    return this.#channels.copies.table!.slotOf(name);
   }
 
   #mayHaveLostHistory(slot: Slot): boolean {
@@ -313,12 +306,6 @@ export class LocalReads {
     return index;
   }
 
-  #startPosition(channel: Channel, after: StartWord, waitedMs: number, now: number): Position {
-    const index =
-      after === 'now' ? this.#indexSince(channel, waitedMs, now) : this.#indexOfLast(channel, countOfLast(after));
-    return shortened(this.#positionBefore(channel, index));
-  }
-
   /** The index of the first of the newest `count` messages that an app would show. */
   #indexOfLast(channel: Channel, count: number): number {
     const { entries } = this.#store;
@@ -405,7 +392,7 @@ class Reading {
   /** The position without the log `#othersOf`, as text. It only changes when an entry of another log follows. */
   #others = '';
 
-  constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>, isEdited: boolean) {
+  constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>, { isEdited = false }) {
     this.#isEdited = isEdited && channel.hasEdits;
     this.#store = store;
     this.#channel = channel;

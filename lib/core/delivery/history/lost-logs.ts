@@ -72,10 +72,8 @@ export class LostLogs {
     for (const { log, deliveredUpTo } of channel?.parts ?? [])
       if (!from.has(log.id) && readUpTo(from, log.id) > 0) position.set(log.id, deliveredUpTo);
     let reason: GapReason | null = null;
-    let search: PositionCheck['search'] = 'over';
-    const searchOn = (blocks: boolean): void => {
-      search = blocks || search === 'blocking' ? 'blocking' : 'running';
-    };
+    let isSearching = false;
+    let isBlocked = false;
     for (const [id, s] of from) {
       if (isLostName(id)) {
         const log = this.#store.log(slot, originalName(id));
@@ -90,12 +88,12 @@ export class LostLogs {
       if (part !== undefined && s <= part.deliveredUpTo) continue;
       // not lost: this node has forgotten the empty channel
       if (log !== undefined && part === undefined && s <= log.forgottenUpTo) continue;
-      // −1 if this node has never known the log
-      const end = this.#store.findSlot(slot)?.seenUpTo(id) ?? -1;
-      if (s <= end) {
+      const end = this.#store.findSlot(slot)?.seenUpTo(id);
+      if (end !== undefined && s <= end) {
         if (part !== undefined && s <= part.last) {
           // the entry is held here, but not committed
-          searchOn(now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS);
+          isSearching = true;
+          isBlocked ||= now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS;
           continue;
         }
         // `#addReturned` has named the log again, with a gap
@@ -108,16 +106,17 @@ export class LostLogs {
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
           // what is here may be older than a deletion that the reader has got from the nodes that are away
           const mayBeDeleted = mayBeOutdated && this.#health.mayLackEntries;
-          searchOn((isRecent || mayBeDeleted) && !this.#health.hasLostOnlyHolder(slot));
+          isSearching = true;
+          isBlocked ||= (isRecent || mayBeDeleted) && !this.#health.hasLostOnlyHolder(slot);
           continue;
         }
-        reason = end < 0 ? 'unknown' : 'lost';
+        reason = end === undefined ? 'unknown' : 'lost';
       }
       position.delete(id);
       position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
     }
     if (mayBeOutdated && this.#addReturned(channel, slot, position)) reason ??= 'lost';
-    return { position, unavailable: reason, search };
+    return { position, unavailable: reason, search: isBlocked ? 'blocking' : isSearching ? 'running' : 'over' };
   }
 
   /**

@@ -14,14 +14,9 @@ type ReadAnswer = Extract<RoutingMessage, { type: 'read-answer' }>;
 /** `after`: where to read, as in wire/position/after.ts; '' for the latest messages. */
 type RemoteRequest = Omit<ReadRequest, 'after'> & { readonly after: string | Position };
 
-export interface RemoteReadParts {
-  readonly network: Pick<PeerNetwork, 'sendRouting'>;
-  readonly requests: PeerRequests;
-}
-
 /** Returns a function that cancels the read. */
 export function readRemotely(
-  { network, requests }: RemoteReadParts,
+  { network, requests }: { network: Pick<PeerNetwork, 'sendRouting'>; requests: PeerRequests },
   owner: NodeId,
   channel: string,
   read: RemoteRequest,

@@ -84,6 +84,7 @@ type Origin = AppendRequest['done'] | PeerOrigin;
 interface PeerOrigin {
   readonly from: NodeId;
   readonly req: number;
+  readonly hops: number;
   readonly linkNumber: number;
 }
 
@@ -117,15 +118,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   /** A successful result that is held back, and sent only if the delegation is revoked. */
   #delayedResult: AppendResult | null = null;
 
-  constructor(
-    router: PublishRouter,
-    entry: Entry,
-    origin: Origin,
-    slot: Slot,
-    hops: number,
-    firstTriedAt: number,
-    deadlineAt: number,
-  ) {
+  constructor(router: PublishRouter, entry: Entry, origin: Origin, slot: Slot, firstTriedAt: number, now: number) {
     this.#entry = entry;
     this.id = entry.id;
     this.channel = entry.channel;
@@ -133,8 +126,8 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     this.start = entry.start;
     this.firstTriedAt = firstTriedAt;
     this.slot = slot;
-    this.hops = hops;
-    this.deadlineAt = deadlineAt;
+    this.hops = typeof origin === 'function' ? 0 : origin.hops;
+    this.deadlineAt = now + TIMEOUTS.routeMs;
     this.#router = router;
     this.#origin = origin;
   }
@@ -246,16 +239,7 @@ export class PublishRouter {
     if (this.#parts.health.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
     if (!this.#shares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
     const slot = this.#parts.placement.slotOf(request.channel);
-    const { firstTriedAt } = request;
-    const publish = new RoutedPublish(
-      this,
-      newEntry(request),
-      request.done,
-      slot,
-      0,
-      firstTriedAt,
-      now + TIMEOUTS.routeMs,
-    );
+    const publish = new RoutedPublish(this, newEntry(request), request.done, slot, request.firstTriedAt, now);
     if (this.#blocked.size > 0 && this.#blocked.has(request.channel)) this.retryLater(publish);
     else this.#route(publish, now);
   }
@@ -297,9 +281,9 @@ export class PublishRouter {
       return;
     }
     if (entry.kind === 'ephemeral') return this.#routeEphemeral(entry, toNode, hops, now);
-    const origin = { from, req, linkNumber: this.#linkNumberOf(from) };
+    const origin = { from, req, hops, linkNumber: this.#linkNumberOf(from) };
     const slot = this.#parts.placement.slotOf(entry.channel);
-    this.#route(new RoutedPublish(this, entry, origin, slot, hops, now - ageMs, now + TIMEOUTS.routeMs), now);
+    this.#route(new RoutedPublish(this, entry, origin, slot, now - ageMs, now), now);
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */
@@ -451,9 +435,8 @@ export class PublishRouter {
       return this.#parts.channels.append(publish, now);
     }
     const owner = this.#parts.placement.ownerOf(publish.slot);
-    if (owner === undefined || owner === this.#parts.self || publish.hops >= ROUTING_LIMITS.hopsMax) {
+    if (owner === undefined || owner === this.#parts.self || publish.hops >= ROUTING_LIMITS.hopsMax)
       return publish.done(SLOT_MOVED);
-    }
     const to = publish.isFromHere ? this.#parts.network.nextHopTo(owner) : owner;
     if (publish.isFromHere) publish.hops = to === owner ? 1 : 0;
     publish.onForwarded(to, owner);
