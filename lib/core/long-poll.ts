@@ -57,7 +57,7 @@ export interface LongPollPorts<M> {
   onFinished(error: ErrorBody | null): void;
 }
 
-/** The first reads of a poll with several channels ask for about this many messages together, because these may all be large. */
+/** A poll with several channels first reads only about this many messages in all, because each may be large. */
 const FIRST_READS_MESSAGES = 64;
 const DISCARDING_SINK: SessionSink = { entry() {}, send() {}, close() {} };
 
@@ -76,7 +76,6 @@ export class LongPoll<M> implements SessionSink {
   readonly #truncated = new Set<string>();
   /** Ephemeral messages with a key that did not fit into the answer. */
   #newestValues: NewestValues | null = null;
-  /** Bytes of missed messages. */
   #missedBytes = 0;
   /** The poll has something to deliver or has waited long enough, and is answered once all positions are known. */
   #isDue = false;
@@ -121,7 +120,7 @@ export class LongPoll<M> implements SessionSink {
     return this.messages.length > 0 || this.gaps.length > 0;
   }
 
-  /** Reads a little of all channels at once. Those that have more are read again, and share the room that is left. */
+  /** Reads a few messages of each channel. Channels with more are read again, and share the rest of the answer. */
   #catchUp(): void {
     const { channels } = this.#request.positions;
     const results = new Map<string, HistoryResult>();
@@ -169,7 +168,7 @@ export class LongPoll<M> implements SessionSink {
     if (waitMs === 0) return this.finish(null);
     // members and the addresses of other nodes only come through a session
     if (this.#hasMissed && !presence?.size && directUrlOf === undefined) this.finish(null);
-    // a finished poll opens one too, until `release`, or a reader whose every poll finds messages would seem to have left
+    // even a finished poll has a session until `release`, or a user whose polls never wait would drop out of presence
     this.#open();
   }
 
@@ -213,7 +212,7 @@ export class LongPoll<M> implements SessionSink {
       info,
       relay: true,
       isAnswered: onlyForPresence,
-      // a session that must be relayed never moves, but this makes it get `next`
+      // a session that must be relayed never moves, but only movable sessions get new fallback URLs
       movable: this.#request.directUrlOf !== undefined,
       directUrlOf: this.#request.directUrlOf,
       hidden: this.#isHidden,

@@ -1,7 +1,7 @@
 /**
- * Notices members that are alive but out of this node's reach, and tells the readers that get nothing as a result. Publishes
- * find their way through a third node, but a feed needs a link with the owner. A node that still waits for its cluster
- * cannot serve readers either, nor one that has too few peers to confirm what a channel holds.
+ * Sends an error to clients whose subscriptions this node cannot serve. That happens if the owner is alive but
+ * unreachable (a third node can relay publishes, but not feeds), if this node still waits for its cluster, or if it has
+ * too few peers to confirm what a channel holds.
  */
 
 import { CLOSE, HalodError } from '../../base/errors.js';
@@ -14,7 +14,7 @@ import { NOT_URGENT } from '../runtime/timers.js';
 import { type Session, SessionReader } from './session/session.js';
 
 const CHECK_INTERVAL_MS = 500;
-/** A member that is unreachable for this long, and still not suspected, is alive. A node may also search this long at its start. */
+/** How long each of these conditions must last. By then an unreachable member that has died would be suspected. */
 const GRACE_MS = 3_000;
 /** A client that is still not served this long after it got the error is disconnected, so that it can try another node. */
 const DISCONNECT_AFTER_MS = 5_000;

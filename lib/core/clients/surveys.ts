@@ -1,6 +1,6 @@
 /**
  * Asks all live nodes about their clients and channels, or to do something with the clients of one user. Unlike a revocation, a survey
- * leaves nothing behind. A question is sent once: after an error the caller asks again.
+ * is not stored. A question is sent once: after an error the caller asks again.
  */
 
 import { plainError } from '../../base/error-meanings.js';
@@ -54,7 +54,7 @@ export class Surveys {
     this.#parts = parts;
   }
 
-  /** It only succeeds if each node has answered, failed or left. */
+  /** A survey only succeeds if each node has answered, failed or left. */
   ask(question: Question, answer: ResultCallback<SurveyResult>): void {
     const { self, directory, requests } = this.#parts;
     const peers = directory.livePeers();
@@ -117,8 +117,8 @@ export class Surveys {
     const old = peers.find((peer) => (network.wireOf(peer) ?? WIRE_WITH_SURVEYS) < WIRE_WITH_SURVEYS);
     if (old !== undefined)
       return new HalodError('not-upgraded', `node ${old} runs an earlier release; upgrade it first`);
-    const unmet = peers.find((peer) => network.wireOf(peer) === undefined);
-    return unmet === undefined ? null : silenceOf(unmet);
+    const unlinked = peers.find((peer) => network.wireOf(peer) === undefined);
+    return unlinked === undefined ? null : silenceOf(unlinked);
   }
 
   *#answer(question: Exclude<SurveyMessage, Reply>, reply: (reply: Reply) => void): Work {
@@ -128,7 +128,7 @@ export class Surveys {
       return reply({ type: 'report', req, report: inspect === undefined ? '' : yield* inspect(question.question) });
     }
     if (question.type === 'list-channels')
-      return reply({ type: 'survey-answer', req, channels: yield* this.#readChannels(question.match) });
+      return reply({ type: 'survey-answer', req, channels: yield* this.#countReaders(question.match) });
     for (const session of this.#parts.sessions.ofUser(question.user)) {
       if (question.type === 'unsubscribe-user') session.unsubscribeByApp(question.channel);
       else if (session.state !== 'closed') session.sink.onAppRequest?.(question.notice);
@@ -137,7 +137,7 @@ export class Surveys {
     reply({ type: 'survey-answer', req, channels: [] });
   }
 
-  *#readChannels(match: string): Generator<number, ReadChannel[]> {
+  *#countReaders(match: string): Generator<number, ReadChannel[]> {
     const { feeds } = this.#parts;
     const grants = { ...ALL_GRANTS, subscribe: [match] };
     const found = new Map<string, number>();

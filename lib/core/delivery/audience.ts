@@ -15,10 +15,10 @@ const WAITING_BYTES_MAX = 2 * 1024 * 1024;
 /** A generous estimate of the overhead of a waiting message. */
 const MESSAGE_BYTES = 1024;
 
-/** Gives one message to one reader. It may be called much later, so it must not depend on anything that changes, nor send another. */
+/** Gives one message to one reader. It may run much later, so it must not read state that changes, or call `send`. */
 type Message<R> = (reader: R) => void;
 
-/** What audiences share. */
+/** Shared by many audiences, so that one limit applies to the sum of their backlogs. */
 export interface FanOut {
   readonly slices: Pick<Slices, 'job'>;
   waitingBytes: number;
@@ -27,7 +27,7 @@ export interface FanOut {
 export class Audience<R extends object> {
   readonly #fanOut: FanOut;
   #first: R[] = [];
-  /** Most channels never have any. */
+  /** The readers that wait for their turn. Most channels never have any. */
   #later: LaterReaders<R> | null = null;
 
   constructor(fanOut: FanOut) {
@@ -98,7 +98,7 @@ interface Place<R> {
   next: number;
 }
 
-/** A small integer, which V8 keeps in the place itself. */
+/** Used instead of null, so that V8 can store `next` as a small integer. */
 const GONE = -1;
 
 class LaterReaders<R> {
@@ -149,12 +149,12 @@ class LaterReaders<R> {
     return next !== GONE && next < this.#waiting.end;
   }
 
-  /** Goes round the readers. After each round it forgets the messages that all of them have. */
+  /** Visits the readers in rounds. After each round it deletes the messages that all of them have. */
   *#deliverAll(): Generator<number, void> {
     while (this.#waiting.length > 0) {
       let allHave = this.#waiting.end;
       const unvisited = this.#places.values();
-      // readers that are added meanwhile lack none of these, and need not be waited for
+      // readers that are added meanwhile start after these messages, so the round need not visit them
       for (let left = this.size; left > 0; left -= STEP_MAX.readers) {
         const places = take(unvisited, STEP_MAX.readers);
         const cost = this.#deliver(places.filter((place) => this.#isBehind(place)));

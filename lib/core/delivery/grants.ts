@@ -62,7 +62,7 @@ export function isForApps(channel: string): boolean {
   return channel.startsWith('#');
 }
 
-/** Begins the channels in which nodes keep the positions of sources. No client and no app may read them or publish to them. */
+/** The prefix of the channels in which nodes keep the positions of sources. No client and no app may read them or publish to them. */
 export const SOURCE_PREFIX = '#source:';
 
 export function isOfSource(channel: string): boolean {
@@ -73,7 +73,7 @@ function isOwn(user: string, channel: string): boolean {
   return user !== '' && channel === `@${user}`;
 }
 
-/** For whom a client's use of a shared store counts: '' for the app itself. All anonymous clients count as one user. */
+/** The user whose quotas a client uses; '' for the app itself. All anonymous clients count as one user. */
 export function accountOf(user: string, grants: Grants): string {
   return user === '' && !grants.isApp ? ANONYMOUS : user;
 }

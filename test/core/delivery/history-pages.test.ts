@@ -127,7 +127,7 @@ test('history before a message that retention has removed is empty', (t) => {
   t.deepEqual(historyOf(cluster, cluster.nodes[0]!, historyPlace({ before: positionAfter(first!) }), 5).entries, []);
 });
 
-test('a new channel read from its start has no gap, although the owner has forgotten another channel of the slot', (t) => {
+test('a new channel read from its start has no gap, although the owner has evicted another channel of the slot', (t) => {
   const cluster = new TestCluster();
   const history = { messages: 5, bytes: 1e6, ageMs: 1_000 };
   cluster.startAll(2, {

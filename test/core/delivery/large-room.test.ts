@@ -89,7 +89,7 @@ test('a waiting message comes before the answer to its publish, and before the e
   t.deepEqual([dataOf(leaving!.sink), dataOf(closed!.sink), dataOf(other!.sink)], [[7], [7], []]);
 });
 
-test('if everybody publishes at once, the answers do not bring all waiting messages with them', (t) => {
+test('if all readers publish at once, the answers do not bring all waiting messages with them', (t) => {
   const { cluster, host, clients } = createRoom(1, { size: 500 });
   for (const { session } of clients)
     session.onMessage({ type: 'publish', ref: 1, messages: [{ channel: 'room', data: '7' }] }, cluster.now);

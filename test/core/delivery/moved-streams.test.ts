@@ -44,7 +44,7 @@ test('streams are requested a few at a time, each once', (t) => {
   t.true(counts.unansweredMax < 64, `${counts.unansweredMax} at a time`);
 });
 
-test('a message for the last of them does not wait for the other streams', (t) => {
+test('a message for the last feed in the queue does not wait for the other streams', (t) => {
   const { cluster, first, sinks, counts, moved } = joinUnderUsers();
   const last = moved.at(-1)!;
   cluster.publish(first, `@u${last}`, 'hello');
@@ -70,7 +70,7 @@ test('the history of a slot that has not had its turn is read without waiting fo
   t.true(served() < SLOTS / 20, `${served()} slots`);
 });
 
-test('over a slow link all streams are requested before the new owner takes readers without one for gone', (t) => {
+test('over a slow link all streams are requested before the new owner reports their readers as absent', (t) => {
   const { cluster, counts, moved } = joinUnderUsers(40);
   cluster.run(PRESENCE_TIMES.settleMs * 0.6);
   t.is(counts.asked, moved.length);
@@ -95,7 +95,7 @@ test('channels whose readers are tracked do not wait for a busy owner', (t) => {
   t.is(counts.asked, moved.length);
 });
 
-test('a key that lasts while its user is there outlasts the wait for a busy owner', (t) => {
+test('a key that is tied to the presence of its user outlasts the wait for a busy owner', (t) => {
   const bindKeys = (cluster: TestCluster): void => {
     for (let i = USERS - 20; i < USERS; i++)
       cluster.publish(cluster.nodes[0]!, `@u${i}`, i, undefined, undefined, {
@@ -111,7 +111,7 @@ test('a key that lasts while its user is there outlasts the wait for a busy owne
 });
 
 for (const afterMs of [500, 2 * PRESENCE_TIMES.settleMs]) {
-  test(`who begins to watch a channel ${afterMs} ms after its move sees a reader whose stream still waits`, (t) => {
+  test(`a client that begins to watch a channel ${afterMs} ms after its move sees a reader whose stream still waits`, (t) => {
     const { cluster, counts, moved } = joinUnderUsers();
     Object.assign(cluster, { delayMs: BUSY_DELAY_MS });
     cluster.run(afterMs);

@@ -1,5 +1,5 @@
 /**
- * Ends the connections and subscriptions that new revocations forbid. Those of one user end at once. To find the others, all
+ * Ends the connections and subscriptions that new revocations forbid. A revocation for one user applies at once. For others, all
  * sessions and sockets are checked in slices, and one pass serves all revocations that came before it began.
  */
 import { CLOSE, HalodError } from '../../../base/errors.js';
@@ -18,7 +18,7 @@ export interface EnforcementParts extends BaseParts {
 type Effect = 'refresh' | 'check';
 
 interface Pass {
-  /** On sessions. Every pass checks the sockets. */
+  /** What the pass does to every session. It checks the sockets even if this is empty. */
   readonly effects: Set<Effect>;
   readonly onDone: (() => void)[];
 }
@@ -61,6 +61,7 @@ export class Enforcement {
         for (const effect of pass.effects) yield this.#apply(effect, session);
       }
       const sockets = this.#parts.ports.openSockets?.() ?? new Set();
+      // a socket that `enforce` closes leaves the set, and has cost a write
       for (const socket of sockets) {
         socket.enforce();
         yield sockets.has(socket) ? COST.item : COST.send;

@@ -26,7 +26,7 @@ export class Permissions {
     return this.#isAllowedByApp(client, 'subscribe', channel);
   }
 
-  /** Reports to operators that `maySubscribe` is false, or `error` if there is another reason. Returns the error for the client. */
+  /** Records a refused read for operators, and returns the error for the client. By default that is `forbidden`. */
   refuseReading(client: ClientAccess, channel: string, error = this.#forbidden(client, channel)): HalodError {
     this.#onRefusal?.(client.user, error);
     return error;

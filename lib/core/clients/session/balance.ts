@@ -2,8 +2,8 @@
  * Decides which node serves a reader. Usually that is its home, where messages need no further hop. But the anonymous readers of a
  * crowded channel would all have the same home, so they are spread by load, and so are readers whose home is full.
  *
- * Nodes tell each other their number of clients, their room and their crowds. While decisions depend on these figures, a node
- * sends them as soon as they change, so that a reader is not sent back and forth between nodes that each take the other for emptier.
+ * Nodes tell each other their number of clients, their room for more, and their crowds. While decisions depend on these figures, a node
+ * sends them as soon as they change, so that a reader is not sent back and forth between nodes that each consider the other emptier.
  */
 
 import { HalodError } from '../../../base/errors.js';
@@ -18,13 +18,13 @@ import { type NodeLoad, Shares } from './shares.js';
 
 /** A channel is a crowd once it has this many readers on one node, and they are this share of the node's clients. */
 const CROWD_MIN = { readers: 100, share: 0.05 } as const;
-/** It remains one while it has this part of that, because spreading it lowers its readers on each node. */
+/** A crowd remains one down to this fraction of `CROWD_MIN`, because spreading it lowers its readers on each node. */
 const CROWD_KEPT_AT = 1 / 4;
-/** And for this long afterwards, because all long-polls end together when a message comes. */
+/** Below that, it remains a crowd for this long, because all long-polls end together when a message comes. */
 const CROWD_LINGER_MS = 30_000;
-/** Other nodes stop sending readers to a home with so little room, because their figure may be a moment old. */
+/** Other nodes stop sending readers to a home with room for fewer clients than this, because their figure may be a moment old. */
 const HOME_ROOM_MIN = 8;
-/** The shortest time between two reports is this for each peer, which keeps them to a few percent of a core. */
+/** The pause between two reports grows with the number of peers, so that reports take only a few percent of a core. */
 const REPORT_PAUSE_MS_PER_PEER = 1;
 
 export interface BalanceParts extends DeliveryParts {
@@ -37,9 +37,9 @@ export interface NewReader {
   readonly user: string;
   /** The first channel that it reads; '' if that is not known yet. */
   readonly channel: string;
-  /** It already has a session here, which is counted. */
+  /** The reader already counts among this node's clients. */
   readonly hasSession?: boolean;
-  /** `never`: it cannot be redirected. `if-busy`: it can, but would then depend on the other node for good. */
+  /** When the reader may be redirected. `if-busy` is for a reader that would then always depend on the other node. */
   readonly leaves: 'never' | 'if-busy' | 'freely';
 }
 
@@ -51,7 +51,7 @@ interface PeerClients {
 
 export class ClientBalance {
   readonly #parts: BalanceParts;
-  /** The most sessions that this node has descriptors for. */
+  /** The most sessions that this node has file descriptors for. */
   readonly #clientsMax: number;
   /** Nodes of earlier releases are missing here. They redirect every reader to its home, so no other reader is sent to them. */
   readonly #peers = new Map<NodeId, PeerClients>();
@@ -61,8 +61,7 @@ export class ClientBalance {
   #peersCrowds: ReadonlySet<string> = new Set();
   #withoutSession = 0;
   #reportedClients = 0;
-  /** A crowd is new since the last report. */
-  #hasNews = false;
+  #hasNewCrowd = false;
   #nextReportAt = 0;
 
   constructor(parts: BalanceParts) {
@@ -74,7 +73,7 @@ export class ClientBalance {
     );
   }
 
-  /** Counts a client that takes a descriptor but has no session, until the returned function is called. */
+  /** Counts a client that takes a file descriptor but has no session, until the returned function is called. */
   addClientWithoutSession(): () => void {
     this.#withoutSession++;
     return () => void this.#withoutSession--;
@@ -89,7 +88,7 @@ export class ClientBalance {
     return this.#clients >= this.#clientsMax;
   }
 
-  /** Nodes of earlier releases do not say whether they have room, so they may. */
+  /** Nodes of earlier releases do not say whether they have room, so they are assumed to. */
   get hasRoomElsewhere(): boolean {
     return this.#parts.directory.reachablePeers().some(({ id }) => this.#peers.get(id)?.report.room !== 0);
   }
@@ -107,7 +106,7 @@ export class ClientBalance {
     return (this.#peers.get(home)?.report.room ?? HOME_ROOM_MIN) >= HOME_ROOM_MIN;
   }
 
-  /** The error for a reader that has no place. */
+  /** The error for a reader that no node has room for. */
   refusal(): HalodError {
     const limit = `its limit of connections (${this.#clientsMax} clients)`;
     return new HalodError('too-many', `this node has reached ${limit}; add nodes, or raise ulimit -n`);
@@ -150,7 +149,7 @@ export class ClientBalance {
   onAnonymousReader(channel: string, now: number): void {
     if (this.#crowds.has(channel) || this.#crowds.size >= CROWDS_MAX || this.#crowdedness(channel) < 1) return;
     this.#crowds.set(channel, now + CROWD_LINGER_MS);
-    this.#hasNews = true;
+    this.#hasNewCrowd = true;
   }
 
   /** 1 at the size from which a channel is a crowd. */
@@ -178,7 +177,7 @@ export class ClientBalance {
     }
     const clients = this.#clients;
     this.#reportedClients = clients;
-    this.#hasNews = false;
+    this.#hasNewCrowd = false;
     return { clients, room: Math.max(0, this.#clientsMax - clients), crowds: [...this.#crowds.keys()] };
   }
 
@@ -196,6 +195,6 @@ export class ClientBalance {
     // the less room there is, the smaller the change that matters
     const room = this.#clientsMax - Math.max(clients, this.#reportedClients);
     const isNearlyFull = change > Math.max(0, (room - HOME_ROOM_MIN) / 2);
-    return this.#hasNews || isNearlyFull || (this.hasCrowds && change >= Shares.toleranceAt(clients) / 2);
+    return this.#hasNewCrowd || isNearlyFull || (this.hasCrowds && change >= Shares.toleranceAt(clients) / 2);
   }
 }

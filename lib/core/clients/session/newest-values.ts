@@ -1,6 +1,6 @@
 /**
- * The messages with a key and `keep: false` that a slow reader has no room for: the newest of each key, until it has caught up.
- * If they take too much memory, the keys that have not changed for longest are dropped.
+ * Conflates ephemeral messages with a key for a slow reader: only the newest of each key is buffered until the reader
+ * has caught up. If the buffer takes too much memory, the keys that have not changed for longest are evicted.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -17,7 +17,7 @@ const copies = new WeakMap<Entry, Entry>();
 export class NewestValues {
   /** By channel and key, the oldest first. */
   readonly #values = new Map<string, Entry>();
-  /** For the channels that the reader still reads, where it is. A late message must not move it back. */
+  /** The reader's position by channel. Buffered messages are sent with it, because their own would move the reader back. */
   readonly #positions = new Map<string, string>();
   #bytes = 0;
 
@@ -67,7 +67,7 @@ function nameOf({ channel, key }: Entry): string {
   return `${channel}\n${key}`;
 }
 
-/** The bytes and the data of an entry keep the whole frame in memory in which it came. */
+/** Copies the entry, because the original keeps the whole frame in memory in which it came. */
 function sharedCopyOf(entry: Entry): Entry {
   let copy = copies.get(entry);
   if (copy === undefined) {

@@ -22,18 +22,18 @@ export interface BatchPorts {
   onAnswered(outcomes: readonly PublishOutcome[]): void;
 }
 
-/** Adds the wait for the app to each age, so that a slow attempt cannot bring back a message that was stored and deleted meanwhile. */
+/** Adds the time in hooks to each age, so that a slow attempt cannot bring back a message that was stored and deleted meanwhile. */
 export function withAddedAge(items: readonly PublishItem[], waitedMs: number): PublishItem[] {
   return items.map((item) => ({ ...item, ageMs: (item.ageMs ?? 0) + waitedMs }));
 }
 
-/** All at once, because the next frame of a connection must not overtake this one. */
+/** Publishes all items at once, because the next frame of a connection must not overtake this one. */
 export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, now: number): void {
   const batch = new Batch(items.length, ports);
   for (let i = 0; i < items.length; i++) batch.publish(i, items[i]!, now);
 }
 
-/** For a request that no other has to follow. */
+/** Publishes in slices, so it is only for requests that later ones may overtake. */
 export function* publishInSteps(items: readonly PublishItem[], ports: BatchPorts, now: () => number): Work {
   const batch = new Batch(items.length, ports);
   for (let i = 0; i < items.length; i++) {
@@ -80,7 +80,7 @@ class Batch {
     return tagged === null ? request : Object.assign(request, tagged);
   }
 
-  /** In a method of its own, so that the function does not keep the item in memory. */
+  /** In a method of its own, so that the closure does not keep the item in memory. */
   #doneOf(index: number, channel: string): AppendRequest['done'] {
     return (result) => this.#set(index, outcomeOf(result, channel));
   }

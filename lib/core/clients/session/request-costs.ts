@@ -1,14 +1,14 @@
 /**
- * What requests cost beyond the one message that each counts as in the limits of its user and address. A message stands for about
- * 50 µs, so a user at the default limit of 1,000 a second takes about 5 % of a core, whatever it asks for.
+ * The extra cost of expensive requests, in messages. In the rate limits of users and addresses a message stands for
+ * about 50 µs, so a user at the default limit of 1,000 a second takes about 5 % of a core, whatever it asks for.
  */
 import { HalodError } from '../../../base/errors.js';
 import type { PresenceResult } from '../../features/presence/types.js';
 
-/** A read of missed messages at the owner whose answer the client does not wait for, and whose bytes it is never charged. */
+/** For unsubscribing while the owner reads the missed messages. The client never gets them, so it pays for no bytes. */
 export const ABANDONED_READ_COST = 50;
 
-/** The error for a request of a client whose user or address is in debt. */
+/** The error for a request of a client whose user or address has exceeded its rate limit. */
 export function rateError(): HalodError {
   const limits = '--user-message-rate, --user-byte-rate, or those of the address';
   return new HalodError('too-many', `too many messages or bytes a second; the limits are ${limits}`);

@@ -1,7 +1,7 @@
 /**
- * Moves sessions to their new homes after the table has changed, and readers of crowds to emptier nodes. The new home limits the rate: other nodes tell it how many of
- * their sessions should move there, it divides its budget among these nodes, and each moves as many as it was granted, evenly
- * over time. Until then a session is served where it is.
+ * Moves sessions to their new homes after the table has changed, and readers of crowds (balance.ts) to emptier nodes.
+ * The destination limits the rate: other nodes report how many sessions wait to move there, and it grants each node a
+ * part of its budget. A node spreads its granted moves evenly over time, and serves each session until it has moved.
  */
 
 import { TIMEOUTS } from '../../../base/timeouts.js';
@@ -20,20 +20,20 @@ export const MOVE_TIMES = {
   roundMs: 250,
   /** How long such a request is valid. */
   requestTtlMs: 1_000,
-  /** In place of `TIMEOUTS.moveMs` if all nodes share one address. A client may then reconnect to this node by chance, and should soon try again. */
+  /** Replaces `TIMEOUTS.moveMs` if all nodes share one address, where a client may reconnect to this node by chance. */
   sharedAddressDeadlineMs: 3_000,
   /** After this many attempts a session is served where it is, until its home changes. */
   attemptsMax: 3,
   /**
-   * Readers of a crowd move once their node has been above its share for this long while the cluster has not grown. So a wave of
-   * arrivals moves none, and neither do readers that have left for another node and are not counted there yet.
+   * Readers of a crowd move once their node has been far above its share for this long. The wait restarts when the
+   * total of clients grows, because new or moving clients may not be counted at the other nodes yet.
    */
   overloadMs: 1_000,
 } as const;
 
 /**
  * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
- * hardly ever idle since its last grants, it grants half as many moves. If not, twice as many. The lowest pace is below the 50
+ * hardly ever idle since its last grants, it grants half as many moves. Otherwise it doubles them. The lowest pace is below the 50
  * connections a second that a new node was seen to accept while it had to wait for a core.
  */
 const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
@@ -75,7 +75,7 @@ export class SessionMoves {
     return !this.#needsScan && !this.#isScanning && this.#queued.size + this.#moving.length === 0;
   }
 
-  /** Whether a leaving node should stay for its clients. It does not for those that ignore `move`, such as frozen pages. */
+  /** Whether a leaving node should stay for its clients. It does not wait for those that ignore `move`, such as frozen pages. */
   isUnderWay(now: number): boolean {
     if (this.#needsScan || this.#isScanning || this.#queued.size > 0) return true;
     const isRecent = now < this.#movedAt + TIMEOUTS.leavingMoveMs;
@@ -87,7 +87,7 @@ export class SessionMoves {
     this.#movedAt = Math.max(this.#movedAt, now + MOVE_TIMES.sharedAddressDeadlineMs);
   }
 
-  /** Call it when homes may have changed: with the table, or when a node is back to which no client could be sent. */
+  /** Call it when homes may have changed: with the table, or when an unreachable node is back. */
   rescan(): void {
     this.#needsScan = true;
   }
@@ -135,7 +135,7 @@ export class SessionMoves {
     return this.#parts.directory.homeOf(homeChannel === '' ? String(firstConnectedAt) : homeChannel);
   }
 
-  /** Whether the session is as well off at any node with room as at its home. */
+  /** Whether the session may go to any node with room, because it is in a crowd or its home is full. */
   #fitsAnywhere(session: Session): boolean {
     return this.#isInCrowd(session) || !this.#parts.balance.hasRoom(this.#homeOf(session).id);
   }
@@ -229,7 +229,7 @@ export class SessionMoves {
       else total += waiting;
     }
     if (total === 0) return;
-    // nine tenths, as for the admission in sessions.ts, because sessions that move here use it too
+    // nine tenths, as for the admission in sessions.ts, which sessions that move here must pass too
     const moves = this.#fraction + (this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
     this.#fraction = moves % 1;
     // new sessions that already wait come first

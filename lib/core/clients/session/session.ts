@@ -29,7 +29,7 @@ import { type BatchPorts, publishBatch } from './publish-batch.js';
 import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
 import type { SessionRequest, SessionSink } from './types.js';
 
-/** Messages ahead of a reader's turn are encoded for it alone, which would take long if everybody published at once. */
+/** Messages ahead of a reader's turn are encoded for it alone, which would take long if all readers published at once. */
 const EARLY_MESSAGES_MAX = 8;
 
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
@@ -104,8 +104,8 @@ export class Session {
   /** How often the client did not follow a `move` to `ignoredHomeNode`. After a few times it is served here. */
   ignoredMoves = 0;
   ignoredHomeNode = '';
-  /** A hash of what the client was last told to do if this node dies. */
-  toldFallbacks = 0;
+  /** A hash of the fallback URLs that the client last received, for use if this node dies. */
+  fallbacksHash = 0;
   hasPublished = false;
   /** The client has answered a `move` with a ping, so it is not frozen. */
   hasBegunMove = false;
@@ -122,7 +122,7 @@ export class Session {
   #readers: Map<string, SessionReader> | null = null;
   #ownReader: SessionReader | null = null;
 
-  /** @throws HalodError `bad-position`: already here, because it may take long until the session is admitted */
+  /** @throws HalodError `bad-position`, so that a client with an invalid position does not wait for admission first */
   constructor(sessions: SessionHost, sink: SessionSink, request: SessionRequest) {
     this.#sessions = sessions;
     this.sink = sink;
@@ -181,7 +181,7 @@ export class Session {
     if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
   }
 
-  /** `pollsAgain`: the session was that of a long-poll, whose client gets its answer. */
+  /** `pollsAgain`: the session belongs to a long-poll that was answered, so its client will be back. */
   onClosed(now: number, pollsAgain = false): void {
     if (this.state === 'closed') return;
     this.#parts.slices.setTime(now);
@@ -218,7 +218,7 @@ export class Session {
     }
   }
 
-  /** Ends the subscription with an error, or for '' all of them, except that to the user's own channel. */
+  /** Ends the subscription to `which` with an error. '' stands for all channels except the user's own channel. */
   unsubscribeByApp(which: string): void {
     for (const channel of [...(this.#readers?.keys() ?? [])]) {
       if (which !== '' && channel !== which) continue;

@@ -53,7 +53,7 @@ export class Sessions implements SessionHost {
     if (closeIfRevoked(session, this.parts.permissions, now)) return session;
     // this session missed a `refresh` that came after the app's decisions
     if (this.parts.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
-    // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
+    // an anonymous client is placed when it subscribes, or at once if the node is full. An app is exempt: it may never read
     const isPlacedNow = request.user !== '' || (this.parts.balance.isFull && request.grants.isApp !== true);
     if (isPlacedNow && !this.place(session)) return session;
     if (session.isAnswered || (this.#waiting.size === 0 && this.#admission.take(now))) this.#admit(session, now);
@@ -102,7 +102,7 @@ export class Sessions implements SessionHost {
 
   welcome(session: Session): ServerMessage {
     const [next, spreadMs] = [this.#fallbacksOf(session), this.spreadMs()];
-    session.toldFallbacks = hashOfFallbacks(next, spreadMs);
+    session.fallbacksHash = hashOfFallbacks(next, spreadMs);
     return {
       type: 'connected',
       node: this.parts.self,
@@ -162,8 +162,8 @@ export class Sessions implements SessionHost {
       if (session.state !== 'open' || session.movable !== true) continue;
       const next = this.#fallbacksOf(session);
       const hash = hashOfFallbacks(next, spreadMs);
-      if (hash === session.toldFallbacks) continue;
-      session.toldFallbacks = hash;
+      if (hash === session.fallbacksHash) continue;
+      session.fallbacksHash = hash;
       session.send({ type: 'next', next, spreadMs });
       sent++;
     }
@@ -191,7 +191,7 @@ export class Sessions implements SessionHost {
   }
 }
 
-/** It changes with the URLs, and when `spreadMs` doubles. It is a small integer, which V8 keeps in the session itself. */
+/** The hash changes with the URLs, and when `spreadMs` doubles. It is a small integer, which V8 keeps in the session itself. */
 function hashOfFallbacks(next: readonly string[], spreadMs: number): number {
   let hash = Math.clz32(spreadMs + SPREAD_SLACK_MS);
   for (const url of next) hash = hash32(url, hash);

@@ -17,13 +17,13 @@ export class Shares {
   readonly total: number;
   /** Clients that this node has beyond its share. */
   readonly surplus: number;
-  /** How many more clients it has than the emptiest peer would at the same weight, in tolerances. */
+  /** This node's lead in clients over the emptiest peer, adjusted for weight, as a multiple of the tolerance. */
   readonly #lead: number;
-  /** The peers below their share. `upTo`: the clients that this one and those before it lack. */
+  /** The peers below their share. `upTo`: the running total of the clients that they lack. */
   readonly #lighter: { readonly peer: NodeLoad; readonly upTo: number }[] = [];
   #lacking = 0;
 
-  /** With the weight 0, the peers share all clients. */
+  /** If this node's weight is 0, the peers share all clients. */
   constructor(own: Pick<NodeLoad, 'clients' | 'weight'>, peers: readonly NodeLoad[]) {
     const sumOf = (key: 'clients' | 'weight'): number => peers.reduce((sum, peer) => sum + peer[key], own[key]);
     this.total = sumOf('clients');
@@ -54,7 +54,7 @@ export class Shares {
     return this.surplus > 0 && this.#lead > 2;
   }
 
-  /** A peer below its share: the more it lacks, the likelier. */
+  /** Picks a random peer below its share, weighted by the number of clients that it lacks. */
   draw(random: Random): NodeLoad | undefined {
     const at = random.next() * this.#lacking;
     return this.#lighter.find(({ upTo }) => at <= upTo)?.peer;

@@ -25,7 +25,7 @@ export interface SessionSink {
   charge?(messages: number): void;
   /** Asks the app again about everything that it has allowed this client. Absent if tokens decide. */
   refresh?(): void;
-  /** Gets a text that the app has sent to the connections of this user (../surveys.ts). If it throws, the sender's link is closed. */
+  /** Receives a text that the app has sent to the connections of this user (../surveys.ts). If it throws, the sender's link is closed. */
   onAppRequest?(text: string): void;
   /** Handles an error while a session that had to wait is admitted, or in its first messages. If absent, it is thrown. */
   onUnexpectedError?(error: unknown): void;
@@ -54,7 +54,7 @@ export interface SessionRequest {
   readonly isPlaced?: boolean;
   /**
    * False if the client cannot follow a `move` (a plain EventSource, a long-poll). Then it stays at this node. `when-leaving`: it
-   * cannot choose a node, but reconnects when it is told to, so it only gets a `move` if this node leaves.
+   * cannot choose a node, but reconnects on request, so it only gets a `move` if this node leaves.
    */
   readonly movable: boolean | 'when-leaving';
   /** Present if the nodes relay, but this client can reach other nodes than this one. */

@@ -1,4 +1,4 @@
-/** Brings readers from their own position to that of their feed, by reads from this node or from the owner. Then they go live. */
+/** Brings lagging readers up to their feed's cursor, by reading history here or at the owner, and then makes them live. */
 
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
@@ -22,14 +22,19 @@ export interface FeedControl {
 export class ReaderCatchUp {
   readonly #parts: FeedParts;
   readonly #feeds: FeedControl;
-  /** Feeds whose live readers have entries that the owner lacks, and since when a new reader waits for these. */
-  readonly #aheadOfOwner = new WeakMap<Feed, number>();
-  /** Feeds whose readers continue in slices. */
-  readonly #continuing = new Set<Feed>();
-  /** Where readers from `now` start that were waiting when the feed got its upstream, and have their turn in a later slice. */
-  readonly #starts = new WeakMap<Feed, Position | 'unknown'>();
+  // few feeds ever need the next three, so as fields of `Feed` they would waste memory
+  /** Since when a reader has waited for the owner to get entries that the feed has already delivered. */
+  readonly #ownerBehindSince = new WeakMap<Feed, number>();
+  /** Feeds with a pass over their lagging readers under way. Invariant: a feed has at most one pass at a time. */
+  readonly #inPass = new Set<Feed>();
+  /**
+   * A feed's cursor when it got its upstream, if more readers were waiting than one slice can start. If the feed began
+   * at entry 7 and delivers 8 before a reader from `now` has its turn, that reader must still start after 7.
+   */
+  readonly #initialHeads = new WeakMap<Feed, Position | 'unknown'>();
   /** The reads from owners that are in flight, each as the function that cancels it. */
   readonly #remoteReads = new Map<FeedReader, () => void>();
+  /** A running total, from which a pass computes the cost of each reader. */
   #entriesSent = 0;
 
   constructor(parts: FeedParts, feeds: FeedControl) {
@@ -37,37 +42,36 @@ export class ReaderCatchUp {
     this.#feeds = feeds;
   }
 
-  /** The feed has got its upstream. */
   onEstablished(feed: Feed): void {
-    this.#starts.delete(feed);
+    this.#initialHeads.delete(feed);
     this.continueAll(feed);
-    if (this.#continuing.has(feed)) this.#starts.set(feed, this.#knowsHead(feed) ? new Map(feed.cursor) : 'unknown');
+    if (this.#inPass.has(feed)) this.#initialHeads.set(feed, this.#knowsHead(feed) ? new Map(feed.cursor) : 'unknown');
   }
 
   continueAll(feed: Feed): void {
     if (feed.laggingReaders.size === 0) return;
-    // the pass that is under way has left some readers behind already, so another must follow
-    if (this.#continuing.has(feed)) return this.#feeds.revisit(feed);
-    this.#continuing.add(feed);
-    this.#parts.slices.start(this.#continueInSteps(feed));
+    // the current pass does not return to the readers that it has visited, so another pass must follow
+    if (this.#inPass.has(feed)) return this.#feeds.revisit(feed);
+    this.#inPass.add(feed);
+    this.#parts.slices.start(this.#runPass(feed));
   }
 
-  *#continueInSteps(feed: Feed): Work {
+  *#runPass(feed: Feed): Work {
     try {
       yield* visitInSteps(feed.laggingReaders, (reader) => {
         const before = this.#entriesSent;
-        this.#keepStart(feed, reader);
+        this.#startAtInitialHead(feed, reader);
         this.continue(feed, reader);
         return COST.channel + COST.item * (this.#entriesSent - before);
       });
     } finally {
-      this.#continuing.delete(feed);
+      this.#inPass.delete(feed);
     }
   }
 
   /** A reader must not start at the head if the feed has delivered messages while it waited for its turn. */
-  #keepStart(feed: Feed, reader: FeedReader): void {
-    const start = this.#starts.get(feed);
+  #startAtInitialHead(feed: Feed, reader: FeedReader): void {
+    const start = this.#initialHeads.get(feed);
     if (start === undefined || !feed.isEstablished || !this.#mayStartAtHead(feed, reader)) return;
     if (start === 'unknown') reader.catchUpFrom('now');
     else if (!coversPosition(start, feed.cursor)) reader.catchUpFrom(start);
@@ -95,7 +99,7 @@ export class ReaderCatchUp {
     return this.#remoteReads.delete(reader);
   }
 
-  /** A reader from `now` that had to wait asks the owner where it starts, so that it gets what was published meanwhile. */
+  /** Not if the feed was interrupted while the reader waited: the head may then be past messages published since it subscribed. */
   #mayStartAtHead(feed: Feed, reader: FeedReader): boolean {
     const isNewFromNow = reader.after === 'now' && reader.state === 'waiting';
     return isNewFromNow && reader.attachedAt > feed.interruptedAt && this.#knowsHead(feed);
@@ -124,7 +128,7 @@ export class ReaderCatchUp {
       return 'stop';
     }
     if (typeof reader.after === 'string' && reader.after !== 'start') {
-      // the owner has only said where `now` or `last-50` is. If it knows of fewer messages than there may be, `start` brings the gap
+      // this read only resolved `now` or `last-50` to a position. If messages are missing, reading from `start` reports the gap
       reader.catchUpFrom(gap === null ? position : 'start');
       return 'read-on';
     }
@@ -133,7 +137,7 @@ export class ReaderCatchUp {
     this.#entriesSent += result.entries.length;
     // a complete read from the feed's upstream ends at the feed's cursor, because links keep the order
     const endsAtCursor = feed.isEstablished && feed.upstream?.epoch.owner === answeredBy;
-    if (complete && endsAtCursor && notYet === null) this.#join(feed, reader, reader.after as Position);
+    if (complete && endsAtCursor && notYet === null) this.#goLiveIfCaughtUp(feed, reader, reader.after as Position);
     else this.#feeds.revisit(feed);
     return reader.state === 'catching' && !(complete && notYet !== null) ? 'read-on' : 'stop';
   }
@@ -144,16 +148,16 @@ export class ReaderCatchUp {
    * reader reads from it until it has them. If that takes too long, the stream starts again at the last position that this
    * reader and the live ones have reached, and each skips the entries that it already has.
    */
-  #join(feed: Feed, reader: FeedReader, at: Position): void {
+  #goLiveIfCaughtUp(feed: Feed, reader: FeedReader, at: Position): void {
     const hasAll = feed.state.kind !== 'remote' || coversPosition(at, feed.cursor);
     if (!hasAll) {
       const { now } = this.#parts.slices;
-      const since = this.#aheadOfOwner.get(feed) ?? now;
-      this.#aheadOfOwner.set(feed, since);
+      const since = this.#ownerBehindSince.get(feed) ?? now;
+      this.#ownerBehindSince.set(feed, since);
       if (now - since < FEED_TIMES.ownerBehindMs) return this.#feeds.revisit(feed);
       feed.rewindTo(intersectPositions(feed.cursor, at));
     }
-    this.#aheadOfOwner.delete(feed);
+    this.#ownerBehindSince.delete(feed);
     feed.addLive(reader, at);
     if (!hasAll) this.#feeds.reopen(feed);
   }

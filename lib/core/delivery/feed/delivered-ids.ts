@@ -5,7 +5,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import { RecentIds } from '../../runtime/memory/known-ids.js';
 import type { Timers } from '../../runtime/timers.js';
 
-/** An id counts for its message's period and the two beside it. So it is free again after `idTtlMs` at the latest, as at the owner. */
+/** An id is a duplicate in its message's period and the two adjacent ones, so for at most `idTtlMs`, as at the owner. */
 const PERIOD_MS = TIMEOUTS.idTtlMs / 2;
 
 export class DeliveredIds {
@@ -16,7 +16,7 @@ export class DeliveredIds {
     timers.every(PERIOD_MS, () => this.#hashes.forgetEarlier());
   }
 
-  /** `time`: that of the message, which may have been delivered much later. */
+  /** `time`: when the message was stored, which may be long before its delivery. */
   add(hash: number, time: number): void {
     this.#hashes.add(hash + Math.floor(time / PERIOD_MS));
   }
@@ -26,7 +26,7 @@ export class DeliveredIds {
     return this.#hashes.has(inPeriod) || this.#hashes.has(inPeriod - 1) || this.#hashes.has(inPeriod + 1);
   }
 
-  /** A feed forgets all its ids at once by hashing with a new seed. */
+  /** A feed discards all its ids at once by hashing with a new seed. */
   newSeed(): number {
     return ++this.#lastSeed;
   }

@@ -1,6 +1,6 @@
 /**
- * Requests for streams that arrive before this node has taken their channel over. They wait here until it has, because a node that
- * is refused asks again only after a pause, and its readers would wait that much longer.
+ * An interest is a peer's request for the stream of a channel. If it arrives before this node has taken the channel
+ * over, it waits here. Refusing it would delay the peer's readers, because the peer only asks again after a pause.
  */
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { Placement } from '../../cluster/placement.js';
@@ -9,7 +9,6 @@ import type { Channels } from '../../log/channels.js';
 import { COST } from '../../runtime/slices.js';
 import type { Interest, PeerReaders } from './peer-readers.js';
 
-/** Further ones are refused. */
 const WAITING_MAX = 100_000;
 /** A takeover has its own timeout. A request that waits for a planned table or for missing entries is refused after this time. */
 const WAIT_MS = 500;
@@ -34,17 +33,17 @@ export class EarlyInterests {
   readonly #parts: EarlyInterestsParts;
   /** By slot, then by `keyOf`. */
   readonly #waiting = new Map<Slot, Map<string, Waiting>>();
-  /** Slots with a publish, or with a request that waits for more than the takeover. They go first: most others have nothing to deliver. */
-  readonly #busy = new Set<Slot>();
+  /** Slots that are released first: those with a publish, or with a request that waits for a table or for entries. */
+  readonly #urgentSlots = new Set<Slot>();
   #size = 0;
-  #hasChanged = false;
-  readonly #release: (budget: number) => void;
-  readonly #releaseFirst: (budget: number) => void;
+  #needsPass = false;
+  readonly #releaseAll: (budget: number) => void;
+  readonly #releaseUrgent: (budget: number) => void;
 
   constructor(parts: EarlyInterestsParts) {
     this.#parts = parts;
-    this.#release = parts.slices.job(() => this.#releaseAll());
-    this.#releaseFirst = parts.slices.job(() => this.#releaseBusy());
+    this.#releaseAll = parts.slices.job(() => this.#releaseAllInSteps());
+    this.#releaseUrgent = parts.slices.job(() => this.#releaseUrgentInSteps());
     const hasWaiting = (): boolean => this.#size > 0;
     parts.timers.every(RECHECK_MS, () => this.recheck(), hasWaiting);
   }
@@ -56,11 +55,11 @@ export class EarlyInterests {
     const ofSlot = this.#waiting.get(slot) ?? new Map();
     this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest, since: now }));
     this.#size++;
-    if (!this.#isTakingOver(slot)) this.#busy.add(slot);
+    if (!this.#isTakingOver(slot)) this.#urgentSlots.add(slot);
     this.#parts.channels.prioritize(slot, now);
   }
 
-  /** Links keep the order, so whatever waits is older than the peer's drop. */
+  /** The peer no longer wants the stream. Links keep the order, so this also cancels a request that still waits. */
   onDrop(from: NodeId, channel: string): void {
     if (this.#size > 0 && this.#waiting.get(this.#parts.placement.slotOf(channel))?.delete(keyOf(from, channel)))
       this.#size--;
@@ -68,9 +67,9 @@ export class EarlyInterests {
 
   onPublish(slot: Slot): void {
     if (this.#size === 0 || !this.#mayHaveWaiting(slot)) return;
-    this.#busy.add(slot);
+    this.#urgentSlots.add(slot);
     // in a slice, because a stream must not start while entries are being stored
-    if (!this.#isTakingOver(slot)) this.#releaseFirst(0);
+    if (!this.#isTakingOver(slot)) this.#releaseUrgent(0);
   }
 
   onPeerReset(peer: NodeId): void {
@@ -79,16 +78,16 @@ export class EarlyInterests {
     }
   }
 
-  /** Call it when this node has lost slots, or has got further with taking some over. */
+  /** Call it when this node has lost slots, or has made progress with a takeover. */
   recheck(): void {
-    this.#hasChanged = true;
-    if (this.#busy.size > 0) this.#releaseFirst(STREAMS_AT_ONCE * COST.send);
-    if (this.#waiting.size > 0) this.#release(STREAMS_AT_ONCE * COST.send);
+    this.#needsPass = true;
+    if (this.#urgentSlots.size > 0) this.#releaseUrgent(STREAMS_AT_ONCE * COST.send);
+    if (this.#waiting.size > 0) this.#releaseAll(STREAMS_AT_ONCE * COST.send);
   }
 
-  *#releaseAll(): Generator<number, void> {
-    while (this.#hasChanged) {
-      this.#hasChanged = false;
+  *#releaseAllInSteps(): Generator<number, void> {
+    while (this.#needsPass) {
+      this.#needsPass = false;
       for (const [slot, ofSlot] of this.#waiting) {
         yield* this.#releaseSlot(slot);
         if (ofSlot.size === 0) this.#waiting.delete(slot);
@@ -98,10 +97,10 @@ export class EarlyInterests {
     }
   }
 
-  *#releaseBusy(): Generator<number, void> {
-    for (const slot of this.#busy) {
+  *#releaseUrgentInSteps(): Generator<number, void> {
+    for (const slot of this.#urgentSlots) {
       yield* this.#releaseSlot(slot);
-      if (!this.#mayHaveWaiting(slot)) this.#busy.delete(slot);
+      if (!this.#mayHaveWaiting(slot)) this.#urgentSlots.delete(slot);
     }
   }
 

@@ -10,7 +10,7 @@ import { FEED_TIMES } from './times.js';
 const UNANSWERED_MAX = 32;
 /** An owner that leaves a request unanswered for longer counts as busy. An answer may take two round trips, also between regions. */
 const BUSY_AFTER_MS = 200;
-/** Even a paused queue asks this often, which tells the owner that more will come (`onStreamResumed` in ../presence/rosters.ts). */
+/** Even a paused queue asks this often, which tells the owner that more will come (`onStreamResumed` in presence/rosters.ts). */
 const SILENCE_MAX_MS = 250;
 
 /** Feeds that become due one after the other, all within `queueMs`, not counting the time for which they are paused. */
@@ -19,7 +19,7 @@ class PacedFeeds {
   /** The iterator is reused, because a new one would have to skip every deleted entry. */
   readonly #next = this.waiting.values();
   #beganAt = 0;
-  /** Feeds that were added since then. */
+  /** Feeds that were added since `#beganAt`. */
   #added = 0;
   #pausedMs = 0;
   #takenAt = 0;
@@ -38,8 +38,8 @@ class PacedFeeds {
 
   take(now: number, onlyIfDue: boolean): Feed | undefined {
     // the queue must shrink at least evenly, to be empty after `queueMs`
-    const mayStay = this.#added * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
-    const isDue = this.waiting.size >= mayStay + 1 || now >= this.#takenAt + SILENCE_MAX_MS;
+    const targetSize = this.#added * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
+    const isDue = this.waiting.size >= targetSize + 1 || now >= this.#takenAt + SILENCE_MAX_MS;
     if (this.waiting.size === 0 || (onlyIfDue && !isDue)) return undefined;
     const feed = this.#next.next().value!;
     this.waiting.delete(feed);
@@ -50,35 +50,35 @@ class PacedFeeds {
 
 export class FeedQueue {
   /** Feeds that must ask within `queueMs`, however busy their owner is. */
-  readonly #punctual = new PacedFeeds();
-  /** These pause while their owner is busy. They all have the same owner, as after a join, so feeds of other owners never pause. */
-  readonly #patient = new PacedFeeds();
-  #patientOwner: NodeId | undefined;
+  readonly #unpausable = new PacedFeeds();
+  /** Feeds that pause while their owner is busy. Invariant: all were queued for `#pausableOwner`, usually a new node. */
+  readonly #pausable = new PacedFeeds();
+  #pausableOwner: NodeId | undefined;
   /** Feeds from this queue that wait for their answer, in the order in which they have asked. */
   readonly #unanswered = new Set<Feed>();
   #checkedAt = 0;
 
   get size(): number {
-    return this.#punctual.waiting.size + this.#patient.waiting.size;
+    return this.#unpausable.waiting.size + this.#pausable.waiting.size;
   }
 
   /** `mayPause`: the feed may take longer than `queueMs` if the owner is busy. */
   add(feed: Feed, owner: NodeId | undefined, mayPause: boolean, now: number): void {
-    if (this.#patient.waiting.size === 0) this.#patientOwner = owner;
-    (mayPause && owner === this.#patientOwner ? this.#patient : this.#punctual).add(feed, now);
+    if (this.#pausable.waiting.size === 0) this.#pausableOwner = owner;
+    (mayPause && owner === this.#pausableOwner ? this.#pausable : this.#unpausable).add(feed, now);
   }
 
   /** Removes and returns the next feed, if its turn has come. */
   take(now: number): Feed | undefined {
     const [oldest] = this.#unanswered;
     const request = oldest?.state;
-    if (request?.kind === 'requested' && request.epoch.owner === this.#patientOwner) {
+    if (request?.kind === 'requested' && request.epoch.owner === this.#pausableOwner) {
       const busySince = request.answerDueAt - FEED_TIMES.answerMs + BUSY_AFTER_MS;
-      this.#patient.pause(Math.max(this.#checkedAt, busySince), now);
+      this.#pausable.pause(Math.max(this.#checkedAt, busySince), now);
     }
     this.#checkedAt = now;
     const onlyIfDue = this.#unanswered.size >= UNANSWERED_MAX;
-    return this.#punctual.take(now, onlyIfDue) ?? this.#patient.take(now, onlyIfDue);
+    return this.#unpausable.take(now, onlyIfDue) ?? this.#pausable.take(now, onlyIfDue);
   }
 
   onAsked(feed: Feed): void {
@@ -87,8 +87,8 @@ export class FeedQueue {
 
   /** The feed has its answer, or needs none. Returns whether that makes room for another. */
   delete(feed: Feed): boolean {
-    this.#punctual.waiting.delete(feed);
-    this.#patient.waiting.delete(feed);
+    this.#unpausable.waiting.delete(feed);
+    this.#pausable.waiting.delete(feed);
     return this.#unanswered.delete(feed);
   }
 }

@@ -51,7 +51,7 @@ export class Feed {
   readonly liveReaders: Audience<FeedReader>;
   readonly #deliveredIds: DeliveredIds;
   #state = IDLE;
-  /** No integer at first, or V8 would rebuild all feeds at a join. */
+  /** Starts as a float, because V8 would rebuild all feeds when a field of integers gets its first fraction. */
   #interruptedAt = Number.NEGATIVE_INFINITY;
   /** The latest `attachedAt` among live readers that have never read from the owner. */
   #newestAttachedAt = Number.NEGATIVE_INFINITY;
@@ -62,13 +62,13 @@ export class Feed {
   #mayHaveDuplicates = false;
   #hadEphemeral = false;
   #idSeed = 0;
-  /** After a gap the owner may take the id of a keyed message as new, and dropping that would leave readers with the wrong value. */
+  /** Part of the hash of keyed messages. After a gap the owner may reuse their ids, and readers need the new values. */
   #gapCount = 0;
   /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
   #endId: string | null = null;
   #cursor = EMPTY_CURSOR;
   #laggingReaders: Set<FeedReader> | null = null;
-  /** Live readers that have skipped values or deletions of a lost log that is back. */
+  /** Live readers that have skipped values or deletions of a log that was lost and has returned. See `endBatch`. */
   #outdatedReaders: Set<FeedReader> | null = null;
   #mayHaveOutdated = false;
 
@@ -90,7 +90,7 @@ export class Feed {
     return 'epoch' in this.#state ? this.#state : undefined;
   }
 
-  /** When the feed last lost its upstream, or failed to get one. */
+  /** When the feed last lost its upstream, or failed to get one; -Infinity if that has never happened. */
   get interruptedAt(): number {
     return this.#interruptedAt;
   }
@@ -141,33 +141,33 @@ export class Feed {
 
   /** `at`: the reader's own position. */
   addLive(reader: FeedReader, at: Position): void {
-    if (!reader.hasCaughtUp) this.#newestAttachedAt = Math.max(this.#newestAttachedAt, reader.attachedAt);
+    if (!reader.hasReadHistory) this.#newestAttachedAt = Math.max(this.#newestAttachedAt, reader.attachedAt);
     reader.goLive(at, this.#cursor);
     this.#removeLagging(reader);
-    // the answer to a peer's read must not overtake its entries, and the app expects its own message before the answer
+    // only clients may wait for their turn: a peer or the app must get its entries before the answer to a read or publish
     this.liveReaders.add(reader, reader.isClient);
   }
 
-  /** Live readers that have subscribed after this time, and have never asked the owner, catch up. False if there are none. */
-  holdBackSince(at: number): boolean {
+  /** Makes live readers catch up if they were attached after `at` and have never read history. False if there can be none. */
+  demoteAttachedAfter(at: number): boolean {
     if (this.#newestAttachedAt <= at) return false;
     this.#newestAttachedAt = at;
     const cursor = new Map(this.#cursor);
-    for (const reader of this.liveReaders.all().filter((one) => !one.hasCaughtUp && one.attachedAt > at)) {
+    for (const reader of this.liveReaders.all().filter((one) => !one.hasReadHistory && one.attachedAt > at)) {
       this.liveReaders.deliverWaiting(reader);
       if (reader.state !== 'live') continue;
       this.liveReaders.delete(reader);
-      reader.catchUpFrom(reader.withOwn(cursor));
+      reader.catchUpFrom(reader.positionAt(cursor));
       this.addLagging(reader);
     }
     return true;
   }
 
-  /** This node serves the channel now. Live readers first catch up with `head`; `onLagging` is called for each, in a large room later. */
+  /** This node serves the channel now, so live readers must catch up with `head`. Calls `onLagging` as each begins to. */
   beginLocal(head: Position, hasEnded: boolean, onLagging: () => void): void {
     const cursor = new Map(this.#cursor);
     this.liveReaders.disband((reader) => {
-      reader.catchUpFrom(reader.withOwn(cursor));
+      reader.catchUpFrom(reader.positionAt(cursor));
       this.addLagging(reader);
       onLagging();
     });
@@ -175,7 +175,7 @@ export class Feed {
     this.#endId = hasEnded ? '' : null;
   }
 
-  /** The owner has begun a stream. Live readers continue from their own position, and without any the feed starts at `position`. */
+  /** The owner has begun a stream. A feed with live readers keeps its cursor, and any other starts at `position`. */
   beginStream(owner: NodeId, position: Position, hasEnded: boolean): void {
     const isContinued = this.liveReaders.size > 0;
     if (isContinued) this.#mayHaveDuplicates ||= this.#lastOwner !== owner;
@@ -189,7 +189,7 @@ export class Feed {
   /** Moves the feed back to an earlier position. Live readers will skip the entries that they already have. */
   rewindTo(position: Position): void {
     const cursor = new Map(this.#cursor);
-    this.liveReaders.send((reader) => reader.goLive(reader.withOwn(cursor), position));
+    this.liveReaders.send((reader) => reader.goLive(reader.positionAt(cursor), position));
     this.#restartFrom(position);
   }
 
@@ -236,7 +236,7 @@ export class Feed {
       return this.deliverPosition(parsePosition(positionAfter(entry)));
     // the channel was cleared, so its ids are free again
     if (idToDelete(entry) === null) this.#idSeed = this.#deliveredIds.newSeed();
-    // an erased message may be so because of a clearing, which has already freed its id
+    // the message may have been erased by a clearing, which has already freed its id
     if (entry.kind !== 'erased') this.#deliveredIds.add(this.#hashOf(entry), entry.time);
     this.deliver(entry);
   }
@@ -248,7 +248,7 @@ export class Feed {
     if (this.#cursor.size > LIMITS.positionLogsMax) this.#cursor = new Map(shortened(this.#cursor));
     this.#endId = endIdAfter(stored, this.#endId);
     const entry = this.#lasting(stored);
-    // which of the waiting readers skip the value is not known yet
+    // readers that wait for their turn may yet skip this entry, so `endBatch` has to check them
     if (this.liveReaders.isLarge && (entry.key !== undefined || entry.kind === 'deletion'))
       this.#mayHaveOutdated = true;
     this.liveReaders.send((reader) => {
@@ -257,7 +257,7 @@ export class Feed {
     }, lengthOf(entry));
   }
 
-  /** An entry that has to wait must not change when its message is erased, nor keep a whole frame in memory. */
+  /** Copies an entry that has to wait. The original changes if its message is erased, and keeps a whole frame in memory. */
   #lasting(entry: Entry): Entry {
     return this.liveReaders.isLarge ? copyOf(entry) : entry;
   }
@@ -277,7 +277,7 @@ export class Feed {
     this.#mayHaveOutdated = false;
     const cursor = new Map(this.#cursor);
     this.liveReaders.send((reader) => {
-      if (this.#outdatedReaders?.delete(reader)) reader.onGap({ reason: 'lost', position: reader.withOwn(cursor) });
+      if (this.#outdatedReaders?.delete(reader)) reader.onGap({ reason: 'lost', position: reader.positionAt(cursor) });
     });
   }
 
@@ -291,14 +291,13 @@ export class Feed {
     const entry = ephemeralEntry(this.#lasting(message), cursor);
     this.liveReaders.send((reader) => {
       if (isHereOnly && reader.isPeer) return;
-      reader.onEntry(reader.isAhead ? ephemeralEntry(entry, reader.withOwn(cursor)) : entry);
+      reader.onEntry(reader.isAhead ? ephemeralEntry(entry, reader.positionAt(cursor)) : entry);
     }, lengthOf(entry));
   }
 
-  /** The hash by which the feed recognises a message that it has delivered. */
   #hashOf({ channel, user, id, key, data }: Entry): number {
     if (key === undefined) return hashOfId(channel, user, id, this.#idSeed);
-    // an owner that has forgotten an id may store another value under it, which the readers' state needs
+    // an owner that has evicted an id may store another value under it, which the readers' state needs
     const value = `${id}\n${key}\n${data.slice(0, VALUE_CHARS_HASHED)}`;
     return hashOfId(channel, user, value, ~this.#idSeed ^ (this.#gapCount << 20));
   }
@@ -309,23 +308,23 @@ export class Feed {
     if (gap.reason !== 'size') this.#idSeed = this.#deliveredIds.newSeed();
     this.#setCursor(mergePositions(withoutLost(this.#cursor, gap.position), gap.position));
     const position = new Map(gap.position);
-    this.liveReaders.send((reader) => reader.onGap({ ...gap, position: reader.withOwn(position) }));
+    this.liveReaders.send((reader) => reader.onGap({ ...gap, position: reader.positionAt(position) }));
   }
 
   /** Advances the position without a message. */
   deliverPosition(position: Position): void {
     this.#setCursor(mergePositions(this.#cursor, position));
     const copy = new Map(position);
-    this.liveReaders.send((reader) => reader.onPosition(reader.withOwn(copy)));
+    this.liveReaders.send((reader) => reader.onPosition(reader.positionAt(copy)));
   }
 }
 
-/** A feed on another node than the owner's has no `Channel` to ask, so it follows the end by the entries that it delivers. */
+/** A feed on a node other than the owner has no `Channel` to ask, so it tracks the end from the entries that it delivers. */
 function endIdAfter(entry: Entry, endId: string | null): string | null {
   if (isEnd(entry.kind)) return entry.id;
   // the owner removes keys of a channel that has ended too
   if (endId === null || entry.version !== undefined) return endId;
-  // the channel is open again if its end or all is deleted, or if a new message follows
+  // the channel is open again if its end is deleted, if it is cleared, or if a new message follows
   const deleted = idToDelete(entry);
   return typeof deleted === 'string' && deleted !== endId ? endId : null;
 }

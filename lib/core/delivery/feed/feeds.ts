@@ -68,7 +68,6 @@ export class Feeds {
     return this.#feeds.size;
   }
 
-  /** Starts to serve a new reader. */
   attach(reader: FeedReader): void {
     let feed = this.#feeds.get(reader.channel);
     if (feed === undefined) {
@@ -93,7 +92,7 @@ export class Feeds {
     return this.#catchUp.cancelRead(reader);
   }
 
-  /** Gives the reader at once what waits for it in a large room, unless that is more than `messagesMax`. */
+  /** Delivers the reader's backlog in a large room ahead of its turn, unless it is longer than `messagesMax`. */
   deliverWaiting(reader: FeedReader, messagesMax?: number): void {
     this.#feeds.get(reader.channel)?.liveReaders.deliverWaiting(reader, messagesMax);
   }
@@ -140,7 +139,7 @@ export class Feeds {
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
   onEphemeral(message: Entry, isHereOnly = false): void {
-    if (isHereOnly && this.#parts.heavyKeyUsers.take(message)) return;
+    if (isHereOnly && this.#parts.heavyKeyUsers.intercept(message)) return;
     if (!isHereOnly) this.ephemeralRates.count(message.channel, message.time);
     const feed = isHereOnly ? this.#feeds.get(message.channel) : this.#localFeed(message.channel);
     feed?.deliverEphemeral(message, isHereOnly);
@@ -160,7 +159,7 @@ export class Feeds {
     return feed?.state.kind === 'local' ? feed : undefined;
   }
 
-  /** This node has got an entry of the channel as a copy, so the feed has something to deliver, and must not wait for its turn. */
+  /** An entry of the channel was replicated to this node. The feed has something to deliver, so it skips the queue. */
   onReceived(channel: string): void {
     const feed = this.#feeds.get(channel);
     if (feed === undefined || feed.isEstablished || this.#isBackingOff(feed)) return;
@@ -218,12 +217,12 @@ export class Feeds {
     }
   }
 
-  /** An entry that was held up in the link may have been deleted before a reader subscribed, so that reader asks the owner. */
+  /** An entry that was delayed in the link may have been deleted before a reader subscribed, so that reader asks the owner. */
   #deliverStreamed(from: NodeId, feed: Feed, sentBefore: number, entries: readonly Entry[]): boolean {
     const { clock, slices } = this.#parts;
     const oldest = entries.find(({ kind }) => kind !== 'ephemeral');
     const ageMs = oldest === undefined ? 0 : clock.atPeer(from, slices.now) - oldest.time;
-    if (feed.holdBackSince(slices.now - ageMs + FEED_TIMES.lateMs)) this.#toRevisit.add(feed);
+    if (feed.demoteAttachedAfter(slices.now - ageMs + FEED_TIMES.lateMs)) this.#toRevisit.add(feed);
     return feed.deliverStreamed(sentBefore, entries);
   }
 
@@ -270,7 +269,7 @@ export class Feeds {
     return cost;
   }
 
-  /** The pause after a failure only spares other nodes, so it ends when this node serves the channel. */
+  /** The pause after a failure only protects other nodes, so it ends when this node serves the channel. */
   #isBackingOff({ state, slot }: Feed): boolean {
     return state.kind === 'retrying' && this.#parts.slices.now < state.retryAt && !this.#parts.channels.serves(slot);
   }
@@ -286,12 +285,12 @@ export class Feeds {
     }
   }
 
-  /** A feed may wait for its turn if it is quiet, and if this node would notice a stored message for it, as a copy of its slot. */
+  /** Only a quiet feed may queue, and only on a copy of its slot, where `onReceived` notices the next message. */
   #mayQueue(feed: Feed): boolean {
     const { self, placement, localReads } = this.#parts;
     const owner = placement.ownerOf(feed.slot);
     if (owner === self || !feed.mayWaitFor(owner)) return false;
-    return placement.isHolder(feed.slot) && !localReads.hasNews(feed.channel, feed.cursor);
+    return placement.isHolder(feed.slot) && !localReads.hasEntriesAfter(feed.channel, feed.cursor);
   }
 
   *#openInSteps(): Generator<number, void> {
@@ -366,7 +365,7 @@ export class Feeds {
   }
 }
 
-/** Lagging readers beyond one share continue in slices of their own. */
+/** Lagging readers that cost more than `COST_PER_SHARE` continue in slices of their own. */
 function costOfVisit({ laggingReaders }: Feed): number {
   return COST.channel + Math.min(COST.channel * laggingReaders.size, COST_PER_SHARE);
 }

@@ -12,8 +12,8 @@ export interface FeedParts extends Pick<BaseParts, 'self' | 'slices' | 'timers' 
   readonly network: Pick<PeerNetwork, 'sendRouting'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf' | 'isHolder'>;
   readonly channels: Pick<Channels, 'serves' | 'prioritize' | 'isReadable'>;
-  readonly localReads: Pick<LocalReads, 'read' | 'head' | 'hasNews' | 'hasEnded'>;
-  readonly heavyKeyUsers: { take(message: Entry): boolean };
+  readonly localReads: Pick<LocalReads, 'read' | 'head' | 'hasEntriesAfter' | 'hasEnded'>;
+  readonly heavyKeyUsers: { intercept(message: Entry): boolean };
   readonly presence: {
     isTracked(channel: string): boolean;
     onFeedMovedHere(channel: string): void;

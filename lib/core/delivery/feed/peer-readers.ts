@@ -32,7 +32,7 @@ export interface PeerReadersParts extends FeedParts {
 interface LinkStreams {
   readonly peer: NodeId;
   readonly readers: Map<string, PeerReader>;
-  /** Its readers end in slices. They send nothing more, because a peer that has restarted uses the same stream ids again. */
+  /** Once set, the readers send nothing while they wait to be detached, because a restarted peer reuses stream ids. */
   isBroken: boolean;
 }
 

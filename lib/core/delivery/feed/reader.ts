@@ -32,7 +32,7 @@ export abstract class FeedReader {
   readonly channel: string;
   readonly attachedAt: number;
   #state: FeedReaderState = 'waiting';
-  /** Where the reader starts, as a word or a position. While it catches up, its current position. */
+  /** Where the reader starts, as a word or a position. While it catches up, its current position. Unused while it is live. */
   #after: StartWord | Position;
   /**
    * Whether `onStart` has been called. `provisional`: it has, but the owner lacked entries that the reader has, so it could not say
@@ -44,7 +44,7 @@ export abstract class FeedReader {
    * each log. The reader skips the entries up to there. Nearly always null, and then it costs nothing on the hot path.
    */
   #ahead: Map<LogId, number> | null = null;
-  #hasCaughtUp = false;
+  #hasReadHistory = false;
 
   constructor(channel: string, after: StartWord | Position, now: number) {
     this.channel = channel;
@@ -65,8 +65,8 @@ export abstract class FeedReader {
   }
 
   /** False for a reader that has joined its feed at the head, without a read. */
-  get hasCaughtUp(): boolean {
-    return this.#hasCaughtUp;
+  get hasReadHistory(): boolean {
+    return this.#hasReadHistory;
   }
 
   get isAhead(): boolean {
@@ -99,7 +99,7 @@ export abstract class FeedReader {
 
   catchUpFrom(after: StartWord | Position): void {
     this.#state = 'catching';
-    this.#hasCaughtUp = true;
+    this.#hasReadHistory = true;
     this.#after = after;
     this.#ahead = null;
   }
@@ -111,10 +111,7 @@ export abstract class FeedReader {
     this.onStart(formatPosition(position), recovered, hasEnded);
   }
 
-  /**
-   * Takes the result of one read while it catches up. `hasEnded`: the channel has ended. `mayWait`: its start may still be held back
-   * while the owner searches for entries.
-   */
+  /** Delivers one read of the catch-up. `mayWait`: `onStart` may still be delayed while the owner searches for entries. */
   takeRead(result: ReadResult, hasEnded: boolean, mayWait: boolean): void {
     const { gap, entries, position } = result;
     const had = typeof this.#after === 'string' ? EMPTY_POSITION : this.#after;
@@ -146,7 +143,7 @@ export abstract class FeedReader {
   }
 
   /** The position of this live reader when its feed is at `position`. */
-  withOwn(position: Position): Position {
+  positionAt(position: Position): Position {
     return this.#ahead === null ? position : mergePositions(position, this.#ahead);
   }
 
@@ -185,7 +182,7 @@ export abstract class FeedReader {
     for (const [name, s] of at) {
       if (s <= readUpTo(feedAt, originalName(name))) continue;
       ahead ??= new Map();
-      // a log that was reported as lost keeps its other name, or the next position would bring the same gap again
+      // a log that was reported as lost keeps its `lostName`, or the next position would cause the same gap again
       ahead.set(name, s);
     }
     this.#ahead = ahead;
@@ -194,7 +191,7 @@ export abstract class FeedReader {
   }
 }
 
-/** Whether the read has moved the position further than its gap and its entries show, as past duplicates. */
+/** Whether the read has moved the position further than its gap and its entries show, for example past duplicates. */
 function hasSkippedEntries(had: Position, { gap, entries, position }: ReadResult): boolean {
   const shown = new Map(gap?.position ?? had);
   for (const { logId, s } of entries) shown.set(logId, s);

@@ -9,13 +9,13 @@ export const FEED_TIMES = {
   ownerBehindMs: 2_000,
   /** If a streamed entry was stored this long before a reader subscribed, that reader gets it from the owner instead. */
   lateMs: 250,
-  /** How long a reader's start is held back while the owner lacks entries that the reader has. Less than `answerMs`. */
+  /** How long a reader's start is delayed while the owner lacks entries that the reader has. Less than `answerMs`. */
   startWaitMs: 1_500,
   /**
    * All feeds whose channel has moved ask the new owner within this time. Until then they miss messages that are not stored, and
-   * the new owner would soon take their readers for gone (`settleMs` in ../presence/times.ts).
+   * the new owner would soon report their readers as absent (`settleMs` in presence/times.ts).
    */
   queueMs: 1_500,
-  /** While an owner is busy, those whose readers nobody tracks wait up to this much longer. */
+  /** While an owner is busy, feeds of channels whose presence is not tracked wait up to this much longer. */
   queuePauseMs: 8_500,
 } as const;

@@ -28,8 +28,8 @@ export interface QueryOptions {
   /** Called before each step. If it returns false, because the reader has used up its quota or left, the answer is `too-many`. */
   readonly mayContinue?: () => boolean;
   /**
-   * The caller subscribes next. So it gets messages as they were published, with their edits after them, and it learns only there
-   * whether entries that the owner still searches for are lost.
+   * The caller subscribes next, so it gets messages as they were published, followed by their edits. The query does not
+   * wait while the owner searches for entries, because the subscription reports the gap if they are lost.
    */
   readonly isCatchingUp?: boolean;
 }

@@ -51,7 +51,7 @@ interface HistoryQuery extends Required<QueryOptions> {
   bytes: number;
   gap: GapReason | null;
   readonly answer: ResultCallback<HistoryResult>;
-  /** When the owner first said that it searches. */
+  /** When the owner first answered that it is searching for lost entries. */
   searchingSince: number | null;
   readonly deadline: Timer;
   /** Invariant: it is not set while a read is in flight. */
@@ -231,7 +231,7 @@ export class HistoryQueries {
   #read(channel: string, read: WireRequest, now: number, isBehind: boolean): ReadResult {
     const { after, limit, waitedMs, isEdited } = read;
     const { localReads, channels } = this.#parts;
-    // a subscriber that catches up gets the rest later, and without enough nodes there is nothing to wait for
+    // only history (`isEdited`) must be complete; a subscriber gets the rest later. With too few nodes, waiting is useless
     const mayLackAcknowledged = isBehind && isEdited && !channels.copies.refusesPublishes;
     if (!localReads.hasLease(now) || mayLackAcknowledged) return UNREADABLE;
     const messagesMax = Math.min(limit, LIMITS.historyMessagesMax);

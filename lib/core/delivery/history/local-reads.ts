@@ -37,16 +37,16 @@ import type { LostLogs } from './lost-logs.js';
 import { type ReadRequest, type ReadResult, UNREADABLE } from './read-result.js';
 import { statePage } from './state-pages.js';
 
-/** Clocks of nodes differ by up to this much (../clock.ts). Stamps that are further ahead say nothing about time. */
+/** Clocks of nodes differ by up to this much (cluster/clock.ts). Stamps that are further ahead say nothing about time. */
 const CLOCK_SPREAD_MS = 1_000;
 
 /** A read ends after this many entries that only move the position, such as deleted messages. */
 const SKIPPED_ENTRIES_MAX = 2_048;
 
-/** After the gap for an evicted channel, a position that would be empty names this log instead, or it would bring the gap again. */
+/** A made-up log. It marks an otherwise empty position whose reader has had the gap for an evicted channel. */
 const EVICTED_LOG = lostName('evicted_' as LogId);
 
-/** A position names this log once its reader has had the gap for a damaged journal, with the second of the loss as its number. */
+/** A made-up log. It marks a position whose reader has had the gap for a damaged journal; its number is the time in seconds. */
 const DAMAGED_LOG = lostName('damaged_' as LogId);
 
 type ReadableChannels = Pick<Channels, 'store' | 'copies' | 'isReadable' | 'health'>;
@@ -65,7 +65,7 @@ export class LocalReads {
   }
 
   /**
-   * Returns a function that tells whether all entries that are held now have been delivered; null if they already are. History waits
+   * Returns a function that tells whether all entries that are stored now have been delivered; null if they already are. History waits
    * for that, because a publisher may already have its answer from another node, and then expects to find its message.
    */
   deliveryCheck(name: string): (() => boolean) | null {
@@ -76,7 +76,7 @@ export class LocalReads {
   }
 
   /** Whether this node holds entries of the channel after the position, committed or not. */
-  hasNews(name: string, after: Position): boolean {
+  hasEntriesAfter(name: string, after: Position): boolean {
     return this.#store.channel(name)?.parts.some(({ log, last }) => last > lastEntryOf(after, log.id)) ?? false;
   }
 
@@ -137,7 +137,7 @@ export class LocalReads {
     if (search === 'blocking') return nothingYet;
     const removed = this.#skipRemoved(channel, slot, position);
     const hasKeys = this.#store.keys.of(name) !== undefined;
-    // a channel that was forgotten may have set or removed keys, so a reader that may have missed that has to load the state again
+    // an evicted channel may have set or removed keys, and a reader that missed those changes has to load the state again
     const mayMissKeys = (hasKeys || channel === undefined || this.#store.valuesGoneAt.has(channel)) && from.size > 0;
     const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
@@ -181,13 +181,13 @@ export class LocalReads {
   }
 
   /**
-   * A client forgets the logs that the gap `lost` does not name. But if it is moving, it may have read further on its old connection,
-   * and would then get those messages twice.
+   * Adds the unread logs, because a client drops from its position all logs that the gap `lost` does not name. A moving
+   * client may have read them on its old connection, and would then get those messages twice.
    */
   #withAllLogs(name: string, position: Position): Position {
     const logs = (this.#store.channel(name)?.parts ?? []).map(({ log }) => log.id);
     const unread = logs.filter((id) => lastEntryOf(position, id) === 0).map((id) => [id, 0] as const);
-    // with that many names, older logs would count as read
+    // a position that names `NEWEST_LOGS` logs implies that all older logs have been read
     return position.size + unread.length < NEWEST_LOGS ? new Map([...position, ...unread]) : position;
   }
 
@@ -220,7 +220,7 @@ export class LocalReads {
     for (const [id, s] of position) {
       const log = this.#store.log(slot, id);
       if (log === undefined || s >= log.forgottenUpTo || channel?.findPart(log) !== undefined) continue;
-      // channels were forgotten up to this point of the log, and this one may be among them, with messages that the reader lacks
+      // channels were evicted up to this point of the log, and this one may be among them, with messages that the reader lacks
       position.set(id, log.forgottenUpTo);
       reason = 'size';
     }
@@ -253,8 +253,8 @@ export class LocalReads {
   }
 
   /**
-   * Whether a reader that continues `from` there may miss entries that a damaged journal has lost (../channel/damage.ts). If so,
-   * `position` is changed so that it does not bring the same gap again.
+   * Whether a reader that continues `from` there may miss entries that a damaged journal has lost (log/journal/damage.ts). If so,
+   * `position` is changed so that it does not cause the same gap again.
    */
   #skipDamage(slot: Slot, position: Map<LogId, number>, from: Position = position): boolean {
     const lost = lostUpTo(this.#store);

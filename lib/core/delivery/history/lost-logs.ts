@@ -18,7 +18,7 @@ import type { ChannelStore } from '../../log/storage/store.js';
 
 /**
  * After a change of members, this node may still lack entries that the reader has. Without them it does not recognise duplicates
- * in other logs, so the reader gets nothing for this long. Then it gets what there is.
+ * in other logs, so the reader gets nothing for this long. Then it gets the entries that are here.
  */
 const MEMBER_CHANGE_WAIT_MS = 1_000;
 /** The result of a search is valid for this many times `lostLogSearchMs`. */
@@ -66,7 +66,7 @@ export class LostLogs {
   /** `from`: the reader's position. */
   check(name: string, slot: Slot, from: Position, now: number): PositionCheck {
     const channel = this.#store.channel(name);
-    const mayBeOutdated = this.#store.keys.of(name) !== undefined || channel?.hasDeletions === true;
+    const hasKeysOrDeletions = this.#store.keys.of(name) !== undefined || channel?.hasDeletions === true;
     const position = new Map<LogId, number>();
     // old logs that the position does not name, because the reader has read them
     for (const { log, deliveredUpTo } of channel?.parts ?? [])
@@ -77,7 +77,7 @@ export class LostLogs {
     for (const [id, s] of from) {
       if (isLostName(id)) {
         const log = this.#store.log(slot, originalName(id));
-        const isBack = !mayBeOutdated && log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
+        const isBack = !hasKeysOrDeletions && log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
         const named = isBack ? originalName(id) : id;
         position.set(named, Math.max(s, from.get(named) ?? 0));
         continue;
@@ -86,7 +86,7 @@ export class LostLogs {
       const log = this.#store.log(slot, id);
       const part = log === undefined ? undefined : channel?.findPart(log);
       if (part !== undefined && s <= part.deliveredUpTo) continue;
-      // not lost: this node has forgotten the empty channel
+      // not lost: this node has evicted the empty channel
       if (log !== undefined && part === undefined && s <= log.forgottenUpTo) continue;
       const end = this.#store.findSlot(slot)?.seenUpTo(id);
       if (end !== undefined && s <= end) {
@@ -97,15 +97,15 @@ export class LostLogs {
           continue;
         }
         // `#addReturned` has named the log again, with a gap
-        if (mayBeOutdated && part === undefined && from.has(lostName(id))) continue;
+        if (hasKeysOrDeletions && part === undefined && from.has(lostName(id))) continue;
         // the log reaches this far, so retention has removed the entry
         reason = 'age';
       } else {
         const since = this.#searches.get(this.#keyOf(id, slot))?.since ?? now;
         if (!this.#isSearchOver(id, slot, now)) {
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
-          // what is here may be older than a deletion that the reader has got from the nodes that are away
-          const mayBeDeleted = mayBeOutdated && this.#health.mayLackEntries;
+          // the reader may have seen a deletion of these entries that only unreachable nodes have
+          const mayBeDeleted = hasKeysOrDeletions && this.#health.mayLackEntries;
           isSearching = true;
           isBlocked ||= (isRecent || mayBeDeleted) && !this.#health.hasLostOnlyHolder(slot);
           continue;
@@ -115,12 +115,12 @@ export class LostLogs {
       position.delete(id);
       position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
     }
-    if (mayBeOutdated && this.#addReturned(channel, slot, position)) reason ??= 'lost';
+    if (hasKeysOrDeletions && this.#addReturned(channel, slot, position)) reason ??= 'lost';
     return { position, unavailable: reason, search: isBlocked ? 'blocking' : isSearching ? 'running' : 'over' };
   }
 
   /**
-   * Adds to the position, under its original name, as much of each lost log as is back. That may be only a part, as from a
+   * Adds to the position, under its original name, as much of each lost log as has returned. That may be only a part, for example from a
    * backup. Returns whether it is more than the position named.
    */
   #addReturned(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
@@ -128,7 +128,7 @@ export class LostLogs {
     for (const [id, s] of [...position]) {
       const log = isLostName(id) ? this.#store.log(slot, originalName(id)) : undefined;
       if (log === undefined) continue;
-      // if the channel has no entries in the log any more, its values are kept ones
+      // if the channel has no entries in the log any more, only kept values remain of it
       const backUpTo = Math.min(s, channel?.findPart(log)?.deliveredUpTo ?? log.end);
       if (backUpTo <= readUpTo(position, log.id)) continue;
       position.set(log.id, backUpTo);
@@ -145,7 +145,7 @@ export class LostLogs {
     const key = this.#keyOf(id, slot);
     let search = this.#searches.get(key);
     if (search === undefined || now - search.since > SEARCH_VALID_FACTOR * lostLogSearchMs) {
-      this.#forgetOldSearches(now);
+      this.#deleteOldSearches(now);
       search = { since: now, slot, answered: new Set(), askAt: now };
       this.#searches.set(key, search);
     }
@@ -181,7 +181,7 @@ export class LostLogs {
     for (const search of this.#searches.values()) if (listed.has(search.slot)) search.answered.add(from);
   }
 
-  #forgetOldSearches(now: number): void {
+  #deleteOldSearches(now: number): void {
     for (const [id, { since }] of this.#searches) {
       // the oldest come first
       if (now - since <= SEARCH_VALID_FACTOR * this.#store.options.lostLogSearchMs) return;

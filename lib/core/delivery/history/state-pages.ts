@@ -35,7 +35,7 @@ export function statePage(
       bytes += newest.length;
     }
   }
-  // these are older than the rest of the page, so they cannot be on a page that another one follows
+  // keys with an uncommitted value show their previous one. That breaks the order of versions, so it must be on the last page
   const earlier = findValues(store, name, uncommitted, (address) => store.entries.isDelivered(channel!, address));
   const fits = earlier.reduce((sum, entry) => sum + lengthOf(entry), 0) <= LIMITS.statePageBytes;
   if (fits) return { entries: [...earlier, ...entries], complete: true };

@@ -1,7 +1,7 @@
 /**
- * Stops a user from filling this node with copies. Only the owner of a channel can refuse a key, and it may have room when a copy has
- * none. So a node names the users of whom it holds too much, and the other nodes refuse them too. The names travel as ephemeral
- * messages, which earlier releases ignore.
+ * Stops a user from filling this node with replicated keys. Only a channel's owner can refuse a key, and the owner may
+ * have room when a copy has none. So each node reports the users whose keys take too much of its memory, and its peers
+ * refuse their keys too. The reports are ephemeral messages, which earlier releases ignore.
  */
 
 import type { Entry } from '../../../wire/entry/entry.js';
@@ -14,8 +14,8 @@ import type { PublishRouter } from './publish-router.js';
 
 const HEAVY_USERS_CHANNEL = '#keys:heavy';
 const CHECK_MS = 250;
-/** A user is refused for this long after a node has last named that user. */
-const NAMED_MS = 3_000;
+/** A user is refused for this long after a node has last reported that user. */
+const REPORT_TTL_MS = 3_000;
 
 interface HeavyKeyUsersParts extends Pick<BaseParts, 'slices' | 'timers'> {
   readonly channels: Pick<Channels, 'store'>;
@@ -25,8 +25,8 @@ interface HeavyKeyUsersParts extends Pick<BaseParts, 'slices' | 'timers'> {
 
 export class HeavyKeyUsers {
   readonly #parts: HeavyKeyUsersParts;
-  /** When each user was last named by another node. */
-  readonly #namedAt = new Map<string, number>();
+  /** When each user was last reported by another node. */
+  readonly #reportedAt = new Map<string, number>();
 
   constructor(parts: HeavyKeyUsersParts) {
     this.#parts = parts;
@@ -34,20 +34,20 @@ export class HeavyKeyUsers {
   }
 
   /** Handles an ephemeral message for this node. Returns false if it is about something else. */
-  take({ channel, data }: Entry): boolean {
+  intercept({ channel, data }: Entry): boolean {
     if (channel !== HEAVY_USERS_CHANNEL) return false;
     const user: unknown = typeof data === 'string' ? JSON.parse(data) : null;
     if (typeof user !== 'string' || user === '') return false;
-    this.#namedAt.set(user, this.#parts.slices.now);
+    this.#reportedAt.set(user, this.#parts.slices.now);
     this.#parts.channels.store.keys.budget.setRefused(user, true);
     return true;
   }
 
   #check(now: number): void {
     const { budget } = this.#parts.channels.store.keys;
-    for (const [user, namedAt] of this.#namedAt) {
-      if (now - namedAt < NAMED_MS) continue;
-      this.#namedAt.delete(user);
+    for (const [user, reportedAt] of this.#reportedAt) {
+      if (now - reportedAt < REPORT_TTL_MS) continue;
+      this.#reportedAt.delete(user);
       budget.setRefused(user, false);
     }
     for (const user of budget.heavyUsers())

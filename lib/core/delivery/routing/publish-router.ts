@@ -75,7 +75,7 @@ export interface RouterParts extends Pick<BaseParts, 'self' | 'slices' | 'timers
 }
 
 /**
- * Who gets the answer: a client or app of this node, or the peer that forwarded the publish. A peer's request number is
+ * Where the answer goes: a client or app of this node, or the peer that forwarded the publish. A peer's request number is
  * only valid on the link over which it came, because a restarted peer counts from 1 again. It would match an old answer
  * to a new publish, and wrongly consider that publish stored.
  */
@@ -108,14 +108,12 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   isOwnerUncertain = false;
   readonly #router: PublishRouter;
   readonly #origin: Origin;
-  /**
-   * Null once forwarded, because thousands of publishes may be in flight, and the garbage collector copies all that they retain.
-   */
+  /** Null once forwarded, so that the garbage collector need not copy the entries of thousands of publishes in flight. */
   #entry: Entry | null;
   #isAnswered = false;
   /** The acknowledgement is delegated: the forwarding node answers the publisher once it has stored its own copy of the entry. */
   #isDelegated = false;
-  /** A successful result that is held back, and sent only if the delegation is revoked. */
+  /** A successful result that is sent only if the delegation is revoked. */
   #delayedResult: AppendResult | null = null;
 
   constructor(router: PublishRouter, entry: Entry, origin: Origin, slot: Slot, firstTriedAt: number, now: number) {
@@ -169,6 +167,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     if (this.#delayedResult !== null) this.finish(this.#delayedResult);
   }
 
+  /** Ends one attempt, after which the publish is retried or finished. */
   done(result: AppendResult): void {
     if (this.#isAnswered) return;
     // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it rejected
@@ -202,7 +201,7 @@ export class PublishRouter {
   readonly #parts: RouterParts;
   /** Publishes in flight to other nodes, by request number. They are in the order of their deadlines, except for retried ones. */
   readonly #forwarded = new NumberedList<RoutedPublish>();
-  /** The earliest deadline among the retried publishes. */
+  /** When to scan `#forwarded` for retried publishes whose deadline has passed. */
   #retriedDueAt = NEVER;
   /** Publishes that wait for a retry, or for the answer to an earlier publish to the same channel. */
   #waiting: RoutedPublish[] = [];
@@ -211,9 +210,7 @@ export class PublishRouter {
   #tableChangedAt = Number.NEGATIVE_INFINITY;
   /** By channel, the number of publishes that later ones have to wait for. */
   readonly #blocked = new Map<string, number>();
-  /**
-   * For each slot, the node that last answered a publish as its owner. The entry is removed when the link to that node changes.
-   */
+  /** By slot, the node that last answered a publish as its owner, until the owner or the link to it changes. */
   readonly #confirmedOwners = new Map<Slot, NodeId>();
   /** For each recent peer, a number that identifies its current link. It changes when the link breaks or a new one opens. */
   readonly #linkNumbers = new Map<NodeId, number>();
@@ -361,7 +358,7 @@ export class PublishRouter {
     if (to.linkNumber === this.#linkNumberOf(to.from)) this.#parts.network.answer(to.from, to.req, result, isDelegated);
   }
 
-  /** Times out all publishes that are waiting or in flight, as if the end of time had come. */
+  /** Times out all publishes that are waiting or in flight, because the node has stopped. */
   expireAll(): void {
     this.#expireForwarded(NEVER);
     this.#retryWaiting(NEVER);
@@ -438,6 +435,7 @@ export class PublishRouter {
     if (owner === undefined || owner === this.#parts.self || publish.hops >= ROUTING_LIMITS.hopsMax)
       return publish.done(SLOT_MOVED);
     const to = publish.isFromHere ? this.#parts.network.nextHopTo(owner) : owner;
+    // a direct send counts as both hops, so that a former owner answers `moved` instead of forwarding the publish
     if (publish.isFromHere) publish.hops = to === owner ? 1 : 0;
     publish.onForwarded(to, owner);
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);

@@ -119,7 +119,7 @@ test('a busy node takes the clients of a leaving one at its whole rate, however 
   t.true(moved >= 9 && moved <= 12, `${moved} in 6 s`);
 });
 
-test('when a node joins, only clients whose other nodes have changed get new URLs, once', (t) => {
+test('when a node joins, only clients whose fallback nodes have changed get new URLs, once', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(7, { slots: 256 });
   const users = Array.from({ length: 100 }, (_, i) => `u${i}`);

@@ -59,7 +59,7 @@ test('a node that does not own the channel requests its stream from the owner, a
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered', 'A8 at 1~AAAAAAAA.8']);
 });
 
-test('a new reader asks the owner for an entry that was held up in the link, since it may be deleted by now', (t) => {
+test('a new reader asks the owner for an entry that was delayed in the link, since it may be deleted by now', (t) => {
   const harness = new FeedHarness();
   harness.owner = OWNER;
   const [old, late] = [new TestReader('c', 'now'), new TestReader('c', 'now', 1_000)];

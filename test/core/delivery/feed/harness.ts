@@ -78,10 +78,10 @@ export class FeedHarness {
       network: this.#network,
       placement: { slotOf: () => 0, ownerOf: () => this.owner, isHolder: () => this.holdsCopy },
       channels: { prioritize: () => {}, serves: () => this.owner === ME, isReadable: () => this.owner === ME },
-      heavyKeyUsers: { take: () => false },
+      heavyKeyUsers: { intercept: () => false },
       presence: { isTracked: () => false, onFeedMovedHere: () => {} },
       localReads: {
-        hasNews: () => false,
+        hasEntriesAfter: () => false,
         read: (_channel, { after }) => this.#read(after as Position | 'start'),
         head: () => this.#head(),
         hasEnded: () => this.stored.at(-1)?.kind !== undefined,

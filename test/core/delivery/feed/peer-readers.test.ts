@@ -6,7 +6,7 @@ import { newEntry } from '../../../../lib/wire/entry/entry-bytes.js';
 
 import { A, B, entry, FeedHarness, MESSAGE, OWNER, PEER, TestReader, takePerTurn } from './harness.js';
 
-test('the leases of many streams are renewed in slices', (t) => {
+test('many streams are renewed in slices', (t) => {
   const harness = new FeedHarness();
   harness.owner = OWNER;
   for (let i = 0; i < 10_000; i++) {
@@ -56,7 +56,7 @@ test('a peer that catches up learns the position after duplicates, which it does
   t.is(harness.lastSent('feed-position').position, '1~AAAAAAAA.2~BBBBBBBB.1');
 });
 
-test('the stream to a peer ends when its lease is not renewed', (t) => {
+test('the stream to a peer ends when the peer does not renew it', (t) => {
   const harness = new FeedHarness();
   harness.peers.onInterest(PEER, { type: 'interest', channel: 'c', streamId: 3, after: 'now' }, 0);
   harness.slices.setTime(INTEREST_TIMES.ttlMs - INTEREST_TIMES.renewMs);
