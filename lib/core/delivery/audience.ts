@@ -2,6 +2,8 @@
  * The readers of one channel on this node, who all get the same messages in the same order. The first ones get each message at
  * once. The others have their turn in slices, so that neither a large room nor a burst of messages makes a long pause.
  */
+
+import { assert } from '../runtime/errors.js';
 import { appended } from '../runtime/memory/appended.js';
 import { Deque } from '../runtime/memory/deque.js';
 import { COST, type Slices } from '../runtime/slices.js';
@@ -94,7 +96,7 @@ export class Audience<R extends object> {
 
 interface Place<R> {
   readonly reader: R;
-  /** The index of the reader's next message; `GONE` once it is removed. */
+  /** The index of the reader's next message, or `GONE`. Invariant: otherwise `waiting.first <= next <= waiting.end`. */
   next: number;
 }
 
@@ -169,6 +171,7 @@ class LaterReaders<R> {
   #deliver(places: readonly Place<R>[]): number {
     let index = this.#waiting.end;
     for (const { next } of places) index = Math.min(index, next);
+    assert(index >= this.#waiting.first, 'a message waits until all its readers have it');
     const end = Math.min(this.#waiting.end, index + STEP_MAX.messages);
     let cost = places.length * COST.send;
     for (let bytes = 0; index < end && bytes < STEP_MAX.bytes; index++) {

@@ -25,6 +25,7 @@ interface Pass {
 
 export class Enforcement {
   readonly #parts: EnforcementParts;
+  /** Invariant: new revocations only go into `#next`, because the running pass has already visited some sessions. */
   #running: Pass | null = null;
   #next: Pass | null = null;
   readonly #run: (budget: number) => void;

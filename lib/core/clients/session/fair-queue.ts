@@ -3,6 +3,7 @@
  * and the rounds are served in turn. So the first client of a user and an address is admitted in the current round, however many
  * sessions of others are waiting.
  */
+import { assert } from '../../runtime/errors.js';
 
 interface QueuedSession<M> {
   readonly round: number;
@@ -15,6 +16,7 @@ const SERVED_KEYS_MAX = 1_024;
 /** `S`: a session. `M`: a message that it sends while it waits. */
 export class FairQueue<S, M> {
   readonly #queued = new Map<S, QueuedSession<M>>();
+  /** Invariant: each queued session is in exactly one round, and no round is empty or before `#currentRound`. */
   readonly #rounds = new Map<number, Set<S>>();
   /** By user and address: the round of its session that was added last. */
   readonly #lastRoundOf = new Map<string, number>();
@@ -30,6 +32,7 @@ export class FairQueue<S, M> {
 
   /** `user` and `address` may be empty. Sessions with neither count as those of one user. */
   add(session: S, user: string, address: string): void {
+    assert(!this.#queued.has(session), 'a session is queued once');
     const keys = [user === '' ? '' : `@${user}`, address].filter((key) => key !== '');
     if (keys.length === 0) keys.push('');
     const round = Math.max(this.#currentRound, ...keys.map((key) => (this.#lastRoundOf.get(key) ?? -1) + 1));
@@ -58,6 +61,7 @@ export class FairQueue<S, M> {
   /** Removes and returns the next session; undefined if none is waiting. */
   take(): { readonly session: S; readonly messages: readonly M[] } | undefined {
     if (this.size === 0) return undefined;
+    assert(this.#rounds.size > 0, 'each queued session is in a round');
     while (!this.#rounds.has(this.#currentRound)) this.#currentRound++;
     const [session] = this.#rounds.get(this.#currentRound)! as Iterable<S>;
     const messages = this.messagesOf(session!)!;

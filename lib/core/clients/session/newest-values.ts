@@ -15,7 +15,7 @@ const NO_BYTES = Buffer.alloc(0);
 const copies = new WeakMap<Entry, Entry>();
 
 export class NewestValues {
-  /** By channel and key, the oldest first. */
+  /** By channel and key, the oldest first. Invariant: the channel of each is in `#positions`. */
   readonly #values = new Map<string, Entry>();
   /** The reader's position by channel. Buffered messages are sent with it, because their own would move the reader back. */
   readonly #positions = new Map<string, string>();

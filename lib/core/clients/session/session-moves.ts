@@ -9,6 +9,7 @@ import type { NodeId } from '../../../wire/ids.js';
 import type { Home } from '../../cluster/directory.js';
 import type { DeliveryParts } from '../../delivery/parts.js';
 import type { NodeState } from '../../host/ports.js';
+import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import type { ClientBalance } from './balance.js';
 import type { Session } from './session.js';
@@ -56,7 +57,7 @@ export class SessionMoves {
   #fraction = 0;
   /** Set while this node is far above its share and no move is under way. `total`: the clients of all nodes at `since`. */
   #overload: { readonly since: number; readonly total: number } | null = null;
-  /** Sessions to move, by their destination, which is checked again before each move. */
+  /** Sessions to move, by their destination, which is checked again before each move. Invariant: no list is empty. */
   readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
   #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
   /** When a client last moved or tried to, or is next due to. */
@@ -106,7 +107,8 @@ export class SessionMoves {
       const queue = this.#queued.get(to);
       if (queue === undefined) return;
       const { url, sessions } = queue;
-      const session = sessions.pop()!;
+      const session = sessions.pop();
+      assert(session !== undefined, 'no queue of moves is empty');
       if (sessions.length === 0) this.#queued.delete(to);
       if (session.state !== 'open') continue;
       if (this.#homeOf(session).id !== to && !this.#fitsAnywhere(session)) continue;
@@ -154,6 +156,7 @@ export class SessionMoves {
   }
 
   #beginScan(): void {
+    assert(!this.#isScanning, 'one scan of the sessions runs at a time');
     const movesSurplus = this.#overload !== null;
     this.#overload = null;
     this.#needsScan = false;

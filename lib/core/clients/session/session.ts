@@ -100,6 +100,7 @@ export class Session {
   readonly isHidden: boolean;
   readonly isAnswered: boolean;
   grants: Grants;
+  /** Invariant: `closed` is final, and only a session that is `open` or `moving` has readers. */
   state: SessionState = 'waiting';
   /** How often the client did not follow a `move` to `ignoredHomeNode`. After a few times it is served here. */
   ignoredMoves = 0;
@@ -111,7 +112,7 @@ export class Session {
   hasBegunMove = false;
   /** Number of the client's publishes and queries without an answer. */
   #unanswered = 0;
-  /** Those of them that are queries. */
+  /** The queries among them. Invariant: at most `LIMITS.queriesPerSession`. */
   #openQueries = 0;
   /** Set once the session only waits for these answers. */
   #closeWhenAnswered: (() => void) | null = null;

@@ -24,6 +24,7 @@ const WAITING_MESSAGES_MAX = 256;
 const SPREAD_SLACK_MS = 50;
 
 export class Sessions implements SessionHost {
+  /** Invariant: sessions that are `open` or `moving` are here, `waiting` ones in `#waiting`, and `closed` ones in neither. */
   readonly admitted = new Set<Session>();
   readonly parts: SessionParts;
   readonly #admission: TokenBucket;

@@ -11,6 +11,7 @@ export class StreamPositions {
   readonly channels: readonly string[];
   /** The positions without `1~`, which marks their format, in the order of `channels`. */
   readonly #vectors: (string | undefined)[];
+  /** Invariant: the number of `#vectors` that are undefined. */
   #unknownCount: number;
 
   constructor(channels: readonly string[]) {

@@ -6,6 +6,7 @@ import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { Placement } from '../../cluster/placement.js';
 import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
+import { assert } from '../../runtime/errors.js';
 import { COST } from '../../runtime/slices.js';
 import type { Interest, PeerReaders } from './peer-readers.js';
 
@@ -35,6 +36,7 @@ export class EarlyInterests {
   readonly #waiting = new Map<Slot, Map<string, Waiting>>();
   /** Slots that are released first: those with a publish, or with a request that waits for a table or for entries. */
   readonly #urgentSlots = new Set<Slot>();
+  /** Invariant: the number of requests in `#waiting`, at most `WAITING_MAX`. */
   #size = 0;
   #needsPass = false;
   readonly #releaseAll: (budget: number) => void;
@@ -80,6 +82,7 @@ export class EarlyInterests {
 
   /** Call it when this node has lost slots, or has made progress with a takeover. */
   recheck(): void {
+    assert(this.#size === 0 || this.#waiting.size > 0, 'only waiting interests are counted');
     this.#needsPass = true;
     if (this.#urgentSlots.size > 0) this.#releaseUrgent(STREAMS_AT_ONCE * COST.send);
     if (this.#waiting.size > 0) this.#releaseAll(STREAMS_AT_ONCE * COST.send);

@@ -3,6 +3,7 @@
  * would wait behind their requests.
  */
 import type { NodeId } from '../../../wire/ids.js';
+import { assert } from '../../runtime/errors.js';
 import type { Feed } from './feed.js';
 import { FEED_TIMES } from './times.js';
 
@@ -41,7 +42,8 @@ class PacedFeeds {
     const targetSize = this.#added * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
     const isDue = this.waiting.size >= targetSize + 1 || now >= this.#takenAt + SILENCE_MAX_MS;
     if (this.waiting.size === 0 || (onlyIfDue && !isDue)) return undefined;
-    const feed = this.#next.next().value!;
+    const feed = this.#next.next().value;
+    assert(feed?.state.kind === 'queued', 'the iterator has a next feed, which is still queued');
     this.waiting.delete(feed);
     this.#takenAt = now;
     return feed;

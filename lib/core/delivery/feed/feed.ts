@@ -67,6 +67,7 @@ export class Feed {
   /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
   #endId: string | null = null;
   #cursor = EMPTY_CURSOR;
+  /** Invariant: each reader is either here or in `liveReaders`, and this is null instead of empty. */
   #laggingReaders: Set<FeedReader> | null = null;
   /** Live readers that have skipped values or deletions of a log that was lost and has returned. See `endBatch`. */
   #outdatedReaders: Set<FeedReader> | null = null;

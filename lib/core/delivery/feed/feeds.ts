@@ -11,6 +11,7 @@ import { formatPosition, type Position, parsePosition } from '../../../wire/posi
 import { OwnershipEpochs } from '../../cluster/ownership-epochs.js';
 import type { Gap } from '../../log/append.js';
 import { EphemeralRates } from '../../log/storage/rate.js';
+import { assert } from '../../runtime/errors.js';
 import { renewInSteps } from '../../runtime/renewals.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
@@ -28,11 +29,12 @@ type FeedMessage = Extract<RoutingMessage, { type: `feed-${string}` }>;
 export class Feeds {
   readonly ephemeralRates = new EphemeralRates();
   readonly #parts: FeedParts;
+  /** By channel. Invariant: a feed is here exactly while it has readers. */
   readonly #feeds = new Map<string, Feed>();
   readonly #epochs = new OwnershipEpochs();
   /** Feeds to check again later: those that wait for a retry, and those with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
-  /** Feeds that wait for the owner's answer, in the order in which they have asked. */
+  /** Feeds that wait for the owner's answer. Invariant: they are in the order of `answerDueAt`. */
   readonly #requested = new Set<Feed>();
   readonly #queue = new FeedQueue();
   readonly #deliveredIds: DeliveredIds;
@@ -69,6 +71,7 @@ export class Feeds {
   }
 
   attach(reader: FeedReader): void {
+    assert(reader.state === 'waiting', 'only a new reader is attached');
     let feed = this.#feeds.get(reader.channel);
     if (feed === undefined) {
       feed = new Feed(reader.channel, this.#parts.placement.slotOf(reader.channel), this.#fanOut, this.#deliveredIds);
@@ -229,6 +232,7 @@ export class Feeds {
   /** Continues the feeds that wait. A timer calls it, and so does the core when this node has gained or lost slots. */
   recheck(now: number): void {
     for (const feed of this.#requested) {
+      assert(feed.upstream?.kind === 'requested', 'a feed that waits for an answer has sent a request');
       if (feed.state.kind === 'requested' && now < feed.state.answerDueAt) break;
       this.#requested.delete(feed);
       this.#toRevisit.add(feed);

@@ -106,7 +106,7 @@ class PeerReader extends FeedReader {
 
 export class PeerReaders {
   readonly parts: PeerReadersParts;
-  /** Readers with entries to send at the end of this turn. */
+  /** Flushed at the end of this turn. Invariant: every reader with unsent entries is here. */
   readonly toFlush: PeerReader[] = [];
   readonly #links = new Map<NodeId, LinkStreams>();
 

@@ -10,6 +10,7 @@ import type { GapReason } from '../../../wire/messages.js';
 import type { RoutingMessage } from '../../../wire/peer/routing.js';
 import { parseAfter, parseBefore, parseState } from '../../../wire/position/after.js';
 import { formatPosition, parsePosition } from '../../../wire/position/position.js';
+import { assert } from '../../runtime/errors.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { DeliveryParts } from '../parts.js';
@@ -54,7 +55,6 @@ interface HistoryQuery extends Required<QueryOptions> {
   /** When the owner first answered that it is searching for lost entries. */
   searchingSince: number | null;
   readonly deadline: Timer;
-  /** Invariant: it is not set while a read is in flight. */
   readonly retry: Timer;
   pauseMs: number;
 }
@@ -72,6 +72,7 @@ type WireRequest = Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>;
 
 export class HistoryQueries {
   readonly #parts: DeliveryParts;
+  /** Invariant: a query is here exactly until it is answered. Meanwhile it waits for one read or for its retry, never both. */
   readonly #queries = new Set<HistoryQuery>();
   /** In the order of their deadlines. */
   #delayed: DelayedRead[] = [];
@@ -153,6 +154,7 @@ export class HistoryQueries {
 
   /** Does the next read, here or at the owner. */
   #readNext(query: HistoryQuery, now: number): void {
+    assert(!query.retry.isSet, 'a history query does one read at a time');
     if (!query.mayContinue()) return this.#end(query, TOO_MANY);
     const slot = this.#parts.placement.slotOf(query.channel);
     if (this.#parts.channels.serves(slot)) {
@@ -191,6 +193,7 @@ export class HistoryQueries {
   }
 
   #end(query: HistoryQuery, result: Parameters<HistoryQuery['answer']>[0]): void {
+    assert(this.#queries.has(query), 'a history query is answered once');
     this.#queries.delete(query);
     query.deadline.cancel();
     query.retry.cancel();

@@ -35,6 +35,7 @@ import {
 import type { Channels } from '../../log/channels.js';
 import type { ClusterHealth } from '../../log/health.js';
 import type { Lease } from '../../log/replication/lease.js';
+import { assert } from '../../runtime/errors.js';
 import { QueueShares } from '../../runtime/memory/fair-shares.js';
 import { NumberedList } from '../../runtime/memory/numbered-list.js';
 import type { Timer } from '../../runtime/timer-queue.js';
@@ -208,7 +209,7 @@ export class PublishRouter {
   /** Invariant: it is set while any publish waits. */
   readonly #retry: Timer;
   #tableChangedAt = Number.NEGATIVE_INFINITY;
-  /** By channel, the number of publishes that later ones have to wait for. */
+  /** By channel, how many publishes later ones must wait for. Invariant: those in `#waiting`, plus those with an uncertain owner. */
   readonly #blocked = new Map<string, number>();
   /** By slot, the node that last answered a publish as its owner, until the owner or the link to it changes. */
   readonly #confirmedOwners = new Map<Slot, NodeId>();
@@ -327,6 +328,7 @@ export class PublishRouter {
   /** Adds `change` to the number of publishes that later ones to the channel have to wait for. */
   #block(channel: string, change: number): void {
     const count = (this.#blocked.get(channel) ?? 0) + change;
+    assert(count >= 0, 'a publish only unblocks a channel that it has blocked');
     if (count > 0) this.#blocked.set(channel, count);
     else this.#blocked.delete(channel);
   }
@@ -366,7 +368,7 @@ export class PublishRouter {
 
   /** For a node that has never known an owner, and so has sent none of these publishes anywhere. */
   refuseWaiting(result: AppendResult): void {
-    this.#blocked.clear();
+    for (const { channel } of this.#waiting) this.#block(channel, -1);
     for (const publish of this.#waiting.splice(0)) publish.finish(result);
   }
 
