@@ -1,4 +1,4 @@
-/** The streams of an owner to the feeds on other nodes, and their leases. */
+/** The streams of an owner to the feeds on other nodes, and their TTL. */
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
 import { INTEREST_TIMES } from '../../../../lib/core/delivery/feed/peer-readers.js';
