@@ -94,8 +94,10 @@ export class HistoryQueries {
   ): void {
     // the limit for publishes also serves for queries
     if (this.#queries.size >= LIMITS.publishesInFlightMax) return answer(failure(plainError('overloaded')));
-    // throws if `after` is malformed
-    if (after !== '' && parseState(after) === null) parseAfter(parseBefore(after) ?? after);
+    // throws here if `after` is malformed, because the owner would close the link over which such a read came
+    const before = parseBefore(after);
+    if (before !== null) parsePosition(before);
+    else if (after !== '' && parseState(after) === null) parseAfter(after);
     const query: HistoryQuery = {
       channel,
       cursor: after,

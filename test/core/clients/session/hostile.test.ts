@@ -1,6 +1,7 @@
 /** Clients that send invalid requests, or too many. */
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
+import { TIMEOUTS } from '../../../../lib/base/timeouts.js';
 import { TestCluster, type TestNode } from '../../cluster.js';
 
 test('a client with an invalid position is refused without having to wait, and leaves no session', (t) => {
@@ -97,3 +98,17 @@ test('history is not read for a client that has left or used up its quota', (t) 
   t.is(ask(true), 'read');
   t.is(ask(false), 'too-many');
 });
+
+for (const before of ['now', 'start', 'last-5', 'bogus']) {
+  test(`history before "${before}" is refused once as a bad position, whichever node owns the channel`, (t) => {
+    const cluster = new TestCluster();
+    cluster.startAll(2);
+    const codes = cluster.nodes.map((node) => {
+      const { sink, session } = cluster.connect(node, 'eve', { relay: true });
+      session.onMessage({ type: 'history', ref: 1, channel: 'room', before }, cluster.now);
+      cluster.run(2 * TIMEOUTS.readMs);
+      return sink.ofType('error').map(({ error }) => error.code);
+    });
+    t.deepEqual(codes, [['bad-position'], ['bad-position']]);
+  });
+}
