@@ -3,6 +3,7 @@
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { coversPosition, intersectPositions, type Position } from '../../../wire/position/position.js';
+import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
 import type { ReadRequest, ReadResult } from '../history/read-result.js';
@@ -85,6 +86,8 @@ export class ReaderCatchUp {
     }
     reader.catchUpFrom(reader.after);
     if (feed.state.kind === 'remote') return this.#readFromOwner(feed, reader, feed.state.epoch.owner);
+    // a late answer from the former owner would move the reader back
+    this.cancelRead(reader);
     const { self, localReads, slices } = this.#parts;
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
       const result = localReads.read(feed.channel, nextRead(reader, slices.now), slices.now);
@@ -113,6 +116,7 @@ export class ReaderCatchUp {
     this.#feeds.revisit(feed);
     if (this.#remoteReads.has(reader)) return;
     const onEnd = (result: ReadResult): void => {
+      assert(reader.state === 'catching', 'only a reader that catches up has a read in flight');
       this.#remoteReads.delete(reader);
       if (this.#onRead(feed, reader, result, owner) === 'read-on') this.continue(feed, reader);
     };

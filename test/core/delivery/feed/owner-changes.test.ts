@@ -251,3 +251,18 @@ test('a peer misses nothing if its channel comes back before its stream was ende
   );
   t.deepEqual([first, last], [['feed-end'], ['feed-entries']]);
 });
+
+test('a reader gets each message once if a former owner answers its read after this node has taken over', (t) => {
+  const harness = new FeedHarness();
+  harness.owner = OWNER;
+  const reader = new TestReader('c', parsePosition('1~AAAAAAAA.1'));
+  harness.feeds.attach(reader);
+  startStream(harness, '1~AAAAAAAA.2', 0);
+  harness.stored.push(entry(A, 2), entry(A, 3));
+  harness.owner = ME;
+  harness.feeds.onTable();
+  harness.feeds.recheck(0);
+  answerRead(harness, '1~AAAAAAAA.2', [entry(A, 2)], 10);
+  harness.commit(entry(A, 4));
+  t.deepEqual(reader.got.slice(1), ['A2 at 1~AAAAAAAA.2', 'A3 at 1~AAAAAAAA.3', 'A4 at 1~AAAAAAAA.4']);
+});
