@@ -74,8 +74,8 @@ export class HistoryQueries {
   readonly #parts: DeliveryParts;
   /** Invariant: a query is here exactly until it is answered. Meanwhile it waits for one read or for its retry, never both. */
   readonly #queries = new Set<HistoryQuery>();
-  /** In the order of their deadlines. */
   #delayed: DelayedRead[] = [];
+  /** Invariant: it fires no later than the earliest deadline in `#delayed`. */
   readonly #delayedTimer: Timer;
 
   constructor(parts: DeliveryParts) {
@@ -150,8 +150,8 @@ export class HistoryQueries {
       if (isDue) bytes += read.answer(now, !read.isDelivered());
       else this.#delayed.push(read);
     }
-    const [oldest] = this.#delayed;
-    if (oldest !== undefined) this.#delayedTimer.setAtLatest(bytes > ANSWER_BATCH_BYTES ? now : oldest.deadlineAt);
+    for (const { deadlineAt } of this.#delayed)
+      this.#delayedTimer.setAtLatest(bytes > ANSWER_BATCH_BYTES ? now : deadlineAt);
   }
 
   /** Does the next read, here or at the owner. */
