@@ -1,7 +1,5 @@
-/**
- * Distinguishes a misspelled name from one that a caller has added for its own use. It is stricter than nearest.ts, which only
- * suggests a name for one that is refused anyway. It shares no code with that file, so that pages load it only on demand.
- */
+/** Distinguishes a misspelled name from one that a caller has added for its own use, and warns of misspelled options. */
+import { editDistance } from './nearest.js';
 
 /** The known name from which `name` differs by case, `_` and `-`, by a typo (two in a long name), or by a missing part. */
 export function meantName(name: string, known: readonly string[]): string | undefined {
@@ -23,19 +21,11 @@ function isNear(typed: string, meant: string): boolean {
   // every name of two letters is one typo away from many others
   if (meant.length < 3) return typed === meant[1]! + meant[0];
   const typos = meant.length < 7 ? 1 : 2;
-  if (Math.abs(typed.length - meant.length) > typos) return false;
-  // a wrong, missing, extra or swapped letter is undone by taking one letter out of each name, or out of one of them
-  const rests = new Set(shortened(meant, typos));
-  return shortened(typed, typos).some((rest) => rests.has(rest));
+  // comparing the lengths first is cheap, even if a client sends a very long name
+  return Math.abs(typed.length - meant.length) <= typos && editDistance(typed, meant) <= typos;
 }
 
-/** Every name that results from removing up to `count` letters. */
-function shortened(name: string, count: number): string[] {
-  if (count === 0) return [name];
-  return [name, ...[...name].flatMap((_, i) => shortened(name.slice(0, i) + name.slice(i + 1), count - 1))];
-}
-
-/** Other systems take a lifetime with each call. */
+/** Users of other systems expect to pass a lifetime with each call, but in halod it is a setting of the channel. */
 const EXPIRY = /^(?:keyAge|ttl)$/;
 const EXPIRY_ADVICE = 'set keyAge or historyAge for these channels, in the option channels of the nodes';
 

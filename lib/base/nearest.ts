@@ -69,11 +69,11 @@ function isTypo(name: string, meant: string): boolean {
   if (Math.abs(name.length - meant.length) > 1 || COMMON_NAMES.includes(name)) return false;
   // every short name is near some other, such as `ts` near `as`, so there only the case may differ
   const [a, b] = [name.toLowerCase(), meant.toLowerCase()];
-  return a === b || (meant.length >= 4 && isOneSlipAway(a, b));
+  return a === b || (meant.length >= 4 && isOneEditAway(a, b));
 }
 
 /** Like an `editDistance` of 1, but in linear time, because a request may have tens of thousands of names. */
-function isOneSlipAway(a: string, b: string): boolean {
+function isOneEditAway(a: string, b: string): boolean {
   let i = 0;
   while (i < a.length && a[i] === b[i]) i++;
   const continues = (skipA: number, skipB: number): boolean => a.slice(i + skipA) === b.slice(i + skipB);

@@ -10,9 +10,9 @@ import type { After, ListedDeletion, WireMessage } from '../wire/messages.js';
 import { isStartWord } from '../wire/position/after.js';
 import type { History } from '../wire/queries.js';
 import { CLIENT_LIMITS } from './core/limits.js';
-import type { ClientGap } from './core/ports.js';
+import type { ClientGap, ExportedChannel } from './core/ports.js';
 import { PositionVector } from './core/position-vector.js';
-import { type ChannelReader, forApplication } from './core/reader.js';
+import { ChannelReader, forApplication } from './core/reader.js';
 import type { ClientCalls, Subscribed, Subscription } from './subscription.js';
 
 export class CatchUp {
@@ -21,7 +21,6 @@ export class CatchUp {
   readonly #subscription: Subscription;
   readonly #calls: ClientCalls;
   readonly #reader: ChannelReader;
-  #firstPage: Promise<History> | undefined;
   /** Deliveries that wait until the history has been read; undefined once it has. */
   #deferred: (() => void)[] | undefined = [];
   /** More deliveries have arrived than `#deferred` may hold, so the history must be read further. */
@@ -31,19 +30,13 @@ export class CatchUp {
   /** Ends the subscription after the last message. Set if the channel ended before the history was read. */
   #onCaughtUp: (() => void) | undefined;
 
-  /** The subscription must already have its own reader. `firstPage`: the history after `after`, if it was already requested. */
-  constructor(
-    subscription: Subscription,
-    calls: ClientCalls,
-    after: After,
-    isActive: boolean,
-    firstPage?: Promise<History>,
-  ) {
+  /** `progress` says which messages the subscription already has, if it is not new. */
+  constructor(subscription: Subscription, calls: ClientCalls, after: After, progress?: ExportedChannel) {
     this.#subscription = subscription;
     this.#calls = calls;
-    this.isActive = isActive;
-    this.#reader = subscription.reader;
-    this.#firstPage = firstPage;
+    this.isActive = progress !== undefined;
+    this.#reader = new ChannelReader(subscription.channel, after, progress);
+    subscription.reader = this.#reader;
     void this.#readHistory(after);
   }
 
@@ -96,6 +89,7 @@ export class CatchUp {
     const subscription = this.#subscription;
     for (let after = start; !subscription.closed; ) {
       this.#deferred = [];
+      // `now` is requested at once, so that the request precedes the application's next publish
       if (after !== 'now') await subscription.waitForRoom();
       // drop what has arrived so far, because the next page includes it
       this.#deferred = [];
@@ -124,9 +118,7 @@ export class CatchUp {
   /** Returns undefined if the request failed and may be repeated, or if the subscription has failed. */
   async #requestPage(after: After): Promise<History | undefined> {
     try {
-      const asked = this.#firstPage;
-      this.#firstPage = undefined;
-      return await (asked ?? this.#subscription.history({ after, limit: PUBLIC_LIMITS.historyMessagesMax }));
+      return await this.#subscription.history({ after, limit: PUBLIC_LIMITS.historyMessagesMax });
     } catch (error) {
       if (!(error instanceof HalodError) || !error.retry) this.#subscription.fail(error as Error);
       return undefined;

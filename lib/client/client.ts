@@ -3,8 +3,10 @@
 
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
+import { remember } from '../base/remember.js';
 import { gapError, warnUnheard } from '../reader/backlog.js';
 import { withEdit } from '../reader/edits.js';
+import { hintAtPatterns } from '../wire/client/pattern-pages.js';
 import type { After, PublishedResult, WireMessage } from '../wire/messages.js';
 import { checkChannel, checkUser } from '../wire/names.js';
 import { checkState } from '../wire/payload.js';
@@ -12,7 +14,7 @@ import { startWithLast } from '../wire/position/after.js';
 import type { ChannelPattern, ForPattern, History, HistoryOptions, PatternOptions, Presence } from '../wire/queries.js';
 import { ChannelMembers } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';
-import { CLIENT_LIMITS, remember } from './core/limits.js';
+import { CLIENT_LIMITS } from './core/limits.js';
 import type { QueryDone, QueryRequest } from './core/pending-queries.js';
 import type { ClientGap, ClientState, ExportedState, PublishDone } from './core/ports.js';
 import { isRemoval } from './core/reader.js';
@@ -74,6 +76,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * the first `pending` event, and has a new message only after `publish` has returned.
    */
   pending: readonly PendingMessage[] = [];
+  readonly #options: ClientOptions;
   readonly #outbox: Promise<AddToOutbox> | undefined;
   readonly #core: ClientCore;
   readonly #runtime: Runtime;
@@ -98,6 +101,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
     super();
     checkOptions(options, CONNECT_OPTIONS);
+    this.#options = options;
     const { user = '', token, getToken, apiKey, state } = options;
     this.#hasOwnPosition = state !== undefined || (options.after ?? 'now') !== 'now';
     if (this.#hasOwnPosition) this.#unheard = [];
@@ -141,13 +145,14 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     );
     this.#stopWatching = platform.watch((hasNetworkChanged) => this.#check(hasNetworkChanged));
     this.#runtime.start(this.#core);
-    this.#outbox =
-      options.outbox &&
-      this.#load(
-        () => import('./outbox-driver.js'),
-        () => true,
-      ).then((part) => part.runOutbox(this, this.#core, this.#runtime, options));
+    this.#outbox = options.outbox && this.#startOutbox();
+    // each `publish` reports a failure to load the outbox
     this.#outbox?.catch(() => {});
+  }
+
+  async #startOutbox(): Promise<AddToOutbox> {
+    const { runOutbox } = await this.#load(() => import('./outbox-driver.js'));
+    return runOutbox(this, this.#core, this.#runtime, this.#options, (event, value) => this.emit(event, value));
   }
 
   override on<K extends keyof ClientEvents<T>>(event: K, listener: Listener<ClientEvents<T>[K]>): this {
@@ -209,7 +214,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
     if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel, options);
     checkChannel(channel);
-    if (channel.includes('*')) void this.#loadPatterns().then((part) => part?.hintAtPatterns(channel));
+    hintAtPatterns(channel);
     checkOptions(options, ['after', 'last', 'presence', 'state']);
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
@@ -235,26 +240,21 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   #subscribeToPattern(pattern: ChannelPattern, options: PatternOptions): PatternSubscription {
     this.#startingPatterns++;
-    return new PatternSubscription(pattern.match, async (subscription) =>
-      (await this.#loadPatterns())?.runPattern(subscription, pattern, options, {
+    return new PatternSubscription(pattern.match, async (subscription, listeners) => {
+      // loading only fails for good once the client is closed
+      const patterns = await this.#load(() => import('./patterns.js')).catch(() => undefined);
+      return patterns?.runPattern(subscription, pattern, options, {
+        listeners,
         client: this,
         core: this.#core,
-        query: (request) => this.#query(request, true),
+        query: (request) => this.#query({ type: 'history', ...request }),
         isForApplication: (message) => this.#isForApplication(message),
         onActive: () => {
           this.#startingPatterns--;
           this.#settleReadyWaiters();
         },
-      }),
-    );
-  }
-
-  /** Resolves with undefined if the client is closed before the code can be loaded. */
-  #loadPatterns(): Promise<typeof import('./patterns.js') | undefined> {
-    return this.#load(
-      () => import('./patterns.js'),
-      () => true,
-    ).catch(() => undefined);
+      });
+    });
   }
 
   /**
@@ -273,18 +273,20 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       const done: PublishDone = (outcome) => ('error' in outcome ? reject(asError(outcome.error)) : resolve(outcome));
       if (this.#outbox && options.keep !== false && !this.#core.isClosed) {
         ownId ??= this.#runtime.ports.random.name(OWN_ID_BYTES);
-        const key = saveMessage(this.#socketHost.options, this.#core, item, ownId, Date.now());
+        const key = saveMessage(this.#options, this.#core, item, ownId, Date.now());
         this.#outbox.then((add) => add(key, done), reject);
       } else this.#runtime.run((now) => this.#core.publish(item, done, now, ownId));
     });
   }
 
-  history<D = unknown>(channel: string, options: HistoryOptions = {}): Promise<History<D>> {
+  async history<D = unknown>(channel: string, options: HistoryOptions = {}): Promise<History<D>> {
     checkOptions(options, ['after', 'before', 'limit']);
+    checkChannel(channel);
     return this.#query({ type: 'history', channel, ...options });
   }
 
-  presence(channel: string): Promise<Presence> {
+  async presence(channel: string): Promise<Presence> {
+    checkChannel(channel);
     return this.#query({ type: 'presence', channel });
   }
 
@@ -315,9 +317,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.close();
   }
 
-  #query<A>(request: QueryRequest, isChecked?: boolean): Promise<A> {
+  #query<A>(request: QueryRequest): Promise<A> {
     return new Promise((resolve, reject) => {
-      if (!isChecked) checkChannel(request.channel);
       const done: QueryDone = (answer) => {
         if ('error' in answer) return reject(asError(answer.error));
         const { type: _, ref: _ref, ...rest } = answer;
@@ -377,9 +378,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#settleReadyWaiters();
   }
 
-  #load<P>(importPart: () => Promise<P>, isWanted: () => boolean): Promise<P> {
+  #load<P>(importPart: () => Promise<P>, isWanted = () => true): Promise<P> {
     return load(importPart, (failures, error) => {
-      if (!failures) this.#report(error);
+      if (failures === 0) this.#report(error);
       return isWanted() && !this.#core.isClosed;
     });
   }
@@ -422,7 +423,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       const error = state.error ? asError(state.error) : new HalodError('bad-request', state.reason);
       for (const { reject } of this.#readyWaiters.splice(0)) reject(error);
     } else if (
-      !this.#startingPatterns &&
+      this.#startingPatterns === 0 &&
       this.#core.isFullySubscribed &&
       [...this.#channels.values()].every(({ isActive }) => isActive)
     ) {

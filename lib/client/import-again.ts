@@ -1,7 +1,9 @@
 /**
- * Many browsers cache a failed import, and never request that URL again. Their error names the URL, and with a new fragment it is
- * a new module to them, but the same request to the server. Only the browser build calls this, after a failed `import()`
- * (scripts/bundles.ts), because React Native's bundler refuses an import whose name is not a constant.
+ * Repeats a failed `import()`. Many browsers cache the failure, and never request that URL again. Their error names the URL, so
+ * this adds a fragment to it: the browser sees a new module, and the server gets the same request.
+ *
+ * No module imports this one, because React Native's bundler refuses an import whose name is not a constant. Instead
+ * scripts/bundles.ts injects it into the build for browsers.
  */
 
 /** The URL's fragment. It stays the same after a success, so that the module is downloaded only once. */

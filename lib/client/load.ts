@@ -3,8 +3,14 @@ import { ceilingMs } from '../base/retry.js';
 
 const RETRY_BASE_MS = 200;
 const RETRY_CAP_MS = 5_000;
-/** The limit for callers that do not retry forever. This many attempts take about half a minute. */
-export const LOAD_FAILURES_MAX = 10;
+
+/** Defined only in the build for browsers; see import-again.ts. */
+declare const importAgain: ((error: Error) => Promise<unknown>) | undefined;
+
+/** One attempt to load a part, which bypasses a failure that the browser has cached. `importPart` is a bare `import()`. */
+export function loadOnce<T>(importPart: () => Promise<T>): Promise<T> {
+  return typeof importAgain === 'function' ? (importPart().catch(importAgain) as Promise<T>) : importPart();
+}
 
 /** Calls `importPart` until it succeeds. Rejects once `mayRetry` is false; `failures` counts those before this one. */
 export async function load<T>(
@@ -13,7 +19,7 @@ export async function load<T>(
 ): Promise<T> {
   for (let failures = 0; ; failures++) {
     try {
-      return await importPart();
+      return await loadOnce(importPart);
     } catch (error) {
       if (!mayRetry(failures, error as Error)) throw error;
       await new Promise((resolve) => setTimeout(resolve, ceilingMs(RETRY_BASE_MS, RETRY_CAP_MS, failures)));

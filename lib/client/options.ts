@@ -1,14 +1,13 @@
 /** The options of `connect` and `publisher`. */
 
 import { type ErrorBody, HalodError } from '../base/errors.js';
+import { warnOfMisspellings } from '../base/misspelling.js';
 import { kindOf } from '../wire/message-kind.js';
 import type { PublishItem } from '../wire/messages.js';
 import { checkChannel, checkId, checkKey } from '../wire/names.js';
 import { encodeData } from '../wire/payload.js';
-import { CLIENT_LIMITS, remember } from './core/limits.js';
 import type { ConnectionOptions, ExportedState } from './core/ports.js';
 import type { OutboxStorage } from './core/saved-message.js';
-import { LOAD_FAILURES_MAX, load } from './load.js';
 import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
 
@@ -144,21 +143,9 @@ export const CONNECT_OPTIONS: readonly (keyof ClientOptions)[] = [
 export const MESSAGE_OPTIONS = ['id', 'keep', 'end', 'key', 'while', 'ifAbsent', 'replaces', 'echo'] as const;
 export const PUBLISH_OPTIONS: readonly (keyof OwnPublishOptions)[] = [...MESSAGE_OPTIONS, 'ownId'];
 
-const unknownOptions = new Map<string, true>();
-
-/** Warns once about each unknown option, because a page with a script tag has no TypeScript to catch a misspelling. */
+/** Warns once about each misspelled option, because a page with a script tag has no TypeScript to catch it. */
 export function checkOptions(options: object, known: readonly string[]): void {
-  for (const name in options) {
-    if (known.includes(name) || unknownOptions.has(name + known)) continue;
-    remember(unknownOptions, name + known, true, CLIENT_LIMITS.deferredMax);
-    load(
-      () => import('../base/misspelling.js'),
-      (failures) => failures < LOAD_FAILURES_MAX,
-    ).then(
-      ({ warnOfMisspellings }) => warnOfMisspellings([name], known),
-      () => {},
-    );
-  }
+  for (const name in options) if (!known.includes(name)) warnOfMisspellings([name], known);
 }
 
 /** Its groups are the `s` of a secure scheme, the host, the port and the path. */

@@ -24,9 +24,8 @@ export function runOutbox(
   core: ClientCore,
   runtime: Runtime,
   options: OutboxOptions,
+  emit: Emit,
 ): AddToOutbox {
-  // the method is protected, and passing it in would cost every page some bytes
-  const emit: Emit = (event, value) => (client as unknown as { emit: Emit }).emit(event, value);
   const report = (error: Error) => emit('error', error) || warnUnheard(error);
   const outbox = new Outbox(core, options, {
     time: Date.now,

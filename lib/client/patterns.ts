@@ -1,7 +1,7 @@
 /** Connects a subscription to a pattern with its client. Only pages that read a pattern load this code. */
 
 import { HalodError } from '../base/errors.js';
-import { type PatternHost, PatternReader, pause } from '../reader/pattern-reader.js';
+import { PatternReader, pause } from '../reader/pattern-reader.js';
 import {
   checkPattern,
   PATTERN_PACE_MS,
@@ -14,9 +14,7 @@ import type { PatternOptions } from '../wire/queries.js';
 import type { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientState } from './core/ports.js';
-import type { PatternSubscription } from './pattern-subscription.js';
-
-export { hintAtPatterns } from '../wire/client/pattern-pages.js';
+import type { PatternListeners, PatternSubscription } from './pattern-subscription.js';
 
 /** With many patterns a client asks for at most 100 pages a second, a tenth of a user's default `--user-message-rate`. */
 const PACE_MS = 10;
@@ -28,8 +26,9 @@ export interface PatternCalls {
     on(event: 'state', listener: (state: ClientState) => void): unknown;
     off(event: 'state', listener: (state: ClientState) => void): unknown;
   };
+  readonly listeners: PatternListeners;
   readonly core: Pick<ClientCore, 'token' | 'isClosed'>;
-  query(request: PageQuestion & { readonly type: 'history' }): Promise<PageAnswer>;
+  query(request: PageQuestion): Promise<PageAnswer>;
   isForApplication(message: WireMessage): boolean;
   /** Called when a subscription that `ready()` waits for has become active or was closed. */
   onActive(): void;
@@ -44,20 +43,18 @@ export function runPattern(
   options: PatternOptions,
   calls: PatternCalls,
 ): PatternReader {
-  const { client } = calls;
-  // these methods are protected, and a quoted name would not be shortened with them for pages
-  const events = subscription as unknown as Pick<PatternHost, 'emit' | 'hasListener'>;
+  const { client, listeners } = calls;
   let isActive = false;
   const reader = new PatternReader(subscription, {
     ask: (request) => ask(request, calls, isActive),
-    emit: (event, value) => events.emit(event, value),
-    hasListener: (event) => events.hasListener(event),
+    ...listeners,
     isForApplication: calls.isForApplication,
     paceMs: () => Math.max(PATTERN_PACE_MS, PACE_MS * counts.get(client)!),
   });
   const onState = (state: ClientState): void => {
     if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));
-    else if (state.state === 'connected' && isActive) events.emit('subscribed', { position: subscription.position! });
+    else if (state.state === 'connected' && isActive)
+      listeners.emit('subscribed', { position: subscription.position! });
   };
   const onSettled = (): void => {
     if (!isActive) calls.onActive();
@@ -70,12 +67,6 @@ export function runPattern(
     client.off('state', onState);
     onSettled();
   });
-  // here and not in the class, which every page loads
-  const { on } = subscription;
-  subscription.on = (event, listener) => {
-    reader.wake();
-    return on.call(subscription, event, listener as never);
-  };
   try {
     warnOfIgnoredOptions(pattern, options);
     checkPattern(subscription.match);
@@ -93,7 +84,7 @@ export function runPattern(
 async function ask(request: PageQuestion, { core, query }: PatternCalls, isActive: boolean): Promise<PageAnswer> {
   const { token } = core;
   try {
-    return await query({ type: 'history', ...request });
+    return await query(request);
   } catch (error) {
     const { code } = error as HalodError;
     // an older node ignores `match`, and misses the channel
@@ -102,6 +93,6 @@ async function ask(request: PageQuestion, { core, query }: PatternCalls, isActiv
     const mayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);
     if (!mayHelp || core.isClosed || !token.request()) throw error;
     while (token.isAwaited) await pause(TOKEN_CHECK_MS);
-    return query({ type: 'history', ...request });
+    return query(request);
   }
 }

@@ -1,12 +1,11 @@
 /** The subscriptions of the application to one channel, which the client reads only once for all of them. */
 import type { After, WireMessage } from '../wire/messages.js';
 import type { Presence } from '../wire/queries.js';
-import type { CatchUp } from './catch-up.js';
+import { CatchUp } from './catch-up.js';
 import type { ChannelState } from './channel-state.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import type { ChannelReader } from './core/reader.js';
-import { LateCatchUp } from './late-catch-up.js';
 import { type ClientCalls, type Subscribed, Subscription, type SubscriptionParent } from './subscription.js';
 
 const UNCHANGED: MembersChange = { joined: [], updated: [], left: [] };
@@ -16,8 +15,8 @@ export class SharedChannel implements SubscriptionParent {
   presence: Presence | undefined;
   readonly #calls: ClientCalls;
   readonly #reader: ChannelReader;
-  /** Each subscription, with its `LateCatchUp` if it has ever been behind. */
-  readonly #subscriptions = new Map<Subscription, LateCatchUp | undefined>();
+  /** Each subscription, with its `CatchUp` if it has ever been behind. */
+  readonly #subscriptions = new Map<Subscription, CatchUp | undefined>();
   /** The map that subscriptions with the option `state` share. `#state` fills it. */
   readonly #values = new Map<string, unknown>();
   #state: ChannelState | undefined;
@@ -45,7 +44,7 @@ export class SharedChannel implements SubscriptionParent {
     const start = this.#subscriptions.size === 0 && !(isIndependent && after) ? undefined : this.#separateStart(after);
     this.#subscriptions.set(
       subscription,
-      start === undefined ? start : new LateCatchUp(subscription, this.#calls, start),
+      start === undefined ? undefined : new CatchUp(subscription, this.#calls, start),
     );
     if (wantsState && this.#reader.started) this.#provideState();
     // tell a later subscription what the earlier ones already know
@@ -94,25 +93,18 @@ export class SharedChannel implements SubscriptionParent {
 
   deliver(message: WireMessage): void {
     this.#state?.onMessage(message);
-    this.#notifyAll((receiver) => receiver.deliver(message), true);
+    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).deliver(message);
   }
 
   onGap(gap: ClientGap, before: After): void {
     this.#state?.load();
-    this.#notifyAll((receiver) => receiver.onGap(gap, before));
+    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onGap(gap, before);
   }
 
   onSubscribed(event: Subscribed): void {
     this.#lastSubscribed = event;
     if (this.#withState.length > 0) this.#provideState();
-    this.#notifyAll((receiver) => receiver.onSubscribed(event));
-  }
-
-  #notifyAll(notify: (receiver: Subscription | CatchUp) => void, isMessage?: boolean): void {
-    for (const [subscription, catchUp] of this.#subscriptions) {
-      if (catchUp) catchUp.call(notify, isMessage);
-      else notify(subscription);
-    }
+    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onSubscribed(event);
   }
 
   onMembers(change: MembersChange, presence: Presence): void {
@@ -126,7 +118,7 @@ export class SharedChannel implements SubscriptionParent {
     const endAll = (): void => {
       for (const [subscription, catchUp] of this.#subscriptions) {
         const end = (): void => subscription.end(error, isReported);
-        if (hasChannelEnded && catchUp) catchUp.call((loaded) => loaded.onEnd(end));
+        if (hasChannelEnded && catchUp) catchUp.onEnd(end);
         else end();
       }
     };
@@ -142,9 +134,9 @@ export class SharedChannel implements SubscriptionParent {
   /** A subscription with too many unread messages stops receiving, so that it does not delay the others, and catches up later. */
   onFull(subscription: Subscription): void {
     const catchUp = this.#subscriptions.get(subscription);
-    if (catchUp) return catchUp.call((loaded) => loaded.fallBehind());
+    if (catchUp) return catchUp.fallBehind();
     const progress = this.#reader.export();
-    this.#subscriptions.set(subscription, new LateCatchUp(subscription, this.#calls, progress.position, progress));
+    this.#subscriptions.set(subscription, new CatchUp(subscription, this.#calls, progress.position, progress));
   }
 
   endSubscription(subscription: Subscription, error?: Error): void {

@@ -10,7 +10,7 @@ export interface SocketHost extends ResumerHost {
   >;
 }
 
-type Sendable = string | ArrayBufferLike | ArrayBufferView | Blob;
+export type Sendable = string | ArrayBufferLike | ArrayBufferView | Blob;
 
 interface SocketShell {
   readonly name: string;
@@ -19,8 +19,6 @@ interface SocketShell {
     url: string;
     readonly binaryType: string;
     readonly onmessage: unknown;
-    send(data: Sendable): void;
-    close(code?: number, reason?: string): void;
   };
   /** The application holds the other end of each stream. Both are empty objects on a platform without streams. */
   readonly incoming: Partial<TransformStream<Uint8Array>>;
@@ -44,7 +42,8 @@ export class SocketSession {
   /** Data that was sent after a Blob waits here until the Blob has been read. */
   readonly #queue: (Blob | Uint8Array)[] = [];
   #ownClose: [code: number, reason: string] | undefined;
-  #hasEndedWriting = false;
+  /** The socket has opened, and the application has not closed `writable`. */
+  #isWritable = false;
   #onRoom: (() => void) | undefined;
 
   constructor(shell: SocketShell, host: SocketHost) {
@@ -60,16 +59,20 @@ export class SocketSession {
       onClose: (code, reason) => this.#onClose(code, reason),
       unreadBytes: () => (this.#usesReadable ? this.#unreadBytes : 0),
     });
-    Object.defineProperty(socket, 'bufferedAmount', {
-      get: () =>
-        this.#queue.reduce((sum, each) => sum + ('size' in each ? each.size : each.length), this.#resumer.pending),
-    });
-    socket.close = (code, reason) => this.#close(code, reason);
     // the application has cancelled `readable`
-    this.#writer?.closed.catch(() => this.#close());
+    this.#writer?.closed.catch(() => this.close());
     host.client.on('state', this.#onClientState);
     if (socket.readyState === CONNECTING) this.#onClientState();
     else this.#resumer.abort();
+  }
+
+  /** As with a WebSocket, sending on a closed socket is not an error, and the data is discarded. */
+  get maySend(): boolean {
+    return this.#isWritable || this.#shell.socket.readyState === CLOSED;
+  }
+
+  get bufferedAmount(): number {
+    return this.#queue.reduce((sum, each) => sum + ('size' in each ? each.size : each.length), this.#resumer.pending);
   }
 
   /** Without a listener the bytes wait in `readable`, so that none are lost before the application begins to read it. */
@@ -83,7 +86,7 @@ export class SocketSession {
     const { state } = this.#client;
     if (state.state !== 'closed') return;
     // these are the codes with which the node closes the socket if the app has disconnected the user
-    this.#close(
+    this.close(
       state.error?.code === 'forbidden' ? 4403 : state.error?.code === 'unauthorized' ? 4401 : 1001,
       state.reason,
     );
@@ -93,10 +96,9 @@ export class SocketSession {
     const { socket } = this.#shell;
     socket.url = url;
     socket.readyState = OPEN;
-    const refuse = socket.send;
-    socket.send = (data) => (this.#hasEndedWriting ? refuse(data) : this.#send(data));
+    this.#isWritable = true;
     this.#emit('open');
-    this.#readOutgoing().catch(() => this.#close());
+    this.#readOutgoing().catch(() => this.close());
   }
 
   #onData(data: Uint8Array): void {
@@ -121,7 +123,6 @@ export class SocketSession {
     const wasClean = code === 1000;
     const error = Object.assign(new Error(`the socket is closed: ${reason}`), { code });
     this.#shell.socket.readyState = CLOSED;
-    this.#shell.socket.send = () => {};
     this.#client.off('state', this.#onClientState);
     this.#allRead.then(() => (wasClean ? this.#writer?.close() : this.#writer?.abort(error))).catch(() => {});
     this.#reader?.cancel(error).catch(() => {});
@@ -130,7 +131,7 @@ export class SocketSession {
     this.#emit('close', { code, reason, wasClean });
   }
 
-  #send(data: Sendable): void {
+  send(data: Sendable): void {
     if (this.#shell.socket.readyState !== OPEN) return;
     const isBlob = typeof Blob !== 'undefined' && data instanceof Blob;
     if (!isBlob && this.#queue.length === 0) this.#resumer.write(bytesOf(data));
@@ -149,15 +150,15 @@ export class SocketSession {
   async #readOutgoing(): Promise<void> {
     while (this.#reader) {
       const { done, value } = await this.#reader.read();
-      if (!done) this.#send(value);
+      if (!done) this.send(value);
       while (this.#resumer.pending >= WINDOW_BYTES || this.#queue.length > 0)
         await new Promise<void>((resolve) => (this.#onRoom = resolve));
-      this.#hasEndedWriting = done;
+      this.#isWritable = !done;
       if (done) return this.#resumer.end('end');
     }
   }
 
-  #close(code = 1000, reason = ''): void {
+  close(code = 1000, reason = ''): void {
     const { socket } = this.#shell;
     const { readyState } = socket;
     if (readyState >= CLOSING) return;

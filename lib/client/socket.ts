@@ -1,6 +1,6 @@
 /** What `client.openSocket` returns. Only this shell is loaded with the page; the code behind it is loaded on first use. */
-import { LOAD_FAILURES_MAX, load } from './load.js';
-import type { SocketHost } from './socket-session.js';
+import { load } from './load.js';
+import type { Sendable, SocketHost, SocketSession } from './socket-session.js';
 
 export interface ByteSocketEvents {
   open: Event;
@@ -43,13 +43,17 @@ export interface ByteSocket extends EventTarget {
   addEventListener(...args: Parameters<EventTarget['addEventListener']>): void;
 }
 
+/** This many attempts to load the code take about half a minute. */
+const LOAD_FAILURES_MAX = 10;
+
 export function openSocket(name: string, host: SocketHost): ByteSocket {
-  // React Native may lack these
+  // React Native may lack these classes, and then empty objects stand in for their instances
   const { EventTarget = Object as never, Event = Object as never, TransformStream = Object as never } = globalThis;
   const [incoming, outgoing] = [new TransformStream(), new TransformStream()];
   const target = new EventTarget();
   const listened = new Set<string>();
   const { addEventListener } = target;
+  let session: SocketSession | undefined;
   const socket = Object.assign(target, {
     CONNECTING: 0,
     OPEN: 1,
@@ -67,17 +71,20 @@ export function openSocket(name: string, host: SocketHost): ByteSocket {
     onclose: null,
     readable: incoming.readable,
     writable: outgoing.writable,
-    send(): void {
+    send(data: Sendable): void {
+      if (session?.maySend) return session.send(data);
       throw Object.assign(new Error('the socket is not open'), { name: 'InvalidStateError' });
     },
-    close(): void {
-      socket.readyState ||= 2;
+    close(code?: number, reason?: string): void {
+      if (session) session.close(code, reason);
+      else if (socket.readyState === socket.CONNECTING) socket.readyState = socket.CLOSING;
     },
     addEventListener(...args: Parameters<typeof addEventListener>): void {
       listened.add(args[0]);
       addEventListener.apply(socket, args);
     },
   });
+  Object.defineProperty(socket, 'bufferedAmount', { get: () => session?.bufferedAmount ?? 0 });
   const emit = (type: keyof ByteSocketEvents, fields?: object): void => {
     const event = Object.assign(new Event(type), fields);
     socket.dispatchEvent?.(event);
@@ -85,12 +92,13 @@ export function openSocket(name: string, host: SocketHost): ByteSocket {
   };
   load(
     () => import('./socket-session.js'),
-    (failures) => failures < LOAD_FAILURES_MAX && !socket.readyState,
+    (failures) => failures < LOAD_FAILURES_MAX && socket.readyState === socket.CONNECTING,
   ).then(
-    ({ SocketSession }) =>
-      new SocketSession({ name, socket: socket as never, incoming, outgoing, listened, emit }, host),
+    ({ SocketSession }) => {
+      session = new SocketSession({ name, socket, incoming, outgoing, listened, emit }, host);
+    },
     (error: Error) => {
-      socket.readyState = 3;
+      socket.readyState = socket.CLOSED;
       void incoming.writable?.abort(error);
       void outgoing.readable?.cancel(error);
       emit('error');

@@ -2,12 +2,13 @@
  * A subscription of the application to one channel, with events, async iterators, or both. Messages that arrive while
  * there is neither a listener nor an iterator are kept for the first one.
  */
+import { remember } from '../base/remember.js';
 import { Backlog, gapError, type Unread, warnUnheard } from '../reader/backlog.js';
 import type { After, PresentMember, PublishedResult, WireMessage } from '../wire/messages.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientCore } from './core/core.js';
-import { CLIENT_LIMITS, remember } from './core/limits.js';
+import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import { type ChannelReader, positionBefore } from './core/reader.js';
 import { Emitter, type Listener } from './emitter.js';

@@ -34,7 +34,6 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
     client: { history },
     core: { readers, isFullySubscribed: false },
     onActive: () => undefined,
-    load: (importPart: () => Promise<unknown>) => importPart(),
     isForApplication: () => true,
   };
   const channel = new SharedChannel('log', parent as unknown as ClientCalls);
@@ -46,18 +45,15 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
   t.is(seen.length, total);
 });
 
-test('what arrives while the code for catching up is still loading is not lost, however much it is', async (t) => {
+test('what arrives before the first page of the history is not lost, however much it is', async (t) => {
   const total = 3_000;
   let published = 0;
-  let finishLoading!: () => void;
-  const loaded = new Promise<void>((resolve) => (finishLoading = resolve));
   const history = async (_channel: string, options: HistoryOptions) =>
     options.after === 'now' ? { messages: [], position: `1~${L1}.0`, gap: false } : historyAfter(published, options);
   const parent = {
     client: { history },
     core: { readers: new Map([['log', new ChannelReader('log', 'start')]]), isFullySubscribed: false },
     onActive: () => undefined,
-    load: (importPart: () => Promise<unknown>) => loaded.then(importPart),
     isForApplication: () => true,
   };
   const channel = new SharedChannel('log', parent as unknown as ClientCalls);
@@ -66,7 +62,6 @@ test('what arrives while the code for catching up is still loading is not lost, 
   const late = channel.subscribe('now').on('message', ({ id }) => seen.push(Number(id)));
   while (published < total) channel.deliver(numbered(++published));
   channel.end(undefined, true);
-  finishLoading();
   await until('the subscription has ended', () => late.closed);
   t.deepEqual(
     seen,

@@ -12,15 +12,17 @@ import { CHROMIUM } from '../programs.js';
 
 const testInPage = testsThatNeed(CHROMIUM, "install Debian's chromium");
 
-const PARTS = ['catch-up', 'channel-state', 'http-transport', 'misspelling', 'socket-session'];
+const PARTS = ['channel-state', 'http-transport', 'outbox-driver', 'patterns', 'socket-session'];
 
 const pageFor = (url: string): string => `import { connect } from 'halod/client';
+  console.warn = (_, text) => report(text);
   const client = connect('${url}').on('error', () => undefined);
   client.subscribe('room', { state: true }).on('state', (state) => report('state ' + state.get('status')));
   client.subscribe('room', { after: 'start', lats: 1 }).on('message', ({ data }) => report('message ' + data));
   client.openSocket('service').onopen = () => report('socket');
   connect('${url}', { transports: ['sse'] }).ready().then(() => report('sse'));
-  console.warn = (_, text) => report(text);`;
+  client.subscribe({ match: 'ro*' }).on('subscribed', () => report('pattern'));
+  connect('${url}', { outbox: localStorage }).on('error', () => undefined).on('pending', () => report('outbox'));`;
 
 /** Browsers that remember a failed import never ask for its URL again. This does the same, whatever the version of Chromium does. */
 const REMEMBERING_IMPORT = `globalThis.modules ??= new Map();
@@ -70,6 +72,8 @@ for (const failure of ['reset', '503'] as const) {
     await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
     const expected = [
       'message cooking',
+      'outbox',
+      'pattern',
       'socket',
       'sse',
       'state cooking',

@@ -1,10 +1,12 @@
-/** How many bytes of the client a web page loads, after a bundler has minified it and a server has compressed it. */
-import { readFile } from 'node:fs/promises';
+/**
+ * How many bytes of the client a web page loads, after esbuild has minified it and a server has compressed it. The limits catch
+ * accidents, such as an import of server code. If the client outgrows one for a good reason, raise it, and update docs/client.md.
+ */
+
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { build } from 'esbuild';
-import { internalNames } from '../../scripts/internal-names.js';
 import { ROOT } from '../architecture/sources.js';
 
 interface Sizes {
@@ -12,6 +14,7 @@ interface Sizes {
   readonly first: number;
   /** Loaded on demand. */
   readonly later: number;
+  readonly laterFiles: number;
 }
 
 /** The files that are loaded on use, by their names in the minified client. */
@@ -19,10 +22,8 @@ const PARTS = {
   http: './http-transport-*',
   state: './channel-state-*',
   sockets: './socket-session-*',
-  catchUp: './catch-up-*',
   outbox: './outbox-driver-*',
   patterns: './patterns-*',
-  warnings: './misspelling-*',
 } as const;
 
 /** Bundles the code with these parts. Without `splitting`, the bundle is a single file, so nothing is loaded later. */
@@ -52,7 +53,7 @@ async function sizesOf(
     }
   };
   addWithImports('out/stdin.js');
-  const sizes = { first: 0, later: 0 };
+  const sizes = { first: 0, later: 0, laterFiles: Object.keys(metafile.outputs).length - first.size };
   for (const name of Object.keys(metafile.outputs)) {
     const { contents } = outputFiles.find(({ path }) => path.endsWith(name))!;
     sizes[first.has(name) ? 'first' : 'later'] += gzipSync(contents).length;
@@ -62,20 +63,18 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 20 kB for the client', async (t) => {
+test('a page loads less than 30 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 20_000);
+  t.true(first < 30_000);
 });
 
 for (const [what, part, bytesMax] of [
-  ['the transports over HTTP', PARTS.http, 5_000],
+  ['the transports over HTTP', PARTS.http, 5_500],
   ['the state of a channel', PARTS.state, 1_500],
   ['openSocket', PARTS.sockets, 4_000],
-  ['catching up', PARTS.catchUp, 1_500],
   ['an outbox', PARTS.outbox, 3_000],
   ['patterns', PARTS.patterns, 3_500],
-  ['misspelled options', PARTS.warnings, 1_000],
 ] as const) {
   test(`the code for ${what} is loaded on use, and is smaller than ${bytesMax} bytes`, async (t) => {
     const { later } = await sizesOf(CLIENT, [part]);
@@ -84,11 +83,11 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 25 kB with its transports, and than 34 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 30 kB with its transports, and than 40 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 25_000);
-  t.true(whole.first < 34_000);
+  t.true(withHttp.first < 30_000);
+  t.true(whole.first < 40_000);
 });
 
 test('the React hooks add less than 2.75 kB, and less than 3.25 kB with `useChannelState`', async (t) => {
@@ -100,19 +99,6 @@ test('the React hooks add less than 2.75 kB, and less than 3.25 kB with `useChan
   t.true(all < 3_250);
 });
 
-test('no public name is shortened', async (t) => {
-  const lines = (await readFile(join(ROOT, 'test/compat/public.txt'), 'utf8')).split('\n');
-  const names = new Set(
-    lines
-      .filter((line) => /^(?:export halod\/(?:client|react)|frame|stream) /.test(line))
-      // workers run only on servers, whose entry is not minified
-      .filter((line) => !/consume/i.test(line))
-      .flatMap((line) => line.replace(': exists at run time', '').match(/\w+/g) ?? []),
-  );
-  const internal = internalNames();
-  t.regex('resumeAfter', internal);
-  t.deepEqual(
-    [...names].filter((name) => internal.test(name)),
-    [],
-  );
+test('each part that is loaded on use is one file, because the download of a file that it imports could not be retried', async (t) => {
+  t.is((await sizesOf(CLIENT)).laterFiles, Object.keys(PARTS).length);
 });

@@ -229,7 +229,9 @@ export class ChannelReaders {
     const { lagsBehind } = c.channels.get(m.channel)!;
     // on the main connection, a gap that skips no message says that the state has changed
     const isCovered =
-      (c !== this.#manager.main || lagsBehind) && /size|age/.test(m.reason) && reader.covers(m.position);
+      (c !== this.#manager.main || lagsBehind) &&
+      (m.reason === 'size' || m.reason === 'age') &&
+      reader.covers(m.position);
     // if two connections overlap, the other one may have reported this gap, and the reader is past it
     const overlaps = this.#manager.next !== null || lagsBehind;
     if (overlaps && reader.lastGap === m.reason + m.position) return;

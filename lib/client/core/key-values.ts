@@ -1,7 +1,8 @@
 /** The value of each key of a channel. Of two messages with the same key the greater version wins, whichever arrives first. */
+import { remember } from '../../base/remember.js';
 import type { WireMessage } from '../../wire/messages.js';
 import { entryOfPosition, type Position, parsePosition } from '../../wire/position/position.js';
-import { CLIENT_LIMITS, remember } from './limits.js';
+import { CLIENT_LIMITS } from './limits.js';
 import { isRemoval } from './reader.js';
 
 export class KeyValues {

@@ -88,5 +88,3 @@ export const CLIENT_LIMITS = {
   /** How many live messages, and how many deletions, a subscription remembers while it reads the history. */
   deferredMax: 1_024,
 } as const;
-
-export { remember } from '../../base/remember.js';

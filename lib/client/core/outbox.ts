@@ -230,10 +230,10 @@ export class Outbox {
     // but no login helps where only apps may publish
     const isOtherLogin = code === 'unauthorized' && !/API key/.test(message);
     if (!retry && !isOtherLogin) {
-      const isCertain = others === 0 || /refused|exists|deleted/.test(code);
+      const isCertain = others === 0 || code === 'refused' || code === 'exists' || code === 'deleted';
       return this.#end(key, saved, isCertain ? outcome : failure('unknown', `${message}; it may or may not be stored`));
     }
-    if (/too-many|draining|unauthorized/.test(code))
+    if (code === 'too-many' || code === 'draining' || code === 'unauthorized')
       this.#write(key, { ...saved, attempts: others, since: others > 0 ? saved.since : undefined });
     if (isOtherLogin && conn === this.#core.manager.main) this.#core.expire(conn, now);
   }

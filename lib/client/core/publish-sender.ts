@@ -5,11 +5,12 @@
  */
 
 import { type ErrorBody, HalodError } from '../../base/errors.js';
+import { remember } from '../../base/remember.js';
 import { ceilingMs } from '../../base/retry.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
 import type { Connection } from './connection.js';
-import { CLIENT_LIMITS, NEVER, type PublishLimits, remember } from './limits.js';
+import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PendingPublish, PublishQueue } from './publish-queue.js';
 
@@ -252,13 +253,13 @@ export class PublishSender {
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#extendedTo;
       // of the remaining retryable errors, only these two rule out that a node has stored it
-      else publish.isNotStored &&= /order|draining/.test(error.code);
+      else publish.isNotStored &&= error.code === 'order' || error.code === 'draining';
       this.#delay(queue, now);
     } else {
       // a node says `refused` only if the owner lacks the message, and then it lacks the later ones too
       for (const other of queue.window) other.isNotStored ||= error.code === 'refused' && other.seq >= publish.seq;
       // with these errors, the owner has found no earlier attempt, and one that arrives later has no effect
-      publish.isNotStored ||= /exists|deleted/.test(error.code);
+      publish.isNotStored ||= error.code === 'exists' || error.code === 'deleted';
       if (!publish.hasExplicitId) {
         queue.isBroken = true;
         queue.firstRefused ??= publish;

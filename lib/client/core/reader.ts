@@ -3,6 +3,7 @@
  * sequence number if the publisher numbers its messages, otherwise by the position and the id.
  */
 
+import { remember } from '../../base/remember.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { identityOf } from '../../wire/entry/identity.js';
 import { hasContent } from '../../wire/message-kind.js';
@@ -10,7 +11,7 @@ import type { After, GapReason, WireMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
 import { entryOfPosition } from '../../wire/position/position.js';
 import type { ChannelMembers } from './channel-members.js';
-import { CLIENT_LIMITS, NEVER, remember } from './limits.js';
+import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ExportedChannel } from './ports.js';
 import { PositionVector } from './position-vector.js';
 

@@ -6,6 +6,7 @@
 import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ClientMessage } from '../../wire/messages.js';
+import { loadOnce } from '../load.js';
 import type { Platform } from '../platform.js';
 import type {
   LoadTransport,
@@ -23,7 +24,7 @@ const FAILED_SKIP_MS = 300_000;
 export function loaderOf(name: TransportName, platform: Platform, apiKey: string | undefined): LoadTransport {
   if (name === 'websocket') return () => loadWebSocket(platform, apiKey);
   return async () => {
-    const { loadHttp } = await import('./http-transport.js');
+    const { loadHttp } = await loadOnce(() => import('./http-transport.js'));
     return loadHttp(platform, name);
   };
 }
