@@ -1,8 +1,9 @@
 /** The subscriptions of the application to one channel, which the client reads only once for all of them. */
+
+import type { ChannelState, StateSource } from '../reader/channel-state.js';
 import type { After, WireMessage } from '../wire/messages.js';
 import type { Presence } from '../wire/queries.js';
 import { CatchUp } from './catch-up.js';
-import type { ChannelState } from './channel-state.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import type { ChannelReader } from './core/reader.js';
@@ -67,13 +68,18 @@ export class SharedChannel implements SubscriptionParent {
    */
   #provideState(): void {
     const isWanted = (): boolean => this.#withState.some(({ closed }) => !closed);
+    const source: StateSource = {
+      readPage: (after) => this.#calls.client.history(this.channel, { after }),
+      position: () => this.#calls.core.readers.get(this.channel)?.position,
+      onLoaded: () => this.#calls.onActive(),
+    };
     this.#importing ??= this.#calls
-      .load(() => import('./channel-state.js'), isWanted)
+      .load(() => import('../reader/channel-state.js'), isWanted)
       .then(
         ({ ChannelState }) => {
           this.#importing = undefined;
-          this.#state ??= new ChannelState(this.channel, this.#calls, this.#values);
-          this.#state.add(this.#withState);
+          this.#state ??= new ChannelState(source, this.#values);
+          this.#state.setSubscriptions(this.#withState);
         },
         () => (this.#importing = undefined),
       );

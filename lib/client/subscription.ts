@@ -3,7 +3,7 @@
  * there is neither a listener nor an iterator are kept for the first one.
  */
 import { remember } from '../base/remember.js';
-import { Backlog, gapError, type Unread, warnUnheard } from '../reader/backlog.js';
+import { Dispatcher } from '../reader/dispatcher.js';
 import type { After, PresentMember, PublishedResult, WireMessage } from '../wire/messages.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import type { MembersChange } from './core/channel-members.js';
@@ -101,23 +101,15 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   reader: ChannelReader;
   /** For the React hooks, during the event `state`: the one key that has changed, or undefined if any may have. */
   changedKey: string | undefined;
-  #oldest: string | undefined;
-  /** A backlog for each iterator, plus `#unclaimed`. */
-  readonly #backlogs = new Set<Backlog<T>>();
-  /** Messages that arrive while there is neither a listener nor an iterator. */
-  #unclaimed: Backlog<T> | undefined;
-  /** Messages and gaps that arrive before the state is loaded; undefined from then on, and without the option `state`. */
-  #held: Backlog<T> | undefined;
+  readonly #dispatcher: Dispatcher<T>;
+  /** The position of the oldest message that `history({ before: oldest })` has returned. */
+  #scrolledTo: string | undefined;
   /** By id and user: the newest version of each recently edited message. */
   readonly #versions = new Map<string, string>();
-  /** An iterator has too many unread messages. */
-  #isFull = false;
   /** Resolves `waitForRoom`. */
   #onRoom: (() => void) | undefined;
   /** The position when the subscription ended. */
   #endPosition: string | undefined;
-  #isClosed = false;
-  #error: Error | undefined;
 
   constructor(
     channel: string,
@@ -132,7 +124,16 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     this.#calls = calls;
     this.reader = reader;
     this.state = state ?? new Map();
-    this.#held = state && this.#newBacklog();
+    this.#dispatcher = new Dispatcher({
+      name: channel,
+      emitsFirst: true,
+      emit: (event, value) => this.emit(event, value as never) || (event === 'gap' && calls.listensToGaps()),
+      hasListener: (event) => this.hasListener(event),
+      onFull: () => parent.onFull(this),
+      onRoom: () => this.#onRoom?.(),
+    });
+    // the application gets the state before the first message
+    if (state) this.#dispatcher.suspend();
   }
 
   /**
@@ -140,24 +141,24 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    * before the first position is known.
    */
   get position(): string | undefined {
-    const next = this.#unread.find(({ message }) => message?.keep !== false);
-    if (!next) return this.#isClosed ? this.#endPosition : this.reader.knownPosition;
+    const next = this.#dispatcher.unread.find(({ message }) => message?.keep !== false);
+    if (!next) return this.closed ? this.#endPosition : this.reader.knownPosition;
     return next.before ?? positionBefore([next.message!]);
   }
 
   /** Position of the oldest message that this subscription has delivered. `history({ before: oldest })` returns earlier ones. */
   get oldest(): string | undefined {
-    return this.#oldest;
+    return this.#scrolledTo ?? this.#dispatcher.oldest;
   }
 
   get closed(): boolean {
-    return this.#isClosed;
+    return this.#dispatcher.hasEnded;
   }
 
   override on<K extends keyof SubscriptionEvents<T>>(event: K, listener: Listener<SubscriptionEvents<T>[K]>): this {
     super.on(event, listener);
     // after this turn, so that the application can add its other listeners first
-    if (event === 'message') queueMicrotask(() => this.#deliverUnclaimed());
+    if (event === 'message') queueMicrotask(() => this.#dispatcher.emitUnclaimed());
     return this;
   }
 
@@ -179,7 +180,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   async history(options?: HistoryOptions): Promise<History<T>> {
     const history = (await this.#calls.client.history(this.channel, options)) as History<T>;
     const [first] = history.messages;
-    if (first && options?.before === this.#oldest) this.#oldest = first.position;
+    if (first && options?.before === this.oldest) this.#scrolledTo = first.position;
     return history;
   }
 
@@ -192,7 +193,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    * removes a field. If the subscription was made without the option `presence`, it reports the members from now on.
    */
   setPresence(state: PresenceState | object): void {
-    if (!this.#isClosed) this.#calls.setPresence(state);
+    if (!this.closed) this.#calls.setPresence(state);
   }
 
   /** With the option `presence`: the users who read the channel. Empty until they are known, and if they are too many to list. */
@@ -202,7 +203,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   /** Ends this subscription. Others to the same channel continue. */
   unsubscribe(): void {
-    if (!this.#isClosed) this.#parent.endSubscription(this);
+    if (!this.closed) this.#parent.endSubscription(this);
   }
 
   close(): void {
@@ -211,11 +212,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   /** Each iterator gets every message after its creation. The first iterator or listener also gets those that arrived earlier. */
   [Symbol.asyncIterator](): AsyncIterableIterator<WireMessage<T>> {
-    let iterator = this.#unclaimed;
-    if (!iterator || this.hasListener('message')) iterator = this.#addBacklog();
-    else this.#unclaimed = undefined;
-    if (this.#isClosed) iterator.finish(this.#error);
-    return iterator;
+    return this.#dispatcher.startLoop({ takesUnclaimed: !this.hasListener('message') });
   }
 
   // calls from the `SharedChannel`
@@ -223,73 +220,35 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   deliver(message: WireMessage<T>): void {
     if (message.delete) return this.onDeleted(message.data as string | null, message.position);
     if (!this.#calls.isForApplication(message)) return;
-    if (!this.#held) this.#dispatch(message);
-    else this.#push(this.#held, message);
+    if (message.replaces !== undefined && !this.#recordVersion(message.replaces, message)) return;
+    // the history shows a message with its newest data, so earlier edits are outdated
+    if (message.edited) this.#recordVersion(message.id, message);
+    this.#dispatcher.push({ message });
   }
 
   onDeleted(id: string | null, position: string): void {
-    for (const backlog of this.#queues) backlog.delete(id);
+    this.#dispatcher.delete(id);
     this.emit('deleted', { channel: this.channel, id, position });
   }
 
   /** `before` is the position before the missing messages. */
   onGap(gap: ClientGap, before: After): void {
-    if (!this.#held) this.#dispatchGap(gap, before);
-    else this.#held.push({ gap, before });
+    this.#dispatcher.push({ gap, before });
   }
 
   /** The state has changed, or is known for the first time. */
   onState(changedKey?: string): void {
     this.changedKey = changedKey;
-    if (!this.#isClosed) this.emit('state', this.state);
-    while (this.#held && !this.#isClosed) {
-      const next = this.#held.shift();
-      if (!next) this.#held = undefined;
-      else if (next.gap) this.#dispatchGap(next.gap, next.before);
-      else this.#dispatch(next.message);
-    }
-  }
-
-  #dispatch(message: WireMessage<T>): void {
-    if (message.replaces !== undefined) return this.#onEdit({ ...message, id: message.replaces });
-    // record the version: the history shows a message with its newest data, so earlier edits are outdated
-    if (message.edited) this.#recordVersion(message);
-    this.#oldest ??= message.position;
-    if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
-    if (!this.#unclaimed) this.emit('message', message);
-    for (const backlog of this.#backlogs) this.#push(backlog, message);
-  }
-
-  #push(backlog: Backlog<T>, message: WireMessage<T>): void {
-    backlog.push({ message });
-    if (!backlog.isFull || this.#isFull) return;
-    this.#isFull = true;
-    this.#parent.onFull(this);
-  }
-
-  #onEdit(edit: WireMessage<T>): void {
-    if (!this.#recordVersion(edit)) return;
-    for (const backlog of this.#backlogs) backlog.applyEdit(edit);
-    this.emit('edited', edit);
+    if (!this.closed) this.emit('state', this.state);
+    this.#dispatcher.resume();
   }
 
   /** Records the version of an edited message, and returns false if it is outdated, as may happen after a partition. */
-  #recordVersion({ id, user, version = '' }: WireMessage): boolean {
+  #recordVersion(id: string, { user, version = '' }: WireMessage): boolean {
     const name = `${id}\n${user ?? ''}`;
     if (version <= (this.#versions.get(name) ?? '')) return false;
     remember(this.#versions, name, version, CLIENT_LIMITS.versionsMax);
     return true;
-  }
-
-  #dispatchGap(gap: ClientGap, before: After): void {
-    if (this.#emitGap(gap)) return;
-    if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
-    if (this.#backlogs.size === 0) warnUnheard(gapError(gap));
-    for (const backlog of this.#backlogs) backlog.push({ gap, before });
-  }
-
-  #emitGap(gap: ClientGap): boolean {
-    return this.emit('gap', gap) || this.#calls.listensToGaps();
   }
 
   onMembers({ joined, updated, left }: MembersChange, present: Presence): void {
@@ -305,32 +264,27 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   /** Ends the subscription because the history or the state cannot be read. */
   fail(error: Error): void {
-    if (!this.#isClosed) this.#parent.endSubscription(this, error);
+    if (!this.closed) this.#parent.endSubscription(this, error);
   }
 
   /** `isReported`: the client reports the error to the application, so no warning is needed. */
   end(error: Error | undefined, isReported = false): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#error = error;
+    if (this.closed) return;
     this.#endPosition = this.reader.knownPosition;
-    for (const backlog of this.#backlogs) backlog.finish(error);
     this.#onRoom?.();
-    const hasLoop = this.#backlogs.size > (!this.#unclaimed ? 0 : 1);
-    if (error && !this.emit('error', error) && !hasLoop && !isReported) warnUnheard(error, this.channel);
-    this.emit('close', undefined);
+    this.#dispatcher.end(error, isReported);
   }
 
   /** Resolves once the iterators have room, or the subscription has ended. */
   waitForRoom(): Promise<void> {
-    if (!this.#isFull || this.#isClosed) return Promise.resolve();
+    if (!this.#dispatcher.isFull || this.closed) return Promise.resolve();
     return new Promise((resolve) => {
       this.#onRoom = resolve;
     });
   }
 
   export(): ExportedChannel {
-    const exported = this.reader.export(this.#unread.flatMap(({ message }) => message ?? []));
+    const exported = this.reader.export(this.#dispatcher.unread.flatMap(({ message }) => message ?? []));
     return { ...exported, position: this.position ?? exported.position };
   }
 
@@ -339,62 +293,6 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    * `exportState` uses the subscription with the greatest lag.
    */
   get lag(): number {
-    return !this.#unclaimed ? this.#unread.length + 1 : 0;
-  }
-
-  /** What the slowest iterator has not returned yet. */
-  get #unread(): readonly Unread<T>[] {
-    return this.#queues.reduce(
-      (longest, { items }) => (items.length > longest.length ? items : longest),
-      [] as readonly Unread<T>[],
-    );
-  }
-
-  get #queues(): Backlog<T>[] {
-    return this.#held ? [...this.#backlogs, this.#held] : [...this.#backlogs];
-  }
-
-  /** Whether the next message has somewhere to go: a listener, an iterator or `#unclaimed`. */
-  get #hasReceiver(): boolean {
-    return this.#backlogs.size > 0 || this.hasListener('message');
-  }
-
-  #addBacklog(items?: readonly Unread<T>[]): Backlog<T> {
-    const backlog = this.#newBacklog(items);
-    this.#backlogs.add(backlog);
-    return backlog;
-  }
-
-  #newBacklog(items?: readonly Unread<T>[]): Backlog<T> {
-    const onLeft = (): void => {
-      // keep what the loop has not read for the next listener or iterator
-      if (this.#backlogs.delete(backlog) && !this.#hasReceiver) this.#unclaimed = this.#addBacklog(backlog.items);
-      this.#checkRoom();
-    };
-    const parent = { onLeft, onRoom: () => this.#checkRoom(), emitGap: (gap: ClientGap) => this.#emitGap(gap) };
-    const backlog: Backlog<T> = new Backlog(parent, items);
-    return backlog;
-  }
-
-  /** Delivers the messages that arrived before there was a listener. */
-  #deliverUnclaimed(): void {
-    const unclaimed = this.#unclaimed;
-    if (!unclaimed) return;
-    while (unclaimed.items.length > 0 && this.hasListener('message')) {
-      const { message, gap } = unclaimed.shift()!;
-      if (!gap) this.emit('message', message);
-      else if (!this.#emitGap(gap)) warnUnheard(gapError(gap));
-    }
-    if (unclaimed.items.length > 0) return;
-    this.#unclaimed = undefined;
-    this.#backlogs.delete(unclaimed);
-    this.#checkRoom();
-  }
-
-  #checkRoom(): void {
-    if (!this.#isFull) return;
-    for (const { hasRoom } of this.#queues) if (!hasRoom) return;
-    this.#isFull = false;
-    this.#onRoom?.();
+    return this.#dispatcher.unclaimed ? 0 : this.#dispatcher.unread.length + 1;
   }
 }

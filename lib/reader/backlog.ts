@@ -1,7 +1,4 @@
-/**
- * The iterator of a subscription, in the client and on an embedded node, with a queue of what it has not returned yet. While the
- * queue is full the subscription adds no more, and later it reads the rest from the history.
- */
+/** The iterator of one `for await` loop over a subscription, with a queue of what it has not returned yet. */
 
 import { HalodError } from '../base/errors.js';
 import type { After, GapReason, WireMessage } from '../wire/messages.js';
@@ -23,19 +20,21 @@ export interface MissedMessages {
 /** A message, or a gap that no listener got. `before` is the position from which a subscription would get it again. */
 export type Unread<T> =
   | { readonly message: WireMessage<T>; readonly gap?: undefined; readonly before?: After }
-  | { readonly message?: undefined; readonly gap: MissedMessages; readonly before: After };
+  | { readonly message?: undefined; readonly gap: MissedMessages; readonly before?: After };
 
-export interface BacklogParent {
+interface BacklogParent<T> {
   /** The queue has become shorter, and `hasRoom` is true. */
   onRoom(): void;
   /** The loop has ended early. The parent may take over `items`. */
-  onLeft(): void;
-  /** Passes a gap to the listeners. Returns false if there are none. */
-  emitGap(gap: MissedMessages): boolean;
+  onLeft(backlog: Backlog<T>): void;
+  /** The loop has read everything, and waits for more. */
+  onWaiting(): void;
+  /** The loop has reached a gap. Returns the error that it must throw, if any. */
+  onGap(gap: MissedMessages, before: After | undefined): Error | undefined;
 }
 
 export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
-  readonly #parent: BacklogParent;
+  readonly #parent: BacklogParent<T>;
   #items: Unread<T>[] = [];
   /** The size of each item. */
   #sizes: number[] = [];
@@ -44,13 +43,16 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
   readonly #waiters: (() => void)[] = [];
   #end: { readonly error: Error | undefined } | undefined;
 
-  constructor(parent: BacklogParent, items: readonly Unread<T>[] = []) {
+  constructor(parent: BacklogParent<T>) {
     this.#parent = parent;
-    for (const item of items) this.push(item);
   }
 
   get items(): readonly Unread<T>[] {
     return this.#items;
+  }
+
+  get isWaiting(): boolean {
+    return this.#waiters.length > 0;
   }
 
   get isFull(): boolean {
@@ -101,23 +103,23 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
       while (this.#items.length === 0) {
         if (this.#end?.error) throw this.#end.error;
         if (this.#end) return { done: true, value: undefined };
-        await new Promise<void>((resolve) => this.#waiters.push(resolve));
+        await new Promise<void>((resolve) => {
+          this.#waiters.push(resolve);
+          this.#parent.onWaiting();
+        });
       }
       const { message, gap, before } = this.shift()!;
       if (!gap) return { done: false, value: message };
-      if (this.#parent.emitGap(gap)) continue;
-      // `start` only asks for the oldest message that is kept, so this gap is not an error
-      if (before === 'start') warnUnheard(gapError(gap));
-      else {
-        // `for await` does not call `return` after an error
-        void this.return();
-        throw gapError(gap);
-      }
+      const error = this.#parent.onGap(gap, before);
+      if (!error) continue;
+      // `for await` does not call `return` after an error
+      void this.return();
+      throw error;
     }
   }
 
   async return(): Promise<IteratorResult<WireMessage<T>>> {
-    this.#parent.onLeft();
+    this.#parent.onLeft(this);
     this.#items = [];
     this.finish();
     return { done: true, value: undefined };

@@ -1,4 +1,4 @@
-/** What an edit does to a message. The React hooks use it too, so it imports no code. */
+/** Messages that change earlier ones: edits, and removals of keys. */
 import type { WireMessage } from '../wire/messages.js';
 
 /**
@@ -12,4 +12,9 @@ export function withEdit<T>(
   // ids are unique only for each user
   if (message.id !== id || message.user !== user || message.version! >= version!) return message;
   return { ...message, data, edited: time, version };
+}
+
+/** Whether the message removes its key from the state. */
+export function isRemoval({ key, keep, erased, data }: WireMessage): boolean {
+  return key !== undefined && keep !== false && (erased || data === null);
 }

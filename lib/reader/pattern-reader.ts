@@ -15,7 +15,8 @@ import {
 import { hasContent } from '../wire/message-kind.js';
 import type { PatternGap, WireMessage } from '../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../wire/queries.js';
-import { gapError, warnUnheard } from './backlog.js';
+import { warnUnheard } from './backlog.js';
+import { Dispatcher } from './dispatcher.js';
 import { PatternKeys, type PatternValues } from './pattern-keys.js';
 
 /** Pages that may wait for the application. */
@@ -47,15 +48,10 @@ export interface PatternHost {
 
 type ItemEvent = 'message' | 'edited' | 'deleted' | 'ended' | 'gap';
 
-/** A `for await`. `take` is set while it waits for a message. */
-interface Loop {
-  take?: ((next: WireMessage | Error | undefined) => void) | undefined;
-}
-
 export class PatternReader {
   readonly #progress: PatternProgress;
   readonly #host: PatternHost;
-  readonly #loops = new Set<Loop>();
+  readonly #dispatcher: Dispatcher<unknown>;
   /** Of recent messages, and for edited ones the newest version. */
   readonly #recent = new Map<string, string>();
   /** Those that wait for the application. */
@@ -65,12 +61,21 @@ export class PatternReader {
   #startedAt: string | undefined;
   #askedAt = Number.NEGATIVE_INFINITY;
   #unclaimedTimer: ReturnType<typeof setTimeout> | undefined;
-  #hasEnded = false;
-  #error: Error | undefined;
 
   constructor(progress: PatternProgress, host: PatternHost) {
     this.#progress = progress;
     this.#host = host;
+    this.#dispatcher = new Dispatcher({
+      name: progress.match,
+      emit: (event, value) => host.emit(event, value as never),
+      hasListener: host.hasListener,
+      onLoopWaiting: () => this.wake(),
+      onLoopLeft: () => {
+        // a loop gets one item at a time, so it leaves nothing unread
+        this.#dispatcher.discardUnclaimed();
+        this.wake();
+      },
+    });
   }
 
   start(options: PatternOptions): void {
@@ -84,36 +89,16 @@ export class PatternReader {
   }
 
   end(cause?: Error): void {
-    if (this.#hasEnded) return;
     // after the application has closed the subscription, a failed request no longer concerns it
     const error = this.#progress.closed ? undefined : cause;
-    this.#hasEnded = true;
     clearTimeout(this.#unclaimedTimer);
     this.#progress.closed = true;
-    this.#error = error;
-    if (error && !this.#host.emit('error', error) && this.#loops.size === 0) warnUnheard(error, this.#progress.match);
-    for (const loop of this.#loops) loop.take?.(error);
     this.wake();
-    this.#host.emit('close', undefined);
+    this.#dispatcher.end(error);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<WireMessage, void, undefined> {
-    const loop: Loop = {};
-    this.#loops.add(loop);
-    try {
-      while (!this.#progress.closed) {
-        const next = await new Promise<WireMessage | Error | undefined>((resolve) => {
-          loop.take = resolve;
-          this.wake();
-        });
-        if (next instanceof Error) throw next;
-        if (next) yield next;
-      }
-      if (this.#error) throw this.#error;
-    } finally {
-      this.#loops.delete(loop);
-      this.wake();
-    }
+    for await (const message of this.#dispatcher.startLoop()) yield message;
   }
 
   /** Ends only with an error, which `#ask` also throws once the subscription is closed. */
@@ -181,7 +166,7 @@ export class PatternReader {
       }
       for (const item of itemsOf(page)) {
         const event = this.#eventOf(item);
-        if (event === 'message' && !this.#hasReceiver) this.#warnIfUnclaimed();
+        if (event === 'message' && !this.#dispatcher.hasReceiver) this.#warnIfUnclaimed();
         while (event && !progress.closed && !this.#isReadyFor(event)) await this.#sleep();
         if (progress.closed) return;
         progress.position = item.position;
@@ -207,48 +192,31 @@ export class PatternReader {
 
   /** Messages wait for the first listener or loop, and everything waits for the loops that are busy. */
   #isReadyFor(event: ItemEvent): boolean {
-    for (const { take } of this.#loops) if (!take) return false;
+    if (this.#dispatcher.hasBusyLoop) return false;
     const needsNoReceiver = event !== 'message' && (event !== 'gap' || this.#host.hasListener('gap'));
-    return needsNoReceiver || this.#hasReceiver;
-  }
-
-  get #hasReceiver(): boolean {
-    return this.#loops.size > 0 || this.#host.hasListener('message');
+    return needsNoReceiver || this.#dispatcher.hasReceiver;
   }
 
   #warnIfUnclaimed(): void {
     this.#unclaimedTimer ??= setTimeout(() => {
       const waiting = (['edited', 'deleted', 'ended'] as const).find((event) => this.#host.hasListener(event));
-      if (waiting === undefined || this.#hasReceiver) return;
+      if (waiting === undefined || this.#dispatcher.hasReceiver) return;
       const text = `the event ${waiting} waits behind a message that nobody takes; add a listener for message, or a loop`;
       warnUnheard(new Error(text), this.#progress.match);
     }, UNCLAIMED_MS);
   }
 
   #emit(event: ItemEvent, message: WireMessage): void {
-    const { channel, position, data, replaces } = message;
+    const { channel, position, data } = message;
     if (event === 'deleted') this.#host.emit(event, { channel, id: data as string | null, position });
-    else if (event === 'edited') this.#host.emit(event, { ...message, id: replaces! });
-    else if (event === 'message') {
-      this.#handToLoops(message);
-      this.#host.emit(event, message);
-    }
+    else if (event !== 'ended') this.#dispatcher.push({ message });
     if (message.end) this.#host.emit('ended', message);
   }
 
   #emitGap(gap: PatternGap): void {
-    if (this.#host.emit('gap', gap)) return;
-    const error = gapError({ ...gap, channel: gap.channel || this.#progress.match });
     const isExpected = this.#startedAt !== undefined && comparePositions(gap.position, this.#startedAt) <= 0;
-    if (this.#loops.size === 0 || isExpected) warnUnheard(error);
-    else this.#handToLoops(error);
-  }
-
-  #handToLoops(next: WireMessage | Error): void {
-    for (const loop of this.#loops) {
-      loop.take!(next);
-      loop.take = undefined;
-    }
+    if (isExpected) this.#dispatcher.emitOrWarn(gap);
+    else this.#dispatcher.push({ gap });
   }
 
   /** Resolves at the next change that may let the reading or the delivery go on. */

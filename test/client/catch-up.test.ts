@@ -29,7 +29,7 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
     channel.end(undefined, true);
     return page;
   };
-  const readers = new Map([['log', new ChannelReader('log', 'now')]]);
+  const readers = new Map([['log', new ChannelReader('log', numbered(before).position)]]);
   const parent = {
     client: { history },
     core: { readers, isFullySubscribed: false },

@@ -54,7 +54,7 @@ export const CLIENT_LIMITS = {
   publishersPerChannel: 2_048,
   /** Ids remembered for each channel, of messages whose publishers chose the id. */
   idsPerChannel: 1_024,
-  /** Versions remembered for each channel, of removed keys and of edited messages. */
+  /** Versions remembered for each subscription, of edited messages. */
   versionsMax: 16_384,
   /** Ids remembered of this client's messages with `echo: false`. It exceeds the number of publishes that can be unanswered. */
   unechoedMax: 20_000,

@@ -263,8 +263,3 @@ export function forApplication(message: WireMessage, position: string): WireMess
   const { type: _, ...fields } = message as WireMessage & { readonly type?: string };
   return { ...fields, position };
 }
-
-/** Whether the message removes its key from the state. */
-export function isRemoval({ key, keep, erased, data }: WireMessage): boolean {
-  return key !== undefined && keep !== false && (erased || data === null);
-}

@@ -4,7 +4,8 @@
  */
 import { EventEmitter } from 'node:events';
 import { HalodError } from '../../base/errors.js';
-import { Backlog, gapError, type MissedMessages, type Unread, warnUnheard } from '../../reader/backlog.js';
+import type { MissedMessages } from '../../reader/backlog.js';
+import { Dispatcher } from '../../reader/dispatcher.js';
 import { wireMessageOf } from '../../wire/client/codec-json.js';
 import { type Entry, positionAfter } from '../../wire/entry/entry.js';
 import { hasContent } from '../../wire/message-kind.js';
@@ -29,7 +30,7 @@ export interface AppSubscriptionEvents<T = unknown> {
 }
 
 /** `idle`: a message is waiting, but there is no listener. `detached`: the node does not serve now. */
-type State = 'reading' | 'idle' | 'paused' | 'detached' | 'closed';
+type Phase = 'reading' | 'idle' | 'paused' | 'detached' | 'closed';
 
 /** `T` is the type of the data in the channel, which is not checked. */
 export class AppSubscription<T = unknown>
@@ -39,17 +40,11 @@ export class AppSubscription<T = unknown>
   readonly channel: string;
   readonly #context: () => NodeContext;
   readonly #onClose: (subscription: AppSubscription) => void;
-  #state: State = 'detached';
+  #phase: Phase = 'detached';
   #session: AppSession | null = null;
   /** Where to resume: at first the start that the app has chosen, later the position after the newest emitted message. */
   #after: After;
-  /** One for each iterator. */
-  readonly #backlogs = new Set<Backlog<T>>();
-  /** What the last loop left unread, for the next one. */
-  #leftovers: readonly Unread<T>[] = [];
-  /** An iterator has paused the subscription. */
-  #isFull = false;
-  #error: Error | undefined;
+  readonly #dispatcher: Dispatcher<T>;
 
   constructor(
     channel: string,
@@ -62,91 +57,68 @@ export class AppSubscription<T = unknown>
     this.#after = after;
     this.#context = context;
     this.#onClose = onClose;
+    this.#dispatcher = new Dispatcher({
+      name: channel,
+      emit: (event, value) => this.#emit(event, value),
+      hasListener: (event) => this.listenerCount(event) > 0,
+      onFull: () => this.pause(),
+      // not at once, or a deletion could overtake the message that the loop is just getting
+      onRoom: () =>
+        setImmediate(() => {
+          if (!this.#dispatcher.isFull) this.resume();
+        }),
+      onLoopLeft: () => this.#onLoopLeft(),
+    });
     (this as EventEmitter).on('newListener', (event) => {
-      if (event !== 'message' || this.#state === 'closed') return;
+      if (event !== 'message' || this.#phase === 'closed') return;
       // a listener reads again what the last loop left unread
-      this.#after = this.#leftovers[0]?.before ?? this.#after;
-      this.#leftovers = [];
-      if (this.#state === 'idle') this.#read();
+      this.#after = this.#dispatcher.unclaimed?.[0]?.before ?? this.#after;
+      this.#dispatcher.discardUnclaimed();
+      if (this.#phase === 'idle') this.#read();
     });
   }
 
   /** Where another subscription can resume: after the newest message that the app has received. */
   get position(): After {
-    const unread = [this.#leftovers, ...[...this.#backlogs].map(({ items }) => items)];
-    return unread.reduce((a, b) => (b.length > a.length ? b : a))[0]?.before ?? this.#after;
+    return this.#dispatcher.unread[0]?.before ?? this.#after;
   }
 
   /** Begins to read. Called again if the node has to rejoin the cluster, because it then has a new core. */
   attach(): void {
-    if (this.#state !== 'reading' && this.#state !== 'detached') return;
+    if (this.#phase !== 'reading' && this.#phase !== 'detached') return;
     this.#stopReading('detached');
     this.#read();
   }
 
   pause(): void {
-    if (this.#state !== 'closed') this.#stopReading('paused');
+    if (this.#phase !== 'closed') this.#stopReading('paused');
   }
 
   resume(): void {
-    if (this.#state !== 'paused') return;
-    if (this.#leftovers.length > 0) this.#state = 'idle';
+    if (this.#phase !== 'paused') return;
+    if (this.#dispatcher.unclaimed) this.#phase = 'idle';
     else this.#read();
   }
 
   close(): void {
-    if (this.#state === 'closed') return;
-    this.#stopReading('closed');
-    for (const backlog of this.#backlogs) backlog.finish(this.#error);
-    this.#onClose(this);
-    this.emit('close');
+    this.#end();
   }
 
   /** Ends when the subscription is closed. If nothing else listens, an iterator continues where the previous one stopped. */
   async *[Symbol.asyncIterator](): AsyncGenerator<WireMessage<T>, void, undefined> {
-    const parent = {
-      onRoom: () => this.#checkRoom(),
-      onLeft: () => this.#onLoopLeft(backlog),
-      emitGap: (gap: MissedMessages) => this.#emitGap(gap),
-    };
-    const backlog: Backlog<T> = new Backlog(parent, this.#leftovers);
-    this.#leftovers = [];
-    this.#backlogs.add(backlog);
-    if (this.#state === 'closed') backlog.finish(this.#error);
-    if (this.#state === 'idle') this.#read();
-    yield* backlog;
+    const loop = this.#dispatcher.startLoop();
+    if (this.#phase === 'idle') this.#read();
+    yield* loop;
   }
 
-  #onLoopLeft(backlog: Backlog<T>): void {
-    this.#backlogs.delete(backlog);
-    if (this.#hasReceiver) return this.#checkRoom();
-    this.#leftovers = backlog.items;
-    this.#isFull = false;
-    if (backlog.items.length > 0 && (this.#state === 'reading' || this.#state === 'paused')) this.#stopReading('idle');
-  }
-
-  get #hasReceiver(): boolean {
-    return this.#backlogs.size > 0 || this.listenerCount('message') > 0;
-  }
-
-  #enqueue(item: Unread<T>): void {
-    for (const backlog of this.#backlogs) {
-      backlog.push(item);
-      if (!backlog.isFull) continue;
-      this.#isFull = true;
-      this.pause();
-    }
-  }
-
-  #checkRoom(): void {
-    if (!this.#isFull || [...this.#backlogs].some(({ hasRoom }) => !hasRoom)) return;
-    this.#isFull = false;
-    // not at once, or a deletion could overtake the message that the loop is just getting
-    setImmediate(() => this.#isFull || this.resume());
+  /** If the last loop has left messages unread, nothing more is read until the next listener or loop. */
+  #onLoopLeft(): void {
+    if (!this.#dispatcher.unclaimed?.length) this.#dispatcher.discardUnclaimed();
+    else if (this.#phase === 'reading' || this.#phase === 'paused') this.#stopReading('idle');
   }
 
   #read(): void {
-    this.#state = 'reading';
+    this.#phase = 'reading';
     this.#session = new AppSession(this.channel, this.#after, this.#context(), {
       onEntry: (entry) => this.#onEntry(entry),
       onControl: (message) => this.#onControl(message),
@@ -154,38 +126,29 @@ export class AppSubscription<T = unknown>
     });
   }
 
-  #stopReading(state: Exclude<State, 'reading'>): void {
-    this.#state = state;
+  #stopReading(phase: Exclude<Phase, 'reading'>): void {
+    this.#phase = phase;
     this.#session?.end();
     this.#session = null;
   }
 
   #onEntry(entry: Entry): void {
-    if (!this.#hasReceiver) return this.#stopReading('idle');
+    if (!this.#dispatcher.hasReceiver) return this.#stopReading('idle');
     const message = wireMessageOf(entry) as WireMessage<T>;
     const before = this.#after;
     this.#after = positionAfter(entry);
-    if (hasContent(message) && message.replaces !== undefined) this.#onEdit({ ...message, id: message.replaces });
-    else if (hasContent(message)) {
-      this.#enqueue({ message, before });
-      this.emit('message', message);
-    }
+    if (hasContent(message)) this.#dispatcher.push({ message, before });
     if (message.delete) {
       const id = message.data as string | null;
-      for (const backlog of this.#backlogs) backlog.delete(id);
+      this.#dispatcher.delete(id);
       this.emit('deleted', { id, position: message.position });
     }
-    if (message.end === 'error') this.#fail(new HalodError('aborted', String(message.data)));
+    if (message.end === 'error') this.#end(new HalodError('aborted', String(message.data)));
     else if (message.end === true) this.close();
   }
 
-  #onEdit(edit: WireMessage<T>): void {
-    for (const backlog of this.#backlogs) backlog.applyEdit(edit);
-    this.emit('edited', edit);
-  }
-
   #onControl(message: ServerMessage): void {
-    if (message.type === 'error') return this.#fail(new HalodError(message.error.code, message.error.message));
+    if (message.type === 'error') return this.#end(new HalodError(message.error.code, message.error.message));
     if (message.type === 'gap') return this.#onGap(message);
     if (message.type !== 'subscribed' && message.type !== 'position') return;
     const { position } = message;
@@ -198,23 +161,25 @@ export class AppSubscription<T = unknown>
 
   #onGap(gap: MissedMessages): void {
     // the first listener or iterator gets the gap when it reads from here again
-    if (!this.#hasReceiver && this.listenerCount('gap') === 0) return this.#stopReading('idle');
+    if (!this.#dispatcher.hasReceiver && this.listenerCount('gap') === 0) return this.#stopReading('idle');
     const before = this.#after;
     this.#after = gap.position;
-    if (this.#emitGap(gap)) return;
-    if (this.#backlogs.size === 0) warnUnheard(gapError(gap));
-    this.#enqueue({ gap, before });
+    this.#dispatcher.push({ gap, before });
   }
 
-  #emitGap({ reason, position }: MissedMessages): boolean {
-    return this.emit('gap', { reason, position });
+  #emit(event: keyof AppSubscriptionEvents, value: unknown): boolean {
+    // `emit` throws an error that has no listener, and a publisher who caused the error must not crash the process
+    if (event === 'error' && this.listenerCount(event) === 0) return false;
+    if (event === 'close') return this.emit(event);
+    if (event !== 'gap') return (this as EventEmitter).emit(event, value);
+    const { reason, position } = value as MissedMessages;
+    return this.emit(event, { reason, position });
   }
 
-  #fail(error: HalodError): void {
-    this.#error = error;
-    // `emit` throws if nobody listens for errors, and a publisher who caused the error must not crash the process
-    if (this.listenerCount('error') > 0) this.emit('error', error);
-    else if (this.#backlogs.size === 0) warnUnheard(error, this.channel);
-    this.close();
+  #end(error?: Error): void {
+    if (this.#phase === 'closed') return;
+    this.#stopReading('closed');
+    this.#onClose(this);
+    this.#dispatcher.end(error);
   }
 }

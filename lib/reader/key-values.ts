@@ -1,0 +1,61 @@
+/** The value of each key of a channel. Of two messages with the same key the greater version wins, whichever arrives first. */
+import { remember } from '../base/remember.js';
+import type { WireMessage } from '../wire/messages.js';
+import { entryOfPosition, type Position, parsePosition } from '../wire/position/position.js';
+import { isRemoval } from './edits.js';
+
+const REMOVALS_MAX = 16_384;
+
+export class KeyValues {
+  readonly #values: Map<string, unknown>;
+  /** The message that has set each value. */
+  readonly #newest = new Map<string, WireMessage>();
+  /** The versions of recent removals, because an older value may still arrive. */
+  readonly #removed = new Map<string, string>();
+  #loadedUpTo: Position = new Map();
+
+  /** `values` is changed in place, so that the cost of a change does not depend on the number of keys. */
+  constructor(values: Map<string, unknown>) {
+    this.#values = values;
+  }
+
+  /** Forgets all values, and takes those of a state whose first page has this position. */
+  reset(messages: readonly WireMessage[], position: string): void {
+    for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
+    for (const message of messages) this.#set(message);
+    this.#loadedUpTo = parsePosition(position);
+  }
+
+  /** Applies a stored message with a key, or the deletion of one message. Returns whether a value has changed. */
+  apply(message: WireMessage): boolean {
+    const { log, s } = entryOfPosition(message.position);
+    // the state knew this message, and may lack the removal that outranks it
+    if (s <= (this.#loadedUpTo.get(log) ?? 0)) return false;
+    if (!message.delete) return this.#set(message);
+    const deleted = [...this.#newest.values()].filter(
+      (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
+    );
+    for (const value of deleted) this.#set({ ...value, data: null });
+    return deleted.length > 0;
+  }
+
+  #set(message: WireMessage): boolean {
+    const { key, version } = message as { key: string; version: string };
+    const known = this.#newest.get(key)?.version ?? this.#removed.get(key) ?? '';
+    // `>=`, because deleting a message removes its value under the same version
+    if (isRemoval(message) && version >= known) {
+      remember(this.#removed, key, version, REMOVALS_MAX);
+      this.#newest.delete(key);
+      return this.#values.delete(key);
+    }
+    if (version <= known) return false;
+    this.#newest.set(key, message);
+    this.#values.set(key, message.data);
+    return true;
+  }
+}
+
+/** Compares by time, because a deletion has no version. A reader with a backlog may get it after it has loaded newer values. */
+function isBefore(value: WireMessage, deletion: WireMessage): boolean {
+  return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
+}
