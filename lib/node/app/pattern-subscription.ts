@@ -1,4 +1,5 @@
 /** A subscription of the app in whose process the node runs to all channels that match a pattern. */
+
 import { EventEmitter } from 'node:events';
 import { APP_GRANTS } from '../../core/delivery/grants.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
@@ -10,6 +11,7 @@ import type { PatternEvents, PatternOptions, PatternState } from '../../wire/que
 import { readHistory } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 import { readPageOrState, Waits } from '../patterns/pages.js';
+import { emitIsolated } from './subscription.js';
 
 const PACE_MS = 2;
 
@@ -35,7 +37,7 @@ export class AppPatternSubscription<T = unknown>
     this.match = match;
     this.#reader = new PatternReader(this, {
       ask: async (request) => this.#ask(request, await serving()),
-      emit: (event, value) => this.#emit(event, value),
+      emit: (event, value) => emitIsolated(this, event, value),
       hasListener: (event) => this.listenerCount(event) > 0,
       isForApplication: () => true,
       paceMs: () => PACE_MS,
@@ -59,18 +61,5 @@ export class AppPatternSubscription<T = unknown>
     const client = { user: '', grants: APP_GRANTS, firstConnectedAt: Date.now() };
     const page = await readPageOrState({ context, client, match, waits: this.#waits }, after, wait * 1_000);
     return { ...page, messages: page.messages.map(({ entry, position }) => ({ ...wireMessageOf(entry), position })) };
-  }
-
-  #emit(event: keyof PatternEvents, value: unknown): boolean {
-    // `emit` would throw an error that has no listener
-    if (this.listenerCount(event) === 0) return false;
-    try {
-      (this as EventEmitter).emit(event, value);
-    } catch (error) {
-      queueMicrotask(() => {
-        throw error;
-      });
-    }
-    return true;
   }
 }

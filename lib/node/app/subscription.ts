@@ -2,6 +2,7 @@
  * A subscription of the app in whose process the node runs. While there is no listener, or an iterator has enough messages, it
  * pauses. Later it resumes from the same position, so the channel's history is its buffer.
  */
+
 import { EventEmitter } from 'node:events';
 import { HalodError } from '../../base/errors.js';
 import type { MissedMessages } from '../../reader/backlog.js';
@@ -13,6 +14,7 @@ import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/me
 import { isStartWord } from '../../wire/position/after.js';
 import type { NodeContext } from '../node-context.js';
 import { AppSession } from './app-session.js';
+import { SubscriptionState } from './subscription-state.js';
 
 export interface AppSubscriptionEvents<T = unknown> {
   /** A message with a `key` and the data `null` is the removal of that key. */
@@ -21,6 +23,8 @@ export interface AppSubscriptionEvents<T = unknown> {
   edited: [edit: WireMessage<T>];
   /** The message with this `id` was deleted or, if it is null, all messages until now. */
   deleted: [deleted: { readonly id: string | null; readonly position: string }];
+  /** With the option `state`: the subscription's `state`, once it is known and after each change. */
+  state: [state: ReadonlyMap<string, unknown>];
   /** Messages are missing here, because they are no longer kept. If there is no listener, loops throw the error `gap` instead. */
   gap: [gap: { readonly reason: GapReason; readonly position: string }];
   /** The subscription is active. Emitted again after each pause. `recovered`: no message is missing. */
@@ -29,7 +33,7 @@ export interface AppSubscriptionEvents<T = unknown> {
   close: [];
 }
 
-/** `idle`: a message is waiting, but there is no listener. `detached`: the node does not serve now. */
+/** `idle`: a message is waiting, but there is no listener. `detached`: the node does not serve now, or the state is not loaded yet. */
 type Phase = 'reading' | 'idle' | 'paused' | 'detached' | 'closed';
 
 /** `T` is the type of the data in the channel, which is not checked. */
@@ -38,6 +42,9 @@ export class AppSubscription<T = unknown>
   implements AsyncIterable<WireMessage<T>>
 {
   readonly channel: string;
+  /** With the option `state`: the newest value of each key. It is always the same map, and empty until the values are known. */
+  readonly state: ReadonlyMap<string, unknown>;
+  readonly #keys: SubscriptionState | undefined;
   readonly #context: () => NodeContext;
   readonly #onClose: (subscription: AppSubscription) => void;
   #phase: Phase = 'detached';
@@ -51,12 +58,15 @@ export class AppSubscription<T = unknown>
     after: After,
     context: () => NodeContext,
     onClose: (subscription: AppSubscription) => void,
+    options: { readonly state?: boolean | undefined } = {},
   ) {
     super();
     this.channel = channel;
     this.#after = after;
     this.#context = context;
     this.#onClose = onClose;
+    this.#keys = options.state ? this.#followKeys() : undefined;
+    this.state = this.#keys?.values ?? new Map();
     this.#dispatcher = new Dispatcher({
       name: channel,
       emit: (event, value) => this.#emit(event, value),
@@ -85,6 +95,7 @@ export class AppSubscription<T = unknown>
 
   /** Begins to read. Called again if the node has to rejoin the cluster, because it then has a new core. */
   attach(): void {
+    if (this.#phase !== 'closed') this.#keys?.attach(this.#hasRelativeStart ? this.#after : 'now');
     if (this.#phase !== 'reading' && this.#phase !== 'detached') return;
     this.#stopReading('detached');
     this.#read();
@@ -117,7 +128,27 @@ export class AppSubscription<T = unknown>
     else if (this.#phase === 'reading' || this.#phase === 'paused') this.#stopReading('idle');
   }
 
+  #followKeys(): SubscriptionState {
+    return new SubscriptionState(this.channel, this.#context, {
+      onStart: (position) => {
+        // messages that are published while the state is loading must not be skipped
+        if (this.#hasRelativeStart) this.#after = position;
+      },
+      onChange: () => emitIsolated(this, 'state', this.state),
+      onLoaded: () => {
+        if (this.#phase === 'detached') this.#read();
+      },
+      onError: (error) => this.#end(error),
+    });
+  }
+
+  /** The start is still a word such as `now` or `last-50`, whose meaning changes with each new message. */
+  get #hasRelativeStart(): boolean {
+    return isStartWord(this.#after) && this.#after !== 'start';
+  }
+
   #read(): void {
+    if (this.#keys && !this.#keys.isLoaded) return this.#stopReading('detached');
     this.#phase = 'reading';
     this.#session = new AppSession(this.channel, this.#after, this.#context(), {
       onEntry: (entry) => this.#onEntry(entry),
@@ -153,7 +184,7 @@ export class AppSubscription<T = unknown>
     if (message.type !== 'subscribed' && message.type !== 'position') return;
     const { position } = message;
     // after `now` or `last-50`, reading begins at the position in `subscribed`; otherwise, messages before it are still to come
-    const replacesAfter = message.type !== 'subscribed' || (isStartWord(this.#after) && this.#after !== 'start');
+    const replacesAfter = message.type !== 'subscribed' || this.#hasRelativeStart;
     if (replacesAfter) this.#after = position;
     if (message.type === 'subscribed') this.emit('subscribed', { position, recovered: message.recovered });
     if (message.type === 'subscribed' && message.ended) this.close();
@@ -179,7 +210,21 @@ export class AppSubscription<T = unknown>
   #end(error?: Error): void {
     if (this.#phase === 'closed') return;
     this.#stopReading('closed');
+    this.#keys?.close();
     this.#onClose(this);
     this.#dispatcher.end(error);
   }
+}
+
+/** Like `emit`, but it never throws: the error of a listener becomes an uncaught exception, and `error` needs no listener. */
+export function emitIsolated(emitter: EventEmitter, event: string, value: unknown): boolean {
+  if (emitter.listenerCount(event) === 0) return false;
+  try {
+    emitter.emit(event, value);
+  } catch (error) {
+    queueMicrotask(() => {
+      throw error;
+    });
+  }
+  return true;
 }
