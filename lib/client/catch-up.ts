@@ -23,7 +23,7 @@ export class CatchUp {
   readonly #reader: ChannelReader;
   /** Deliveries that wait until the history has been read; undefined once it has. */
   #deferred: (() => void)[] | undefined = [];
-  /** More deliveries have arrived than `#deferred` may hold, so the history must be read further. */
+  /** More deliveries have arrived than `#deferred` has room for, so the history must be read further. */
   #overflowed = false;
   /** Deletions that were delivered early, ahead of the messages that precede them. */
   #earlyDeletions: ListedDeletion[] = [];

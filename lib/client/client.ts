@@ -58,7 +58,7 @@ export interface ClientEvents<T = unknown> {
   subscribed: Subscribed;
   /** The outbox has read its storage for the first time, even if that is empty, or the client's `pending` has changed. */
   pending: readonly PendingMessage[];
-  /** A message has left the outbox with an error. It may be from a page that is gone. */
+  /** A message has left the outbox with an error. An earlier page may have published it. */
   unsent: Unsent;
   /**
    * An error that does not end the client; logged as a warning if there is no listener. A fatal error comes with the
@@ -93,7 +93,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
   readonly #stopWatching: () => void;
   /** Messages of the user's own channel that the application asked to resume, buffered until it adds a `message` listener. */
-  #unheard: WireMessage<T>[] | undefined;
+  #bufferedOwn: WireMessage<T>[] | undefined;
   /** The `message` listeners have a position in the user's own channel, which a subscription to that channel must not move. */
   #hasOwnPosition: boolean;
 
@@ -103,7 +103,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#options = options;
     const { user = '', token, getToken, apiKey, state } = options;
     this.#hasOwnPosition = state !== undefined || (options.after ?? 'now') !== 'now';
-    if (this.#hasOwnPosition) this.#unheard = [];
+    if (this.#hasOwnPosition) this.#bufferedOwn = [];
     const names = checkTransports(options.transports ?? platform.transports);
     const loaders = names.map((name) => loaderOf(name, platform, apiKey));
     const clientAgeMs = startAgeClock();
@@ -142,7 +142,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       },
       state,
     );
-    this.#stopWatching = platform.watch((hasNetworkChanged) => this.#check(hasNetworkChanged));
+    this.#stopWatching = platform.watch((hasNetworkChanged) => this.#checkConnection({ hasNetworkChanged }));
     this.#runtime.start(this.#core);
     this.#outbox = options.outbox && this.#startOutbox();
     // each `publish` reports a failure to load the outbox
@@ -156,8 +156,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   override on<K extends keyof ClientEvents<T>>(event: K, listener: Listener<ClientEvents<T>[K]>): this {
     if (event === 'message') {
-      for (const message of this.#unheard ?? []) queueMicrotask(() => this.emit('message', message));
-      this.#unheard = undefined;
+      for (const message of this.#bufferedOwn ?? []) queueMicrotask(() => this.emit('message', message));
+      this.#bufferedOwn = undefined;
     }
     return super.on(event, listener);
   }
@@ -194,7 +194,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   /** Replaces the connection without losing a message. Browsers report a change of network by themselves, but React Native does not. */
   networkChanged(): void {
-    this.#check(true);
+    this.#checkConnection({ hasNetworkChanged: true });
   }
 
   /** Reads all channels that match. An invalid pattern or position fails the subscription. */
@@ -234,7 +234,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       });
       this.#channels.set(channel, shared);
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
-    return shared.subscribe(after, isIndependent, options.state);
+    return shared.subscribe(after, { isIndependent, wantsState: options.state });
   }
 
   #subscribeToPattern(pattern: ChannelPattern, options: PatternOptions): PatternSubscription {
@@ -332,15 +332,16 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const isOwn = this.#core.readers.get(channel)?.isOwn && !message.delete && this.#isForApplication(message);
     if (isOwn && message.replaces) {
       const edit = { ...message, id: message.replaces } as WireMessage<T>;
-      this.#unheard = this.#unheard?.map((unheard) => withEdit(unheard, edit));
+      this.#bufferedOwn = this.#bufferedOwn?.map((buffered) => withEdit(buffered, edit));
       this.emit('edited', edit);
     } else if (isOwn) {
       this.#hasOwnPosition = true;
       this.emit('message', message as WireMessage<T>);
       // an application that reads the channel through a subscription, or not at all, never adds a listener
-      if (shared) this.#unheard = undefined;
-      else if (this.#unheard?.push(message as WireMessage<T>) === CLIENT_LIMITS.deferredMax) {
-        this.#unheard = undefined;
+      if (shared) this.#bufferedOwn = undefined;
+      this.#bufferedOwn?.push(message as WireMessage<T>);
+      if (this.#bufferedOwn?.length === CLIENT_LIMITS.deferredMax) {
+        this.#bufferedOwn = undefined;
         warnUnheard(gapError({ channel, reason: 'overflow', position: message.position }));
       }
     }
@@ -348,12 +349,10 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   #isForApplication(message: WireMessage): boolean {
+    if (isRemoval(message) || message.repeats) return false;
+    const hasUnechoedId = this.#unechoed.size > 0 && this.#unechoed.has(`${message.id}\n${message.channel}`);
     // ids are unique only for each user
-    return (
-      !isRemoval(message) &&
-      !message.repeats &&
-      !(this.#unechoed.size && this.#unechoed.has(`${message.id}\n${message.channel}`) && message.user === this.user)
-    );
+    return !(hasUnechoedId && message.user === this.user);
   }
 
   #onGap(gap: ClientGap, before: After): void {
@@ -363,7 +362,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (!this.emit('gap', gap) && !shared && this.hasListener('message')) warnUnheard(gapError(gap));
   }
 
-  #check(hasNetworkChanged: boolean): void {
+  #checkConnection({ hasNetworkChanged }: { hasNetworkChanged: boolean }): void {
     this.#runtime.run((now) => this.#core.manager.check(hasNetworkChanged, now));
   }
 
@@ -372,8 +371,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       this.#stopWatching();
       this.#runtime.stop();
     }
-    const isHeard = this.emit('state', state) || this.#readyWaiters.length > 0;
-    if (state.state === 'closed' && state.error && !isHeard) warnUnheard(asError(state.error));
+    const isReported = this.emit('state', state) || this.#readyWaiters.length > 0;
+    if (state.state === 'closed' && state.error && !isReported) warnUnheard(asError(state.error));
     this.#settleReadyWaiters();
   }
 
@@ -409,7 +408,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       remember(this.#ended, channel, shared, PUBLIC_LIMITS.channelsPerSession);
       // `aborted` means that the publisher ended the channel with an error
       const hasChannelEnded = isOpen && (!error || error.code === 'aborted');
-      shared.end(failure, hasChannelEnded, !isOpen || this.hasListener('error'));
+      shared.end(failure, { hasChannelEnded, isReported: !isOpen || this.hasListener('error') });
     }
     if (isOpen && failure) this.emit('error', failure);
     this.#settleReadyWaiters();

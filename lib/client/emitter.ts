@@ -2,11 +2,11 @@
 
 export type Listener<T> = (event: T) => void;
 
-/** `once` is the application's listener, if this function stands in for it. */
-type Added = Listener<never> & { once?: unknown };
+/** A wrapper made by `once` has the application's listener in its field `once`, so that `off` can find it. */
+type Registered = Listener<never> & { once?: unknown };
 
 export class Emitter<Events> {
-  readonly #listeners = new Map<keyof Events, Added[]>();
+  readonly #listeners = new Map<keyof Events, Registered[]>();
 
   on<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
     // copy the list, because `emit` may be iterating over the old one
@@ -27,7 +27,7 @@ export class Emitter<Events> {
       this.off(event, wrapper);
       listener(value);
     };
-    (wrapper as Added).once = listener;
+    (wrapper as Registered).once = listener;
     return this.on(event, wrapper);
   }
 

@@ -12,7 +12,7 @@ export function connect<T = unknown>(urls: string | readonly string[], options?:
   return new Client<T>(NODE, urls, options);
 }
 
-/** A client for app servers. It publishes, optimised for many messages, and works for groups. */
+/** A client for app servers. It is optimised for publishing many messages, and its `consume` runs workers. */
 export function publisher(urls: string | readonly string[], options?: PublisherOptions): ServerPublisher {
   return new ServerPublisher(urls, options);
 }

@@ -12,7 +12,7 @@ import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
 
 export interface ClientOptions {
-  /** The user's name, such as `alice`. The client also reads the user's channel, `@alice`. With a token or a cookie it only tells an `outbox` who writes before the first connection. */
+  /** The user's name, such as `alice`. The client also reads the user's channel, `@alice`. With a token or a cookie it only names the author of messages that an `outbox` saves before the first connection. */
   readonly user?: string | undefined;
   /** A JWT. */
   readonly token?: string | undefined;
@@ -34,7 +34,7 @@ export interface ClientOptions {
   readonly outbox?: OutboxStorage | undefined;
   /**
    * How long a publish is retried before it fails. The default of 30 s is extended while earlier messages are being stored.
-   * Use at most a few minutes, because nodes later forget which messages they have had, and then refuse a retry, or store a
+   * Use at most a few minutes, because nodes deduplicate only recent messages. Later they refuse a retry, or store a
    * message with an `id` twice.
    */
   readonly publishDeadlineMs?: number | undefined;

@@ -3,7 +3,7 @@
 import { HalodError } from '../base/errors.js';
 import { warnUnheard } from '../reader/backlog.js';
 import type { ClientCore } from './core/core.js';
-import { dataOf, Outbox, userOf } from './core/outbox.js';
+import { AT_ONCE, dataOf, Outbox, userOf } from './core/outbox.js';
 import type { PublishDone } from './core/ports.js';
 import type { OutboxOptions, SavedMessage } from './core/saved-message.js';
 import type { PendingMessage, Unsent } from './options.js';
@@ -26,7 +26,9 @@ export function runOutbox(
   options: OutboxOptions,
   emit: Emit,
 ): AddToOutbox {
-  const report = (error: Error) => emit('error', error) || warnUnheard(error);
+  const report = (error: Error): void => {
+    if (!emit('error', error)) warnUnheard(error);
+  };
   const outbox = new Outbox(core, options, {
     time: Date.now,
     random: Math.random,
@@ -34,7 +36,8 @@ export function runOutbox(
     onPending: (messages) => {
       client.pending = messages.map(pendingOf);
       // an empty list waits for a timer, because a message that the application has just saved may not be added yet
-      (messages.length ? queueMicrotask : setTimeout)(() => emit('pending', client.pending));
+      const defer = messages.length > 0 ? queueMicrotask : setTimeout;
+      defer(() => emit('pending', client.pending));
     },
     onUnsent: (saved, { code, message }, isAwaited) =>
       queueMicrotask(() => {
@@ -61,13 +64,16 @@ export function runOutbox(
     reportOtherUser();
   };
   // not with a timer, which a browser delays in a hidden tab
-  const stepSoon = (): void => queueMicrotask(() => (outbox.stepAt === 0 || core.isClosed) && step());
+  const stepSoon = (): void =>
+    queueMicrotask(() => {
+      if (outbox.stepAt === AT_ONCE || core.isClosed) step();
+    });
   core.onHeard = (message, now) => {
     outbox.onMessage(message, now);
-    if (outbox.stepAt === 0) stepSoon();
+    if (outbox.stepAt === AT_ONCE) stepSoon();
   };
   client.on('state', stepSoon);
-  // after the client has added the messages that it saved while this code was loading
+  // the first step waits until the client has added the messages that it saved while this code was loading
   timer = setTimeout(step);
   return (key, done) => {
     outbox.add(key, done);
@@ -86,6 +92,6 @@ function pendingOf(saved: SavedMessage): PendingMessage {
     ...(user && { user }),
     ...(key !== undefined && { key }),
     ...(replaces !== undefined && { replaces }),
-    ...(kind && { end: kind === 'end' || 'error' }),
+    ...(kind && { end: kind === 'end' ? true : 'error' }),
   };
 }

@@ -35,7 +35,7 @@ export interface PatternCalls {
 }
 
 /** The number of each client's open subscriptions to patterns. */
-const counts = new WeakMap<object, number>();
+const patternCounts = new WeakMap<object, number>();
 
 export function runPattern(
   subscription: PatternSubscription,
@@ -49,7 +49,7 @@ export function runPattern(
     ask: (request) => ask(request, calls, isActive),
     ...listeners,
     isForApplication: calls.isForApplication,
-    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_MS * counts.get(client)!),
+    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_MS * patternCounts.get(client)!),
   });
   const onState = (state: ClientState): void => {
     if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));
@@ -60,17 +60,17 @@ export function runPattern(
     if (!isActive) calls.onActive();
     isActive = true;
   };
-  counts.set(client, (counts.get(client) ?? 0) + 1);
+  patternCounts.set(client, (patternCounts.get(client) ?? 0) + 1);
   client.on('state', onState);
   subscription.on('subscribed', onSettled).on('close', () => {
-    counts.set(client, counts.get(client)! - 1);
+    patternCounts.set(client, patternCounts.get(client)! - 1);
     client.off('state', onState);
     onSettled();
   });
   try {
     warnOfIgnoredOptions(pattern, options);
     checkPattern(subscription.match);
-    if (counts.get(client)! > CLIENT_LIMITS.patternsMax)
+    if (patternCounts.get(client)! > CLIENT_LIMITS.patternsMax)
       throw new HalodError('too-many', `a client may read at most ${CLIENT_LIMITS.patternsMax} patterns`);
     onState(client.state);
     reader.start(options);
@@ -80,14 +80,14 @@ export function runPattern(
   return reader;
 }
 
-/** Tries once with a new token if the old one has expired, or may have been issued before the user got access. */
+/** Requests a page. Retries once with a new token if the old one has expired, or may have been issued before the user got access. */
 async function ask(request: PageQuestion, { core, query }: PatternCalls, isActive: boolean): Promise<PageAnswer> {
   const { token } = core;
   try {
     return await query(request);
   } catch (error) {
     const { code } = error as HalodError;
-    // an older node ignores `match`, and misses the channel
+    // an older node ignores `match`, and complains that the request has no channel
     if (request.match && (code === 'bad-channel' || code === 'not-found'))
       throw new HalodError('not-upgraded', 'patterns need a newer halod on all nodes');
     const mayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);

@@ -115,7 +115,7 @@ export class Publisher {
     checkKeyOptions(message, FIELD_NAMES);
     checkOptions(message, FIELD_NAMES);
     let item = itemOf(message.channel, message.data, message);
-    // nodes count the numbers of each user apart, so an id takes the place of the number
+    // nodes track sequence numbers for each user, so a message on behalf of a user is deduplicated by an id instead
     if (message.as !== undefined)
       item = { ...item, as: message.as, id: item.id ?? this.#runtime.ports.random.name(ID_BYTES) };
     this.#runtime.run((now) => this.#core.publish(item, done, now));

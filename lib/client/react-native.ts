@@ -16,7 +16,9 @@ const REACT_NATIVE: Platform = {
   transports: ['websocket', 'poll'],
   watch(check) {
     const { AppState } = require('react-native');
-    const listener = AppState.addEventListener('change', (state) => state === 'active' && check(false));
+    const listener = AppState.addEventListener('change', (state) => {
+      if (state === 'active') check(false);
+    });
     return () => listener.remove();
   },
 };

@@ -1,4 +1,4 @@
-/** The publisher in Node, Bun and Deno, which can also work for a group. Pages do not load this. */
+/** The publisher in Node, Bun and Deno, which can also run workers. Pages do not load this. */
 import type { RequestOptions } from 'node:http';
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { TIMEOUTS } from '../base/timeouts.js';
@@ -54,7 +54,7 @@ export class ServerPublisher extends Publisher {
     await super.close();
   }
 
-  /** It begins with the group's owner, which saves a hop. */
+  /** Makes an HTTP call about a group. The group's owner is tried first, which saves a hop. */
   async #call(name: string, path: string, fields: object, waitMs = 0, signal?: AbortSignal): Promise<unknown> {
     const failures = this.#failures;
     const urls = [this.ownerOf(GROUP_PREFIX + name) ?? [], this.#urls].flat();
@@ -80,7 +80,7 @@ export class ServerPublisher extends Publisher {
   }
 }
 
-/** Not with `fetch`, which would take a third of a worker's time. */
+/** Uses `node:http`, because `fetch` would take a third of a worker's time. */
 async function send(url: string, options: RequestOptions, body: string): Promise<{ status: number; text: string }> {
   const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http');
   return new Promise((resolve, reject) => {

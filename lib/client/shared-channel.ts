@@ -38,8 +38,11 @@ export class SharedChannel implements SubscriptionParent {
     return [...this.#subscriptions.values()].every((catchUp) => catchUp?.isActive !== false);
   }
 
-  /** The first subscription starts where the client's reader does. A later or an independent one may start elsewhere. */
-  subscribe(after: After | undefined, isIndependent = false, wantsState = false): Subscription {
+  /** The first subscription starts where the client's reader does. A later one may start elsewhere. So may one that `isIndependent`: a subscription to the user's own channel, whose reader also serves the client's listeners. */
+  subscribe(
+    after: After | undefined,
+    { isIndependent, wantsState }: { isIndependent?: boolean; wantsState?: boolean | undefined } = {},
+  ): Subscription {
     const values = wantsState ? this.#values : undefined;
     const subscription = new Subscription(this.channel, this, this.#calls, this.#reader, values);
     const start = this.#subscriptions.size === 0 && !(isIndependent && after) ? undefined : this.#separateStart(after);
@@ -89,7 +92,7 @@ export class SharedChannel implements SubscriptionParent {
   #separateStart(after: After | undefined): After | undefined {
     const reader = this.#reader;
     if (after !== undefined && after !== 'now') return after;
-    // both take their start from the client's options
+    // the reader and this subscription both take their start from the client's options
     if (after === undefined && reader.hasDefaultStart && !reader.startsNow) return undefined;
     const isInterrupted = reader.started && !this.#calls.core.isFullySubscribed;
     return reader.startsNow && !isInterrupted ? undefined : 'now';
@@ -119,7 +122,7 @@ export class SharedChannel implements SubscriptionParent {
   }
 
   /** If the channel itself has ended, subscriptions that are catching up or loading the state still get everything first. */
-  end(error: Error | undefined, hasChannelEnded: boolean, isReported?: boolean): void {
+  end(error: Error | undefined, { hasChannelEnded = false, isReported = false }): void {
     this.#hasEnded = true;
     const endAll = (): void => {
       for (const [subscription, catchUp] of this.#subscriptions) {
@@ -155,7 +158,7 @@ export class SharedChannel implements SubscriptionParent {
   }
 
   /**
-   * For `exportState`: exports the subscription that is furthest behind. One without a consumer only counts if there is no other.
+   * For `exportState`: exports the subscription that is furthest behind. One without a listener or loop only counts if there is no other.
    */
   export(): ExportedChannel {
     return [...this.#subscriptions.keys()].reduce((a, b) => (b.lag > a.lag ? b : a)).export();

@@ -1,4 +1,5 @@
 /** The client's end of a resumable socket. It finds a route to a node, notices when that breaks, and continues on another. */
+import { CLOSE, CLOSED_ABNORMALLY } from '../base/errors.js';
 import {
   decodePacket,
   encodePacket,
@@ -38,6 +39,10 @@ const CONNECT_MS = 3_000;
 /** How many times every route is tried before a socket that was never open fails. */
 const OPEN_ROUNDS = 3;
 const ROUND_PAUSE_MS_MAX = 2_000;
+const ENDINGS: Record<'end' | 'close', Partial<PacketHead>> = {
+  end: { end: true },
+  close: { close: [CLOSE.normal, ''] },
+};
 
 export class SocketResumer {
   readonly #name: string;
@@ -53,12 +58,12 @@ export class SocketResumer {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** The address at which a node answered last. */
   #url: string | undefined;
-  /** The socket's key and the node that holds it, both from the node's first packet. */
+  /** The socket's key and the node that is connected to its service, both from the node's first packet. */
   #key: string | undefined;
   #node: string | undefined;
   /** The token for the next packet. */
   #token: string | undefined;
-  #isRenewing = false;
+  #isRenewingToken = false;
   /** When the last working link broke; undefined while one works. */
   #brokenAt: number | undefined = Date.now();
   #isAnswered = true;
@@ -76,12 +81,14 @@ export class SocketResumer {
     this.#name = name;
     this.#host = host;
     this.#ports = ports;
-    this.#stopWatching = host.platform.watch((hasNetworkChanged) => hasNetworkChanged && this.#key && this.#onBreak());
+    this.#stopWatching = host.platform.watch((hasNetworkChanged) => {
+      if (hasNetworkChanged && this.#key) this.#onBreak();
+    });
     this.#fetchToken().then(
       () => this.#connect(),
-      (error: Error) => this.#finish(4401, `getToken failed: ${error?.message}`),
+      (error: Error) => this.#finish(CLOSE.unauthorized, `getToken failed: ${error?.message}`),
     );
-    this.#timer = setTimeout(() => this.#finish(4401, 'getToken did not answer in time'), RESUME_MS);
+    this.#timer = setTimeout(() => this.#finish(CLOSE.unauthorized, 'getToken did not answer in time'), RESUME_MS);
   }
 
   get pending(): number {
@@ -103,7 +110,7 @@ export class SocketResumer {
   }
 
   abort(reason = 'closed before it was open'): void {
-    queueMicrotask(() => this.#finish(1006, reason));
+    queueMicrotask(() => this.#finish(CLOSED_ABNORMALLY, reason));
   }
 
   /** Sends whatever is due in a microtask, so that consecutive writes share a packet. */
@@ -122,11 +129,12 @@ export class SocketResumer {
         const [at, data] = stream.take();
         const ending = stream.hasSentAll ? this.#ending : undefined;
         this.#hasSentEnding = ending !== undefined;
-        this.#link.send(this.#packet({ at, ...(ending && { [ending]: ending === 'end' || [1000, ''] }) }, data));
+        this.#link.send(this.#packet({ at, ...(ending && ENDINGS[ending]) }, data));
       }
     });
   }
 
+  /** The offset up to which the node may send: one window beyond what the application has read. */
   get #limit(): number {
     return Math.max(0, this.#stream.received - this.#ports.unreadBytes() + WINDOW_BYTES);
   }
@@ -167,11 +175,15 @@ export class SocketResumer {
       isNew: !this.#key,
       target: () => `${url}${path}?${this.#node ? `node=${this.#node}` : `age=${clientAgeMs()}${user}`}`,
       packet: (fields) => this.#packet(fields),
-      onConnected: () => this.#link === link && clearTimeout(this.#timer),
+      onConnected: () => {
+        if (this.#link === link) clearTimeout(this.#timer);
+      },
       onPacket: (bytes) => {
         if (this.#link === link) this.#onPacket(decodePacket(new Uint8Array(bytes)), base, url + path);
       },
-      onBreak: (code, reason) => this.#link === link && this.#onBreak(code, reason),
+      onBreak: (code, reason) => {
+        if (this.#link === link) this.#onBreak(code, reason);
+      },
     };
     const link = open(ports);
     this.#link = link;
@@ -192,7 +204,7 @@ export class SocketResumer {
       clearTimeout(this.#timer);
       stream.rewind();
       this.#brokenAt = undefined;
-      this.#hasSentEnding = this.#isRenewing = false;
+      this.#hasSentEnding = this.#isRenewingToken = false;
       this.#url = base;
       this.#routes = [];
       this.#round = 0;
@@ -210,8 +222,8 @@ export class SocketResumer {
       this.#link?.send(this.#packet({ close: head.close }));
       return this.#finish(...head.close);
     }
-    if (head.expired && !this.#isRenewing) {
-      this.#isRenewing = true;
+    if (head.expired && !this.#isRenewingToken) {
+      this.#isRenewingToken = true;
       this.#fetchToken().then(
         () => this.#ping(),
         () => {},
@@ -222,7 +234,7 @@ export class SocketResumer {
   }
 
   /** `code` is the node's close code, if it has refused to open the socket. */
-  #onBreak(code = 1006, reason = 'no node could be reached'): void {
+  #onBreak(code = CLOSED_ABNORMALLY, reason = 'no node could be reached'): void {
     clearTimeout(this.#timer);
     this.#link?.close();
     this.#link = undefined;
@@ -230,13 +242,13 @@ export class SocketResumer {
     this.#brokenAt ??= Date.now();
     if (!this.#key) {
       // another node may accept what this one cannot at the moment
-      const isFinal = code !== 1006 && code !== 4503;
+      const isFinal = code !== CLOSED_ABNORMALLY && code !== CLOSE.draining;
       if (isFinal || (isRoundOver && this.#round >= OPEN_ROUNDS)) return this.#finish(code, reason);
     } else if (Date.now() - this.#brokenAt > RESUME_MS)
       return this.#finish(SOCKET_LOST, 'the node that held this socket has died, or cannot be reached');
     const isDone = this.#ending === 'close' && (this.pending === 0 || this.#host.client.state.state === 'closed');
     // further rounds would keep the process alive after the application has closed everything
-    if (isDone && isRoundOver && this.#round > 0) return this.#finish(1006, reason);
+    if (isDone && isRoundOver && this.#round > 0) return this.#finish(CLOSED_ABNORMALLY, reason);
     const pauseMs = isRoundOver ? Math.random() * Math.min(ROUND_PAUSE_MS_MAX, 100 * 2 ** this.#round) : 0;
     this.#timer = setTimeout(() => this.#connect(), pauseMs);
   }
@@ -244,10 +256,10 @@ export class SocketResumer {
   /** Counts heartbeats instead of measuring time, because browsers delay the timers of hidden tabs. */
   #beat(): void {
     if (this.#ending === 'close' && ++this.#stuckBeats > RESUME_MS / HEARTBEAT_MS)
-      return this.#finish(1006, 'the service has not read the last bytes');
+      return this.#finish(CLOSED_ABNORMALLY, 'the service has not read the last bytes');
     if (!this.#link) return;
     if (!this.#isAnswered) return this.#onBreak();
-    this.#isAnswered = this.#isRenewing = false;
+    this.#isAnswered = this.#isRenewingToken = false;
     this.#ping();
   }
 

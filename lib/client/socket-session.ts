@@ -1,4 +1,5 @@
 /** The code behind a socket of `client.openSocket`: its methods, events and streams. */
+import { CLOSE } from '../base/errors.js';
 import { WINDOW_BYTES } from '../wire/client/socket-stream.js';
 import type { ClientState } from './core/ports.js';
 import { type ResumerHost, SocketResumer } from './socket-resumer.js';
@@ -86,10 +87,8 @@ export class SocketSession {
     const { state } = this.#client;
     if (state.state !== 'closed') return;
     // these are the codes with which the node closes the socket if the app has disconnected the user
-    this.close(
-      state.error?.code === 'forbidden' ? 4403 : state.error?.code === 'unauthorized' ? 4401 : 1001,
-      state.reason,
-    );
+    const code = state.error?.code;
+    this.close(code === 'forbidden' || code === 'unauthorized' ? CLOSE[code] : CLOSE.goingAway, state.reason);
   };
 
   #onOpen(url: string): void {
@@ -120,7 +119,7 @@ export class SocketSession {
   }
 
   #onClose(code: number, reason: string): void {
-    const wasClean = code === 1000;
+    const wasClean = code === CLOSE.normal;
     const error = Object.assign(new Error(`the socket is closed: ${reason}`), { code });
     this.#shell.socket.readyState = CLOSED;
     this.#client.off('state', this.#onClientState);
@@ -134,9 +133,9 @@ export class SocketSession {
   send(data: Sendable): void {
     if (this.#shell.socket.readyState !== OPEN) return;
     const isBlob = typeof Blob !== 'undefined' && data instanceof Blob;
-    if (!isBlob && this.#queue.length === 0) this.#resumer.write(bytesOf(data));
-    else if (this.#queue.push(isBlob ? data : bytesOf(data).slice()) === 1)
-      this.#sendQueue().catch(() => this.#resumer.abort('a Blob could not be read'));
+    if (!isBlob && this.#queue.length === 0) return this.#resumer.write(bytesOf(data));
+    this.#queue.push(isBlob ? data : bytesOf(data).slice());
+    if (this.#queue.length === 1) this.#sendQueue().catch(() => this.#resumer.abort('a Blob could not be read'));
   }
 
   async #sendQueue(): Promise<void> {
@@ -158,7 +157,7 @@ export class SocketSession {
     }
   }
 
-  close(code = 1000, reason = ''): void {
+  close(code: number = CLOSE.normal, reason = ''): void {
     const { socket } = this.#shell;
     const { readyState } = socket;
     if (readyState >= CLOSING) return;

@@ -76,7 +76,7 @@ export interface ClientCalls {
   readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
   /** Changes this client's state in the channel. */
   setPresence(state: object): void;
-  /** False for the removal of a key, for a repeat, and for this client's own message with `echo: false`. */
+  /** False for the removal of a key, for a duplicate, and for this client's own message with `echo: false`. */
   isForApplication(message: WireMessage): boolean;
   /** Whether the client has a listener for the gaps of all channels. */
   readonly listensToGaps: () => boolean;

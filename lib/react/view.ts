@@ -1,4 +1,4 @@
-/** What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of them is mounted. */
+/** What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of those components is mounted. */
 import type { Client } from '../client/index.js';
 
 export interface ViewStatus {
@@ -8,7 +8,7 @@ export interface ViewStatus {
 }
 
 /** What a view needs of a subscription to a channel or to a pattern. */
-interface Viewed {
+interface ViewedSubscription {
   readonly position: string | undefined;
   on(event: 'error', listener: (error: Error) => void): this;
   on(event: 'close', listener: () => void): this;
@@ -27,7 +27,7 @@ export abstract class View<Shown extends ViewStatus> {
   protected readonly source: ViewSource;
   readonly #listeners = new Set<() => void>();
   #shown: Shown | undefined;
-  #subscription: Viewed | undefined;
+  #subscription: ViewedSubscription | undefined;
   /** Where to continue when the channel is shown again. */
   #position: string | undefined;
   #isRenderDue = false;
@@ -37,7 +37,7 @@ export abstract class View<Shown extends ViewStatus> {
   }
 
   /** `after` is undefined the first time. */
-  protected abstract subscribe(after: string | undefined): Viewed;
+  protected abstract subscribe(after: string | undefined): ViewedSubscription;
   /** Passes what has arrived to `set`. */
   protected abstract render(): void;
 
@@ -50,7 +50,9 @@ export abstract class View<Shown extends ViewStatus> {
     return () => {
       this.#listeners.delete(listener);
       // not immediately, because StrictMode and hot reload unmount and mount again in the same turn
-      setTimeout(() => this.#listeners.size === 0 && this.#close());
+      setTimeout(() => {
+        if (this.#listeners.size === 0) this.#close();
+      });
     };
   };
 

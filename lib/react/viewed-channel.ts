@@ -53,7 +53,7 @@ export class ViewedChannel extends View<ChannelView> {
   /** By id, in the order in which they were published. */
   readonly #pending = new Map<string, ShownMessage>();
   /**
-   * Names of this page's messages that were added to `#stored` when their publish resolved. Each moves to its real place
+   * The identities of this page's messages that were added to `#stored` when their publish resolved. Each moves to its real place
    * on arrival.
    */
   readonly #unplaced = new Set<string>();
@@ -64,10 +64,10 @@ export class ViewedChannel extends View<ChannelView> {
   #olderThan: string | undefined;
   /** Edits that have arrived during `loadOlder`, which its page may lack. */
   #recentEdits: Message[] = [];
-  /** That of the subscription. Asking the source after the provider is gone would connect again. */
+  /** The subscription's client. Calling `source.client()` after the provider has unmounted would connect again. */
   #client: Client | undefined;
   #loading: Promise<boolean> | undefined;
-  /** Names of messages that `loadOlder` put into an empty list. If the subscription delivers them too, they are skipped. */
+  /** The identities of messages that `loadOlder` put into an empty list. If the subscription delivers them too, they are skipped. */
   #preloaded = new Set<string>();
 
   constructor(source: ViewSource, options: ViewOptions) {
@@ -106,7 +106,7 @@ export class ViewedChannel extends View<ChannelView> {
       if (this.#pending.has(id)) {
         // the client may only have learnt its user since
         const stored = { ...message, ...(client.user && { user: client.user }), position: result.position };
-        this.#unplaced.add(nameOf(stored));
+        this.#unplaced.add(identityOf(stored));
         this.#stored.push(stored);
       }
       return result;
@@ -117,7 +117,7 @@ export class ViewedChannel extends View<ChannelView> {
 
   #onMessage(message: Message): void {
     const { id, user } = message;
-    const name = nameOf(message);
+    const name = identityOf(message);
     if (message.keep === false || message.key !== undefined || this.#preloaded.delete(name)) return;
     if (user === this.#client!.user) this.#pending.delete(id);
     if (this.#unplaced.delete(name)) this.#stored.delete(id, (other) => other.user === user);
@@ -165,7 +165,7 @@ export class ViewedChannel extends View<ChannelView> {
     const older = messages.filter(
       (m) => m.key === undefined && !this.#stored.has(m) && !(m.user === client.user && this.#pending.has(m.id)),
     );
-    if (before === undefined) this.#preloaded = new Set(older.map(nameOf));
+    if (before === undefined) this.#preloaded = new Set(older.map(identityOf));
     this.#olderThan = messages[0]?.position ?? this.#olderThan;
     this.#stored.prepend(older.map((message) => this.#recentEdits.reduce(withEdit, message)));
     this.render();
@@ -179,7 +179,7 @@ export class ViewedChannel extends View<ChannelView> {
 }
 
 /** Ids are unique only for each user. */
-function nameOf({ id, user = '' }: Message): string {
+function identityOf({ id, user = '' }: Message): string {
   return `${id}\n${user}`;
 }
 

@@ -28,5 +28,6 @@ export class ViewedPatternState extends View<PatternStateView> {
       .on('message', ignore);
   }
 
+  /** Never called, because a pattern's changes already come in batches. */
   protected render(): void {}
 }

@@ -1,4 +1,4 @@
-/** The readers of one `usePresence` hook's channel, and the state that the hook shows them for this user. */
+/** The store behind one `usePresence` hook: the members of its channel, and the presence state that it sets for this user. */
 import type { Client, Presence, PresenceState, Subscription } from '../client/index.js';
 import { ignore } from './view.js';
 
@@ -28,7 +28,9 @@ export class ViewedPresence {
     };
     const subscription = this.#client().subscribe(this.#channel, { presence: true });
     this.#subscription = subscription
-      .on('presence', (present) => subscription.closed || set(present))
+      .on('presence', (present) => {
+        if (!subscription.closed) set(present);
+      })
       .on('close', () => set(NO_READERS))
       .on('message', ignore)
       .on('gap', ignore);

@@ -36,7 +36,9 @@ export class ViewedState extends View<StateView> {
           this.#versions.onChange(subscription.changedKey);
           this.renderSoon();
         })
-        .on('subscribed', () => this.#versions && this.set({ status: 'connected' }))
+        .on('subscribed', () => {
+          if (this.#versions) this.set({ status: 'connected' });
+        })
         // the state is loaded again after a gap, and messages that no listener takes would pile up
         .on('gap', ignore)
         .on('message', ignore)

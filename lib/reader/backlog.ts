@@ -87,7 +87,7 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
     if (this.hasRoom) this.#parent.onRoom();
   }
 
-  /** Applies an edit to its message if that is still unread, because the application cannot do so itself. */
+  /** Applies an edit to its message if that is still unread, because the application gets the event `edited` before that message. */
   applyEdit(edit: WireMessage<T>): void {
     for (const item of this.#items) if (item.message) Object.assign(item, { message: withEdit(item.message, edit) });
   }
@@ -148,7 +148,7 @@ export function gapError({ channel, reason }: MissedMessages): HalodError {
   return new HalodError('gap', `messages of ${channel} are missing (${reason}); listen to "gap" to handle this`);
 }
 
-/** For an error or a loss that the application has no listener for. */
+/** Logs an error or a gap for which the application has no listener. */
 export function warnUnheard(error: Error, channel?: string): void {
   console.warn('halod: %s', channel === undefined ? error.message : `${channel}: ${error.message}`);
 }

@@ -5,7 +5,7 @@
 
 import { HalodError } from '../base/errors.js';
 import type { WireMessage } from '../wire/messages.js';
-import { isLostName, parsePosition } from '../wire/position/position.js';
+import { EMPTY_POSITION, formatPosition, isLostName, parsePosition } from '../wire/position/position.js';
 import type { History } from '../wire/queries.js';
 import { KeyValues } from './key-values.js';
 
@@ -26,8 +26,8 @@ interface StateSubscription {
 const RETRY_MS = 1_000;
 
 /**
- * The delays between reloads of a state that `isBehind`. Within their total, the nodes have either recovered the
- * entries that the reader has, or reported a gap to it.
+ * The delays between reloads of a state that `isBehind`. By the last reload, the nodes have either recovered the
+ * entries that the reader has, or reported a gap to the reader.
  */
 export const RELOAD_WAITS_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
 
@@ -40,7 +40,7 @@ export class ChannelState {
   readonly #values: KeyValues;
   #subscriptions: readonly StateSubscription[] = [];
   /** The messages that have arrived since the first page was requested. */
-  #meanwhile: WireMessage[] = [];
+  #arrivedWhileLoading: WireMessage[] = [];
   #isOutdated = true;
   /** How many loads in a row were behind the reader. */
   #loadsBehind = 0;
@@ -69,7 +69,7 @@ export class ChannelState {
   onMessage(message: WireMessage): void {
     if (!message.delete && (message.key === undefined || message.keep === false)) return;
     if (message.delete && message.data === null) return this.load();
-    if (this.loading) this.#meanwhile.push(message);
+    if (this.loading) this.#arrivedWhileLoading.push(message);
     if (this.isLoaded && this.#values.apply(message)) this.#announce(message.delete ? undefined : message.key);
   }
 
@@ -80,17 +80,17 @@ export class ChannelState {
   async #loadUntilCurrent(): Promise<void> {
     while (this.#isOutdated && this.#isWanted) {
       this.#isOutdated = false;
-      this.#meanwhile = [];
+      this.#arrivedWhileLoading = [];
       await this.#readPages().catch((error) => this.#onFailure(error));
     }
     if (this.#isOutdated) this.isLoaded = false;
-    this.#meanwhile = [];
+    this.#arrivedWhileLoading = [];
     this.loading = undefined;
   }
 
   async #readPages(): Promise<void> {
     const pages: History[] = [];
-    const read = this.#source.position();
+    const readerPosition = this.#source.position();
     for (let after: string | undefined = 'state'; after; ) {
       const page: History = await this.#source.readPage(after);
       pages.push(page);
@@ -100,11 +100,11 @@ export class ChannelState {
       pages.flatMap(({ messages }) => messages),
       pages[0]!.position,
     );
-    for (const message of this.#meanwhile) this.#values.apply(message);
+    for (const message of this.#arrivedWhileLoading) this.#values.apply(message);
     this.isLoaded = true;
     this.#announce();
     this.#source.onLoaded();
-    this.#loadsBehind = isBehind(pages.pop()!.position, read) ? this.#loadsBehind + 1 : 0;
+    this.#loadsBehind = isBehind(pages.pop()!.position, readerPosition) ? this.#loadsBehind + 1 : 0;
     clearTimeout(this.#reload);
     const waitMs = RELOAD_WAITS_MS[this.#loadsBehind - 1];
     if (!waitMs) return;
@@ -130,10 +130,10 @@ export class ChannelState {
 }
 
 /**
- * Whether the state comes from a node that lacks entries that the reader has, as happens just after a restore or a split.
- * Their values will not arrive as messages. `read` is the reader's position.
+ * Whether the state comes from a node that lacks entries that the reader has, as happens just after a restore or a partition.
+ * The values of those entries will not arrive as messages.
  */
-export function isBehind(statePosition: string, read = '1~'): boolean {
+export function isBehind(statePosition: string, readerPosition = formatPosition(EMPTY_POSITION)): boolean {
   const state = parsePosition(statePosition);
-  return [...parsePosition(read)].some(([log, s]) => !isLostName(log) && (state.get(log) ?? 0) < s);
+  return [...parsePosition(readerPosition)].some(([log, s]) => !isLostName(log) && (state.get(log) ?? 0) < s);
 }

@@ -10,15 +10,18 @@ import type { WireMessage } from '../wire/messages.js';
 
 const OPTIONS = ['lease', 'limit', 'onGap', 'onError'];
 const WAIT_S = 10;
-/** Shares of the lease: handlers begin only in the first, and count as failed if they still run after the second. */
+const RETRY_BASE_MS = 50;
+const RETRY_CAP_MS = 2_000;
+/** Handlers begin only within this fraction of the lease, so that each has most of the lease to finish. */
 const BEGIN_SHARE = 0.1;
+/** A handler that is still running after this fraction of the lease counts as failed. */
 const END_SHARE = 0.9;
 /** `close` waits this long for a batch that may be on its way, because a lost one would stay leased. */
 const LAST_BATCH_MS = 250;
 /** Fewer failures in a row are not reported, because they are normal when a node leaves. */
 const FAILURES_TO_REPORT = 5;
 
-/** The three calls, with the fields of their HTTP bodies. Each rejects with a HalodError. */
+/** The calls that a worker makes for its group, with the fields of their HTTP bodies. Each rejects with a HalodError. */
 export interface GroupLink {
   put(settings: object): Promise<unknown>;
   next(request: { limit: number | undefined; wait: number }, signal: AbortSignal): Promise<GroupBatch>;
@@ -37,7 +40,7 @@ export class Consumer {
   /** The last batch's acknowledgement, which never rejects. The next batch is fetched meanwhile. */
   #pendingAck: Promise<unknown> | undefined;
 
-  /** It is in the set `open` until it has ended. */
+  /** The consumer adds itself to `open`, and removes itself when it has ended. */
   constructor(
     name: string,
     link: GroupLink,
@@ -68,7 +71,7 @@ export class Consumer {
     open.add(this);
   }
 
-  /** Resolves once the group exists, so that it gets all that is published from then on. Rejects if it is refused. */
+  /** Resolves once the group exists, so that it gets every later message. Rejects if the nodes refuse to create it. */
   async ready(): Promise<void> {
     await this.#created;
   }
@@ -102,11 +105,15 @@ export class Consumer {
   }
 
   async #work({ messages, gaps = [], receipt, lease }: GroupBatch): Promise<void> {
-    const [beganAt, leaseMs] = [performance.now(), 1_000 * lease];
-    const [done, failed, running] = [[] as number[], [] as number[], new Set<number>()];
-    const channels = new Map<string, number[]>();
-    for (const [i, { channel }] of messages.entries()) channels.get(channel)?.push(i) ?? channels.set(channel, [i]);
-    const inOrder = async (indexes: readonly number[]): Promise<void> => {
+    const beganAt = performance.now();
+    const leaseMs = 1_000 * lease;
+    // these are all indexes into `messages`
+    const done: number[] = [];
+    const failed: number[] = [];
+    const running = new Set<number>();
+    const channels = new Map(messages.map(({ channel }) => [channel, [] as number[]]));
+    for (const [i, { channel }] of messages.entries()) channels.get(channel)!.push(i);
+    const handleInOrder = async (indexes: readonly number[]): Promise<void> => {
       for (const i of indexes) {
         const isLate = i > 0 && performance.now() - beganAt > BEGIN_SHARE * leaseMs;
         if (isLate || this.#isClosing) return;
@@ -123,7 +130,7 @@ export class Consumer {
     for (const gap of gaps) await this.#onGap(gap);
     await waitAtMost(
       END_SHARE * leaseMs - (performance.now() - beganAt),
-      Promise.all([...channels.values()].map(inOrder)),
+      Promise.all([...channels.values()].map(handleInOrder)),
     );
     for (const i of running) {
       failed.push(i);
@@ -137,7 +144,7 @@ export class Consumer {
     );
     await this.#pendingAck;
     this.#pendingAck = acknowledged;
-    // a late acknowledgement only counts while no worker asks for messages
+    // after a slow batch the lease may have expired, and asking for more would reassign its messages before they are acknowledged
     if (performance.now() - beganAt > BEGIN_SHARE * leaseMs) await acknowledged;
   }
 
@@ -151,7 +158,7 @@ export class Consumer {
     }
   }
 
-  /** Calls until it succeeds or is refused for good. A worker that is closing only tries again before the time `until`. */
+  /** Repeats the call until it succeeds or fails permanently. A worker that is closing only tries again before the time `until`. */
   async #retry<T>(call: () => Promise<T>, until = 0): Promise<T> {
     for (let failures = 1; ; failures++) {
       try {
@@ -159,7 +166,9 @@ export class Consumer {
       } catch (error) {
         if (!(error as HalodError).retry || (this.#isClosing && performance.now() > until)) throw error;
         if (failures === FAILURES_TO_REPORT) this.#report(error);
-        await new Promise((resolve) => setTimeout(resolve, Math.random() * ceilingMs(50, 2_000, failures)));
+        await new Promise((resolve) =>
+          setTimeout(resolve, Math.random() * ceilingMs(RETRY_BASE_MS, RETRY_CAP_MS, failures)),
+        );
       }
     }
   }

@@ -19,7 +19,7 @@ export class KeyValues {
     this.#values = values;
   }
 
-  /** Forgets all values, and takes those of a state whose first page has this position. */
+  /** Replaces all values with those of a loaded state. `position` is that of the state's first page. */
   reset(messages: readonly WireMessage[], position: string): void {
     for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
     for (const message of messages) this.#set(message);
@@ -29,7 +29,7 @@ export class KeyValues {
   /** Applies a stored message with a key, or the deletion of one message. Returns whether a value has changed. */
   apply(message: WireMessage): boolean {
     const { log, s } = entryOfPosition(message.position);
-    // the state knew this message, and may lack the removal that outranks it
+    // the loaded state already reflects this message, so applying it again could bring back a key that was removed later
     if (s <= (this.#loadedUpTo.get(log) ?? 0)) return false;
     if (!message.delete) return this.#set(message);
     const deleted = [...this.#newest.values()].filter(
@@ -55,7 +55,7 @@ export class KeyValues {
   }
 }
 
-/** Compares by time, because a deletion has no version. A reader with a backlog may get it after it has loaded newer values. */
+/** Compares by time, because a deletion has no version. A reader with a backlog may get a deletion after it has loaded newer values. */
 function isBefore(value: WireMessage, deletion: WireMessage): boolean {
   return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
 }

@@ -45,7 +45,8 @@ export class PatternKeys {
   async follow(page: PageAnswer): Promise<void> {
     if (comparePositions(page.position, this.position) <= 0) return;
     const items = itemsOf(page).filter(({ position }) => comparePositions(position, this.position) > 0);
-    const stale = [...new Set(items.filter((item) => this.#outdates(item)).map(({ channel }) => channel))];
+    const stale = [...new Set(items.filter((item) => this.#needsReload(item)).map(({ channel }) => channel))];
+    // a gap without a channel may concern any of them
     if (stale.includes('')) return this.load();
     const loaded: WireMessage[][] = [];
     try {
@@ -62,16 +63,16 @@ export class PatternKeys {
     this.position = page.position;
   }
 
-  #outdates(item: WireMessage | PatternGap): boolean {
+  #needsReload(item: WireMessage | PatternGap): boolean {
     return 'reason' in item || (item.delete === true && this.#values.has(item.channel));
   }
 
-  async #readPages(which: PageQuestion): Promise<WireMessage[]> {
+  async #readPages(request: PageQuestion): Promise<WireMessage[]> {
     const pages: (readonly WireMessage[])[] = [];
     for (let after: string | undefined = 'state'; after; ) {
-      const { messages, more, position }: PageAnswer = await this.#ask({ ...which, after });
+      const { messages, more, position }: PageAnswer = await this.#ask({ ...request, after });
       pages.push(messages);
-      after = more && (which.match ? position : `state-${messages[messages.length - 1]!.version}`);
+      after = more && (request.match ? position : `state-${messages[messages.length - 1]!.version}`);
     }
     return pages.flat();
   }
@@ -82,7 +83,7 @@ export class PatternKeys {
       if (this.#values.delete(channel)) this.#changed.add(channel);
     }
     for (const message of messages) {
-      // what a node has now counts, even if this reader has seen a later removal which that node has lost
+      // the loaded value wins, even if this reader has seen a later removal that the node has lost
       this.#removals.delete(`${message.channel}\n${message.key}`);
       this.#apply(message);
     }

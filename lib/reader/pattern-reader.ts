@@ -24,7 +24,7 @@ const PAGES_MAX = 8;
 const RETRY_MS = 1_000;
 /** How long other events may be held up by a message that has no receiver, before the application gets a warning. */
 const UNCLAIMED_MS = 5_000;
-/** After a split of the cluster a message may come twice. This many recent ones are recognised. */
+/** After a partition a message may come twice. This many recent ones are recognised. */
 const RECENT_MAX = 4_096;
 
 /** The fields of a subscription that its reader keeps up to date. */
@@ -52,14 +52,14 @@ export class PatternReader {
   readonly #progress: PatternProgress;
   readonly #host: PatternHost;
   readonly #dispatcher: Dispatcher<unknown>;
-  /** Of recent messages, and for edited ones the newest version. */
+  /** The newest version of each recent message and edit, to recognise duplicates and outdated edits. */
   readonly #recent = new Map<string, string>();
-  /** Those that wait for the application. */
+  /** The pages whose items the application has not received yet. */
   readonly #pages: PageAnswer[] = [];
   readonly #sleepers: (() => void)[] = [];
-  /** With `start`: the position at which the subscription began. It asked only for what is kept, so earlier gaps are no errors. */
+  /** With `start`: the position at which the subscription began. `start` asks only for what is kept, so earlier gaps are not errors. */
   #startedAt: string | undefined;
-  #askedAt = Number.NEGATIVE_INFINITY;
+  #askedAt: number | undefined;
   #unclaimedTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(progress: PatternProgress, host: PatternHost) {
@@ -83,7 +83,7 @@ export class PatternReader {
     void this.#deliver();
   }
 
-  /** Call it when a listener was added. */
+  /** Lets reading and delivery check whether they can continue, for example after a listener was added. */
   wake(): void {
     for (const resolve of this.#sleepers.splice(0)) resolve();
   }
@@ -107,30 +107,33 @@ export class PatternReader {
     const state = wantsState
       ? new PatternKeys(progress.match, progress.state as PatternValues, (r) => this.#ask(r))
       : undefined;
-    if (after === 'start') this.#startedAt = (await this.#readPage('now', 0)).position;
-    let page = await this.#readPage(after, 0);
+    if (after === 'start') this.#startedAt = (await this.#readPage('now')).position;
+    let page = await this.#readPage(after);
     progress.position = after === 'now' ? page.position : after;
     await state?.load();
-    this.#announce(state, true);
+    this.#emitState(state, { isFirst: true });
     if (!progress.closed) this.#host.emit('subscribed', { position: progress.position });
     for (;;) {
-      // an empty page only moves the position, so it need not wait in a place of its own
-      const last = this.#pages.length > 1 && itemsOf(page).length === 0 ? this.#pages.pop() : page;
-      this.#pages.push({ ...last!, position: page.position });
+      // an empty page only moves the position, so merge it into the last page, unless that is being delivered
+      const last = this.#pages.length - 1;
+      if (last > 0 && itemsOf(page).length === 0)
+        this.#pages[last] = { ...this.#pages[last]!, position: page.position };
+      else this.#pages.push(page);
       this.wake();
       while (this.#pages.length > PAGES_MAX && !progress.closed) {
         // the state stays current while the application takes no messages
-        await (state ? state.follow(await this.#readPage(state.position, 1)) : this.#sleep());
-        this.#announce(state);
+        await (state ? state.follow(await this.#readPage(state.position, { wait: 1 })) : this.#sleep());
+        this.#emitState(state);
       }
-      page = await this.#readPage(page.position, PATTERN_WAIT_S);
+      page = await this.#readPage(page.position, { wait: PATTERN_WAIT_S });
       await state?.follow(page);
-      this.#announce(state);
+      this.#emitState(state);
     }
   }
 
-  async #readPage(after: string, wait: number): Promise<PageAnswer> {
-    const pauseMs = this.#askedAt + this.#host.paceMs() - performance.now();
+  /** `wait`: for how many seconds the node may delay its answer while it has no message. */
+  async #readPage(after: string, { wait = 0 } = {}): Promise<PageAnswer> {
+    const pauseMs = this.#askedAt === undefined ? 0 : this.#askedAt + this.#host.paceMs() - performance.now();
     if (pauseMs > 0) await pause(pauseMs);
     this.#askedAt = performance.now();
     return this.#ask({ channel: '', match: this.#progress.match, after, wait });
@@ -149,7 +152,7 @@ export class PatternReader {
     throw new HalodError('bad-request', 'the subscription is closed');
   }
 
-  #announce(state: PatternKeys | undefined, isFirst = false): void {
+  #emitState(state: PatternKeys | undefined, { isFirst = false } = {}): void {
     const changed = state?.takeChanged();
     if (!changed || (changed.size === 0 && !isFirst) || this.#progress.closed) return;
     this.#progress.changedChannels = changed;
@@ -165,7 +168,7 @@ export class PatternReader {
         continue;
       }
       for (const item of itemsOf(page)) {
-        const event = this.#eventOf(item);
+        const event = this.#classify(item);
         if (event === 'message' && !this.#dispatcher.hasReceiver) this.#warnIfUnclaimed();
         while (event && !progress.closed && !this.#isReadyFor(event)) await this.#sleep();
         if (progress.closed) return;
@@ -179,15 +182,18 @@ export class PatternReader {
     }
   }
 
-  /** Undefined if the application is not to see the item. */
-  #eventOf(item: WireMessage | PatternGap): ItemEvent | undefined {
+  /** Records the item as seen. Returns its event, or undefined if the item is a duplicate or not for the application. */
+  #classify(item: WireMessage | PatternGap): ItemEvent | undefined {
     if ('reason' in item) return 'gap';
     if (item.erased || !this.#host.isForApplication(item)) return undefined;
+    // an ordinary message has no version, and any constant makes its second arrival a duplicate
     const { channel, user, id, time, replaces, version = '1' } = item;
     const name = `${channel}\n${user}\n${replaces ?? `${id}\n${time}`}`;
     if (version <= (this.#recent.get(name) ?? '')) return undefined;
     if (item.keep !== false) remember(this.#recent, name, version, RECENT_MAX);
-    return item.delete ? 'deleted' : replaces ? 'edited' : hasContent(item) ? 'message' : 'ended';
+    if (item.delete) return 'deleted';
+    if (replaces) return 'edited';
+    return hasContent(item) ? 'message' : 'ended';
   }
 
   /** Messages wait for the first listener or loop, and everything waits for the loops that are busy. */

@@ -26,7 +26,7 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
     if (page.messages.length > 0 || published === total) return page;
     // the rest, and the end, arrive while the client asks whether there is more history
     while (published < total) channel.deliver(numbered(++published));
-    channel.end(undefined, true);
+    channel.end(undefined, { hasChannelEnded: true });
     return page;
   };
   const readers = new Map([['log', new ChannelReader('log', numbered(before).position)]]);
@@ -61,7 +61,7 @@ test('what arrives before the first page of the history is not lost, however muc
   const seen: number[] = [];
   const late = channel.subscribe('now').on('message', ({ id }) => seen.push(Number(id)));
   while (published < total) channel.deliver(numbered(++published));
-  channel.end(undefined, true);
+  channel.end(undefined, { hasChannelEnded: true });
   await until('the subscription has ended', () => late.closed);
   t.deepEqual(
     seen,

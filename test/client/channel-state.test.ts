@@ -38,7 +38,7 @@ async function subscribe() {
     listensToGaps: ignore,
   };
   const channel = new SharedChannel('room', calls as unknown as ClientCalls);
-  const room = channel.subscribe('now', false, true);
+  const room = channel.subscribe('now', { wantsState: true });
   channel.onSubscribed({ channel: 'room', position: '1~', recovered: true });
   await until('the first request', () => requests.length > 0);
   return { channel, reader, room, requests };

@@ -107,7 +107,7 @@ function reading(): ScriptedClient {
 
 for (const [hint, waitMs] of [
   ['the network has changed', 0],
-  ['the page is back', CLIENT_LIMITS.doubtMs],
+  ['the page is back', CLIENT_LIMITS.probeMs],
 ] as const) {
   test(`if ${hint}, a silent connection is replaced after ${waitMs} ms`, (t) => {
     const s = reading();
@@ -121,7 +121,7 @@ for (const [hint, waitMs] of [
   });
 }
 
-test('a doubted connection that answers is kept', (t) => {
+test('a suspected connection that answers is kept', (t) => {
   const s = reading();
   s.core.manager.check(false, s.now);
   s.advance(100);
@@ -133,7 +133,7 @@ test('a doubted connection that answers is kept', (t) => {
 test('a client that has gone offline says so, and connects at once when it is online again', (t) => {
   const s = reading();
   s.core.manager.check(false, s.now);
-  s.advance(CLIENT_LIMITS.doubtMs);
+  s.advance(CLIENT_LIMITS.probeMs);
   s.lose(s.newestConnection);
   t.is(s.core.state.state, 'connecting');
   for (const isAttemptOpen of [false, true]) {

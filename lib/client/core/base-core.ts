@@ -16,7 +16,7 @@ export abstract class BaseCore {
   /** The connections that have not ended, the oldest first. */
   readonly connections = new Map<ConnectionId, Connection>();
   readonly sender: PublishSender;
-  /** Gets each message from a node first. An outbox finds its answers here. */
+  /** Called with each message from a node before the core handles it. An outbox gets the answers to its publishes this way. */
   onHeard: ((m: ServerMessage, now: number) => void) | undefined;
   readonly #name: string;
   readonly #ports: ConnectionPorts;
@@ -104,7 +104,7 @@ export abstract class BaseCore {
   onClose(conn: ConnectionId, code: number, reason: string, now: number): void {
     const c = this.connections.get(conn);
     if (!c) return;
-    this.#forget(c);
+    this.#remove(c);
     this.onLost(c, code, reason, now);
   }
 
@@ -135,7 +135,7 @@ export abstract class BaseCore {
 
   disconnect(c: Connection, code: number, reason: string): void {
     this.#ports.close(c.id, code, reason);
-    this.#forget(c);
+    this.#remove(c);
   }
 
   /** Gives up a connection that has not answered in time. */
@@ -169,12 +169,12 @@ export abstract class BaseCore {
     // before `connected`, the node also closes the connection, and then `handleRefusal` asks for a new token
     if (c.phase !== 'ready') return true;
     // request at most one token per `tokenRetryMs`, or repeated refusals would flood the application
-    const isRepeated = now - c.refusedAt < CLIENT_LIMITS.tokenRetryMs;
+    const isRepeated = c.refusedAt !== undefined && now - c.refusedAt < CLIENT_LIMITS.tokenRetryMs;
     c.refusedAt = now;
     return !isRepeated && this.token.request();
   }
 
-  #forget(c: Connection): void {
+  #remove(c: Connection): void {
     this.connections.delete(c.id);
     this.sender.onConnectionLost(c.id, c.heardAt);
   }

@@ -130,7 +130,7 @@ export class ChannelReaders {
       const own = this.#openOwnReader(user);
       // the node subscribes to this channel automatically, but `connect` only had the right position if the client knew its user
       c.expectAnswer(own.channel, own);
-      const isResumed = !c.resumedReader ? own.resumeAfter === 'now' : c.resumedReader === own;
+      const isResumed = c.resumedReader ? c.resumedReader === own : own.resumeAfter === 'now';
       if (!isResumed || own.members) this.#subscribeOn(c, own, own.resumeAfter);
     }
     for (const reader of this.#readers.values()) {
@@ -180,7 +180,7 @@ export class ChannelReaders {
     // an earlier message is missing: read again from before it, and after several attempts report a gap
     if (result === 'hole') {
       if (!reader.isHolePermanent) return this.#subscribeOn(c, reader, reader.rewindTo);
-      reader.allowJump();
+      reader.skipHole();
       this.#ports.onGap({ channel: m.channel, reason: 'lost', position: reader.position }, reader.rewindTo);
       result = reader.check(m);
     }
@@ -237,7 +237,7 @@ export class ChannelReaders {
     if (overlaps && reader.lastGap === m.reason + m.position) return;
     reader.lastGap = m.reason + m.position;
     reader.onGap(m.position, m.reason);
-    // or it has delivered the messages that are missing here
+    // the other connection may also have delivered the messages that are missing here
     if (overlaps && isCovered) return;
     this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position }, before);
   }
@@ -300,7 +300,7 @@ export class ChannelReaders {
 
   #sendSubscribe(c: Connection, { channel, members }: ChannelReader, after: After): void {
     // the current time is not known here, but that of the node's last message is close enough
-    const presence = !members ? {} : { presence: members.requestAt(c.heardAt) };
+    const presence = members ? { presence: members.requestAt(c.heardAt) } : {};
     c.send({ type: 'subscribe', channel, after, ...presence });
   }
 

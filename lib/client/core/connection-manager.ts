@@ -7,7 +7,7 @@ import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ServerMessageOf } from '../../wire/messages.js';
 import type { BaseCore } from './base-core.js';
-import { type Connection, reactionToClose } from './connection.js';
+import { type Connection, type ConnectionTarget, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import { NodeSelector } from './node-selector.js';
 import type { ClientCoreOptions, ClientPorts, ClientState } from './ports.js';
@@ -37,7 +37,7 @@ export class ConnectionManager {
   /** The user of the latest main connection; undefined before the first. */
   user: string | undefined;
   /** A connection or a request for a token has failed, so the login may have changed since the client began. */
-  hasFailed: true | undefined;
+  hasFailed = false;
   readonly #ports: ClientPorts;
   readonly #core: ManagedCore;
   /** The option `relay`: every node serves the client itself instead of redirecting it. */
@@ -81,7 +81,7 @@ export class ConnectionManager {
     else this.tryFinishMove(now);
   }
 
-  /** Handles a second `connected`. */
+  /** Handles a second `connected`, which over HTTP names the node that serves the stream. */
   #onNodeChange(c: Connection, m: ServerMessageOf<'connected'>): void {
     if (c !== this.main) return;
     this.#nodeSelector.setFallbacks(m.next);
@@ -115,7 +115,7 @@ export class ConnectionManager {
     if (c === this.main && this.next) return this.#promoteNext(now);
     // after too many redirects, or one to a dead node, ask the redirecting node to relay
     const target = isDeadEnd ? c.url : url;
-    const successor = this.#open(target, isDeadEnd, c.redirects + 1, now);
+    const successor = this.#open({ url: target, relay: isDeadEnd, redirects: c.redirects + 1 }, now);
     if (c === this.next) {
       this.next = successor;
       return;
@@ -153,14 +153,15 @@ export class ConnectionManager {
       this.next = null;
       if (reaction === 'token') token.request();
       const main = this.main!;
-      if (main.doubtedAt !== undefined && main.heardAt <= main.doubtedAt) return this.#core.expire(main, now);
+      // the move was to replace a suspected connection, which has stayed silent since
+      if (main.suspectedAt !== undefined && main.heardAt <= main.suspectedAt) return this.#core.expire(main, now);
       return this.#onMainReady(main, now, `the new connection was lost (${code})`);
     }
     this.main = null;
     if (this.next) return this.#promoteNext(now);
     if (this.#core.handleRefusal(code, reason, now))
       return this.#setState({ state: 'connecting', reason: 'the token was refused' });
-    if (token.isDoubtedAfter(c, code)) token.set(undefined);
+    if (token.shouldRenewAfter(c, code)) token.set(undefined);
     const readyMs = c.phase === 'ready' ? now - c.phaseAt : undefined;
     const waitMs =
       readyMs === undefined
@@ -186,7 +187,7 @@ export class ConnectionManager {
     if (this.#connectAt !== NEVER) this.#connectAt = now;
     const main = this.readyMain;
     if (!main || this.next) return;
-    main.doubtedAt ??= now;
+    main.suspectedAt ??= now;
     if (hasNetworkChanged) this.#replace(main, now);
     else main.send({ type: 'ping' });
   }
@@ -235,17 +236,17 @@ export class ConnectionManager {
     }
     if (main?.phase !== 'ready') return;
     if (now >= this.#replaceAt(main)) {
-      if (main.heardAt > main.doubtedAt!) main.doubtedAt = undefined;
+      if (main.heardAt > main.suspectedAt!) main.suspectedAt = undefined;
       else this.#replace(main, now);
     }
     if (!this.#plannedMove || now < this.#plannedMove.at) return;
     const { reason, url, relay } = this.#plannedMove;
-    this.next = this.#open(url, relay, 0, now);
+    this.next = this.#open({ url, relay }, now);
     this.#setState({ state: 'moving', reason, url, silent: false });
   }
 
-  #replaceAt({ doubtedAt = NEVER }: Connection): number {
-    return doubtedAt + CLIENT_LIMITS.doubtMs;
+  #replaceAt({ suspectedAt = NEVER }: Connection): number {
+    return suspectedAt + CLIENT_LIMITS.probeMs;
   }
 
   /** Plans an immediate move: to where the node has asked the client to go, or else to the same address. */
@@ -271,12 +272,12 @@ export class ConnectionManager {
   #connect(now: number): void {
     if (this.#core.isClosed) return;
     const url = this.#nodeSelector.pick(now);
-    this.main = this.#open(url, this.#relay, 0, now);
+    this.main = this.#open({ url, relay: this.#relay }, now);
   }
 
-  #open(url: string, relay: boolean, redirects: number, now: number): Connection {
+  #open(target: Pick<ConnectionTarget, 'url' | 'relay' | 'redirects'>, now: number): Connection {
     const { timeouts = 0, pingsMax } = this.#previous ?? {};
-    return this.#core.open({ url, relay, redirects, timeouts, pingsMax }, now);
+    return this.#core.open({ ...target, timeouts, pingsMax }, now);
   }
 
   /**
@@ -284,7 +285,7 @@ export class ConnectionManager {
    * `relay`, to be redirected to the owner.
    */
   #onMainReady(c: Connection, now: number, reason = 'connected'): void {
-    c.doubtedAt = undefined;
+    c.suspectedAt = undefined;
     this.user = c.user;
     this.#plannedMove = null;
     if (c.relay && !this.#relay) {

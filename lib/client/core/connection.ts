@@ -3,7 +3,7 @@
 import { CLOSE, ERRORS, type ErrorCode } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ClientMessage, ServerMessageOf } from '../../wire/messages.js';
-import { CLIENT_LIMITS, NEVER } from './limits.js';
+import { CLIENT_LIMITS } from './limits.js';
 import type { ConnectionPorts } from './ports.js';
 import type { ChannelReader } from './reader.js';
 
@@ -49,10 +49,10 @@ export class Connection {
   phaseAt: number;
   /** When the last message from the node arrived. */
   heardAt: number;
-  /** When the platform reported that this connection may be dead; undefined if there is no such doubt. */
-  doubtedAt: number | undefined;
+  /** When the platform reported that this connection may be dead; undefined if it is not suspected. */
+  suspectedAt: number | undefined;
   /** When the node last refused the token on this connection. */
-  refusedAt = -NEVER;
+  refusedAt: number | undefined;
   /** If the node dies, its clients spread their reconnects over this time. */
   spreadMs = 0;
   /** The node's release supports keys and edits. */

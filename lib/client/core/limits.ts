@@ -32,9 +32,9 @@ export const CLIENT_LIMITS = {
   pingsFactor: 6,
   pingsMax: 36,
   /**
-   * If the platform reports that a connection may be dead, and a ping is not answered within this time, a second one is opened.
+   * If the platform reports that a connection may be dead, and a ping is not answered within this time, a second connection is opened.
    */
-  doubtMs: 400,
+  probeMs: 400,
   /**
    * A client that is relayed because the owner of its channel was unreachable tries the owner again after one to two times this.
    */
@@ -50,7 +50,7 @@ export const CLIENT_LIMITS = {
   getTokenMs: 10_000,
 
   // reading
-  /** Publishers remembered for each channel, to recognise duplicates. The least recently active one is forgotten first. */
+  /** Publishers remembered for each channel, to recognise duplicates. The least recently active one is evicted first. */
   publishersPerChannel: 2_048,
   /** Ids remembered for each channel, of messages whose publishers chose the id. */
   idsPerChannel: 1_024,

@@ -41,36 +41,38 @@ interface Attempt {
   readonly key: string;
   readonly conn: Connection;
   readonly tries: number;
-  /** 0 once it is answered. */
-  ref: number;
+  /** Null once the attempt is answered. */
+  ref: number | null;
   retryAt: number;
 }
 
 const MESSAGE_KEY = /^halod:(\d+):/;
-/** How often to look at what other tabs have done. A tab also leaves another's first attempt this much time. */
-const LOOK_MS = 1_000;
-/** An attempt must reach the owner before it can forget the id of the first one. */
+/** How often the storage is scanned for the changes of other tabs. A tab also waits this long before it repeats another tab's first attempt. */
+const SCAN_MS = 1_000;
+/** A retry must reach the channel's owner while that still remembers the message's id from the first attempt. */
 const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
 export const OUTCOME_KEPT_MS = 3_600_000;
 const IN_FLIGHT_MAX = 32;
+/** A time that is always in the past. */
+export const AT_ONCE = 0;
 
 export class Outbox {
   /** When to call `step`, in the core's time. */
-  stepAt = 0;
+  stepAt = AT_ONCE;
   readonly #core: ClientCore;
   readonly #options: OutboxOptions;
   readonly #storage: OutboxStorage;
   readonly #ports: OutboxPorts;
   /** All saved messages by their keys, in order, as they were last read. */
   #messages = new Map<string, SavedMessage>();
-  /** The messages that this client has written. */
+  /** By key: the callbacks of the messages that this client has saved. */
   readonly #waiting = new Map<string, PublishDone>();
   /** By channel. */
   readonly #attempts = new Map<string, Attempt>();
-  #lookAt = 0;
-  #shownKeys: string | undefined;
+  #scanAt = AT_ONCE;
+  #reportedKeys: string | undefined;
   #knownConnection: Connection | undefined;
-  #hasFailed = false;
+  #isStorageFailing = false;
 
   constructor(core: ClientCore, options: OutboxOptions, ports: OutboxPorts) {
     this.#options = options;
@@ -82,27 +84,27 @@ export class Outbox {
   /** Takes over a message that this client has saved. */
   add(key: string, done: PublishDone): void {
     this.#waiting.set(key, done);
-    this.stepAt = this.#lookAt = 0;
+    this.stepAt = this.#scanAt = AT_ONCE;
   }
 
-  /** Gets all that nodes send, before the core does. */
+  /** Gets every message from a node, before the core does. */
   onMessage(m: ServerMessage, now: number): void {
-    if (m.type === 'connected') this.stepAt = this.#lookAt = 0;
+    if (m.type === 'connected') this.stepAt = this.#scanAt = AT_ONCE;
     if (m.type !== 'published' && m.type !== 'error') return;
     const attempt = [...this.#attempts.values()].find(({ ref }) => ref === m.ref);
     if (attempt === undefined) return;
-    this.#guard(() => this.#onAnswer(attempt, m.type === 'error' ? { error: m.error } : m.results[0]!, now));
+    this.#tryStorage(() => this.#onAnswer(attempt, m.type === 'error' ? { error: m.error } : m.results[0]!, now));
   }
 
   step(now: number): void {
-    this.stepAt = now + LOOK_MS;
-    const hasWorked = this.#guard(() => {
-      if (now >= this.#lookAt) this.#look(now);
+    this.stepAt = now + SCAN_MS;
+    const hasWorked = this.#tryStorage(() => {
+      if (now >= this.#scanAt) this.#scan(now);
       const c = this.#core.manager.readyMain;
       if (c !== null) this.#sendOldest(c, now);
     });
-    this.#hasFailed = !hasWorked;
-    this.#guard(() => this.#show());
+    this.#isStorageFailing = !hasWorked;
+    this.#tryStorage(() => this.#reportPending());
   }
 
   /** The messages stay saved. */
@@ -111,20 +113,20 @@ export class Outbox {
     for (const key of this.#waiting.keys()) this.#answer(key, outcome);
   }
 
-  #guard(act: () => void): boolean {
+  #tryStorage(act: () => void): boolean {
     try {
       act();
       return true;
     } catch (error) {
-      if (!this.#hasFailed) this.#ports.onStorageError(error);
-      this.#hasFailed = true;
+      if (!this.#isStorageFailing) this.#ports.onStorageError(error);
+      this.#isStorageFailing = true;
       return false;
     }
   }
 
-  #look(now: number): void {
+  #scan(now: number): void {
     const storage = this.#storage;
-    this.#lookAt = now + LOOK_MS;
+    this.#scanAt = now + SCAN_MS;
     // otherwise saved messages would never be found, or be taken for damaged
     if (typeof storage.length !== 'number' || typeof (storage.getItem(LAST_USER_KEY) ?? '') !== 'string')
       throw new TypeError('an outbox needs a number `length` and synchronous methods, like localStorage');
@@ -145,12 +147,15 @@ export class Outbox {
     storage.setItem(LAST_USER_KEY, c.user);
   }
 
-  /** Returns undefined if the message has left the outbox. */
+  /** Reads a message from the storage again. If it has left the outbox, settles its `publish` and returns undefined. */
   #read(key: string): SavedMessage | undefined {
     const storage = this.#storage;
     const text = storage.getItem(key);
     const saved = parse(text);
-    if (saved !== undefined && 'message' in saved) return this.#messages.set(key, saved).get(key);
+    if (saved !== undefined && 'message' in saved) {
+      this.#messages.set(key, saved);
+      return saved;
+    }
     this.#messages.delete(key);
     const isAwaited = this.#answer(key, saved?.outcome ?? failure('unknown', 'the message has left the storage'));
     if (isAwaited || !saved || this.#ports.time() > saved.time + OUTCOME_KEPT_MS) storage.removeItem(key);
@@ -164,8 +169,9 @@ export class Outbox {
   }
 
   /**
-   * For a message that was written before its client knew the user. That is the user of this connection if the login cannot
-   * have changed since: the connection is the client's first try, or has the same user as the last one before the message.
+   * Assigns an author to a message that was saved before its client knew the user. The author is the user of this connection
+   * if the login cannot have changed since: either no earlier attempt to connect has failed, or the last connection before the
+   * message had the same user.
    */
   #findAuthor(key: string, saved: SavedMessage): void {
     const { manager } = this.#core;
@@ -206,7 +212,7 @@ export class Outbox {
     }
     if (!c.knowsKeys && (message.key ?? message.replaces) !== undefined)
       return this.#end(key, saved, { error: notUpgraded().toBody() });
-    if (attempts > 0 && last?.key !== key && ageMs < LOOK_MS) return;
+    if (attempts > 0 && last?.key !== key && ageMs < SCAN_MS) return;
     // recorded first, because the page may be gone before the answer
     this.#write(key, { ...saved, attempts: attempts + 1, since });
     const ref = this.#core.sender.nextRef();
@@ -218,23 +224,25 @@ export class Outbox {
 
   #onAnswer(attempt: Attempt, outcome: PublishOutcome, now: number): void {
     const { key, conn, tries } = attempt;
-    attempt.ref = this.stepAt = 0;
+    attempt.ref = null;
+    this.stepAt = AT_ONCE;
     attempt.retryAt =
       now + ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, tries) * (0.5 + this.#ports.random() / 2);
     const saved = this.#read(key);
     if (saved === undefined) return;
     if (!('error' in outcome)) return this.#end(key, saved, outcome);
     const { code, message, retry } = outcome.error;
-    const others = (saved.attempts ?? 1) - 1;
+    const otherAttempts = (saved.attempts ?? 1) - 1;
     // over HTTP each request carries the current cookie or token, and a new connection finds out whose it is;
     // but no login helps where only apps may publish
     const isOtherLogin = code === 'unauthorized' && !/API key/.test(message);
     if (!retry && !isOtherLogin) {
-      const isCertain = others === 0 || code === 'refused' || code === 'exists' || code === 'deleted';
+      const isCertain = otherAttempts === 0 || code === 'refused' || code === 'exists' || code === 'deleted';
       return this.#end(key, saved, isCertain ? outcome : failure('unknown', `${message}; it may or may not be stored`));
     }
+    // this attempt cannot have stored the message, so it does not count
     if (code === 'too-many' || code === 'draining' || code === 'unauthorized')
-      this.#write(key, { ...saved, attempts: others, since: others > 0 ? saved.since : undefined });
+      this.#write(key, { ...saved, attempts: otherAttempts, since: otherAttempts > 0 ? saved.since : undefined });
     if (isOtherLogin && conn === this.#core.manager.main) this.#core.expire(conn, now);
   }
 
@@ -248,12 +256,13 @@ export class Outbox {
     if (!isAwaited) storage.setItem(key, JSON.stringify({ outcome, time: this.#ports.time() } satisfies SavedOutcome));
   }
 
+  /** Returns whether a `publish` of this client was waiting for the outcome. */
   #answer(key: string, outcome: PublishOutcome): boolean {
     this.#waiting.get(key)?.(outcome);
     return this.#waiting.delete(key);
   }
 
-  #show(): void {
+  #reportPending(): void {
     const user = userOf(authorOf(this.#core, this.#options));
     const assumed = user ?? this.#storage.getItem(LAST_USER_KEY) ?? '';
     const shown = [...this.#messages].filter(([key, saved]) => {
@@ -261,20 +270,20 @@ export class Outbox {
       return author === undefined ? this.#waiting.has(key) || (saved.previous ?? '') === assumed : author === assumed;
     });
     const keys = shown.map(([key]) => key).join();
-    if (keys === this.#shownKeys) return;
-    this.#shownKeys = keys;
+    if (keys === this.#reportedKeys) return;
+    this.#reportedKeys = keys;
     this.#ports.onPending(shown.map(([, saved]) => saved));
   }
 }
 
-/** Undefined if it is not known. */
+/** The user whom the token names, or else `user`; undefined if neither is known. */
 export function userOf({ user, claims }: Author): string | undefined {
   if (claims === undefined) return user;
   try {
     const bytes = decodeBase64(claims.replaceAll('-', '+').replaceAll('_', '/'));
     // some platforms have no TextDecoder
     const { sub } = JSON.parse(
-      decodeURIComponent(Array.from(bytes, (b) => `%${(b + 256).toString(16).slice(1)}`).join('')),
+      decodeURIComponent(Array.from(bytes, (b) => `%${b.toString(16).padStart(2, '0')}`).join('')),
     );
     return typeof sub === 'string' ? sub : user;
   } catch {

@@ -7,13 +7,10 @@ import { PUBLIC_LIMITS } from '../../base/public-limits.js';
 import type { LogId } from '../../wire/ids.js';
 import { formatPosition, isLostName, lostName, NEWEST_LOGS, parsePosition } from '../../wire/position/position.js';
 
-/** A value of `#others` that occurs in no position, so the next position is parsed as a whole. */
-const NOT_PARSED = '?';
-
 export class PositionVector {
   readonly #entries = new Map<LogId, number>();
-  /** The part of the last message's position that names other logs. */
-  #others = NOT_PARSED;
+  /** The part of the last message's position that names other logs; undefined if the next position must be parsed as a whole. */
+  #others: string | undefined;
   /** Whether `#others` is exactly what `#entries` has of the other logs. If so, a message's position is the reader's too. */
   #othersMatch = false;
   #hasLostLogs = false;
@@ -64,7 +61,7 @@ export class PositionVector {
         if (!named.has(log)) this.#entries.delete(log);
         else if (!unnamedAreLost) break;
     for (const [log, s] of named) this.#raise(log, s);
-    this.#others = NOT_PARSED;
+    this.#others = undefined;
   }
 
   format(): string {
@@ -92,7 +89,7 @@ export class PositionVector {
     this.#hasLostLogs ||= isLostName(log);
     if (this.#entries.size > PUBLIC_LIMITS.positionLogsMax) {
       this.#entries.delete(this.#entries.keys().next().value!);
-      this.#others = NOT_PARSED;
+      this.#others = undefined;
     }
   }
 }

@@ -83,7 +83,7 @@ export class PublishQueue {
   usedAt = NEVER;
   /** Failures since the last success. The delay before the next attempt grows with them. */
   tries = 0;
-  /** The sequence may have a hole, or the nodes have forgotten the session. Nothing more is sent until a new session begins. */
+  /** The sequence may have a hole, or the session has expired on the nodes. Nothing more is sent until a new session begins. */
   isBroken = false;
   /** The publish whose error without `retry` has broken the session. */
   firstRefused: PendingPublish | undefined;

@@ -95,7 +95,7 @@ export class PublishSender {
       return done({ error: new HalodError('overloaded', why).toBody() });
     }
     let queue = this.#queues.get(item.channel);
-    // nodes forget a session that is not used
+    // an unused session expires on the nodes
     if (!queue || (queue.isIdle && now > queue.usedAt + TIMEOUTS.publisherIdleMs)) queue = this.#addQueue(item.channel);
     queue.usedAt = now;
     queue.add(new PendingPublish(item, done, now + (this.#deadlineMs ?? TIMEOUTS.publishDeadlineMs), ownId));
@@ -253,13 +253,14 @@ export class PublishSender {
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#extendedTo;
       // of the remaining retryable errors, only these two rule out that a node has stored it
-      else publish.isNotStored &&= error.code === 'order' || error.code === 'draining';
+      else if (error.code !== 'order' && error.code !== 'draining') publish.isNotStored = false;
       this.#delay(queue, now);
     } else {
       // a node says `refused` only if the owner lacks the message, and then it lacks the later ones too
-      for (const other of queue.window) other.isNotStored ||= error.code === 'refused' && other.seq >= publish.seq;
+      for (const other of queue.window)
+        if (error.code === 'refused' && other.seq >= publish.seq) other.isNotStored = true;
       // with these errors, the owner has found no earlier attempt, and one that arrives later has no effect
-      publish.isNotStored ||= error.code === 'exists' || error.code === 'deleted';
+      if (error.code === 'exists' || error.code === 'deleted') publish.isNotStored = true;
       if (!publish.hasExplicitId) {
         queue.isBroken = true;
         queue.firstRefused ??= publish;
@@ -306,7 +307,7 @@ export class PublishSender {
       this.#queuedCount--;
       publish.end({ error: refused!.lastError! });
     }
-    // a refusal ends a publish, but other causes could break sessions in an endless loop, so back off from the second in a row
+    // each refusal ends a publish, but other causes could break one session after another forever, so back off if they repeat
     if (!refused && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }

@@ -38,7 +38,6 @@ export interface PublisherPorts extends ConnectionPorts {
 
 /** What the publisher knows of the node at one address. */
 interface Address {
-  /** Absent while there is none. */
   connection?: Connection | undefined;
   /** When to connect again. */
   retryAt: number;
@@ -91,7 +90,7 @@ export class PublisherCore extends BaseCore {
       return;
     }
     this.#table = table;
-    this.#forgetFormerMembers(table);
+    this.#removeFormerMembers(table);
     this.#ports.flushSoon();
   }
 
@@ -126,7 +125,7 @@ export class PublisherCore extends BaseCore {
     const retryAt = now + backoffMs(this.#options, tries, this.#ports.random.next());
     this.#addresses.set(c.url, { retryAt, tries: tries + 1, timeouts: c.timeouts });
     this.#retryAt = Math.min(this.#retryAt, retryAt);
-    if (this.token.isDoubtedAfter(c, code)) this.token.request();
+    if (this.token.shouldRenewAfter(c, code)) this.token.request();
     if (this.handleRefusal(code, reason, now)) return;
     this.#nextFetchAt = Math.min(this.#nextFetchAt, now + TABLE_RETRY_MS);
     this.#ports.flushSoon();
@@ -155,7 +154,7 @@ export class PublisherCore extends BaseCore {
 
   // routing
 
-  /** The connection to the owner, or else any other. Null if none is ready, or if the owner's is worth a short wait. */
+  /** The connection to the owner, or else any other. Null if none is ready, or if the connection to the owner has only just begun to open. */
   #route(channel: string, now: number): Connection | null {
     const owner = this.ownerOf(channel);
     if (owner !== undefined) {
@@ -178,8 +177,8 @@ export class PublisherCore extends BaseCore {
     return address;
   }
 
-  /** Forgets nodes that have left the cluster and have no connection, except those at the configured addresses. */
-  #forgetFormerMembers(table: ClusterTable): void {
+  /** Removes the addresses of nodes that have left the cluster and have no connection, except those at the configured addresses. */
+  #removeFormerMembers(table: ClusterTable): void {
     const kept = new Set([...table.nodes.map((node) => node.url), ...this.#options.urls]);
     for (const [url, { connection }] of this.#addresses) if (!connection && !kept.has(url)) this.#addresses.delete(url);
   }

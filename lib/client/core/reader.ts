@@ -22,8 +22,8 @@ interface PublisherProgress {
   readonly seq: number;
   /** The reader's position after message `seq`. Reading from here brings the publisher's next message. */
   readonly position: string;
-  /** `#gapCount` at that time. If it has not changed since, the next message must be `seq` + 1. */
-  gapCount: number;
+  /** `#gapCount` at that time. If it has not changed since, the next message must be `seq` + 1. Undefined allows one jump. */
+  gapCount: number | undefined;
 }
 
 /** Where and when a message with an id of its own was stored. */
@@ -51,7 +51,7 @@ export class ChannelReader {
   hasNewToken = false;
   /** The members of the channel; null if the application does not want presence. */
   members: ChannelMembers | null = null;
-  /** The reason and position of the last gap that a node reported, to recognise a repeat. */
+  /** The reason and position of the last gap that a node reported, to recognise a duplicate. */
   lastGap = '';
   /** Where to subscribe again after `check` has found a hole. */
   rewindTo = '';
@@ -76,7 +76,7 @@ export class ChannelReader {
     for (const id of restored?.ids ?? []) this.#ids.set(id, { log: '' });
   }
 
-  /** Sets the start, and forgets any earlier progress. */
+  /** Sets the start, and discards any earlier progress. */
   startAt(after: After): void {
     this.#after = isStartWord(after) ? after : '';
     this.#vector = new PositionVector(this.#after === '' ? after : undefined);
@@ -126,7 +126,7 @@ export class ChannelReader {
       if (seq > progress.seq + 1 && progress.gapCount === this.#gapCount) return this.#noteHole(publisher, progress);
     }
     if (isOld || this.#hasId(m, log)) {
-      // the owner has taken the value for a new one, so it goes into the state, though not to the listeners
+      // the owner has stored this duplicate as the key's newest value, so it must change the state; `repeats` hides it from listeners
       if (!isOld && m.key) {
         (m as { repeats?: string }).repeats ??= m.id;
         return 'new';
@@ -139,8 +139,8 @@ export class ChannelReader {
     return 'new';
   }
 
-  /** The history was deleted, so new messages may have the ids of earlier ones. */
-  freeIds(keepsKnownLogs = false): void {
+  /** The history was deleted, so new messages may have the ids of earlier ones. `keepsKnownLogs`: free only the ids from a restored state. */
+  freeIds({ keepsKnownLogs = false } = {}): void {
     for (const [id, { log }] of this.#ids) if (log === '' || (log && !keepsKnownLogs)) this.#ids.delete(id);
   }
 
@@ -174,9 +174,10 @@ export class ChannelReader {
 
   /** Messages before `position` are missing. For `unknown` and `lost`, the logs that `position` does not name are gone too. */
   onGap(position: string, reason: GapReason): void {
-    this.#vector.merge(position, reason !== 'size' && reason !== 'age' && reason !== 'overflow');
+    const unnamedAreLost = reason !== 'size' && reason !== 'age' && reason !== 'overflow';
+    this.#vector.merge(position, unnamedAreLost);
     // the missing messages may include a deletion of the history; but after a partition, real duplicates may follow a `size` gap
-    this.freeIds(reason === 'size');
+    this.freeIds({ keepsKnownLogs: reason === 'size' });
     this.allowJumps();
   }
 
@@ -186,10 +187,9 @@ export class ChannelReader {
   }
 
   /** The messages in the last hole are lost, so the `seq` of their publisher may jump once. */
-  allowJump(): void {
+  skipHole(): void {
     const progress = this.#publishers.get(this.#hole.publisher);
-    // differs from every `#gapCount`, so `check` accepts a jump
-    if (progress) progress.gapCount = -1;
+    if (progress) progress.gapCount = undefined;
   }
 
   /** Several attempts have not filled the last hole, so the missing message counts as lost. */
@@ -204,8 +204,8 @@ export class ChannelReader {
     for (const { id, user, seq, ...message } of unread) {
       const publisher = identityOf(user, message.publisher ?? '');
       ids.delete(identityOf(user, id));
-      // the comparison is false for a message without a number
-      if (seq! <= marks.get(publisher)!) marks.set(publisher, seq! - 1);
+      const highest = marks.get(publisher);
+      if (seq !== undefined && highest !== undefined && seq <= highest) marks.set(publisher, seq - 1);
     }
     return { position: positionBefore(unread) ?? this.resumeAfter, marks: [...marks], ids: [...ids] };
   }
@@ -219,7 +219,7 @@ export class ChannelReader {
 
   /**
    * Whether the reader has a message with this id. An id `<publisher>.<seq>` of another session is checked by that
-   * one's progress.
+   * session's progress.
    */
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));

@@ -1,6 +1,6 @@
 /**
- * How an outbox saves a message. This much is loaded with the page, because a page that is offline cannot fetch the rest. Later
- * releases must read what this one has saved.
+ * How an outbox saves a message. Unlike the rest of the outbox, this file is loaded with the page, because a page that is offline cannot fetch the rest. Later
+ * releases must read what this release has saved.
  */
 import { encodeBase64 } from '../../wire/base64.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
@@ -18,14 +18,14 @@ export interface OutboxStorage {
 /** The user of the latest connection of any tab; '' if it was anonymous. */
 export const LAST_USER_KEY = 'halod:user';
 const COUNT_KEY = 'halod:count';
-/** Room for the record of attempts, so that a full storage can still be emptied. */
+/** Padding that reserves room for `attempts` and `since`. A message is only sent once they are saved, which must work in a full storage too. */
 const SPARE_CHARS = 40;
 
 /** What a client knows of its user. */
 export interface Author {
   /** '' if it is anonymous. */
   readonly user?: string | undefined;
-  /** The payload of its token, which without the signature is not a secret. It outranks `user`. */
+  /** The payload of its token, which without the signature is not a secret. Its `sub` takes precedence over `user`. */
   readonly claims?: string | undefined;
 }
 

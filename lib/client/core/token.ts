@@ -7,17 +7,17 @@ import type { ConnectionOptions, ConnectionPorts } from './ports.js';
 
 export class Token {
   value: string | undefined;
-  /** When to ask the application for a new one. */
+  /** When to ask the application for a new token. */
   requestAt = NEVER;
-  /** The application has been asked for one, and has not answered yet. */
+  /** The application has been asked for a token, and has not answered yet. */
   isAwaited = false;
   readonly #options: ConnectionOptions;
   readonly #ports: ConnectionPorts;
   readonly #isRenewable: boolean;
   /** Consecutive tokens that a node has refused. */
-  #tries = 0;
+  #refusedTokens = 0;
   /** Consecutive connections that a node has refused temporarily (45xx). */
-  #refusals = 0;
+  #refusedConnections = 0;
 
   constructor(options: ConnectionOptions, ports: ConnectionPorts) {
     this.#options = options;
@@ -51,18 +51,18 @@ export class Token {
   }
 
   onAccepted(): void {
-    this.#tries = 0;
-    this.#refusals = 0;
+    this.#refusedTokens = 0;
+    this.#refusedConnections = 0;
   }
 
   /** A node has closed a connection because of the token. Returns false if there will be no new one. */
   onRefused(now: number): boolean {
     // another connection was refused with this token before, so a new one has been or will be requested
     if (this.isMissing) return true;
-    if (!this.#isRenewable || this.#tries++ >= CLIENT_LIMITS.tokenTriesMax) return false;
+    if (!this.#isRenewable || this.#refusedTokens++ >= CLIENT_LIMITS.tokenTriesMax) return false;
     this.value = undefined;
-    if (this.#tries === 1) return this.request();
-    const waitMs = backoffMs(this.#options, this.#tries - 2, this.#ports.random.next());
+    if (this.#refusedTokens === 1) return this.request();
+    const waitMs = backoffMs(this.#options, this.#refusedTokens - 2, this.#ports.random.next());
     this.requestAt = now + CLIENT_LIMITS.tokenRetryMs + waitMs;
     return true;
   }
@@ -71,9 +71,9 @@ export class Token {
    * Counts connections that were refused with 45xx, and returns whether to try a new token. A new one helps if the signing key
    * was replaced, but not if tokens are not valid yet. So it is only tried after refusal 1, 16, 32, 64 and so on.
    */
-  isDoubtedAfter(c: Connection, code: number): boolean {
+  shouldRenewAfter(c: Connection, code: number): boolean {
     if (c.phase !== 'greeting' || code < CLOSE.internal) return false;
-    const refusals = ++this.#refusals;
+    const refusals = ++this.#refusedConnections;
     return refusals === 1 || (refusals >= 16 && Number.isInteger(Math.log2(refusals)));
   }
 }

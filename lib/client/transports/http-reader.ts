@@ -36,7 +36,7 @@ export interface ReaderHost {
 }
 
 /** A subscription. Each `subscribe` creates a new object, so that responses to earlier requests are not delivered to it. */
-interface Wanted {
+interface HttpSubscription {
   /** Where the subscription starts, or the position after the last poll. */
   after: After;
   /** The core has received `subscribed`. */
@@ -45,15 +45,15 @@ interface Wanted {
   isStreamed?: boolean;
 }
 
-type Batch = readonly (readonly [string, Wanted])[];
+type Batch = readonly (readonly [string, HttpSubscription])[];
 
-/** How long the node holds a poll if the channels take several polls, which may occupy all connections of a browser. */
+/** How long a poll waits if the channels need several polls at once. It is short because they may occupy all connections of a browser. */
 const SHARED_WAIT_MS = 1_000;
 /** A client that may not keep a request open (tabs.ts) polls for only this long, and then pauses. */
 const BRIEF_WAIT_MS = 150;
-/** If the first bytes of a stream take longer, a proxy may be holding them back, so the client polls instead. */
+/** If the first bytes of a stream take longer, a proxy may be buffering them, so the client polls instead. */
 const FIRST_BYTES_MS = 5_000;
-/** Half of what nginx accepts. */
+/** Half of the URL length that nginx accepts. */
 const URL_CHARS_MAX = 4_000;
 /** Nodes of earlier releases refuse reads with POST, and so may a proxy. POST is then tried again after this time. */
 const POST_RETRY_MS = 60_000;
@@ -63,7 +63,7 @@ export class HttpReader {
   isDownloading = false;
   readonly #host: ReaderHost;
   readonly #context: TransportContext;
-  readonly #wanted = new Map<string, Wanted>();
+  readonly #subscriptions = new Map<string, HttpSubscription>();
   #usesStreams: boolean;
   #tabs: Tabs | undefined;
   /** Aborted whenever the request must change, such as after a new subscription. */
@@ -80,16 +80,16 @@ export class HttpReader {
   }
 
   get isSilent(): boolean {
-    return this.#wanted.size > 0 && performance.now() - this.#heardAt > TIMEOUTS.requestSilenceMs;
+    return this.#subscriptions.size > 0 && performance.now() - this.#heardAt > TIMEOUTS.requestSilenceMs;
   }
 
   isUnanswered(channel: string): boolean {
-    return this.#wanted.get(channel)?.isActive === false;
+    return this.#subscriptions.get(channel)?.isActive === false;
   }
 
   subscribe(channel: string, after: After): void {
-    if (this.#wanted.size === 0) this.#heardAt = performance.now();
-    this.#wanted.set(channel, { after, isActive: false });
+    if (this.#subscriptions.size === 0) this.#heardAt = performance.now();
+    this.#subscriptions.set(channel, { after, isActive: false });
     this.restart();
     if (this.#tabs !== undefined) return;
     this.#tabs = new Tabs(this.#host.helloUrl, () => this.restart());
@@ -98,7 +98,7 @@ export class HttpReader {
   }
 
   unsubscribe(channel: string): void {
-    if (this.#wanted.delete(channel)) this.restart();
+    if (this.#subscriptions.delete(channel)) this.restart();
   }
 
   /** Sends a new request, because the token or a presence state has changed. */
@@ -116,26 +116,26 @@ export class HttpReader {
     for (let wasInterrupted = false; !this.#host.isClosed; ) {
       this.#round = new AbortController();
       const { signal } = this.#round;
-      const all = [...this.#wanted];
+      const all = [...this.#subscriptions];
       const batches = this.#split(all);
-      const { mayHold } = this.#tabs!;
+      const { mayKeepOpen } = this.#tabs!;
       if (all.length === 0) {
         this.#closeStreams();
         await pause(signal);
-      } else if (this.#usesStreams && mayHold && batches.length === 1) {
+      } else if (this.#usesStreams && mayKeepOpen && batches.length === 1) {
         await this.#stream(all, signal);
-      } else if (all.some(([, wanted]) => !wanted.isActive)) {
+      } else if (all.some(([, subscription]) => !subscription.isActive)) {
         // only an answer makes a subscription active, so these polls do not wait
         await Promise.all(batches.map((batch) => this.#poll(batch, 0)));
       } else {
         this.#closeStreams();
         // changes do not interrupt a brief poll, so that messages arrive even if changes are frequent
-        const isBrief: boolean = wasInterrupted || !mayHold;
+        const isBrief: boolean = wasInterrupted || !mayKeepOpen;
         const waitMs = isBrief ? BRIEF_WAIT_MS : batches.length > 1 ? SHARED_WAIT_MS : TIMEOUTS.pollWaitMs;
         const polls = Promise.all(batches.map((batch) => this.#poll(batch, waitMs, isBrief ? undefined : signal)));
         const counts = await polls.catch((error) => (signal.aborted && !isBrief ? [] : Promise.reject(error)));
         wasInterrupted = signal.aborted;
-        if (!mayHold && !counts.some(Boolean)) await pause(signal, TIMEOUTS.pollPauseMs);
+        if (!mayKeepOpen && !counts.some(Boolean)) await pause(signal, TIMEOUTS.pollPauseMs);
       }
     }
   }
@@ -169,7 +169,11 @@ export class HttpReader {
     await pause(changed);
   }
 
-  async #readStream(response: Response, asked: ReadonlyMap<string, Wanted>, onBytes: () => void): Promise<never> {
+  async #readStream(
+    response: Response,
+    asked: ReadonlyMap<string, HttpSubscription>,
+    onBytes: () => void,
+  ): Promise<never> {
     const parser = new SseParser();
     const reader = response.body!.getReader();
     for (;;) {
@@ -183,7 +187,7 @@ export class HttpReader {
         const frame = decodeFrame(data, this.#context.parseJson) as ServerMessage & { code: number; reason: string };
         if (event === 'connected') this.#host.onReading(response);
         if (event === 'close') this.#host.fail(frame.code, frame.reason);
-        else this.#deliver(event === '' ? ({ ...frame, type: 'message' } as ServerMessage) : frame, asked, true);
+        else this.#deliver(event === '' ? ({ ...frame, type: 'message' } as ServerMessage) : frame, asked, 'stream');
       }
     }
   }
@@ -199,22 +203,23 @@ export class HttpReader {
     this.#heardAt = performance.now();
     this.#host.onReading(response);
     const asked = new Map(batch);
-    for (const message of messagesOf(answer, starts, this.#withOwnChannel(batch))) this.#deliver(message, asked, false);
+    for (const message of messagesOf(answer, starts, this.#withOwnChannel(batch)))
+      this.#deliver(message, asked, 'poll');
     return answer.messages.length;
   }
 
-  #deliver(message: ServerMessage, asked: ReadonlyMap<string, Wanted>, isStreamed: boolean): void {
+  #deliver(message: ServerMessage, asked: ReadonlyMap<string, HttpSubscription>, source: 'stream' | 'poll'): void {
     const { channel } = message as { channel?: string };
     if (channel !== undefined) {
-      const wanted = this.#wanted.get(channel);
-      if (wanted === undefined || wanted !== asked.get(channel)) return;
+      const subscription = this.#subscriptions.get(channel);
+      if (subscription === undefined || subscription !== asked.get(channel)) return;
       if (message.type === 'subscribed') {
         // a later request may be the first to report the end of the channel
-        if (wanted.isActive && !message.ended) return;
-        wanted.isActive = true;
+        if (subscription.isActive && !message.ended) return;
+        subscription.isActive = true;
       }
-      wanted.isStreamed = isStreamed && wanted.isActive;
-      if (message.type === 'position') wanted.after = message.position;
+      subscription.isStreamed = source === 'stream' && subscription.isActive;
+      if (message.type === 'position') subscription.after = message.position;
       // the node has ended this subscription, so the next request must not include it
       if (message.type === 'error') this.unsubscribe(channel);
     }
@@ -253,7 +258,7 @@ export class HttpReader {
       for (const part of halves(batch).flatMap((half) => this.#split(half))) await this.#poll(part, 0);
       await pause(this.#round.signal, TIMEOUTS.pollPauseMs);
     } else if (concernsChannel && channel !== this.#host.ownChannel) {
-      this.#deliver({ type: 'error', channel, error }, new Map(batch), false);
+      this.#deliver({ type: 'error', channel, error }, new Map(batch), 'poll');
     } else this.#host.fail(closeCode, error.message);
   }
 
@@ -262,7 +267,7 @@ export class HttpReader {
   }
 
   #afterOf(channel: string): After {
-    const { after = 'now', isStreamed } = this.#wanted.get(channel) ?? {};
+    const { after = 'now', isStreamed } = this.#subscriptions.get(channel) ?? {};
     return (isStreamed && this.#context.readerOf!(channel)?.knownPosition) || after;
   }
 
@@ -271,7 +276,7 @@ export class HttpReader {
   }
 
   /** The channel's start if that is a word such as `now`; '' if it is a position. */
-  #wordOf(channel: string): string {
+  #startWordOf(channel: string): string {
     const after = this.#afterOf(channel);
     return isStartWord(after) ? after : '';
   }
@@ -280,7 +285,7 @@ export class HttpReader {
   #fitsUrl(batch: Batch): boolean {
     return (
       batch.length <= PUBLIC_LIMITS.channelsPerStream &&
-      new Set(batch.map(([channel]) => this.#wordOf(channel))).size === 1 &&
+      new Set(batch.map(([channel]) => this.#startWordOf(channel))).size === 1 &&
       this.#host.urlFor('', this.#queryOf(batch)).length <= URL_CHARS_MAX
     );
   }
@@ -295,7 +300,7 @@ export class HttpReader {
   #queryOf(batch: Batch): UrlQuery {
     const presence = batch.map(([channel]) => [channel, this.#presenceOf(channel)]).filter(([, each]) => each);
     const after =
-      this.#wordOf(batch[0]![0]) ||
+      this.#startWordOf(batch[0]![0]) ||
       formatStreamPosition(this.#withOwnChannel(batch), (channel) => positionAt(this.#afterOf(channel)));
     return [
       ...batch.map(([channel]) => ['channel', channel === this.#host.ownChannel ? undefined : channel] as const),
@@ -311,7 +316,8 @@ export class HttpReader {
 }
 
 function halves(batch: Batch): Batch[] {
-  return [batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1)];
+  const middle = Math.floor(batch.length / 2);
+  return [batch.slice(0, middle), batch.slice(middle)];
 }
 
 /** Resolves when the signal is aborted, or after `ms`. Only the latest pause of a signal ends early. */
@@ -319,6 +325,9 @@ function pause(signal: AbortSignal, ms?: number): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();
     const timer = ms === undefined ? undefined : setTimeout(resolve, ms);
-    signal.onabort = () => resolve(clearTimeout(timer));
+    signal.onabort = () => {
+      clearTimeout(timer);
+      resolve();
+    };
   });
 }

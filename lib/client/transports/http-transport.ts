@@ -46,7 +46,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   /** The node is on another origin, and wants the page's cookies. */
   #sendsCookies = false;
   /** A value that identifies the set of failed nodes, for clusters whose nodes share one address. */
-  #failed: string | undefined;
+  #failedNodes: string | undefined;
   #connected!: ServerMessageOf<'connected'>;
 
   constructor(url: string, events: TransportEvents, context: TransportContext, usesStreams: boolean) {
@@ -187,8 +187,8 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.helloUrl = response.url;
     if (response.ok) {
       const { cookies, failed } = (await response.json()) as { cookies: boolean; failed?: string };
-      if (this.#connected && failed && failed !== this.#failed) throw new Error('a node has failed');
-      this.#failed = failed;
+      if (this.#connected && failed && failed !== this.#failedNodes) throw new Error('a node has failed');
+      this.#failedNodes = failed;
       return cookies;
     }
     const { error, isFromNode } = await refusalOf(response);
@@ -247,7 +247,9 @@ class HttpTransport implements TransportConnection, ReaderHost {
 
   async #ping(): Promise<void> {
     if (this.#reader.isSilent) throw new Error('the stream is silent');
-    await (this.#reader.isDownloading || this.#greetNode());
+    // a poll that is downloading shows that the node is alive
+    if (this.#reader.isDownloading) return this.#deliverLater({ type: 'pong' });
+    await this.#greetNode();
     this.deliver({ type: 'pong' });
   }
 

@@ -5,18 +5,18 @@
  */
 
 /** The other three connections remain for pages, publishes and short polls. */
-const HOLDERS_MAX = 3;
+const OPEN_REQUESTS_MAX = 3;
 const EVENTS = ['visibilitychange', 'pagehide', 'pageshow', 'freeze', 'resume'];
 
 export class Tabs {
   /** Whether this client may keep a request open. */
-  mayHold = true;
+  mayKeepOpen = true;
   readonly #id = Math.random();
   /** The clients with the highest ranks may keep a request open. The rank is 0 for a client that is gone or frozen. */
   #rank = 0;
   /** The ranks of the other clients, by their ids. */
   readonly #ranks = new Map<number, number>();
-  #isAway = false;
+  #isSuspended = false;
   #channel: BroadcastChannel | undefined;
   readonly #onChange: () => void;
 
@@ -40,21 +40,23 @@ export class Tabs {
       this.#decide();
     };
     // in the capture phase, the window also gets the events of the document
-    for (const type of EVENTS) addEventListener(type, this.#onEvent, true);
-    this.#onEvent({ type: '' });
+    for (const type of EVENTS) addEventListener(type, this.#onEvent, { capture: true });
+    this.#onEvent({ type: 'pageshow' });
   }
 
   close(): void {
     if (!this.#channel) return;
-    for (const type of EVENTS) removeEventListener(type, this.#onEvent, true);
+    for (const type of EVENTS) removeEventListener(type, this.#onEvent, { capture: true });
     this.#announce(0);
     this.#channel.close();
     this.#channel = undefined;
   }
 
   readonly #onEvent = ({ type }: { type: string }): void => {
-    if (type !== 'visibilitychange') this.#isAway = type === 'pagehide' || type === 'freeze';
-    this.#announce(this.#isAway ? 0 : (Date.now() + this.#id) / (globalThis.document?.hidden ? 2 : 1));
+    if (type !== 'visibilitychange') this.#isSuspended = type === 'pagehide' || type === 'freeze';
+    // a later event ranks higher, the id breaks ties, and halving puts hidden tabs below all visible ones
+    const rank = (Date.now() + this.#id) / (globalThis.document?.hidden ? 2 : 1);
+    this.#announce(this.#isSuspended ? 0 : rank);
     this.#decide();
   };
 
@@ -64,10 +66,10 @@ export class Tabs {
   }
 
   #decide(): void {
-    const mayHold =
-      this.#rank > 0 && [...this.#ranks.values()].filter((rank) => rank > this.#rank).length < HOLDERS_MAX;
-    if (mayHold === this.mayHold) return;
-    this.mayHold = mayHold;
+    const mayKeepOpen =
+      this.#rank > 0 && [...this.#ranks.values()].filter((rank) => rank > this.#rank).length < OPEN_REQUESTS_MAX;
+    if (mayKeepOpen === this.mayKeepOpen) return;
+    this.mayKeepOpen = mayKeepOpen;
     this.#onChange();
   }
 }

@@ -37,7 +37,7 @@ interface Candidate {
   /** It is skipped until then. */
   failedUntil: number;
   /** Why it can never work on this platform. */
-  obstacle?: string;
+  unsupportedReason?: string;
 }
 
 export class TransportSelector {
@@ -51,7 +51,8 @@ export class TransportSelector {
 
   open(url: string, events: TransportEvents): TransportConnection {
     const all = this.#candidates;
-    const isUsable = ({ failedUntil, obstacle }: Candidate): boolean => !obstacle && failedUntil <= performance.now();
+    const isUsable = ({ failedUntil, unsupportedReason }: Candidate): boolean =>
+      !unsupportedReason && failedUntil <= performance.now();
     // if all have failed, the network or the node was down, and no transport is to blame
     if (!all.some(isUsable)) for (const candidate of all) candidate.failedUntil = 0;
     const usable = all.filter(isUsable);
@@ -116,12 +117,13 @@ class FallbackConnection implements TransportConnection {
       };
       this.#attempts.set(candidate, open(this.#url, events, this.#context));
     } catch (error) {
-      if (error instanceof HalodError) candidate.obstacle = error.message;
+      if (error instanceof HalodError) candidate.unsupportedReason = error.message;
       this.#onClose(candidate, CLOSED_ABNORMALLY, (error as Error).message);
     }
   }
 
   #onOpen(candidate: Candidate): void {
+    // close all attempts except this one
     this.#opened = this.#attempts.get(candidate);
     this.#attempts.delete(candidate);
     this.close(CLOSE.normal, '');
@@ -138,7 +140,7 @@ class FallbackConnection implements TransportConnection {
 
   #onClose(candidate: Candidate, code: number, reason: string): void {
     if (!this.#attempts.delete(candidate)) return;
-    if (!candidate.obstacle) this.#failure = [code, reason];
+    if (!candidate.unsupportedReason) this.#failure = [code, reason];
     // codes from 4000 come from the node itself, so another transport would not help
     if (!this.#opened && code < 4000) {
       if (this.#untried.length > 0) return void this.#tryNext();
@@ -147,9 +149,9 @@ class FallbackConnection implements TransportConnection {
     // it opened but received nothing, as behind a proxy that buffers streams
     if (this.#opened && !this.#hasReceived && code === CLOSED_ABNORMALLY) markFailed(candidate);
     this.close(CLOSE.normal, reason);
-    const obstacles = this.#all.map(({ obstacle }) => obstacle);
+    const reasons = this.#all.map(({ unsupportedReason }) => unsupportedReason);
     // with `badFrame` the client gives up
-    if (obstacles.every(Boolean)) this.#events.onClose(CLOSE.badFrame, obstacles.join('; '));
+    if (reasons.every(Boolean)) this.#events.onClose(CLOSE.badFrame, reasons.join('; '));
     else this.#events.onClose(...(this.#failure ?? [code, reason]));
   }
 }

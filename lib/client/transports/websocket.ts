@@ -47,7 +47,8 @@ class WebSocketTransport implements TransportConnection {
     if (this.#isClosed) return;
     const text = encodeMessage(message);
     if (this.#outgoing.length > 0 && this.#outgoingChars + text.length > FRAME_CHARS_MAX) this.#flush();
-    if (this.#outgoing.push(text) === 1) queueMicrotask(() => this.#flush());
+    this.#outgoing.push(text);
+    if (this.#outgoing.length === 1) queueMicrotask(() => this.#flush());
     this.#outgoingChars += text.length;
   }
 

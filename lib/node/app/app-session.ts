@@ -1,6 +1,6 @@
 /**
  * A session in the core that reads one channel for the app. The app's listeners may call the core, but not while the core
- * is calling this session, so they get the messages a moment later.
+ * is calling this session, so they get the messages in a microtask.
  */
 
 import { CLOSE, HalodError } from '../../base/errors.js';
@@ -24,7 +24,7 @@ export class AppSession implements SessionSink {
   readonly #ports: AppSessionPorts;
   readonly #session: Session;
   #pending: (() => void)[] = [];
-  #isOver = false;
+  #hasEnded = false;
 
   constructor(channel: string, after: After, context: NodeContext, ports: AppSessionPorts) {
     this.#context = context;
@@ -62,8 +62,8 @@ export class AppSession implements SessionSink {
 
   /** After this, the ports are no longer called. */
   end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#session.onClosed(this.#context.now());
     this.#context.requestFlush();
   }
@@ -76,6 +76,6 @@ export class AppSession implements SessionSink {
   #deliver(): void {
     const pending = this.#pending;
     this.#pending = [];
-    for (const deliver of pending) if (!this.#isOver) deliver();
+    for (const deliver of pending) if (!this.#hasEnded) deliver();
   }
 }

@@ -1,4 +1,4 @@
-/** A subscription of the app in whose process the node runs to all channels that match a pattern. */
+/** What `node.subscribe({ match })` returns: a subscription to all channels that match a pattern. */
 
 import { EventEmitter } from 'node:events';
 import { APP_GRANTS } from '../../core/delivery/grants.js';

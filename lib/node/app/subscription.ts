@@ -1,5 +1,5 @@
 /**
- * A subscription of the app in whose process the node runs. While there is no listener, or an iterator has enough messages, it
+ * What `node.subscribe(channel)` returns. While there is no listener, or a loop has too many unread messages, the subscription
  * pauses. Later it resumes from the same position, so the channel's history is its buffer.
  */
 
