@@ -120,7 +120,7 @@ browserTest('a page loads the client with one script tag, and notices by itself 
   await t.notThrowsAsync(page.evaluate('client.ready({ timeoutMs: 15000 })'));
 });
 
-browserTest('the client in a page consists of modules from client/ and wire/ only', async (t) => {
+browserTest('the client in a page consists of modules from base/, wire/, reader/ and client/ only', async (t) => {
   const cluster = await ClientTestCluster.start(1);
   t.teardown(() => cluster.close());
   const page = await browser.newPage();
@@ -130,5 +130,9 @@ browserTest('the client in a page consists of modules from client/ and wire/ onl
   await page.goto(`${cluster.urls[0]!}/livez`);
   await page.evaluate(() => import(`${location.origin}/console/client/index.js`));
   await until('modules', () => loaded.some((path) => path.endsWith('/client/index.js')));
-  t.true(loaded.filter((path) => path.endsWith('.js')).every((path) => /^\/console\/(?:client|wire)\//.test(path)));
+  t.true(
+    loaded
+      .filter((path) => path.endsWith('.js'))
+      .every((path) => /^\/console\/(?:base|wire|reader|client)\//.test(path)),
+  );
 });
