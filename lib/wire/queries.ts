@@ -1,12 +1,14 @@
 /** Apps' queries about a channel, and their answers. They are the same for the client and for an embedded node. */
 import type { After, ListedDeletion, PatternGap, PresentMember, WireMessage } from './messages.js';
 
-/** Where a subscription begins. */
+/** How a subscription begins. */
 export interface StartOptions {
   /** `now`, `start`, or a position after which to resume. */
   readonly after?: After;
   /** Instead of `after`: the number of newest messages to begin with. */
   readonly last?: number;
+  /** Keep the value of each key of the channel in `state`. The subscription begins with them, before its first message. */
+  readonly state?: boolean | undefined;
 }
 
 export interface HistoryOptions {

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { connect, type Message } from '../../lib/client/index.js';
 import type { HalodError, Node } from '../../lib/index.js';
-import { startNode, until, within } from '../node/running.js';
+import { startCluster, startNode, until, within } from '../node/running.js';
 
 const KINDS = ['clientChannel', 'nodeChannel', 'clientPattern', 'nodePattern'] as const;
 type Kind = (typeof KINDS)[number];
@@ -12,7 +12,7 @@ const HISTORY = 5;
 
 interface AnySubscription extends AsyncIterable<Message> {
   readonly position: string | undefined;
-  readonly state?: ReadonlyMap<string, unknown>;
+  readonly state: ReadonlyMap<string, unknown>;
   on(event: string, listener: (value: Message) => void): this;
   once(event: string, listener: (value: Message) => void): this;
   close(): void;
@@ -310,7 +310,23 @@ const CASES: Record<string, Case> = {
       return seen;
     },
     expected: ['state', 'message lunch', 'state', 'message dinner'],
-    nodeChannel: ['message lunch', 'message dinner'],
+  },
+  'the state follows values, removals and deletions while nothing takes the messages': {
+    async run({ subscribe, node, isPattern }) {
+      const room = subscribe({ state: true });
+      await next(room, 'state');
+      const keysAfter = async (change: Promise<unknown>) => {
+        await Promise.all([next(room, 'state'), change]);
+        const values = (isPattern ? room.state.get(ROOM) : room.state) as typeof room.state | undefined;
+        return [...(values?.keys() ?? [])].join('');
+      };
+      const seen: string[] = [];
+      for (const key of 'abc') seen.push(await keysAfter(node.publish(ROOM, 1, { key, id: key })));
+      seen.push(await keysAfter(node.publish(ROOM, null, { key: 'a' })));
+      seen.push(await keysAfter(node.deleteMessage(ROOM, 'b')));
+      return [...seen, await keysAfter(node.deleteHistory(ROOM))];
+    },
+    expected: ['a', 'ab', 'abc', 'bc', 'c', ''],
   },
 };
 
@@ -341,3 +357,22 @@ for (const [name, row] of Object.entries(CASES)) {
     });
   }
 }
+
+test.serial(
+  'on any node, a subscription gets what is published while its state is loading, up to the end',
+  async (t) => {
+    const nodes = await startCluster(t, 2, { copies: 1, acks: 1 });
+    for (const n of [1, 2]) await nodes[0]!.publish(ROOM, n, { key: `k${n}` });
+    const owner = nodes.find(({ core }) => core.locate(ROOM).owner?.id === core.id)!;
+    const rooms = [
+      owner.subscribe(ROOM, { state: true }),
+      owner.subscribe(ROOM, { state: true, last: 1 }),
+      nodes.find((node) => node !== owner)!.subscribe(ROOM, { state: true, after: 'start' }),
+    ];
+    const loops = Promise.all(rooms.map((room) => take(room)));
+    await owner.publish(ROOM, 3, { key: 'k3' });
+    await owner.publish(ROOM, null, { end: true });
+    t.deepEqual(await within(loops, 'the end'), [[3], [2, 3], [1, 2, 3]]);
+    for (const { state } of rooms) t.deepEqual([...state.values()], [1, 2, 3]);
+  },
+);

@@ -10,7 +10,7 @@ import { privateName } from '../private-name.js';
 import { warn } from '../warn.js';
 
 /** Where a subscription begins: `{ last: 20 }`, or `{ after: position }`. */
-export type TriggerOptions = NonNullable<Parameters<Node['subscribe']>[1]>;
+export type TriggerOptions = Omit<NonNullable<Parameters<Node['subscribe']>[1]>, 'state'>;
 
 export interface ListenerOptions extends TriggerOptions {
   /** Called if payloads were missed and are no longer kept, or if the subscription fails. Default: emits a warning. */

@@ -215,7 +215,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   subscribe(channel: string, options?: StartOptions): AppSubscription;
   subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
     if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel, options);
-    warnOfMisspellings(Object.keys(options), ['after', 'last']);
+    warnOfMisspellings(Object.keys(options), ['after', 'last', 'state']);
     const { last, after = 'now' } = options;
     checkChannel(channel);
     hintAtPatterns(channel);
@@ -227,6 +227,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
       start,
       () => this.context,
       (closed) => this.#subscriptions.delete(closed),
+      options,
     );
     this.#subscriptions.add(subscription);
     if (this.#hasServed) subscription.attach();

@@ -1,7 +1,8 @@
 /** A user with the real client core. It loads the state of each channel that it reads as `ChannelState` does, but under virtual time. */
-import { isBehind, RELOAD_WAITS_MS } from '../../../lib/client/channel-state.js';
+
 import { ClientCore } from '../../../lib/client/core/core.js';
-import { KeyValues } from '../../../lib/client/core/key-values.js';
+import { isBehind, RELOAD_WAITS_MS } from '../../../lib/reader/channel-state.js';
+import { KeyValues } from '../../../lib/reader/key-values.js';
 import type { ServerMessageOf, WireMessage } from '../../../lib/wire/messages.js';
 import { ConnectedProgram } from '../delivery/client-connections.js';
 import { type ClientApi, itemOf, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';

@@ -1,2 +1,0 @@
-/** For the simulator's clients. */
-export { KeyValues } from '../../reader/key-values.js';
