@@ -58,8 +58,6 @@ export interface NodeContext {
   readonly sources: SourceList | null;
   /** The core's monotonic clock, in milliseconds. */
   now(): number;
-  /** Flushes the core at the end of this turn of the event loop. Calls of the core and of its sessions do so by themselves. */
-  requestFlush(): void;
   /** Returns true once after a long stall of the event loop. Input that arrived meanwhile is too old to handle. */
   wasStalled(): boolean;
   /** Hands over slots and clients and stops, as on SIGTERM. Calls `onFreed` once the ports and the directory are free. */

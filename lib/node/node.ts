@@ -147,7 +147,6 @@ export class Node extends AppCalls {
       stats: this.stats,
       core: () => this.#core,
       now: this.#scheduler.now,
-      requestFlush: () => this.#scheduler.requestFlush(),
       warn: (text) => this.#warnings.warn(text),
     });
     this.#writes = new WriteQueue(
@@ -455,7 +454,6 @@ export class Node extends AppCalls {
       groups: this.groupService,
       boundary: this.#boundary,
       now: () => this.#scheduler.now(),
-      requestFlush: () => this.#scheduler.requestFlush(),
       wasStalled: () => this.#scheduler.checkStall(),
       drainAndStop: (onFreed) => {
         if (onFreed !== undefined) this.#onFreed.push(onFreed);

@@ -39,7 +39,6 @@ export class AppSession implements SessionSink {
     };
     this.#session = context.core.openSession(this, request, context.now());
     this.#session.onMessage({ type: 'subscribe', channel, after }, context.now());
-    context.requestFlush();
   }
 
   entry(entry: Entry): void {
@@ -65,7 +64,6 @@ export class AppSession implements SessionSink {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
     this.#session.onClosed(this.#context.now());
-    this.#context.requestFlush();
   }
 
   #defer(deliver: () => void): void {

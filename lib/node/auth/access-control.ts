@@ -3,6 +3,7 @@
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
 import { ClientMistakes } from '../client-mistakes.js';
+import { append } from '../core-queries.js';
 import type { Identity } from '../identity.js';
 import { UserLog } from '../inspection/user-log.js';
 import { Quotas } from '../limits/quotas.js';
@@ -45,11 +46,7 @@ export class AccessControl {
     const publishHook = new PublishHook(options, appCallbacks.onPublish, {
       warn,
       newId: () => core().newId(),
-      publish: (message, ageMs) =>
-        new Promise((done) => {
-          core().publish({ ...message, firstTriedAt: ports.now() - ageMs, done }, ports.now());
-          ports.requestFlush();
-        }),
+      publish: (message, ageMs) => append({ core: core(), now: ports.now }, message, ports.now() - ageMs),
     });
     const quotas = new Quotas(options, { ...ports, userLog });
     const mistakes = new ClientMistakes(stats, warn);

@@ -43,8 +43,6 @@ export interface RevokerPorts {
   core(): Core;
   /** The core's monotonic clock, in milliseconds. */
   now(): number;
-  /** Sends the core's pending output at the end of this turn. */
-  requestFlush(): void;
   /** Logs a warning for operators. */
   warn(text: string): void;
 }
@@ -118,12 +116,11 @@ export class Revoker {
   }
 
   async #revoke(request: RevocationRequest): Promise<RevocationResult> {
-    const { core, now, requestFlush } = this.#ports;
+    const { core, now } = this.#ports;
     let answer!: (result: RevocationResult) => void;
     const result = new Promise<RevocationResult>((resolve) => (answer = resolve));
     // this may throw; inside the promise, that would be an unhandled rejection while the file is written
     core().revoke(request, answer, now());
-    requestFlush();
     await this.#file?.save().catch((error: Error) => {
       const why = `the revocation applies, but this node could not store it, so a restart may undo it: ${error.message}`;
       throw new HalodError('unavailable', why);

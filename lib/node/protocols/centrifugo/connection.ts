@@ -285,7 +285,6 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     setImmediate(() => {
       if (this.session === null) return this.disconnect(code, reason);
       this.session.closeAfterAnswers(code, reason, this.context.now());
-      this.context.requestFlush();
     });
   }
 
