@@ -144,8 +144,7 @@ export class Channels {
     }
     this.#eviction.evictAbove(1);
     this.limitChanges.onRestored(now);
-    // the time since the last sweep is so long that this one checks all channels
-    this.#retention.sweep(Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
+    if (this.store.mayHoldExpired(now)) this.#retention.sweepAll();
     for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
     if (damaged > 0 || damage?.hasLostRecords) noteDamage(this.store, this.copies, now);
     this.#journal?.compaction.onRestored(damaged + (damage?.damagedPlaces ?? 0) > 0, now);

@@ -24,7 +24,8 @@ export interface Damage {
 
 /** The length and two checksums before each payload. */
 const PREFIX_BYTES = 12;
-const BUFFER_BYTES = 1024 * 1024;
+/** Small enough to stay in the processor's cache while its records are checked and stored. */
+const BUFFER_BYTES = 256 * 1024;
 
 export function frameOf(payload: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(PREFIX_BYTES + payload.length);
@@ -68,7 +69,7 @@ export async function* recordsIn(pieces: AsyncIterable<Uint8Array>): AsyncGenera
 }
 
 /**
- * Every record after the header, in the current format, each with its own copy of the bytes. Ends where the file is
+ * Every record after the header, in the current format. Each is valid until the next one is read. Ends where the file is
  * torn or damaged; with `skipsDamaged`, only if the length of the damaged record is unknown. All files of a directory must share one
  * `converter`.
  */
@@ -103,7 +104,7 @@ export function* recordsOf(
         const { converted, isWhole } = converter.convert(record);
         if (!isWhole) onDamage({ path, offset, skippedBytes: reader.offset - offset, kind: 'invalid' });
         yield converted;
-      } else yield new Uint8Array(record);
+      } else yield record;
     }
   } finally {
     closeSync(fd);

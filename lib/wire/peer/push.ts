@@ -222,11 +222,11 @@ class PartReader extends ByteReader {
     const [from, upto, count] = [this.uint(), this.uint(), this.uint()];
     if (from < 1 || upto < from - 1 || count > upto - from + 1) malformed('range');
     const writer = hasWriter ? { node: this.text(64) as NodeId, generation: this.uint() } : null;
-    const run = { slot, log, from, upto, count, writer };
-    return this.atEnd ? run : { ...run, evicted: this.remainder() };
+    if (this.atEnd) return { slot, log, from, upto, count, writer };
+    return { slot, log, from, upto, count, writer, evicted: this.remainder() };
   }
 
-  removed(): Removed {
+  #removed(): Facts {
     const slot = this.#slot();
     const channel = this.text(LIMITS.channelBytesMax);
     if (channel === '') malformed('channel');
@@ -237,12 +237,14 @@ class PartReader extends ByteReader {
       const [user, publisher] = [this.text(LIMITS.userBytesMax), this.text(LIMITS.publisherBytesMax)];
       producers.push({ user, publisher, seq: this.uint(), stamp: this.uint() });
     }
-    const [removedStamp, clearedStamp] = this.atEnd ? [0, 0] : [this.uint(), this.uint()];
-    return { slot, channel, logs, producers, removedStamp, clearedStamp };
+    const hasStamps = !this.atEnd;
+    const removedStamp = hasStamps ? this.uint() : 0;
+    const clearedStamp = hasStamps ? this.uint() : 0;
+    return { type: 'removed', slot, channel, logs, producers, removedStamp, clearedStamp };
   }
 
   facts(flags: number): Facts {
-    if (flags === FACTS.removed) return { type: 'removed', ...this.removed() };
+    if (flags === FACTS.removed) return this.#removed();
     if (flags === FACTS.survivors)
       return { type: 'survivors', survivors: this.#rest(() => [this.uint(), this.uint()]) };
     if (flags === FACTS.notes)

@@ -118,8 +118,8 @@ test('records are read back unchanged and in their order', async (t) => {
 
 test('records of every size are read back, wherever they are in the file', async (t) => {
   const path = await directory(t);
-  // a file is read through a buffer of 1 MiB, and some of these records are larger
-  const sizes = [1, 20, 1024 * 1024 - 9, 3 * 1024 * 1024, 7, 1024 * 1024, 5_000_000, 1];
+  // a file is read through a buffer of 256 KiB, and some of these records are larger
+  const sizes = [1, 20, 256 * 1024 - 9, 256 * 1024, 1024 * 1024 - 9, 3 * 1024 * 1024, 7, 1024 * 1024, 5_000_000, 1];
   const records = sizes.map((size, i) => Buffer.alloc(size, i + 1));
   const { store } = await open(t, path);
   for (const record of records) store.append(record);

@@ -36,7 +36,7 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   for (const [id, s] of removed.logs)
     if (slot.findLog(id)?.isOwn && s > slot.seenUpTo(id)!)
       throw new Contradiction(`log ${id} of this process is written by another one`);
-  const channel = store.channel(removed.channel) ?? store.addChannel(removed.channel, slot, now);
+  const channel = slot.findChannel(removed.channel) ?? store.addChannel(removed.channel, slot, now);
   let hasMissed = false;
   for (const [id, s] of removed.logs) {
     const part = channel.partOf(slot.findLog(id) ?? store.addLog(id, slot, null, now));

@@ -233,8 +233,9 @@ export class Receiver {
         return;
       case 'ids':
         // a file may be read when these ids have long been free
-        if (facts.stamp >= this.#store.stampAt(now - this.#store.options.idTtlMs))
-          this.#store.deduplicator.learnRemovedIds(facts.slot, facts.hashes);
+        if (facts.stamp < this.#store.stampAt(now - this.#store.options.idTtlMs)) return;
+        if (peer === null) this.#store.deduplicator.restoreRemovedIds(facts.slot, facts.hashes);
+        else this.#store.deduplicator.learnRemovedIds(facts.slot, facts.hashes);
         return;
       case 'notes':
         this.#store.closed.mergeNotes(facts.notes);

@@ -134,19 +134,18 @@ export class Eviction {
     }
   }
 
-  /** Evicts most of a large excess channel by channel. That takes a fraction of the time, because it stays in the processor's cache. */
+  /** Evicts most of a large excess one segment after the other, which causes far fewer cache misses than the order of stamps. */
   #evictInBulk(): void {
     const store = this.#store;
     for (let round = 0; round < BULK.rounds; round++) {
       const excess = 1 - store.options.historyBytesPerNode / store.bytes;
       if (excess < BULK.excessMin) return;
       const upTo = store.entries.stampAtShare(excess * BULK.share);
-      for (const slot of store.slots) {
-        for (const channel of [...slot.channels]) {
-          while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < upTo && this.#isFull)
-            this.#evictFirst(channel);
-        }
-      }
+      store.entries.visitOlderThan(upTo, (address) => {
+        const channel = store.channelAt(address);
+        while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < upTo && this.#isFull)
+          this.#evictFirst(channel);
+      });
     }
   }
 

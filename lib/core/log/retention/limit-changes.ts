@@ -95,12 +95,13 @@ export class LimitChanges {
     const store = this.#store;
     if (this.#ranUntil === null) return;
     const [stampThen, stampNow] = [this.#ranUntil * STAMPS_PER_MS, store.stampAt(now)];
-    let [entries, expired] = [0, 0];
-    for (const channel of store.channels) {
+    let { entries } = store.sizes;
+    let expired = 0;
+    for (const channel of store.mayHoldExpired(now) ? store.channels : []) {
       const kept = channel.limits.keptMs * STAMPS_PER_MS;
       const oldNow = store.entries.indexOfStamp(channel, stampNow - kept);
       const oldThen = oldNow === 0 ? 0 : Math.min(oldNow, store.entries.indexOfStamp(channel, stampThen - kept));
-      entries += channel.length - oldThen;
+      entries -= oldThen;
       expired += oldNow - oldThen;
     }
     this.#foundAtStart = { entries, expired, isFull: this.#isFull };

@@ -62,6 +62,12 @@ export class Retention {
     this.#sweep(budget);
   }
 
+  /** Checks all channels at once. */
+  sweepAll(): void {
+    this.#channelsDue = Number.POSITIVE_INFINITY;
+    this.#sweep(Number.POSITIVE_INFINITY);
+  }
+
   /** Publishers cannot finish their messages while too few nodes are up, so they get their full time afterwards. */
   onRefusingPublishes(now: number): void {
     this.#keepsProducersUntil = now + this.#store.options.publisherTtlMs;
@@ -84,8 +90,7 @@ export class Retention {
         this.#store.removeFirst(channel, 'age', this.#ports.slices.now);
         yield COST.check;
       }
-      // eviction may have forgotten it meanwhile
-      if (this.#store.channel(channel.name) === channel) this.#forgetIfIdle(channel, this.#ports.slices.now);
+      this.#forgetIfIdle(channel, this.#ports.slices.now);
       yield COST.check;
     }
   }
@@ -116,6 +121,8 @@ export class Retention {
     const { publisherTtlMs, emptyChannelTtlMs, historyBytesPerNode } = store.options;
     if (now >= this.#keepsProducersUntil) store.deduplicator.expireProducers(channel, now - publisherTtlMs);
     if (channel.length > 0 || channel.producers.size > 0) return;
+    // eviction may have removed the channel between two slices of the sweep
+    if (store.channel(channel.name) !== channel) return;
     const idleMs = now - Math.max(channel.lastEntryAt, store.valuesGoneAt.get(channel) ?? -Infinity);
     // a reader that has been away since before the first value needs a gap, to load the state again
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;

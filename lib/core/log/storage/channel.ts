@@ -15,7 +15,7 @@ import type { Segments } from '../../runtime/memory/segments.js';
 import { ChannelPart } from './channel-part.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { KeptLimits } from './longest-limits.js';
-import { NO_STAMP, Producers } from './producers.js';
+import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 
 /** Deletes messages that come before it in the channel's order. */
@@ -27,10 +27,11 @@ export interface Deletion {
   readonly askedAt: number;
 }
 
-/** All empty channels share these lists, so they must not be changed. */
+/** All empty channels share these objects, so they must not be changed. */
 const NO_ENTRIES: number[] = [];
 const NO_PARTS: ChannelPart[] = [];
 const NO_GROUPS: readonly (readonly number[])[] = [];
+const NO_PRODUCERS = new Producers();
 /** Removed entries keep their places in the array until there are this many of them and they make up half of it. */
 const COMPACT_AT = 64;
 
@@ -48,8 +49,7 @@ export class Channel {
   #parts = NO_PARTS;
   /** The last of `#parts`, which nearly all entries are of. */
   #lastPart: ChannelPart | null = null;
-  /** Publishers that number their messages in this channel. */
-  readonly producers = new Producers();
+  #producers = NO_PRODUCERS;
   /** For each message that is in several logs, because it was sent again to other owners: the addresses of its entries. */
   #storedAgain = NO_GROUPS;
   #duplicates = 0;
@@ -91,6 +91,16 @@ export class Channel {
 
   setLimits(limits: KeptLimits): void {
     this.#limits = limits;
+  }
+
+  /** Publishers that number their messages in this channel. */
+  get producers(): Omit<Producers, 'add'> {
+    return this.#producers;
+  }
+
+  addProducer(user: string, publisher: string, now: number): Producer {
+    if (this.#producers === NO_PRODUCERS) this.#producers = new Producers();
+    return this.#producers.add(user, publisher, now);
   }
 
   /** Number of entries held. */

@@ -16,6 +16,7 @@ import { RemovedIdsBySlot } from '../../runtime/memory/removed-ids.js';
 import type { UserBytes } from '../../runtime/memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../../runtime/slices.js';
 import type { EntryRequest } from '../append.js';
+import { SHARDS } from '../journal/journal-layout.js';
 import type { Channel, Deletion } from './channel.js';
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
 import type { SlotLog } from './log.js';
@@ -35,6 +36,8 @@ type RemovedId = 'free' | 'remember' | 'pass on';
 
 /** A slow attempt is recognised across this many clearings of its channel. */
 const CLEARINGS_KEPT = 8;
+/** A list of this many ids is short enough to be searched at each publish. */
+const UNINDEXED_IDS_MAX = 1_024;
 
 interface Clearing {
   readonly stamp: number;
@@ -49,8 +52,11 @@ export class Deduplicator {
   readonly #entries: Entries;
   readonly #entryAt: EntryAt;
   readonly #idTtlMs: number;
-  readonly #ids = new KnownIds();
+  /** A start reads one shard after the other. With a table for each, it works on one that fits into the processor's cache. */
+  readonly #ids = new KnownIds(SHARDS);
   readonly #removedIds = new RemovedIdsBySlot();
+  /** Removed ids from the journal that are not in `#ids`. Millions of them would take long to index, and expire within minutes. */
+  readonly #restoredIds = new RemovedIdsBySlot();
   /** When removed ids were last forgotten; undefined before the first `tick`. */
   #idsForgottenAt: number | undefined;
   #producers = 0;
@@ -172,7 +178,7 @@ export class Deduplicator {
   }
 
   #has({ slot }: Channel, hash: number): boolean {
-    return this.#ids.has(hash, slot.number);
+    return this.#ids.has(hash, slot.number) || this.#restoredIds.has(slot.number, hash);
   }
 
   #markRemoved(channel: Channel, entry: EntryReader, hash: number, id: RemovedId): void {
@@ -188,10 +194,17 @@ export class Deduplicator {
 
   learnRemovedIds(slot: Slot, hashes: readonly number[]): void {
     for (const hash of hashes) {
-      if (this.#ids.has(hash, slot)) continue;
+      if (this.#ids.has(hash, slot) || this.#restoredIds.has(slot, hash)) continue;
       this.#ids.addRemoved(hash);
       this.#removedIds.add(slot, hash);
     }
+  }
+
+  /** Like `learnRemovedIds`, for ids from the journal. */
+  restoreRemovedIds(slot: Slot, hashes: readonly number[]): void {
+    if (hashes.length > UNINDEXED_IDS_MAX || this.#restoredIds.hasSlot(slot)) return this.learnRemovedIds(slot, hashes);
+    this.#restoredIds.addAll(slot, hashes);
+    this.#removedIds.addAll(slot, hashes);
   }
 
   // clearings
@@ -369,7 +382,7 @@ export class Deduplicator {
     if (known !== undefined) return known;
     this.#producers++;
     this.#userOverhead.add(user, PRODUCER_BYTES);
-    return channel.producers.add(user, publisher, now);
+    return channel.addProducer(user, publisher, now);
   }
 
   /** Learns the producers of all held messages again, because old entries are arriving, which may be other attempts of those. */
@@ -385,6 +398,7 @@ export class Deduplicator {
 
   /** Forgets producers that have not been seen since `oldest`. */
   expireProducers(channel: Channel, oldest: number): void {
+    if (channel.producers.size === 0) return;
     for (const producer of channel.producers.values())
       if (producer.seenAt < oldest) this.forgetProducer(channel, producer);
   }
@@ -416,6 +430,7 @@ export class Deduplicator {
     for (let i = 0; i < periods; i++) {
       this.#ids.forgetEarlier();
       this.#removedIds.forgetEarlier();
+      this.#restoredIds.forgetEarlier();
     }
   }
 }

@@ -3,8 +3,8 @@
  * also goes from its copies (gone.ts), so otherwise one node with a wrong option would cut the history of all.
  */
 import type { RetentionRule } from '../../../wire/peer/announcement.js';
-import { matches } from '../../../wire/wildcards.js';
-import { type ChannelsOptions, type HistoryLimits, longestAgeMs, ruleOf } from '../options.js';
+import { matches, matchesParts } from '../../../wire/wildcards.js';
+import { type ChannelsOptions, type HistoryLimits, longestAgeMs } from '../options.js';
 
 /**
  * While some limits are unknown, the known ones are multiplied by the first of these factors, which leaves no limit. The next one
@@ -26,13 +26,17 @@ export interface OtherLimits {
 
 export class LongestLimits {
   readonly #options: ChannelsOptions;
+  /** This node's rules, with their patterns already split at the stars. */
+  readonly #ownRules: readonly { readonly parts: readonly string[]; readonly history: HistoryLimits }[];
   #others: OtherLimits = { rules: [], hasUnknown: false };
   #factors: readonly number[] = [1];
   /** Channels with the same limits share one object. */
   readonly #shared = new Map<string | HistoryLimits, KeptLimits>();
+  #shortestKeptMs = Number.POSITIVE_INFINITY;
 
   constructor(options: ChannelsOptions) {
     this.#options = options;
+    this.#ownRules = options.rules.map(({ pattern, history }) => ({ parts: pattern.split('*'), history }));
   }
 
   setOthers(others: OtherLimits): void {
@@ -60,13 +64,14 @@ export class LongestLimits {
       const factor = this.#factors[0]!;
       limits = { messages: (messages + 1) * factor - 1, bytes: bytes * factor, ageMs, keptMs: ageMs * factor };
       this.#shared.set(key, limits);
+      this.#shortestKeptMs = Math.min(this.#shortestKeptMs, limits.keptMs);
     }
     return limits;
   }
 
   /** The longest of the limits that are known. */
   knownOf(channel: string): HistoryLimits {
-    let limits = ruleOf(this.#options, channel).history;
+    let limits = this.#ownRules.find(({ parts }) => matchesParts(parts, channel))?.history ?? this.#options.history;
     for (const { messages, bytes, ageMs } of this.#rulesOf(channel))
       limits = {
         messages: Math.max(limits.messages, messages),
@@ -80,6 +85,11 @@ export class LongestLimits {
   keyAgeMsOf(channel: string, ownMs: number): number {
     if (this.#others.hasUnknown) return Number.POSITIVE_INFINITY;
     return Math.max(ownMs, ...this.#rulesOf(channel).map(({ keyAgeMs }) => keyAgeMs ?? Number.POSITIVE_INFINITY));
+  }
+
+  /** The lowest `keptMs` that `of` has ever returned. */
+  get shortestKeptMs(): number {
+    return this.#shortestKeptMs;
   }
 
   /** How long any channel keeps a message, at most. */

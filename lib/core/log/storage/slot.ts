@@ -26,6 +26,8 @@ export class SlotState implements ParentSlot {
   readonly #isServed: (slot: Slot) => boolean;
   #lastStamp = 0;
   #channels: Channel[] = [];
+  /** The same channels by name. One map for all slots would block the node for a quarter of a second when it grows. */
+  #channelsByName: Map<string, Channel> | null = null;
   #lastChannel: Channel | null = null;
   #logs: SlotLog[] = [];
   /** The last of `#logs`. Nearly all entries are of this log, and reach it without the cache misses of an array. */
@@ -84,8 +86,16 @@ export class SlotState implements ParentSlot {
     return this.#lastChannel;
   }
 
-  setLastChannel(channel: Channel): void {
-    this.#lastChannel = channel;
+  findChannel(name: string): Channel | undefined {
+    if (this.#lastChannel?.name === name) return this.#lastChannel;
+    const channel = this.#channelsByName?.get(name);
+    if (channel !== undefined) this.#lastChannel = channel;
+    return channel;
+  }
+
+  /** Unlike `channels`, this may be iterated while channels are added and removed. */
+  iterateChannels(): Iterable<Channel> {
+    return this.#channelsByName?.values() ?? [];
   }
 
   get logs(): readonly SlotLog[] {
@@ -155,9 +165,17 @@ export class SlotState implements ParentSlot {
     this.#summaries = new Map(this.#summaries).set(from, summary);
   }
 
-  /** While one node fills this one, another may send it entries that are gone. */
-  hasSummaryThat(test: (summary: SlotSummary) => boolean): boolean {
-    return this.#summaries !== NO_SUMMARIES && [...this.#summaries.values()].some(test);
+  /** Whether a slot summary says that the entry was removed. While one node sends the slot, another may still send such entries. */
+  isRemovedBySummary(entry: EntryReader, log: LogId, channel: string): boolean {
+    if (this.#summaries === NO_SUMMARIES) return false;
+    for (const summary of this.#summaries.values()) if (summary.isRemoved(entry, log, channel)) return true;
+    return false;
+  }
+
+  /** Whether a slot summary says that the entry was removed, and that nothing is kept for its key. */
+  isGoneBySummary(entry: EntryReader): boolean {
+    for (const summary of this.#summaries.values()) if (summary.isGone(entry)) return true;
+    return false;
   }
 
   forgetSummaries(now: number): void {
@@ -197,12 +215,16 @@ export class SlotState implements ParentSlot {
 
   addChannel(channel: Channel): void {
     this.#channels = appended(this.#channels, channel);
+    this.#channelsByName ??= new Map();
+    this.#channelsByName.set(channel.name, channel);
   }
 
   removeChannel(channel: Channel): void {
     // the order does not matter, so the last one takes the free place
     this.#channels[this.#channels.indexOf(channel)] = this.#channels[this.#channels.length - 1]!;
     this.#channels.pop();
+    this.#channelsByName!.delete(channel.name);
+    if (this.#channels.length === 0) this.#channelsByName = null;
     if (this.#lastChannel === channel) this.#lastChannel = null;
   }
 }

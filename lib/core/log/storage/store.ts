@@ -36,8 +36,6 @@ const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
 const ID_BYTES = 18;
-/** Channels are spread over this many maps, because V8 takes a quarter of a second to rebuild one map of half a million. */
-const CHANNEL_MAPS = 128;
 /** Copies of a channel without history still keep this many messages, because the owner may die before it delivers them. */
 const MESSAGES_ON_COPIES = 32;
 /** A user is heavy if the user's messages take more than this share of the memory for history. */
@@ -76,8 +74,6 @@ export class ChannelStore {
   /** The slots, in the order in which they were created. */
   readonly #slots: SlotState[] = [];
   readonly #slotsByNumber: (SlotState | undefined)[];
-  /** The channels by name, in up to `CHANNEL_MAPS` maps. */
-  readonly #channels: (Map<string, Channel> | undefined)[] = [];
   #channelCount = 0;
   #channelBytes = 0;
   readonly #reader = new EntryReader();
@@ -120,7 +116,7 @@ export class ChannelStore {
   }
 
   *#allChannels(): Iterable<Channel> {
-    for (const map of this.#channels) if (map !== undefined) yield* map.values();
+    for (const slot of this.#slots) yield* slot.iterateChannels();
   }
 
   get channels(): Iterable<Channel> {
@@ -160,12 +156,7 @@ export class ChannelStore {
   }
 
   channel(name: string): Channel | undefined {
-    const number = this.#ports.slotOf(name);
-    const slot = this.findSlot(number);
-    if (slot?.lastChannel?.name === name) return slot.lastChannel;
-    const channel = this.#channels[number % CHANNEL_MAPS]?.get(name);
-    if (channel !== undefined) slot!.setLastChannel(channel);
-    return channel;
+    return this.findSlot(this.#ports.slotOf(name))?.findChannel(name);
   }
 
   log(slot: Slot, id: LogId): SlotLog | undefined {
@@ -198,8 +189,6 @@ export class ChannelStore {
       throw new Contradiction(`channel ${name} arrived in slot ${slot.number}, but belongs to another`);
     }
     const channel = new Channel(name, slot, this.limits.of(name), now);
-    this.#channels[slot.number % CHANNEL_MAPS] ??= new Map();
-    this.#channels[slot.number % CHANNEL_MAPS]!.set(name, channel);
     this.#channelCount++;
     this.#channelBytes += CHANNEL_BYTES + name.length;
     slot.addChannel(channel);
@@ -245,12 +234,12 @@ export class ChannelStore {
 
   /** Adds an entry from a peer or the journal. Returns null if it comes too late: retention removed all up to its stamp. */
   addReceived(log: SlotLog, bytes: Buffer, start: number, entry: EntryReader, now: number): Channel | null {
-    const channel = this.#channelOf(this.slot(log.slot.number), entry, now);
+    const slot = this.slot(log.slot.number);
+    const channel = this.#channelOf(slot, entry, now);
     const part = channel.partOf(log);
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
-    const slot = this.slot(log.slot.number);
-    if (entry.stamp > channel.removedStamp && !slot.hasSummaryThat((summary) => summary.isRemoved(entry))) {
+    if (entry.stamp > channel.removedStamp && !slot.isRemovedBySummary(entry, log.id, channel.name)) {
       if (channel.producers.hasForgotten && entry.stamp < this.stampAt(now - this.options.publisherTtlMs / 2))
         this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
@@ -292,7 +281,7 @@ export class ChannelStore {
   /** Returns whether it is now the newest entry of its key, with its data. */
   #tryToKeep(entry: EntryReader, now: number): boolean {
     const slot = this.slot(entry.slot);
-    if (keptNameOf(entry) === undefined || slot.hasSummaryThat((summary) => summary.isGone(entry))) return false;
+    if (keptNameOf(entry) === undefined || slot.isGoneBySummary(entry)) return false;
     const channel = this.#channelOf(slot, entry, now);
     // the sender has removed all earlier entries; if this node kept one, it could outlive the tombstone that outranks it
     if (!slot.hasSeen(entry)) {
@@ -412,12 +401,15 @@ export class ChannelStore {
     const last = slot.lastChannel;
     if (last !== null && entry.isOfChannel(last.name)) return last;
     const name = entry.channel;
-    const channel = this.channel(name) ?? this.addChannel(name, slot, now);
-    if (channel.slot !== slot) throw new Contradiction(`channel ${name} arrived in two slots`);
-    return channel;
+    return slot.findChannel(name) ?? this.addChannel(name, slot, now);
   }
 
   // removing entries
+
+  /** False if even the oldest entry is too young for the shortest age limit. It visits no channel. */
+  mayHoldExpired(now: number): boolean {
+    return this.entries.oldestStamp < (this.#ports.timeAt(now) - this.limits.shortestKeptMs) * STAMPS_PER_MS;
+  }
 
   isOverLimit(channel: Channel, limits = channel.limits): boolean {
     const { slot } = channel;
@@ -514,7 +506,6 @@ export class ChannelStore {
     if (this.evictedNames.has(channel.slot.number, channel.name))
       this.#evictedUpTo = Math.max(this.#evictedUpTo, channel.removedStamp);
     this.deduplicator.onChannelForgotten(channel);
-    this.#channels[channel.slot.number % CHANNEL_MAPS]!.delete(channel.name);
     this.#channelCount--;
     this.#chargeChannel(channel, this.userOverhead, null);
     this.#channelBytes -= CHANNEL_BYTES + channel.name.length;

@@ -12,11 +12,8 @@ import { QueueShares } from './fair-shares.js';
 
 const SIZE_INITIAL = 64;
 
-/** As many as the journal has shards, so that a start fills one table after the other, which fits into the processor's cache. */
-const HELD_TABLES = 16;
-
-/** After the table has grown, each `add` migrates this many old buckets. With 2 or more, all migrate before it grows again. */
-const MOVED_PER_ADD = 4;
+/** After the table has grown, each `add` migrates this many old buckets. Until all have migrated, a search probes both tables. */
+const MOVED_PER_ADD = SIZE_INITIAL;
 
 /** A tombstone for a hash that was deleted from the previous table, because a search must not stop there. */
 const DELETED = -1;
@@ -43,14 +40,18 @@ class HashSet {
 
   /** Returns whether the hash is new. */
   add(hash: number): boolean {
-    if (this.#previous !== NOTHING_TO_MOVE) this.#moveSome();
-    if (this.has(hash)) return false;
+    if (this.#previous !== NOTHING_TO_MOVE) {
+      this.#moveSome();
+      if (this.has(hash)) return false;
+    }
+    const bucket = bucketOf(hash, this.#buckets);
+    if (this.#buckets[bucket] !== 0) return false;
+    this.#buckets[bucket] = hash;
     if (++this.#size * 3 > this.#buckets.length * 2) {
       this.#previous = this.#buckets;
       this.#buckets = new Float64Array(this.#previous.length * 2);
       this.#moved = 0;
     }
-    this.#buckets[bucketOf(hash, this.#buckets)] = hash;
     return true;
   }
 
@@ -128,7 +129,7 @@ export class RecentIds {
 
 /** The ids that apps chose for the messages in history, and for those that were removed recently. */
 export class KnownIds {
-  readonly #held = Array.from({ length: HELD_TABLES }, () => new HashSet());
+  readonly #held: readonly HashSet[];
   #heldCount = 0;
   /** For the few ids that several entries share: the number of those entries, minus one. */
   readonly #duplicates = new Map<number, number>();
@@ -138,6 +139,15 @@ export class KnownIds {
   /** The same for users who would otherwise push out the ids of all others. Null until there is such a user. */
   #removedOfHeavy: RecentIds | null = null;
 
+  /** The ids of held messages are spread over this many tables, by slot. */
+  constructor(tables = 1) {
+    this.#held = Array.from({ length: tables }, () => new HashSet());
+  }
+
+  #tableOf(slot: Slot): HashSet {
+    return this.#held[slot % this.#held.length]!;
+  }
+
   /** Number of ids of messages in history. */
   get heldCount(): number {
     return this.#heldCount;
@@ -145,14 +155,12 @@ export class KnownIds {
 
   /** `slot` is that of the message's channel, here and below. */
   has(hash: number, slot: Slot): boolean {
-    return (
-      this.#held[slot % HELD_TABLES]!.has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true
-    );
+    return this.#tableOf(slot).has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true;
   }
 
   /** Call it for each entry with the id, which stays taken until `delete` was called as often. Returns whether another has it. */
   add(hash: number, slot: Slot): boolean {
-    if (this.#held[slot % HELD_TABLES]!.add(hash)) {
+    if (this.#tableOf(slot).add(hash)) {
       this.#heldCount++;
       return false;
     }
@@ -162,7 +170,7 @@ export class KnownIds {
 
   delete(hash: number, slot: Slot): void {
     const duplicates = this.#duplicates.size === 0 ? undefined : this.#duplicates.get(hash);
-    if (duplicates === undefined) this.#heldCount -= Number(this.#held[slot % HELD_TABLES]!.delete(hash));
+    if (duplicates === undefined) this.#heldCount -= Number(this.#tableOf(slot).delete(hash));
     else if (duplicates === 1) this.#duplicates.delete(hash);
     else this.#duplicates.set(hash, duplicates - 1);
   }

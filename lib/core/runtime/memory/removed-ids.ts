@@ -19,6 +19,21 @@ export class RemovedIdsBySlot {
     if (++this.#added >= LIMITS.removedIdsMax) this.forgetEarlier();
   }
 
+  addAll(slot: Slot, hashes: readonly number[]): void {
+    this.#latest.set(slot, (this.#latest.get(slot)?.concat(hashes) ?? hashes).slice(-LIMITS.removedIdsCopiedMax));
+    this.#added += hashes.length;
+    if (this.#added >= LIMITS.removedIdsMax) this.forgetEarlier();
+  }
+
+  hasSlot(slot: Slot): boolean {
+    return this.#latest.has(slot) || this.#earlier.has(slot);
+  }
+
+  /** Searches the slot's hashes one by one. */
+  has(slot: Slot, hash: number): boolean {
+    return this.#latest.get(slot)?.includes(hash) === true || this.#earlier.get(slot)?.includes(hash) === true;
+  }
+
   /** Up to `count` of the slot's latest hashes. */
   latest(slot: Slot, count: number): readonly number[] {
     const wanted = Math.min(count, LIMITS.removedIdsCopiedMax);

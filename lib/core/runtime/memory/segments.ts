@@ -31,10 +31,14 @@ const SEGMENT_BYTES = 256 * 1024;
 const SEGMENTS_PER_ORDINARY_BUFFER = 4;
 /** Space of removed entries is reclaimed when it is more than this, and more than a quarter of what is held. */
 const WASTED_BYTES_MIN = 1024 * 1024;
+/** Up to this length, a loop copies an entry faster than `Buffer.copy`, which allocates an object at each call. */
+const SHORT_ENTRY_BYTES = 512;
 const SAMPLED = { segments: 128, stamps: 8_192 } as const;
 
 export interface Segment {
   readonly buffer: Buffer;
+  /** The same bytes. */
+  readonly view: DataView;
   readonly number: number;
   /** Bytes written. */
   end: number;
@@ -63,6 +67,8 @@ export class Segments {
   /** The segment for entries that `clean` moves. */
   #openForMoved: Segment | null = null;
   readonly #reader = new EntryReader();
+  /** The buffer from which `copy` has read last. The next entry is usually in it too. */
+  #source: Pick<Segment, 'buffer' | 'view'> | null = null;
   #bytes = 0;
   /** Bytes of all entries in the segments, removed ones included. */
   #writtenBytes = 0;
@@ -120,7 +126,11 @@ export class Segments {
   copy(bytes: Buffer, start: number, length: number): number {
     const segment = this.segmentWithRoom(length);
     const at = segment.end;
-    bytes.copy(segment.buffer, at, start, start + length);
+    if (length > SHORT_ENTRY_BYTES) bytes.copy(segment.buffer, at, start, start + length);
+    else {
+      if (this.#source?.buffer !== bytes) this.#source = { buffer: bytes, view: dataViewOf(bytes) };
+      copyWords(this.#source.view, start, segment.view, at, length);
+    }
     clearLocalFlags(segment.buffer, at);
     return this.addWritten(segment, at + length);
   }
@@ -227,6 +237,26 @@ export class Segments {
     return -1;
   }
 
+  /** No held entry has a lower stamp. */
+  get oldestStamp(): number {
+    return this.#segments.reduce(
+      (oldest, segment) => Math.min(oldest, segment?.oldestStamp ?? oldest),
+      Number.POSITIVE_INFINITY,
+    );
+  }
+
+  /** Visits the held entries with stamps below `stamp`, one segment after the other. `visit` may remove entries. */
+  visitOlderThan(stamp: number, visit: (address: number) => void): void {
+    for (const segment of [...this.#segments]) {
+      if (segment === null || segment.oldestStamp >= stamp) continue;
+      const { buffer, number } = segment;
+      for (const at of orderOf(segment)) {
+        if (stampAt(buffer, at) >= stamp) break;
+        if (!isRemovedAt(buffer, at)) visit(number * ADDRESSES_PER_SEGMENT + at);
+      }
+    }
+  }
+
   /** About this share of the held bytes have lower stamps than the result, judging by a sample of the segments. */
   stampAtShare(share: number): number {
     const segments = this.#segments.filter((segment) => segment !== null);
@@ -298,7 +328,15 @@ export class Segments {
       number % SEGMENTS_PER_ORDINARY_BUFFER === 0
         ? Buffer.allocUnsafeSlow(size)
         : Buffer.from(new SharedArrayBuffer(size));
-    const segment = { buffer, number, end: 0, heldBytes: 0, oldestStamp: Number.POSITIVE_INFINITY, order: null };
+    const segment = {
+      buffer,
+      view: dataViewOf(buffer),
+      number,
+      end: 0,
+      heldBytes: 0,
+      oldestStamp: Number.POSITIVE_INFINITY,
+      order: null,
+    };
     this.#segments.push(segment);
     this.#bytes += segment.buffer.length;
     return segment;
@@ -313,6 +351,17 @@ export class Segments {
       this.#firstNumber++;
     }
   }
+}
+
+function dataViewOf({ buffer, byteOffset, length }: Buffer): DataView {
+  return new DataView(buffer, byteOffset, length);
+}
+
+/** Copies four bytes at a time. `length` must be at least four; the last word may overlap the one before it. */
+function copyWords(source: DataView, from: number, target: DataView, to: number, length: number): void {
+  const last = length - 4;
+  for (let i = 0; i < last; i += 4) target.setInt32(to + i, source.getInt32(from + i, true), true);
+  target.setInt32(to + last, source.getInt32(from + last, true), true);
 }
 
 /** The offsets of the segment's entries by rising stamp, from the first that is held. */

@@ -5,7 +5,7 @@
 
 import { GROUP_PREFIX } from '../../../../wire/client/groups.js';
 import { type Entry, idToDelete } from '../../../../wire/entry/entry.js';
-import { keptCopyOf, laterVersion, stampOf, versionOf } from '../../../../wire/entry/entry-head.js';
+import { keptCopyOf, laterVersion, stampOf, versionOf, viewOf } from '../../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { Slot } from '../../../../wire/ids.js';
 import { matches } from '../../../../wire/wildcards.js';
@@ -261,7 +261,10 @@ export class KeyStore {
 
   #dispute(entry: EntryReader, since: number, isRight = false): void {
     const { channel, user } = entry;
-    const value = isRight ? entry.toEntry(entry.log, channel, '') : undefined;
+    // the entry is copied, because the buffer of a journal record is reused
+    const value = isRight
+      ? this.#otherReader.read(Buffer.from(viewOf(entry)), 0).toEntry(entry.log, channel, '')
+      : undefined;
     const version = laterVersion(entry.version, this.disputes.get(subjectOf(entry))?.version);
     this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, version, value });
   }

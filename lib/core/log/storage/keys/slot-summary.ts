@@ -7,6 +7,7 @@ import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { LogId } from '../../../../wire/ids.js';
 import type { SeenLog, SummaryPart, Survivor } from '../../../../wire/peer/push.js';
 import { hashOfId } from '../../../runtime/memory/known-ids.js';
+import { firstIndex } from '../../../runtime/memory/sorted-list.js';
 import { keptNameOf } from './keys.js';
 
 /** The name of a channel in a slot summary, or with `key` that of one of its keys. */
@@ -18,13 +19,18 @@ export class SlotSummary {
   readonly receivedAt: number;
   readonly #logs: ReadonlyMap<LogId, SeenLog>;
   readonly #unlistedUpTo: number;
-  readonly #survivors: ReadonlyMap<number, number>;
+  /** The survivors, sorted by name. A map would allocate two objects for each. */
+  readonly #names: number[] = [];
+  readonly #stamps: number[] = [];
 
   constructor({ logs, unlistedUpTo }: SummaryPart, survivors: readonly Survivor[], now: number) {
     this.receivedAt = now;
     this.#logs = new Map(logs.map((log) => [log.id, log]));
     this.#unlistedUpTo = unlistedUpTo;
-    this.#survivors = new Map(survivors);
+    for (const [name, stamp] of survivors.toSorted((a, b) => a[0] - b[0])) {
+      this.#names.push(name);
+      this.#stamps.push(stamp);
+    }
   }
 
   get logs(): Iterable<SeenLog> {
@@ -33,19 +39,24 @@ export class SlotSummary {
 
   /** The stamp of the oldest entry that the sender holds of the channel; infinity if it holds none. */
   heldFrom(channel: string): number {
-    return this.#survivors.get(summaryName(channel)) ?? Number.POSITIVE_INFINITY;
+    return this.#stampOf(summaryName(channel)) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The sender has had the entry in its channel, and has removed it from there. */
-  isRemoved(entry: EntryReader): boolean {
-    const log = this.#logs.get(entry.log);
+  #stampOf(name: number): number | undefined {
+    const index = firstIndex(this.#names, (other) => other >= name);
+    return this.#names[index] === name ? this.#stamps[index] : undefined;
+  }
+
+  /** The sender has had the entry in its channel, and has removed it from there. Passing its names saves decoding them. */
+  isRemoved(entry: EntryReader, logId = entry.log, channel = entry.channel): boolean {
+    const log = this.#logs.get(logId);
     const wasSeen = log === undefined ? entry.stamp <= this.#unlistedUpTo : entry.s <= log.end;
-    return wasSeen && entry.stamp < this.heldFrom(entry.channel);
+    return wasSeen && entry.stamp < this.heldFrom(channel);
   }
 
   /** The sender has removed the entry, and keeps nothing for its key either. */
   isGone(entry: EntryReader): boolean {
     const key = keptNameOf(entry);
-    return this.isRemoved(entry) && (key === undefined || !this.#survivors.has(summaryName(entry.channel, key)));
+    return this.isRemoved(entry) && (key === undefined || this.#stampOf(summaryName(entry.channel, key)) === undefined);
   }
 }
