@@ -2,6 +2,8 @@
  * Keeps the journal within its budget, by writing snapshots of one shard after the other (journal-layout.ts). Each snapshot is paid
  * for by new records, so the work is spread evenly, and the disk needs room for only one snapshot beside what it replaces.
  */
+
+import { assert } from '../../runtime/errors.js';
 import type { Slices } from '../../runtime/slices.js';
 import type { JournalPort } from '../ports.js';
 import { COPY_STEP_BYTES, COPY_STEP_COST, copyStore } from '../replication/slot-copy.js';
@@ -275,6 +277,7 @@ export class Compaction {
     const snapshots = newestSnapshots(this.#port.files);
     const shard = snapshots.indexOf(Math.min(...snapshots));
     this.#flushLog();
+    assert(this.#snapshot === null, 'one snapshot is written at a time');
     if (!this.#port.beginSnapshot(shard)) return this.#giveUp();
     const idsMax = Math.floor((this.#store.options.historyBytesPerNode * IDS_SHARE) / SHARDS / ID_BYTES);
     this.#snapshot = copyStore(this.#store, (slot) => shardOf(slot.number) === shard, idsMax);

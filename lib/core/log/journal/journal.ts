@@ -19,6 +19,7 @@ export class Journal {
   readonly #store: ChannelStore;
   readonly #port: JournalPort;
   readonly #pieces = new Pieces();
+  /** Invariant: once it is set, nothing more is written, because records after a hole could not be restored. */
   #failure: Error | null = null;
 
   constructor(store: ChannelStore, port: JournalPort, { slices, send }: Pick<ChannelsPorts, 'slices' | 'send'>) {

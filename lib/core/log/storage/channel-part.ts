@@ -1,10 +1,14 @@
 /** The entries of one channel in one log: which of them are held here, and up to where readers have them. */
+
+import { assert } from '../../runtime/errors.js';
 import type { SlotLog } from './log.js';
 
 export class ChannelPart {
   readonly log: SlotLog;
   #last: number;
+  /** Invariant: never negative. While it is 0, `#removedUpTo` equals `#last`. */
   #count = 0;
+  /** Invariant: `#removedUpTo` ≤ `#last`. */
   #removedUpTo: number;
   #deliveredUpTo: number;
 
@@ -44,6 +48,7 @@ export class ChannelPart {
   }
 
   removeFirst(s: number): void {
+    assert(this.#count > 0, 'a channel holds an entry of the log from which one is removed');
     this.#count--;
     this.#removedUpTo = this.#count === 0 ? this.#last : s;
   }

@@ -9,6 +9,7 @@ import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { LogId } from '../../../wire/ids.js';
 import type { GapReason } from '../../../wire/messages.js';
 import { othersIn, type Position, shortened } from '../../../wire/position/position.js';
+import { assert } from '../../runtime/errors.js';
 import { appended } from '../../runtime/memory/appended.js';
 import type { IdIndex } from '../../runtime/memory/id-index.js';
 import type { Segments } from '../../runtime/memory/segments.js';
@@ -43,9 +44,12 @@ export class Channel {
   selectionsChecked = 0;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
   #entries = NO_ENTRIES;
+  /** Invariant: less than the length of `#entries`, or 0 if the channel is empty. */
   #start = 0;
   #messages = 0;
+  /** Invariant: the sum of the lengths of the held entries. */
   #bytes = 0;
+  /** Invariant: at most one for each log, and their counts add up to `length`. */
   #parts = NO_PARTS;
   /** The last of `#parts`, which nearly all entries are of. */
   #lastPart: ChannelPart | null = null;
@@ -59,6 +63,7 @@ export class Channel {
   #ids: IdIndex | null = null;
   #clearedStamp = 0;
   #removedClearing = 0;
+  /** Invariant: no held entry has a higher stamp. */
   #lastStamp = 0;
   /** Entries in the window of `#lastStamp`, and in the one before it (rate.ts). */
   #inWindow = 0;
@@ -327,6 +332,7 @@ export class Channel {
   /** Removes the oldest entry. */
   removeFirst(part: ChannelPart, entry: EntryReader, reason: GapReason): void {
     const { s, stamp, length, isDuplicate, isMessage } = entry;
+    assert(this.length > 0 && this.#bytes >= length, 'a channel holds the entry that is removed from it');
     if (this.#edits > 0 && entry.isEdit) this.#edits--;
     this.#removalReason = reason;
     const address = this.#entries[this.#start++]!;

@@ -11,6 +11,7 @@ export class ClosedStamps {
   /** The stamp of each note (../patterns/notes.ts), by its name. */
   readonly notes = new Map<string, number>();
   readonly #slots: number;
+  /** Invariant: it never falls, and no closed stamp is higher. */
   #floor = 0;
   #highest = 0;
   /** The last closed stamp, and the slots that this node owned then. */

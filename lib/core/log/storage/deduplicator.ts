@@ -11,6 +11,7 @@ import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { Slot } from '../../../wire/ids.js';
 import type { RemovedUpTo } from '../../../wire/peer/push.js';
+import { assert } from '../../runtime/errors.js';
 import { hashOfEntryId, hashOfId, KnownIds } from '../../runtime/memory/known-ids.js';
 import { RemovedIdsBySlot } from '../../runtime/memory/removed-ids.js';
 import type { UserBytes } from '../../runtime/memory/user-bytes.js';
@@ -59,6 +60,7 @@ export class Deduplicator {
   readonly #restoredIds = new RemovedIdsBySlot();
   /** When removed ids were last forgotten; undefined before the first `tick`. */
   #idsForgottenAt: number | undefined;
+  /** Invariant: the number of producers in all channels. */
   #producers = 0;
   readonly #userOverhead: UserBytes;
   /** By the key of a user in `UserBytes`: see `forgottenSeenAt`. */
@@ -407,6 +409,7 @@ export class Deduplicator {
     channel.producers.forget(producer);
     const { user, seenAt } = producer;
     const key = this.#userOverhead.keyOf(user);
+    assert(this.#producers > 0, 'a producer is forgotten only once');
     this.#producers--;
     this.#userOverhead.addTo(key, -PRODUCER_BYTES);
     this.#forgottenSeenAt.set(key, Math.max(seenAt, this.forgottenSeenAt(user)));

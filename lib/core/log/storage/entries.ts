@@ -1,6 +1,8 @@
 /** Finds entries in the memory of this node, where each has an address. No search takes longer in a longer channel. */
+
 import { messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
+import { assert } from '../../runtime/errors.js';
 import { IdIndex } from '../../runtime/memory/id-index.js';
 import { offsetOf, Segments } from '../../runtime/memory/segments.js';
 import type { Channel } from './channel.js';
@@ -12,6 +14,7 @@ const INDEXED_FROM = 1_024;
 
 export class Entries extends Segments {
   readonly #entry = new EntryReader();
+  /** Invariant: the sum of `ids.bytes` over all channels. */
   #idIndexBytes = 0;
 
   /** Memory that the indexes of ids take. */
@@ -52,6 +55,7 @@ export class Entries extends Segments {
     const { ids } = channel;
     if (ids === null) return;
     this.#idIndexBytes -= ids.bytes;
+    assert(this.#idIndexBytes >= 0, 'the indexes of ids free no more bytes than they took');
     ids.trim(channel.removedStamp);
     if (channel.length < INDEXED_FROM / 2 && !channel.hasEdits) channel.setIds(null);
     else this.#idIndexBytes += ids.bytes;

@@ -3,10 +3,11 @@
  * entries are numbered without holes, and the copies of two nodes never conflict. This node holds all entries up to `end`,
  * except for those that retention removed.
  */
+
 import type { Generation, LogId, NodeId, Slot } from '../../../wire/ids.js';
 import type { Run } from '../../../wire/peer/push.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
-import { InvariantBroken } from '../../runtime/errors.js';
+import { assert } from '../../runtime/errors.js';
 
 /** A log keeps the addresses of at least this many recent entries until all copies have them. Channels know the others. */
 const RECENT_ENTRIES_MIN = 512;
@@ -40,12 +41,16 @@ export class SlotLog {
   queueNumber = 0;
   /** The process that writes the log. Null if this node knows only that retention on another node removed entries of it. */
   #writer: Writer | null;
+  /** Invariant: it never falls. */
   #end = 0;
+  /** Invariant: it never falls, and `#committed` ≤ `#end`. */
   #committed = 0;
+  /** Invariant: 0 ≤ `#count` ≤ `#end`. */
   #count = 0;
   #firstStamp = Number.POSITIVE_INFINITY;
   #lastStamp = 0;
   #emptySince = 0;
+  /** Invariant: `#forgottenUpTo` ≤ `#purgedUpTo`. A slot summary may raise both beyond `#end`. */
   #forgottenUpTo = 0;
   #purgedUpTo = 0;
   /** The addresses, in this node's memory, of the entries from `#recentFrom` to `#end`. */
@@ -114,7 +119,7 @@ export class SlotLog {
   }
 
   append(s: number, stamp: number, address: number): void {
-    if (s <= this.#end) throw new InvariantBroken(`entry ${s} comes after ${this.#end} in log ${this.id}`);
+    assert(s > this.#end, 'entries are appended to a log in the order of their numbers');
     this.skipTo(s - 1);
     if (this.#recent.length >= 2 * RECENT_ENTRIES_MIN) {
       this.#recent = this.#recent.slice(RECENT_ENTRIES_MIN);
@@ -137,6 +142,7 @@ export class SlotLog {
   }
 
   onEntryRemoved(now: number): void {
+    assert(this.#count > 0, 'a log holds the entry that is removed from it');
     this.#count--;
     if (this.#count === 0) this.#emptySince = now;
   }
@@ -204,6 +210,7 @@ export class SlotLog {
     const isReceived = this.#writer?.node !== self;
     const upto = Math.min(limit, isReceived && required <= 2 ? this.#end : this.heldByAtLeast(required));
     if (upto <= this.#committed) return false;
+    assert(upto <= this.#end, 'a log is not committed beyond its end');
     this.#committed = upto;
     return true;
   }
@@ -237,6 +244,7 @@ export class ReplicaProgress {
   #generation: Generation;
   #resetCount: number;
   #match = 0;
+  /** Invariant: `#match` < `#next`. */
   #next = 1;
   #isMatchKnown: boolean;
   #knowsWriter = false;

@@ -2,8 +2,10 @@
  * The limits that apply to each channel: the longest of this node's own and those of the other members. What one node removes
  * also goes from its copies (gone.ts), so otherwise one node with a wrong option would cut the history of all.
  */
+
 import type { RetentionRule } from '../../../wire/peer/announcement.js';
 import { matches, matchesParts } from '../../../wire/wildcards.js';
+import { assert } from '../../runtime/errors.js';
 import { type ChannelsOptions, type HistoryLimits, longestAgeMs } from '../options.js';
 
 /**
@@ -29,6 +31,7 @@ export class LongestLimits {
   /** This node's rules, with their patterns already split at the stars. */
   readonly #ownRules: readonly { readonly parts: readonly string[]; readonly history: HistoryLimits }[];
   #others: OtherLimits = { rules: [], hasUnknown: false };
+  /** Invariant: never empty. The first one applies. */
   #factors: readonly number[] = [1];
   /** Channels with the same limits share one object. */
   readonly #shared = new Map<string | HistoryLimits, KeptLimits>();
@@ -51,6 +54,7 @@ export class LongestLimits {
   }
 
   lowerGuess(): void {
+    assert(this.isGuessing, 'limits are not lowered below the known ones');
     this.#factors = this.#factors.slice(1);
     this.#shared.clear();
   }

@@ -31,6 +31,7 @@ export class Producers {
   /** The channel may hold messages of producers that are not here. */
   hasForgotten = false;
   #latest: Producer | null = null;
+  /** Invariant: it includes `#latest`. It is null only while there is at most one producer. */
   #all: Map<string, Producer> | null = null;
 
   /** Usually the producer seen last, which probably sends the next message too. Null if the channel has none. */

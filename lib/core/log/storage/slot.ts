@@ -5,6 +5,7 @@ import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { isNewerLog } from '../../../wire/position/log-name.js';
+import { assert } from '../../runtime/errors.js';
 import { appended } from '../../runtime/memory/appended.js';
 import type { Channel } from './channel.js';
 import type { SlotSummary } from './keys/slot-summary.js';
@@ -24,6 +25,7 @@ const SUMMARY_KEPT_MS = 10 * 60_000;
 export class SlotState implements ParentSlot {
   readonly number: Slot;
   readonly #isServed: (slot: Slot) => boolean;
+  /** Invariant: it never falls, and no held entry has a higher stamp. */
   #lastStamp = 0;
   #channels: Channel[] = [];
   /** The same channels by name. One map for all slots would block the node for a quarter of a second when it grows. */
@@ -32,6 +34,7 @@ export class SlotState implements ParentSlot {
   #logs: SlotLog[] = [];
   /** The last of `#logs`. Nearly all entries are of this log, and reach it without the cache misses of an array. */
   #lastLog: SlotLog | null = null;
+  /** Invariant: null, or one of `#logs`. */
   #own: SlotLog | null = null;
   #isOwnOutdated = false;
   #longerLog: HeldLog | null = null;
@@ -186,8 +189,9 @@ export class SlotState implements ParentSlot {
     this.#summaries = needed.length === 0 ? NO_SUMMARIES : new Map(needed);
   }
 
-  /** Makes it as if this node had never had a log of the slot. The slot must have no channels. */
+  /** Makes it as if this node had never had a log of the slot. */
   reset(): void {
+    assert(this.#channels.length === 0, 'a slot has no channels when it is reset');
     for (const log of [...this.#logs]) this.removeLog(log);
     this.#forgottenLogs = NO_LOGS;
     this.#unlistedUpTo = 0;
@@ -206,7 +210,9 @@ export class SlotState implements ParentSlot {
   }
 
   removeLog(log: SlotLog): void {
-    this.#logs.splice(this.#logs.indexOf(log), 1);
+    const index = this.#logs.indexOf(log);
+    assert(index >= 0, 'a slot has the log that is removed from it');
+    this.#logs.splice(index, 1);
     this.#lastLog = this.#logs.at(-1) ?? null;
     if (log === this.#own) this.#own = null;
     if (log.id === this.#longerLog?.logId) this.#longerLog = null;
@@ -217,11 +223,14 @@ export class SlotState implements ParentSlot {
     this.#channels = appended(this.#channels, channel);
     this.#channelsByName ??= new Map();
     this.#channelsByName.set(channel.name, channel);
+    assert(this.#channelsByName.size === this.#channels.length, 'the channels of a slot have different names');
   }
 
   removeChannel(channel: Channel): void {
+    const index = this.#channels.indexOf(channel);
+    assert(index >= 0, 'a slot has the channel that is removed from it');
     // the order does not matter, so the last one takes the free place
-    this.#channels[this.#channels.indexOf(channel)] = this.#channels[this.#channels.length - 1]!;
+    this.#channels[index] = this.#channels[this.#channels.length - 1]!;
     this.#channels.pop();
     this.#channelsByName!.delete(channel.name);
     if (this.#channels.length === 0) this.#channelsByName = null;

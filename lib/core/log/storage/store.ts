@@ -11,7 +11,7 @@ import { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { LogId, Slot } from '../../../wire/ids.js';
 import type { GapReason } from '../../../wire/messages.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
-import { Contradiction, InvariantBroken } from '../../runtime/errors.js';
+import { assert, Contradiction } from '../../runtime/errors.js';
 import { EvictedNames } from '../../runtime/memory/evicted-names.js';
 import { UserBytes } from '../../runtime/memory/user-bytes.js';
 import type { ChannelsOptions } from '../options.js';
@@ -74,9 +74,11 @@ export class ChannelStore {
   /** The slots, in the order in which they were created. */
   readonly #slots: SlotState[] = [];
   readonly #slotsByNumber: (SlotState | undefined)[];
+  /** Invariant: the number of channels in all slots. */
   #channelCount = 0;
   #channelBytes = 0;
   readonly #reader = new EntryReader();
+  /** Invariant: the number of entries in all channels, which is also that in all logs. */
   #count = 0;
   #removed = 0;
   #addedBytes = 0;
@@ -219,7 +221,7 @@ export class ChannelStore {
   /** Appends a publish to a log of this process. `askedAt` is when its publisher first tried it, which matters for a deletion. */
   append(log: SlotLog, channel: Channel, unplaced: EntryBytes, now: number, askedAt = now): void {
     const slot = this.slot(log.slot.number);
-    if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
+    assert(log.isOwn && slot.isServed, 'a process appends only to its own log of a slot that it serves');
     const part = channel.partOf(log);
     const s = log.end + 1;
     const stamp = this.nextStamp(slot, now);
@@ -462,6 +464,7 @@ export class ChannelStore {
     this.entries.trimIds(channel);
     part.log.onEntryRemoved(now);
     this.entries.remove(address);
+    assert(this.#count > 0, 'the store holds the entry that is removed from it');
     this.#count--;
     this.#removed++;
   }
@@ -501,7 +504,7 @@ export class ChannelStore {
 
   /** Forgets an empty channel. Its logs remember up to which number they had entries of it. */
   forgetChannel(channel: Channel): void {
-    if (channel.length > 0) throw new InvariantBroken(`channel ${channel.name} is forgotten with messages in it`);
+    assert(channel.length === 0, 'only an empty channel is forgotten');
     for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
     if (this.evictedNames.has(channel.slot.number, channel.name))
       this.#evictedUpTo = Math.max(this.#evictedUpTo, channel.removedStamp);
@@ -547,6 +550,7 @@ export class ChannelStore {
 
   forgetLog(log: SlotLog): void {
     const slot = this.slot(log.slot.number);
+    assert(log.count === 0, 'only an empty log is forgotten');
     slot.removeLog(log);
     // if this node has never held an entry of the log, it knows only that all were written before the log became empty
     const stamp = log.lastStamp || Math.max(1, this.stampAt(log.emptySince));

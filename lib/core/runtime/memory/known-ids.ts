@@ -8,6 +8,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { Slot } from '../../../wire/ids.js';
 import { hash32, hash32OfBytes } from '../../../wire/slot.js';
+import { assert } from '../errors.js';
 import { QueueShares } from './fair-shares.js';
 
 const SIZE_INITIAL = 64;
@@ -28,6 +29,7 @@ class HashSet {
   #previous = NOTHING_TO_MOVE;
   /** The number of buckets of the previous table that have been migrated. */
   #moved = 0;
+  /** Invariant: at most two thirds of the buckets, so every search ends at a free one. */
   #size = 0;
 
   get size(): number {
@@ -48,6 +50,7 @@ class HashSet {
     if (this.#buckets[bucket] !== 0) return false;
     this.#buckets[bucket] = hash;
     if (++this.#size * 3 > this.#buckets.length * 2) {
+      assert(this.#previous === NOTHING_TO_MOVE, 'all ids have migrated before their table grows again');
       this.#previous = this.#buckets;
       this.#buckets = new Float64Array(this.#previous.length * 2);
       this.#moved = 0;

@@ -16,6 +16,7 @@ import {
 } from '../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { LogId } from '../../../wire/ids.js';
+import { assert } from '../errors.js';
 import { firstIndex } from './sorted-list.js';
 
 /** An address is the segment's number times this, plus the offset. So this is also the maximum length of a segment. */
@@ -72,6 +73,7 @@ export class Segments {
   #bytes = 0;
   /** Bytes of all entries in the segments, removed ones included. */
   #writtenBytes = 0;
+  /** Invariant: 0 ≤ `#heldBytes` ≤ `#writtenBytes` ≤ `#bytes`. */
   #heldBytes = 0;
 
   constructor() {
@@ -113,6 +115,7 @@ export class Segments {
   /** The caller has written an entry from `segment.end` up to `end`. Adds it, and returns its address. */
   addWritten(segment: Segment, end: number): number {
     const start = segment.end;
+    assert(end <= segment.buffer.length, 'an entry fits into its segment');
     segment.end = end;
     segment.oldestStamp = Math.min(segment.oldestStamp, stampAt(segment.buffer, start));
     segment.order = null;
@@ -178,6 +181,7 @@ export class Segments {
   remove(address: number): void {
     const segment = this.segmentOf(address)!;
     const at = offsetOf(address);
+    assert(!isRemovedAt(segment.buffer, at), 'an entry is removed only once');
     markRemoved(segment.buffer, at);
     const length = lengthAt(segment.buffer, at);
     segment.heldBytes -= length;

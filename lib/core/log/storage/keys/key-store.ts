@@ -70,6 +70,7 @@ export class KeyStore {
   readonly #reader = new EntryReader();
   readonly #otherReader = new EntryReader();
   #lastNumber = 0;
+  /** Invariant: these two are the sums of `bytes` and `count` over `#channels`. */
   #bytes = 0;
   #count = 0;
   #wasUsed = false;

@@ -2,9 +2,11 @@
  * The keys of one channel. A keyed message is an entry like any other, and the one with the highest version is the key's value, so
  * nodes agree in whatever order entries reach them. Data `null` removes the key. docs/design/keys.md has the whole design.
  */
+
 import { idToDelete } from '../../../../wire/entry/entry.js';
 import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { Slot } from '../../../../wire/ids.js';
+import { assert } from '../../../runtime/errors.js';
 import { SortedList } from '../../../runtime/memory/sorted-list.js';
 import type { KeyLimits } from '../../options.js';
 
@@ -89,6 +91,7 @@ export class Keys {
   readonly channel: string;
   readonly slot: Slot;
   readonly limits: KeyLimits;
+  /** Invariant: each of these keys is in `#newest` too, with the same version or a higher one. */
   readonly #kept = new Map<string, Kept>();
   /** The keys of kept entries, by their id. Different users may use the same id. Null until the channel has many. */
   #keptById: Map<string, string | Set<string>> | null = null;
@@ -97,6 +100,7 @@ export class Keys {
   #sorted: SortedList<Newest> | null = null;
   /** Null until it is needed, because there may be very many channels with one key. */
   #bound: Set<Newest> | null = null;
+  /** Invariant: the number of entries in `#newest` for which `isShown` is true. */
   #count = 0;
   #bytes = 0;
   #valueBytes = 0;
@@ -150,8 +154,8 @@ export class Keys {
     return this.#kept;
   }
 
-  /** Its key must have no kept entry. */
   keep(kept: Kept): void {
+    assert(!this.#kept.has(kept.key), 'a key has at most one kept entry');
     this.#kept.set(kept.key, kept);
     this.#bytes += kept.bytes.length;
     if (this.#keptById !== null) this.#index(kept);
@@ -227,6 +231,7 @@ export class Keys {
     if (this.#bound?.delete(entry) && this.#bound.size === 0) this.#bound = null;
     this.#valueBytes -= bytesOfValue(entry);
     if (isShown(entry)) this.#count--;
+    assert(this.#count >= 0 && this.#valueBytes >= 0, 'the value of a key is released only once');
   }
 
   /** The newest entries of the keys that have a higher version than `after`, by rising version. */

@@ -1,4 +1,6 @@
 /** The kept entries that remove their key or delete a message, and which of them to forget first when they take too much memory. */
+
+import { assert } from '../../../runtime/errors.js';
 import { UserBytes } from '../../../runtime/memory/user-bytes.js';
 import { bytesOfKept, type Kept } from './keys.js';
 
@@ -11,6 +13,7 @@ export class Tombstones {
   readonly #all = new Map<Kept, number>();
   readonly #byUser = new Map<number, Set<Kept>>();
   readonly #userBytes: UserBytes;
+  /** Invariant: the sum of `bytesOfKept` over `#all`. */
   #bytes = 0;
 
   constructor(bytesMax: number) {
@@ -47,6 +50,7 @@ export class Tombstones {
 
   #count(key: number, bytes: number): void {
     this.#bytes += bytes;
+    assert(this.#bytes >= 0, 'tombstones free no more bytes than they took');
     this.#userBytes.addTo(key, bytes);
   }
 }

@@ -17,6 +17,7 @@ export class ValueBudget {
    * it replaces a failed node. They do not count against the app and the other users.
    */
   readonly #excess = new Map<string, number>();
+  /** Invariant: the sum of the values in `#excess`. */
   #excessBytes = 0;
   /** Users of whom another node holds too much (../heavy-key-users.ts). */
   readonly #refused = new Set<string>();
