@@ -17,7 +17,7 @@ const OLD_GROWTH_MIB = 96;
 const GROWTH_PERCENT = { min: 25, max: 300 } as const;
 
 export function tuneGarbageCollector(): void {
-  // After one slow moment V8 takes messages in flight for long-lived, and creates them in the old generation from then on.
+  // After one slow moment V8 treats messages in flight as long-lived, and creates them in the old generation from then on.
   setFlagsFromString('--no-allocation-site-pretenuring');
   // Without a spare core, a collection waits for its helper threads.
   if (availableParallelism() <= 2) setFlagsFromString('--no-parallel-scavenge');

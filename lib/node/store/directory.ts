@@ -1,6 +1,6 @@
 /**
  * The files of `--data`. History is in `history-000012.log` and so on (journal-files.ts). Other files are replaced atomically.
- * A file with unreadable bytes is never deleted or replaced, but set aside.
+ * A file with unreadable bytes is never deleted or replaced, but renamed to `*.damaged`.
  */
 import {
   closeSync,
@@ -142,7 +142,7 @@ export async function writeAtomically(file: string, content: string | Uint8Array
   await syncDirectory(dirname(file));
 }
 
-/** Deletes what processes have left that ended while they wrote. The directory must be locked. */
+/** Deletes the unfinished files of processes that ended during a write. The directory must be locked. */
 export async function removeUnfinished(directory: string): Promise<void> {
   for (const name of await readdir(directory))
     if (UNFINISHED.test(name)) await rm(join(directory, name), { force: true });

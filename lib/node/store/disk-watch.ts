@@ -64,7 +64,7 @@ export class DiskWatch {
     );
   }
 
-  /** Call it too when files have been deleted, or others than those of the history have grown. */
+  /** `check` calls this. Also call it after a file was deleted, or the reserve was resized. */
   measureSpace(): void {
     const space = spaceOf(this.#directory);
     if (space === null || space.blocks === 0) return;

@@ -51,7 +51,7 @@ export class Disk {
     if (this.#journal !== null) this.restored = this.#journal.restore(core, now, isAlone);
   }
 
-  /** Corrects `restored` after shorter limits have removed some of it. */
+  /** Corrects `restored` after shorter limits have removed some of the restored history. */
   recount(core: Core): void {
     const { entries: messages, channels, bytes } = core.channels.store.sizes;
     this.restored &&= { ...this.restored, messages, channels, bytes };

@@ -65,7 +65,7 @@ export class JournalFiles implements JournalPort {
   readonly #logs: LogWriter;
   readonly #snapshots: SnapshotWriter;
   #isRestored = false;
-  #areFoundSynced = false;
+  #areInitialFilesSynced = false;
   /** The saving of snapshots and the deletion of files that are under way. */
   readonly #jobs = new Set<Promise<void>>();
   #failure: HistoryError | null = null;
@@ -86,7 +86,7 @@ export class JournalFiles implements JournalPort {
       await removeUnfinished(directory);
       const journal = new JournalFiles(directory, options, events, stats, lock, files);
       journal.#watch.check();
-      const syncing = journal.#syncFound();
+      const syncing = journal.#syncInitialFiles();
       if (options.fsync === 'always') await syncing;
       else
         journal.#track(
@@ -134,9 +134,9 @@ export class JournalFiles implements JournalPort {
   }
 
   /** If the previous process was killed, its last records may not be on the disk yet. */
-  async #syncFound(): Promise<void> {
+  async #syncInitialFiles(): Promise<void> {
     await this.#files.syncAll();
-    this.#areFoundSynced = true;
+    this.#areInitialFilesSynced = true;
   }
 
   #everySecond(): void {
@@ -165,7 +165,7 @@ export class JournalFiles implements JournalPort {
 
   /** Before `restore`, the manifest of the previous process must stay. */
   async #writeManifest(): Promise<void> {
-    if (!this.#isRestored || !this.#areFoundSynced) return;
+    if (!this.#isRestored || !this.#areInitialFilesSynced) return;
     const own = this.files.filter(({ kind }) => kind !== 'import');
     await this.#manifest.write(own.map((file) => [file.number, this.#logs.syncedBytesOf(file)]));
   }
@@ -182,7 +182,7 @@ export class JournalFiles implements JournalPort {
     return this.#watch.freeBytes;
   }
 
-  /** Loads the history of the previous process into a core that is starting. `isAlone`: it had no other members. */
+  /** Loads the history of the previous process into a core that is starting. `isAlone`: that process had no other members. */
   restore(core: Pick<Core, 'restore'>, now: number, isAlone = false): Restored {
     // if the node has replaced its core, the previous one may have left a snapshot unfinished
     this.#snapshots.discard();

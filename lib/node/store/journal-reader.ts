@@ -1,4 +1,4 @@
-/** Finds the history files of a directory, reads what still counts of them, and notices what is damaged or missing. */
+/** Finds the history files of a directory, reads the records that no snapshot has replaced, and notices what is damaged or missing. */
 import { statSync } from 'node:fs';
 import { currentRecords, type JournalFile, newestSnapshots } from '../../core/log/journal/journal-layout.js';
 import { journalFile, journalFilesIn } from './directory.js';
@@ -26,20 +26,20 @@ export function findFiles(directory: string, scope: JournalScope): StoredFile[] 
   return journalFilesIn(directory).map(({ number, path }) => {
     // a file without a readable header is reported when it is read
     const header = readHeader(path);
-    const why = header === null ? '' : mismatchOf(header, scope);
-    if (why !== '')
+    const why = header === null ? null : mismatchOf(header, scope);
+    if (why !== null)
       throw new Error(`${path} ${why}; use another directory, or move the history-*.log files out of this one`);
     return { kind: 'import', ...header?.role, number, path, bytes: statSync(path).size };
   });
 }
 
-/** Why the history in a file cannot be used by this node; '' if it can. */
-function mismatchOf(found: Header, scope: JournalScope): string {
+/** Why the history in a file cannot be used by this node; null if it can. */
+function mismatchOf(found: Header, scope: JournalScope): string | null {
   if (found.cluster !== scope.cluster)
     return `belongs to the cluster ${JSON.stringify(found.cluster)}, and this node to ${JSON.stringify(scope.cluster)}`;
   if (found.slots !== scope.slots)
     return `was written with --slots ${found.slots}, and this node has --slots ${scope.slots}`;
-  return '';
+  return null;
 }
 
 /** One pass over the files. */
@@ -50,7 +50,7 @@ export class JournalReader {
   readonly #files: readonly StoredFile[];
   readonly #warn: (text: string, isAlarm: boolean) => void;
   readonly #converter = new Format1Converter();
-  /** Reading goes on after a damaged record. With other nodes it must not, because they only send what follows the end of a log. */
+  /** Reading goes on after a damaged record. In a cluster it must not, because peers only send what follows the end of a log, and would never fill the hole. */
   readonly #salvages: boolean;
   #awaitedSync = false;
   #damagedPlaces = 0;
@@ -66,7 +66,7 @@ export class JournalReader {
     this.#directory = directory;
     this.#files = files;
     this.#warn = warn;
-    // the order of the records in an import relies on those being refused that do not continue their log
+    // an import may have records out of order, and relies on the refusal of those that do not continue their log
     this.#salvages = isAlone && files.every(({ kind }) => kind !== 'import');
   }
 

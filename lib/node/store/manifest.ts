@@ -49,7 +49,7 @@ export class Manifest {
     }
   }
 
-  /** Never fails, because an older manifest only notices less. */
+  /** Ignores errors, because an outdated manifest only lets the next start detect fewer losses. */
   write(files: readonly FileSize[]): Promise<void> {
     const text = JSON.stringify({
       ...this.#scope,

@@ -1,4 +1,4 @@
-/** The file `reserve` only takes up room, which a node on a full disk gets back to start, and to write snapshots. */
+/** The file `reserve` only takes up room. A node on a full disk shrinks it to get room for its start and for snapshots. */
 import { randomBytes } from 'node:crypto';
 import { statSync, truncateSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';

@@ -42,7 +42,7 @@ export class SnapshotFile {
     await syncDirectory(directory);
   }
 
-  /** It may overtake `save`. */
+  /** Like `save`, but blocks. It may be called while `save` is running. */
   saveNow(directory: string): void {
     if (this.#state === 'ended') this.#file.syncNow();
     this.#name();

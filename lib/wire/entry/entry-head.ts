@@ -82,7 +82,7 @@ export function stampOfVersion(version: string): number {
 /**
  * A version that is greater than `version`, but smaller than that of any later entry. So an owner's own change to a
  * value (removing, hiding or showing it) cannot overwrite a newer value that it did not know. Of two such changes the
- * later one wins, by `time` in ms since 1970. Different changes never get the same version, even on two sides of a split.
+ * later one wins, by `time` in ms since 1970. Different changes never get the same version, even on two sides of a partition.
  */
 export function versionAfter(version: string, time: number, change: (typeof CHANGES)[number]): string {
   // `~` sorts after the names of all logs, and seven digits hold tenths of a second until the year 2218

@@ -254,7 +254,7 @@ export class EntryReader implements EntryBytes {
     return this.tagged?.replaces !== undefined;
   }
 
-  /** Whether the owner has republished an earlier value with it, to hide that value or to show it again. */
+  /** Whether it is an earlier value that the owner has republished, to hide that value or to show it again. */
   get isRepeat(): boolean {
     return this.tagged?.repeats !== undefined;
   }

@@ -16,8 +16,8 @@
  * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
  *
  *   survivors head  (name  stamp)*
- *   slot summary    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
- *             What the sender has had of a slot, after any number of `survivors` with what it still has (core/log/storage/keys/slot-summary.ts).
+ *   summary   head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
+ *             What the sender has received of a slot. The `survivors` before it list what it still holds (slot-summary.ts).
  *   ids       head  slot  stamp  hash*
  *             Ids of messages that retention has just removed. `stamp` was the slot's highest at that time.
  *   notes     head  (name  stamp)*
@@ -277,7 +277,7 @@ class PartReader extends ByteReader {
   }
 }
 
-/** The slot that a part belongs to. Survivors belong to that of the `next` part, and notes to `all`. Malformed bytes give some number. */
+/** The slot that a part belongs to. Survivors belong to the slot of the `next` part, and notes to `all`. Malformed bytes give some number. */
 export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' {
   const part = partAt(bytes, start);
   if (part === PART.entry || part === PART.kept) {

@@ -1,6 +1,6 @@
 /**
- * Keeps the journal within its budget, by writing snapshots of one shard after the other (journal-layout.ts). Each snapshot is paid
- * for by new records, so the work is spread evenly, and the disk needs room for only one snapshot beside what it replaces.
+ * Keeps the journal within its budget, by writing snapshots of one shard after the other (journal-layout.ts). A snapshot is due
+ * after a certain amount of new records (the debt), so the work is spread evenly, and the disk needs room for only one snapshot beside what it replaces.
  */
 
 import { assert } from '../../runtime/errors.js';
@@ -13,7 +13,7 @@ import { type JournalFile, newestSnapshots, SHARDS, shardOf } from './journal-la
 /** The journal never needs more than this many times the memory for history. */
 export const DISK_BUDGET_FACTOR = 2.5;
 /**
- * Of that, this share of the history is reserved for a full disk. It is room for three average snapshots, because it must hold the
+ * Within the budget, this share of the history is reserved for a full disk. It is room for three average snapshots, because it must hold the
  * largest one, and the new records that arrive during a round of snapshots.
  */
 export const RESERVE_SHARE = 3 / SHARDS;
@@ -35,12 +35,12 @@ const BLOCKING_SHARE = 0.96;
 const EARLY_STEP_SHARE = 1 / 640;
 /** A snapshot that is late is written in the turns of new records: this many bytes for each of theirs. */
 const LATE_BYTES_PER_BYTE = 16;
-/** Otherwise it rests for this long after this many steps, which keeps it below 50 MB/s. The disk also has new entries to write. */
+/** A snapshot that is on time rests for `REST_MS` after every `STEPS_AT_ONCE` steps, which keeps it below 50 MB/s. The disk also has new entries to write. */
 const REST_MS = 10;
 const STEPS_AT_ONCE = 16;
 /** After a snapshot has failed, the next one waits this long. */
 const RETRY_MS = 10_000;
-/** Deleted messages begin to leave the files at most this long after the last time. */
+/** All files are rewritten to erase deleted messages, but at most once in this time. */
 const DELETED_KEPT_MS = 10 * 60_000;
 /** Files that are too large are replaced at most this often, because snapshots may take more than the history in memory. */
 const SHRINK_INTERVAL_MS = 60_000;
@@ -75,9 +75,11 @@ export class Compaction {
   #retryAt = 0;
   #shrinkAt = 0;
   #hasStartedFull = false;
-  /** When all files were last to be replaced, and `Deletions.discarded` at that time. */
+  /** When the last rewrite of all files was requested, and `Deletions.discarded` at that time. */
   #replacedAt = 0;
   #discarded = 0;
+  /** The files have records that the start did not read, because snapshots replace them. They may contain deleted messages. */
+  #hasUnreadRecords = false;
 
   /** `flushLog` writes the records that wait, which must come before a snapshot that includes them. */
   constructor(store: ChannelStore, port: JournalPort, slices: Slices, flushLog: () => void) {
@@ -103,18 +105,18 @@ export class Compaction {
     const hasDeleted = this.#store.deletions.discarded > 0;
     if (isDamaged || hasDeleted || files.some(({ kind }) => kind === 'import')) return this.#replaceAll(now);
     this.#replacedAt = now;
-    // the records that snapshots have replaced were not read, and may contain deleted messages
-    if (files.some(({ kind, number }) => kind === 'log' && number < newest)) this.#discarded = -1;
+    this.#hasUnreadRecords = files.some(({ kind, number }) => kind === 'log' && number < newest);
   }
 
-  /** For text that may have been deleted minutes ago, on other nodes. */
+  /** Skips the wait of `DELETED_KEPT_MS`, because other nodes may have deleted the messages minutes ago. */
   eraseSoon(): void {
     this.#replacedAt = Number.NEGATIVE_INFINITY;
   }
 
   /** Call it about once a second. */
   check(now: number): void {
-    const hasDeleted = this.#store.deletions.discarded > this.#discarded && now - this.#replacedAt >= DELETED_KEPT_MS;
+    const mayHoldDeleted = this.#hasUnreadRecords || this.#store.deletions.discarded > this.#discarded;
+    const hasDeleted = mayHoldDeleted && now - this.#replacedAt >= DELETED_KEPT_MS;
     if (hasDeleted || (!this.#isReplacing && this.#mustShrink(now))) this.#replaceAll(now);
     this.#wakeAt = Math.min(this.#wakeAt, now);
   }
@@ -133,6 +135,7 @@ export class Compaction {
     this.#flushLog();
     this.#replacedAt = now;
     this.#discarded = this.#store.deletions.discarded;
+    this.#hasUnreadRecords = false;
     this.#replaceBelow = this.#port.lastNumber + 1;
     this.#wakeAt = now;
   }
@@ -168,7 +171,8 @@ export class Compaction {
       const peak = this.#peakOf(this.#port.files.filter(({ kind }) => kind !== 'import'));
       if (peak > this.#budget * BLOCKING_SHARE) this.#saveOneNow();
       for (let i = 0; i < SHARDS && this.#mustMakeRoom && now >= this.#retryAt; i++) {
-        if (!this.#saveOneNow()) break;
+        const hasBegun = this.#saveOneNow();
+        if (!hasBegun) break;
       }
     }
     if (!this.#isEarly && this.#debt < this.#stepBytes) {
@@ -181,7 +185,7 @@ export class Compaction {
   /** Blocks until the present snapshot, or a new one, is on the disk. Returns false if none could be begun. */
   #saveOneNow(): boolean {
     if (this.#snapshot === null && !this.#port.isSavingSnapshot && !this.#begin()) return false;
-    this.#write(NEVER);
+    this.#write(Number.POSITIVE_INFINITY);
     this.#port.saveSnapshotNow();
     return true;
   }
@@ -197,7 +201,7 @@ export class Compaction {
     return Math.min(this.#budget, bytesOf(this.#port.files) + this.#port.freeBytes);
   }
 
-  /** The bytes of new records that pay for one snapshot. */
+  /** A snapshot is due after this many bytes of new records. */
   get #stepBytes(): number {
     const { journalBytesMin, journalGrowth, historyBytesPerNode } = this.#store.options;
     const logBytes = Math.max(journalBytesMin, this.#store.bytes * (journalGrowth - 1));
@@ -295,7 +299,7 @@ export class Compaction {
     this.#wakeAt = this.#slices.now + REST_MS;
   }
 
-  /** Adds about this many bytes to the snapshot, and ends it if that is all. */
+  /** Adds about this many bytes to the snapshot, and ends it once it is complete. */
   #write(bytes: number): void {
     for (let left = bytes; left > 0 && this.#snapshot !== null; ) {
       const step = this.#snapshot.next();

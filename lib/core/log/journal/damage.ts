@@ -1,12 +1,12 @@
 /**
- * A node whose journal was damaged cannot know which entries it has lost. Normally other nodes send them again. If too few of those
+ * A node whose journal was damaged cannot know which entries it has lost. Normally other nodes send them again. If too few other nodes
  * are left, all readers from before the damage get a gap. Both facts are notes (closed-stamps.ts), so they reach disk and other owners.
  */
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { Copies } from '../replication/copies.js';
 import type { ChannelStore } from '../storage/store.js';
 
-/** Followed by a node: it has found its journal damaged at this stamp. */
+/** The name of this note ends with the id of a node, which found its journal damaged at the note's stamp. */
 const DAMAGED = 'damaged ';
 /** Acknowledged entries up to this stamp may be lost. */
 const LOST = 'lost';
@@ -17,7 +17,7 @@ export function noteDamage(store: ChannelStore, { self }: Copies, now: number): 
   store.closed.mergeNotes([[DAMAGED + self.id, store.closed.take(store.stampAt(now))]]);
 }
 
-/** Notes a loss if the damaged nodes and those that are away may have had all copies of an acknowledged entry. */
+/** Notes a loss if the damaged nodes and the unreachable ones may have had all copies of an acknowledged entry. */
 export function judgeDamage(store: ChannelStore, copies: Copies, now: number): void {
   const since = store.stampAt(now) - REPAIRED_MS * STAMPS_PER_MS;
   const damaged = [...store.closed.notes].filter(([name, stamp]) => name.startsWith(DAMAGED) && stamp > since);

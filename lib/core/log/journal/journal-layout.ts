@@ -1,7 +1,7 @@
 /**
  * Which files make up a journal, and which of their records still count. New records are appended to a log file. The slots are
- * divided into `SHARDS` shards, and from time to time one shard is written to a snapshot file, which replaces all that earlier
- * files have of it. A log file is obsolete once every shard has a later snapshot.
+ * divided into `SHARDS` shards, and from time to time one shard is written to a snapshot file, which replaces that shard's records
+ * in all earlier files. A log file is obsolete once every shard has a later snapshot.
  */
 import { bufferOver } from '../../../wire/bytes.js';
 import { lengthAt } from '../../../wire/entry/entry-head.js';
@@ -63,7 +63,7 @@ export function* currentRecords<F extends JournalFile>(
   }
 }
 
-/** What the record has of these slots, and its notes. The result may be empty. */
+/** The parts of the record that belong to the included slots, and its notes. The result may be empty. */
 export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boolean): Uint8Array {
   const bytes = bufferOver(record);
   const kept = new Pieces();

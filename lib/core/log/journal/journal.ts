@@ -56,7 +56,7 @@ export class Journal {
     if (bytes > 0) this.compaction.onWritten(bytes);
   }
 
-  /** Returns the number of bytes. */
+  /** Appends all waiting pieces as one record, and returns its length. */
   #write(): number {
     if (this.#failure !== null) throw this.#failure;
     if (this.#pieces.length === 0) return 0;

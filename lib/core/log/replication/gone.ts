@@ -1,5 +1,5 @@
 /**
- * Passes on what is gone from a slot, and acts on what other nodes pass on. A node that has missed entries which are removed by now
+ * Describes to a copy what was removed from a slot, and applies such descriptions from other nodes. A node that has missed entries which are removed by now
  * cannot know what they deleted, so it removes all that the sender has removed. docs/design/channels.md has the reasons.
  */
 
@@ -93,13 +93,13 @@ export function learnSummary(
     // the removals were in these entries, so readers that lack them need a gap, also when they come later
     if (hasLostValues) log.raiseForgottenUpTo(purgedUpTo);
   }
-  // without all the values, this node would take those that are still to come for removed ones
+  // without all the values, this node would treat values that are still to come as removed
   if (!part.followsAllValues) return;
   for (const { id, end, forgottenStamp } of missed) if (forgottenStamp > 0) slot.onForgotten(id, end, forgottenStamp);
   slot.raiseUnlistedUpTo(part.unlistedUpTo);
 }
 
-/** Retention removes only the beginning of a channel, so all entries before the last one that is gone go with it. */
+/** Retention removes only the beginning of a channel, so this trims up to the newest entry that the sender has removed. */
 function removeFromChannel(store: ChannelStore, channel: Channel, summary: SlotSummary, now: number): void {
   const { entries } = store;
   for (let i = entries.indexOfStamp(channel, summary.heldFrom(channel.name)) - 1; i >= 0; i--) {

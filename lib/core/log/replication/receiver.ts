@@ -39,7 +39,7 @@ interface OpenRun {
   readonly log: SlotLog | null;
   readonly upto: number;
   left: number;
-  /** This node has all of it already. */
+  /** This node already has all entries of the run. */
   readonly isRepeat: boolean;
 }
 
@@ -81,8 +81,8 @@ export class Receiver {
     }
   }
 
-  /** Makes the log reach up to the entry before `s`. If its first record is lost, the writer was an earlier process of this node. */
-  #bridge(number: Slot, id: LogId, s: number, writer: Run['writer'], now: number): void {
+  /** Advances the log to the entry before `s`. If the log's first record is lost, the writer was an earlier process of this node. */
+  #skipLostEntries(number: Slot, id: LogId, s: number, writer: Run['writer'], now: number): void {
     const slot = this.#store.slot(number);
     const log = slot.findLog(id) ?? this.#store.addLog(id, slot, null, now);
     if (log.writer === null) log.setWriter(writer ?? { node: this.#copies.self.id, generation: 0 });
@@ -91,7 +91,7 @@ export class Receiver {
 
   /**
    * Stores what is new in a push, or in a journal record if `peer` is null. Returns the bytes for the journal. They lack
-   * repeated entries, and the values that this node has refused, because it would accept those from there.
+   * repeated entries, and the values that this node has refused, because a restore would accept them.
    * @throws an error if the bytes are malformed or contradict what is held; then the link must be closed
    */
   push(peer: Peer | null, pushed: Uint8Array, now: number): Uint8Array[] {
@@ -105,16 +105,16 @@ export class Receiver {
       const length = at + HEAD_BYTES <= bytes.length ? lengthAt(bytes, at) : 0;
       if (length <= HEAD_BYTES || at + length > bytes.length) malformed('length of a part');
       const part = partAt(bytes, at);
-      let isNews = true;
+      let isNew = true;
       if (part === PART.entry) {
-        isNews = !this.#isInRepeatedRun;
+        isNew = !this.#isInRepeatedRun;
         this.#receiveEntry(peer, bytes, at, now);
       } else if (part === PART.run) {
         this.#openRun(peer, readRun(bytes, at, length), now);
-        isNews = !this.#isInRepeatedRun;
+        isNew = !this.#isInRepeatedRun;
       } else if (part === PART.removed) this.#learn(peer, readFacts(bytes, at, length), now);
-      else isNews = this.#receiveKept(peer, bytes, at, now);
-      if (!isNews) {
+      else isNew = this.#receiveKept(peer, bytes, at, now);
+      if (!isNew) {
         if (at > storedFrom) stored.push(bytes.subarray(storedFrom, at));
         storedFrom = at + length;
       }
@@ -135,7 +135,7 @@ export class Receiver {
     const { s, slot } = entry;
     if (run !== null && --run.left === 0) this.#run = null;
     if (this.#refused.has(slot)) return;
-    if (this.#acceptsHoles && run === null) this.#bridge(slot, entry.log, s, null, now);
+    if (this.#acceptsHoles && run === null) this.#skipLostEntries(slot, entry.log, s, null, now);
     const log = run === null ? (this.#store.findSlot(slot)?.logOf(entry) ?? null) : run.log;
     if (log === null) return this.#refuse(peer, slot, entry.log, 0);
     if (run === null && s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
@@ -161,16 +161,16 @@ export class Receiver {
     if (keptNameOf(entry) === undefined || !isLogId(entry.log)) malformed('kept entry');
     if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
     // in a journal before format 5, new entries of a log may come before the rewritten values of their slot
-    const isNews = peer === null || !this.#store.hasHad(entry);
-    if (isNews) this.#store.addKept(entry, now);
-    return isNews;
+    const isNew = peer === null || !this.#store.hasHad(entry);
+    if (isNew) this.#store.addKept(entry, now);
+    return isNew;
   }
 
   #openRun(peer: Peer | null, { slot: number, log: id, from, upto, count, writer, evicted }: Run, now: number): void {
     if (this.#run !== null) malformed('a run within a run');
     if (peer !== null && !this.#copies.slotExists(number)) malformed('no such slot');
     if (evicted !== undefined) this.#store.onEvictedElsewhere(number, evicted);
-    if (this.#acceptsHoles) this.#bridge(number, id, from, writer, now);
+    if (this.#acceptsHoles) this.#skipLostEntries(number, id, from, writer, now);
     const slot = this.#store.slot(number);
     const log = slot.findLog(id) ?? (writer === null ? null : this.#store.addLog(id, slot, writer, now));
     const isRepeat = log !== null && log.writer !== null && upto <= log.end && evicted === undefined;

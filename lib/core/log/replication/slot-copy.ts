@@ -14,7 +14,7 @@ import type { ChannelStore } from '../storage/store.js';
 import { writeRemoved, writeSummary } from './gone.js';
 import { Peer } from './peer.js';
 
-/** A step of a long copy has about this many bytes. With the shortest entries it then has this cost (../slices.ts). */
+/** A step of a long copy has about this many bytes. With the shortest entries it then has this cost (runtime/slices.ts). */
 export const COPY_STEP_BYTES = 32 * 1024;
 export const COPY_STEP_COST = 1_000;
 
@@ -34,7 +34,7 @@ interface MissingEntry {
   readonly progress: ReplicaProgress;
 }
 
-/** Entries that follow each other in what is written, and are all that is left of their log up to `upto`. */
+/** Consecutive entries of a push, which are all that is left of their log up to `upto`. */
 interface PlannedRun {
   readonly progress: ReplicaProgress;
   readonly entries: MissingEntry[];
@@ -58,7 +58,7 @@ export function* copyStore(
   if (pieces.length > 0) yield pieces.take();
 }
 
-/** Leaves less than a step in `pieces`. */
+/** Yields full records. The remainder, less than `COPY_STEP_BYTES`, stays in `pieces`. */
 function* copyWholeSlot(
   store: ChannelStore,
   slot: SlotState,
@@ -98,6 +98,7 @@ export function copySlot(
   const { missing, isAll } = findMissing(store, slot, lagging, budget);
   const runs = runsOf(missing, isAll ? lagging : []);
   const lastRuns = new Map(runs.map((run) => [run.progress, run]));
+  // how many entries the runs would have if retention had removed none
   let numbers = 0;
   for (const [{ next }, { upto }] of lastRuns) numbers += upto - next + 1;
   const hasHoles = numbers > missing.length;
@@ -128,7 +129,7 @@ export function copySlot(
   return new Set(lastRuns.keys());
 }
 
-/** Values that are in no log go first, or the peer would confirm logs without them. Returns false if the budget ends before. */
+/** Values that are in no log go first, or the peer would confirm logs without them. Returns false if the budget runs out first. */
 function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: number, pieces: Pieces): boolean {
   const progress = slot.logs.map((log) => log.progressOf(peer));
   const until = pieces.length + budget;
@@ -190,7 +191,7 @@ function findMissing(
   return { missing, isAll: stampMax === Number.POSITIVE_INFINITY };
 }
 
-/** `finished`: logs of which nothing more is held. The copy learns their last numbers, even if retention removed those entries. */
+/** `finished`: logs that have no held entries beyond `missing`. The copy learns their last numbers, even if retention removed those entries. */
 function runsOf(missing: readonly MissingEntry[], finished: readonly ReplicaProgress[]): PlannedRun[] {
   const runs: PlannedRun[] = [];
   for (const entry of missing) {

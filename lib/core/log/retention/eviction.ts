@@ -39,7 +39,7 @@ export class Eviction {
   constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
     this.#ports = ports;
-    this.#makeRoom = ports.slices.job(() => this.#evict(false));
+    this.#makeRoom = ports.slices.job(() => this.#evict({ inBulk: false }));
     this.#compact = ports.slices.job(() => this.#moveTogether());
   }
 
@@ -57,10 +57,11 @@ export class Eviction {
     const { bytes, channelCount, options } = this.#store;
     if (bytes > options.historyBytesPerNode * share || channelCount > LIMITS.channelsMax * share) {
       this.#cursors.clear();
-      for (const _ of this.#evict(true));
+      // runs all steps at once
+      for (const _ of this.#evict({ inBulk: true }));
     }
     this.#addedBytes = this.#store.addedBytes;
-    // what is left can be moved together in the background
+    // a share above 1 means that more records follow, which need the room now; after the last one it can be freed in slices
     if (this.#wastesTooMuch) this.#compact(share > 1 ? Number.POSITIVE_INFINITY : 0);
   }
 
@@ -85,13 +86,13 @@ export class Eviction {
   }
 
   /** Removes first what is cleared, then what users who take too much memory have added, then any messages, and finally empty channels. */
-  *#evict(isStart: boolean): Generator<number, void> {
+  *#evict({ inBulk }: { readonly inBulk: boolean }): Generator<number, void> {
     const { userBytes } = this.#store;
     yield* this.#evictCleared();
     if (this.#isFull) this.#warn();
     for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
     yield* this.#evictOverhead();
-    if (isStart) this.#evictInBulk();
+    if (inBulk) this.#evictInBulk();
     yield* this.#evictOldest(null);
     for (const channel of this.#store.channels) {
       if (!this.#isFull) return;
@@ -114,7 +115,7 @@ export class Eviction {
     }
   }
 
-  /** A message takes all earlier ones in its channel with it. */
+  /** Evicts the oldest messages of a user, or with null of all users. Earlier messages in their channels are evicted too. */
   *#evictOldest(user: number | null): Generator<number, void> {
     const store = this.#store;
     const { entries, userBytes } = store;
@@ -180,7 +181,7 @@ export class Eviction {
     }
   }
 
-  /** Begins again after the last one. */
+  /** Cycles through all channels. */
   #nextChannel(): Channel | undefined {
     const next = this.#channelCursor?.next();
     if (next?.done === false) return next.value;

@@ -1,6 +1,6 @@
 /**
  * Applies a change of the limits (longest-limits.ts) to the channels that are held. It counts the messages that this removes, and
- * those that have become too old between two processes.
+ * those that have become too old while the node was down.
  */
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { stampOfVersion } from '../../../wire/entry/entry-head.js';
@@ -12,7 +12,7 @@ import type { Keys } from '../storage/keys/keys.js';
 import { type KeptLimits, longerOf, type OtherLimits } from '../storage/longest-limits.js';
 import type { ChannelStore } from '../storage/store.js';
 
-/** Above this share of the memory, less is kept for the sake of unknown limits. The rest is room for the time that this takes. */
+/** Above this share of the memory, the guess for unknown limits is lowered. The rest is room for messages that arrive meanwhile. */
 const FULL_SHARE = 0.95;
 
 /** Messages, or for `keyAgeMs` values of keys, that one limit removes. `isOfRule`: their channels have a rule of their own. */
@@ -50,7 +50,7 @@ export class LimitChanges {
     this.#shorten = ports.slices.job(() => this.#shortenAll());
   }
 
-  /** Longer limits apply at once, because the next message would trim its channel. Shorter ones apply in slices, after `budget`. */
+  /** Longer limits apply at once, because the next message would trim its channel. Shorter ones apply at once as far as `budget` reaches, and then in slices. */
   setOthers(others: OtherLimits, budget = 0): void {
     const store = this.#store;
     const keyAgeMsOf = ({ channel, limits }: Keys): number => store.limits.keyAgeMsOf(channel, limits.keyAge!);
@@ -63,7 +63,7 @@ export class LimitChanges {
     this.#begin(budget);
   }
 
-  /** Call it before eviction. */
+  /** Lowers the guess for unknown limits while memory is nearly full. Call it before eviction. */
   makeRoom(budget = 0): void {
     const store = this.#store;
     while (store.limits.isGuessing && !this.#isShortening && this.#isFull) {
@@ -149,7 +149,7 @@ export class LimitChanges {
     return true;
   }
 
-  /** Their owner removes them (key-upkeep.ts). */
+  /** Counts the values that expire because of a shorter `keyAge`. The channel's owner removes them (key-upkeep.ts). */
   #countExpiring(keys: Keys, keyAgeMs: number, beforeMs: number): void {
     if (keyAgeMs >= beforeMs) return;
     const stampNow = this.#store.stampAt(this.#ports.slices.now);

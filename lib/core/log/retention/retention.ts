@@ -28,7 +28,7 @@ export class Retention {
   readonly #ports: Ports;
   readonly #sweep: (budget: number) => void;
   #uncheckedChannels: Iterator<Channel> | null = null;
-  /** How many more channels the sweep has to check, and the time for which it checks them. */
+  /** How many more channels the sweep has to check. */
   #channelsDue = 0;
   #keepsProducersUntil = 0;
 
@@ -44,7 +44,7 @@ export class Retention {
     if (store.channelsOverLimit.size === 0) return;
     const idsFreeUpTo = store.stampAt(now - store.options.idTtlMs);
     for (const channel of store.channelsOverLimit) {
-      // A journal, or a node that was away, may bring messages whose ids the other nodes have long freed. This cannot wait until
+      // A journal, or a node that was unreachable, may bring messages whose ids the other nodes have long freed. This cannot wait until
       // clocks are compared: an id that is wrongly free stores a retry twice, but one that is wrongly taken loses a message.
       const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
       while (store.isOverLimit(channel) && store.mayRemoveFirst(channel))
@@ -97,7 +97,7 @@ export class Retention {
 
   /**
    * Removes the entries that expired so long ago that their ids may be in use again, even if they are not delivered. A journal or
-   * a node that was away may bring such entries. Returns whether there were any.
+   * a node that was unreachable may bring such entries. Returns whether there were any.
    */
   removeLongExpired(channel: Channel, now: number): boolean {
     const { length, limits } = channel;
@@ -124,7 +124,7 @@ export class Retention {
     // eviction may have removed the channel between two slices of the sweep
     if (store.channel(channel.name) !== channel) return;
     const idleMs = now - Math.max(channel.lastEntryAt, store.valuesGoneAt.get(channel) ?? -Infinity);
-    // a reader that has been away since before the first value needs a gap, to load the state again
+    // a reader that has been offline since before the first value needs a gap, to load the state again
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
     if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);
     else if (idleMs >= CHECK_ALL_MS && store.bytes > historyBytesPerNode * NEARLY_FULL_SHARE)
@@ -135,12 +135,13 @@ export class Retention {
 
   /**
    * Release 1.0.0-rc.2 kept no record of the logs that it forgot, so a value from its files or nodes may belong to no known log.
-   * Values are sent before the logs of their slot, so this node has had all such values that are older than a log which it holds.
+   * Values are sent before the logs of their slot, so this node has received all such values that are older than a log which it holds.
    */
   countOldValuesAsSeen(slot: SlotState, now: number): void {
     const store = this.#store;
     const logs = slot.logs.filter(({ end }) => end > 0);
-    if (logs.length === 0 || !store.withUnknownLogs.delete(slot)) return;
+    if (logs.length === 0 || !store.withUnknownLogs.has(slot)) return;
+    store.withUnknownLogs.delete(slot);
     const forgottenUpTo = store.stampAt(now - store.options.emptyChannelTtlMs);
     for (const kept of store.keys.keptIn(slot.number)) {
       const { log, stamp } = store.keys.read(kept);
@@ -158,9 +159,9 @@ export class Retention {
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
     // kept values and the slot summary are only sent to a peer that lacks a log of their slot, so the newest log has to stay
     const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);
-    const carrier = written.reduce((a, b) => (isLater(b, a!) ? b : a), written[0]);
+    const newest = written.reduce((a, b) => (isLater(b, a!) ? b : a), written[0]);
     for (const log of [...slot.logs]) {
-      if (log === slot.own || log === carrier || log.count > 0) continue;
+      if (log === slot.own || log === newest || log.count > 0) continue;
       if (isCrowded || now - log.emptySince >= emptyChannelTtlMs) this.#store.forgetLog(log);
     }
   }

@@ -13,6 +13,7 @@ import { assert } from '../../runtime/errors.js';
 import { appended } from '../../runtime/memory/appended.js';
 import type { IdIndex } from '../../runtime/memory/id-index.js';
 import type { Segments } from '../../runtime/memory/segments.js';
+import { NO_USER } from '../../runtime/memory/user-bytes.js';
 import { ChannelPart } from './channel-part.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { KeptLimits } from './longest-limits.js';
@@ -40,7 +41,7 @@ export class Channel {
   readonly name: string;
   readonly slot: ParentSlot;
   #limits: KeptLimits;
-  /** Only `SelectionIndex` (../patterns/selection.ts) reads and sets it. */
+  /** Only `SelectionIndex` (features/patterns/selection.ts) reads and sets it. */
   selectionsChecked = 0;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
   #entries = NO_ENTRIES;
@@ -51,7 +52,7 @@ export class Channel {
   #bytes = 0;
   /** Invariant: at most one for each log, and their counts add up to `length`. */
   #parts = NO_PARTS;
-  /** The last of `#parts`, which nearly all entries are of. */
+  /** The last of `#parts`, to which nearly all entries belong. */
   #lastPart: ChannelPart | null = null;
   #producers = NO_PRODUCERS;
   /** For each message that is in several logs, because it was sent again to other owners: the addresses of its entries. */
@@ -81,7 +82,7 @@ export class Channel {
   #isBeingTakenOver = false;
   /** Starts as a number, or V8 would create an object for each value. */
   #lastEntryAt = 0;
-  #soleUser = -1;
+  #soleUser = NO_USER;
 
   constructor(name: string, slot: ParentSlot, limits: KeptLimits, now: number) {
     this.name = name;
@@ -122,12 +123,12 @@ export class Channel {
     );
   }
 
-  /** Number of messages that its history shows: all entries but duplicates, edits, deleted messages and deletions. */
+  /** Number of messages that the channel's history shows: all entries but duplicates, edits, deleted messages and deletions. */
   get messages(): number {
     return this.#messages;
   }
 
-  /** The newest of these messages only ends the channel, and has nothing for an app to show. */
+  /** The newest message only ends the channel, and has nothing for an app to show. */
   get endsWithoutContent(): boolean {
     return this.#isEndWithoutContent && this.hasEnded;
   }
@@ -175,7 +176,7 @@ export class Channel {
     return this.#deletions !== null || this.#clearedStamp > this.#removedStamp;
   }
 
-  /** The newest deletion that names this id; with null, the newest of all messages. */
+  /** The newest deletion that names this id; with null, the newest clearing (a deletion of all messages). */
   deletionNaming(id: Deletion['id']): Deletion | undefined {
     return this.#deletions?.get(id);
   }
@@ -236,12 +237,12 @@ export class Channel {
     return this.#isBehind;
   }
 
-  /** It has been behind since this node began to serve it, so no reader is live yet. */
+  /** The channel has been behind since this node began to serve it, so no reader is live yet. */
   get isBeingTakenOver(): boolean {
     return this.#isBeingTakenOver;
   }
 
-  /** If exactly one user has written to the channel, that user's key in `UserBytes`; otherwise −1. */
+  /** If exactly one user has written to the channel, that user's key in `UserBytes`; otherwise `NO_USER`. */
   get soleUser(): number {
     return this.#soleUser;
   }
@@ -352,7 +353,7 @@ export class Channel {
     }
   }
 
-  /** `index`: the entry is there, or soon after. */
+  /** An entry has moved in memory. The search for it begins at `index` in the channel's order. */
   replaceAddress(from: number, to: number, index: number): void {
     this.#entries[this.#entries.indexOf(from, this.#start + index)] = to;
     if (this.#storedAgain.length > 0)

@@ -8,7 +8,7 @@ import type { Slot } from '../../../wire/ids.js';
 import type { Note } from '../../../wire/peer/push.js';
 
 export class ClosedStamps {
-  /** The stamp of each note (../patterns/notes.ts), by its name. */
+  /** The stamp of each note (features/patterns/notes.ts), by its name. */
   readonly notes = new Map<string, number>();
   readonly #slots: number;
   /** Invariant: it never falls, and no closed stamp is higher. */
@@ -63,17 +63,17 @@ export class ClosedStamps {
 
   /** Returns whether a note was added or raised. */
   mergeNotes(notes: readonly Note[]): boolean {
-    let isNews = false;
+    let hasChanged = false;
     for (const [name, stamp] of notes) {
       const hasRoom = this.notes.has(name) || this.notes.size < LIMITS.notesMax;
       if (!hasRoom || stamp <= (this.notes.get(name) ?? 0)) continue;
       this.notes.set(name, stamp);
-      isNews = true;
+      hasChanged = true;
     }
-    return isNews;
+    return hasChanged;
   }
 
-  /** This node has given the slot up, so entries that it gets again are no news. */
+  /** This node has given the slot up, so entries that it receives again do not count as late. */
   forget(slot: Slot): void {
     this.#latest?.owned.delete(slot);
     if (this.#earlier !== null) this.#earlier[slot] = 0;

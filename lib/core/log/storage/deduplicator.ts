@@ -3,7 +3,7 @@
  * has chosen. A publisher that gets no answer sends its message again, perhaps to another owner, so two logs may have it. History
  * then shows only the earlier entry, and hides the later one as a duplicate.
  *
- * Ids are remembered as hashes. A clearing changes the seed of its channel's hashes, which frees all earlier ids at once.
+ * Ids are remembered as hashes. A clearing (the deletion of a channel's whole history) changes the seed of its channel's hashes, which frees all earlier ids at once.
  */
 
 import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
@@ -42,7 +42,7 @@ const UNINDEXED_IDS_MAX = 1_024;
 
 interface Clearing {
   readonly stamp: number;
-  /** −∞ if another process has stored it. */
+  /** See `Deletion.askedAt`. */
   readonly askedAt: number;
   readonly storedAt: number;
   /** The `clearedStamp` before it, which is the seed of the ids that it has freed. */
@@ -110,7 +110,10 @@ export class Deduplicator {
     }
     const hasId = ownsId(entry, channel.clearedStamp);
     // a removed id alone makes no duplicate, because the owner may have forgotten it sooner than this node
-    if (hasId && this.#ids.add(hashOfHeld(channel, entry), entry.slot)) mayBeKnown = true;
+    if (hasId) {
+      const isShared = this.#ids.add(hashOfHeld(channel, entry), entry.slot);
+      mayBeKnown ||= isShared;
+    }
     if (!mayBeKnown) return null;
     const { user, publisher, seq } = entry;
     const other = this.#entries.find(channel, { user, publisher, seq, explicitId: hasId ? entry.explicitId : '' });
@@ -127,7 +130,7 @@ export class Deduplicator {
 
   /**
    * Whether a received entry is a message of its own, although the entry at `other` has its id. That happens when the owner had
-   * forgotten the first message, which a journal or a node that was away may still have. Every owner has forgotten it after
+   * forgotten the first message, which a journal or a node that was unreachable may still have. Every owner has forgotten it after
    * `keptMs`. An owner that repeats an id of its own log has forgotten it too, unless it has marked the entry as a duplicate.
    */
   #isIdUsedAgain(entry: EntryReader, other: number, keptMs: number): boolean {
@@ -269,7 +272,7 @@ export class Deduplicator {
     if (duplicate !== undefined) this.#hide(channel, duplicate);
   }
 
-  /** The address of a held entry that has the id of this one, which is not held. */
+  /** The address of a held entry that has the same id as `entry`, which itself is not held. */
   findTwin(channel: Channel, entry: EntryReader): number | undefined {
     const { user, publisher, explicitId } = entry;
     if (!ownsId(entry, channel.clearedStamp) || !this.#hasId(channel, entry)) return undefined;
@@ -299,7 +302,7 @@ export class Deduplicator {
     this.#mayHaveDuplicates = new Set();
   }
 
-  // questions of the owner and of readers
+  // lookups for the owner and for readers
 
   /**
    * Finds the earlier entry of a message that is being published. Returns `deleted` if that was deleted and must not come back, and
@@ -341,7 +344,7 @@ export class Deduplicator {
     return clearings.some((clearing) => wasTriedBefore(clearing, request) && hasFreedId(clearing));
   }
 
-  /** The publish began while a clearing was on its way. So it counts as new, although that may have deleted an earlier attempt. */
+  /** The publish began while a clearing was on its way. So the publish counts as new, although the clearing may have deleted an earlier attempt. */
   mayHideEarlierAttempt(channel: Channel, { firstTriedAt }: EntryRequest): boolean {
     return (this.#lastClearings.get(channel) ?? []).some(
       ({ askedAt, storedAt }) =>
@@ -448,7 +451,7 @@ function hashOf(channel: Channel, { user, explicitId, kind }: Identified, cleare
   return hashOfId(channel.name, user, explicitId, kind === 'deletion' ? 0 : seedOf(clearedStamp));
 }
 
-/** The same for a stored entry that has an explicit id. */
+/** `hashOf` for a stored entry that has an explicit id. */
 function hashOfHeld(channel: Channel, entry: EntryReader, clearedStamp = channel.clearedStamp): number {
   return hashOfEntryId(entry, entry.isDeletion ? 0 : seedOf(clearedStamp));
 }
@@ -458,12 +461,12 @@ function hashOfDeleted(channel: Channel, message: Identified): number {
   return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp));
 }
 
-/** The same for a claim that has got its key. */
+/** A second hash of a removed claim (keys/claims.ts), which records that it won its key. */
 function hashOfWinner(channel: Channel, claim: Identified): number {
   return hashOfId(channel.name, claim.user, messageIdOf(claim), ~seedOf(channel.clearedStamp) - 1);
 }
 
-/** The same for a message that was removed after a clearing had freed its id, and while this one was the last. */
+/** A second hash of a message whose id a clearing had freed. `clearedStamp` is that of the last clearing before its removal. */
 function hashOfCleared(channel: Channel, message: Identified, clearedStamp = channel.clearedStamp): number {
   return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(clearedStamp) - 2);
 }

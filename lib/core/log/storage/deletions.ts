@@ -34,7 +34,7 @@ export class Deletions {
     return this.#count;
   }
 
-  /** This node has dropped entries that may have been deleted, and so must leave the journal. */
+  /** This node has dropped entries that may have been deleted, so compaction must remove them from the journal too. */
   onDiscarded(): void {
     this.#discarded++;
   }
@@ -99,8 +99,8 @@ export class Deletions {
   }
 
   /**
-   * Whether the entry at this index is a deletion that a reader would apply to later messages which it `has` already. After a late
-   * clearing it may also have skipped messages whose ids are now free.
+   * Whether the entry at this index is a deletion that a reader would apply to later messages which it already has. After a late
+   * clearing the reader may also have skipped messages whose ids are now free.
    */
   isLate(channel: Channel, index: number, has: (address: number) => boolean): boolean {
     const entries = this.#entries;

@@ -1,4 +1,4 @@
-/** Finds entries in the memory of this node, where each has an address. No search takes longer in a longer channel. */
+/** Finds entries in the memory of this node, where each has an address. Long channels are searched by index or by bisection. */
 
 import { messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
@@ -139,7 +139,8 @@ export class Entries extends Segments {
    * after it, or the channel's length.
    */
   around(channel: Channel, log: SlotLog, s: number): { readonly upTo: number; readonly after: number } {
-    let [upTo, after] = [-1, channel.length];
+    let upTo = -1;
+    let after = channel.length;
     let [low, high] = this.#rangeOf(channel, log);
     while (low < high) {
       const middle = (low + high) >> 1;

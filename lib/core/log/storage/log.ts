@@ -9,7 +9,7 @@ import type { Run } from '../../../wire/peer/push.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { assert } from '../../runtime/errors.js';
 
-/** A log keeps the addresses of at least this many recent entries until all copies have them. Channels know the others. */
+/** A log keeps the addresses of at least this many recent entries until all copies have them. Older entries are found through their channels. */
 const RECENT_ENTRIES_MIN = 512;
 
 export type Writer = NonNullable<Run['writer']>;
@@ -24,7 +24,7 @@ export interface ParentSlot {
 export interface Replica {
   readonly id: NodeId;
   readonly generation: Generation;
-  /** Rises with each new generation too. */
+  /** Rises when what was sent to the peer may be lost: with each new link, and each new generation. */
   readonly resetCount: number;
   readonly isUp: boolean;
   readonly seemsAlive: boolean;
@@ -35,7 +35,7 @@ export class SlotLog {
   readonly slot: ParentSlot;
   /** This process writes the log. */
   readonly isOwn: boolean;
-  /** More may be committed by now. Only `Delivery` sets it. */
+  /** The commit point may be able to advance. Only `Delivery` sets it. */
   needsRecheck = false;
   /** The number of its queue of uncommitted publishes; 0 if it has none. Only `Delivery` sets it. */
   queueNumber = 0;
@@ -159,8 +159,8 @@ export class SlotLog {
   /** Frees the recent addresses if every linked copy has confirmed the whole log. */
   clearRecent(): void {
     if (this.#recent.length === 0) return;
-    for (let one = this.#progress; one !== null; one = one.following)
-      if (one.peer.isUp && one.match < this.#end) return;
+    for (let progress = this.#progress; progress !== null; progress = progress.following)
+      if (progress.peer.isUp && progress.match < this.#end) return;
     this.#recent = [];
     this.#recentFrom = this.#end + 1;
   }
@@ -177,7 +177,8 @@ export class SlotLog {
   // replication
 
   progressOf(peer: Replica): ReplicaProgress {
-    for (let one = this.#progress; one !== null; one = one.following) if (one.peer === peer) return one;
+    for (let progress = this.#progress; progress !== null; progress = progress.following)
+      if (progress.peer === peer) return progress;
     this.#progress = new ReplicaProgress(this, peer, this.#progress);
     return this.#progress;
   }
@@ -185,28 +186,29 @@ export class SlotLog {
   /** The nodes whose progress is recorded. */
   get replicas(): Replica[] {
     const replicas: Replica[] = [];
-    for (let one = this.#progress; one !== null; one = one.following) replicas.push(one.peer);
+    for (let progress = this.#progress; progress !== null; progress = progress.following) replicas.push(progress.peer);
     return replicas;
   }
 
   removePeers(gone: ReadonlySet<Replica>): void {
-    const staying = (one: ReplicaProgress | null): ReplicaProgress | null =>
-      one !== null && gone.has(one.peer) ? staying(one.following) : one;
+    const staying = (progress: ReplicaProgress | null): ReplicaProgress | null =>
+      progress !== null && gone.has(progress.peer) ? staying(progress.following) : progress;
     this.#progress = staying(this.#progress);
-    for (let one = this.#progress; one !== null; one = one.following) one.following = staying(one.following);
+    for (let progress = this.#progress; progress !== null; progress = progress.following)
+      progress.following = staying(progress.following);
   }
 
   /** Number of nodes that hold the log up to `s`, including this one. */
   copiesOf(s: number): number {
     let copies = 1;
-    for (let one = this.#progress; one !== null; one = one.following)
-      if (one.match >= s && one.peer.seemsAlive) copies++;
+    for (let progress = this.#progress; progress !== null; progress = progress.following)
+      if (progress.match >= s && progress.peer.seemsAlive) copies++;
     return copies;
   }
 
   /** Commits the entries up to `limit` that `required` nodes hold (R2). Returns false if all of them were committed before. */
   commit(required: number, self: NodeId, limit: number): boolean {
-    // the writer held each entry when it sent it, so two nodes have held what this node has of another node's log
+    // the writer held each entry when it sent it, so every entry received of another node's log has been on two nodes
     const isReceived = this.#writer?.node !== self;
     const upto = Math.min(limit, isReceived && required <= 2 ? this.#end : this.heldByAtLeast(required));
     if (upto <= this.#committed) return false;
@@ -219,16 +221,16 @@ export class SlotLog {
   heldByAtLeast(required: number): number {
     if (required <= 1) return this.#end;
     let highest = 0;
-    for (let one = this.#progress; one !== null; one = one.following)
-      if (one.match > highest && this.copiesOf(one.match) >= required) highest = one.match;
+    for (let progress = this.#progress; progress !== null; progress = progress.following)
+      if (progress.match > highest && this.copiesOf(progress.match) >= required) highest = progress.match;
     return Math.min(this.#end, highest);
   }
 
   /** The last entry up to which one of these peers holds the log. */
   heldByOneOf(peers: ReadonlySet<NodeId>): number {
     let highest = 0;
-    for (let one = this.#progress; one !== null; one = one.following)
-      if (one.match > highest && one.peer.seemsAlive && peers.has(one.peer.id)) highest = one.match;
+    for (let progress = this.#progress; progress !== null; progress = progress.following)
+      if (progress.match > highest && progress.peer.seemsAlive && peers.has(progress.peer.id)) highest = progress.match;
     return Math.min(this.#end, highest);
   }
 }
@@ -237,7 +239,7 @@ export class SlotLog {
 export class ReplicaProgress {
   readonly log: SlotLog;
   readonly peer: Replica;
-  /** It waits in the peer's queue. Only `Peer` sets it. */
+  /** The log waits in the peer's queue. Only `Peer` sets it. */
   isQueued = false;
   /** The progress of the log's next peer. Only `SlotLog` sets it. */
   following: ReplicaProgress | null;

@@ -1,6 +1,6 @@
 /**
  * The limits that apply to each channel: the longest of this node's own and those of the other members. What one node removes
- * also goes from its copies (gone.ts), so otherwise one node with a wrong option would cut the history of all.
+ * is also removed from its copies (gone.ts), so otherwise one node with a wrong option would trim the history on all nodes.
  */
 
 import type { RetentionRule } from '../../../wire/peer/announcement.js';
@@ -20,7 +20,7 @@ export interface KeptLimits extends HistoryLimits {
 }
 
 export interface OtherLimits {
-  /** The rules of each member that has other ones than this node. */
+  /** The rules of each member whose rules differ from this node's. */
   readonly rules: readonly (readonly RetentionRule[])[];
   /** There may be longer limits than these. */
   readonly hasUnknown: boolean;

@@ -11,7 +11,7 @@ export class SlotRound {
   readonly #slots: readonly SlotState[];
   readonly #advance: (budget: number) => void;
   #visit: (slot: SlotState) => void = () => undefined;
-  /** The slots of this round, and how many of them are left. The others were added later, and are up to date. */
+  /** The number of slots in this round, and how many of them are left. Slots that are added later need no visit. */
   #count = 0;
   #left = 0;
   #next = 0;

@@ -19,7 +19,7 @@ interface ForgottenLog {
 
 const NO_LOGS: ReadonlyMap<LogId, ForgottenLog> = new Map();
 const NO_SUMMARIES: ReadonlyMap<NodeId | null, SlotSummary> = new Map();
-/** A slot summary is dropped after this time even if the entries that it has counted have not come, because its sender has failed. */
+/** A slot summary is dropped after this time even if the entries that it covers have not arrived, because its sender has probably failed. */
 const SUMMARY_KEPT_MS = 10 * 60_000;
 
 export class SlotState implements ParentSlot {
@@ -40,7 +40,7 @@ export class SlotState implements ParentSlot {
   #longerLog: HeldLog | null = null;
   #forgottenLogs = NO_LOGS;
   #unlistedUpTo = 0;
-  /** The last slot summary from each node, or the journal, until this node has had all that it counts. */
+  /** The last slot summary from each node, or the journal, kept until this node has received all entries that the summary covers. */
   #summaries = NO_SUMMARIES;
 
   constructor(number: Slot, isServed: (slot: Slot) => boolean) {
@@ -111,7 +111,7 @@ export class SlotState implements ParentSlot {
     return withEntries.filter(({ next, log }) => next <= log.end);
   }
 
-  /** The last log of which a peer has listed more than this node held at the time. */
+  /** The latest report of a peer that held more of a log than this node did. */
   get longerLog(): HeldLog | null {
     return this.#longerLog;
   }
@@ -120,25 +120,25 @@ export class SlotState implements ParentSlot {
     this.#longerLog = held;
   }
 
-  // what this node has had
+  // what this node has received, even if it has removed it since
 
   get forgottenLogs(): ReadonlyMap<LogId, ForgottenLog> {
     return this.#forgottenLogs;
   }
 
-  /** Of the logs whose names this node has forgotten, it has had all entries up to this stamp. */
+  /** Of the logs whose names this node has forgotten, it has received all entries up to this stamp. */
   get unlistedUpTo(): number {
     return this.#unlistedUpTo;
   }
 
-  /** This node has forgotten something that a node which was away may still have to learn. */
+  /** This node has forgotten something that an unreachable node may still have to learn. */
   get hasPurged(): boolean {
     return (
       this.#unlistedUpTo > 0 || this.#forgottenLogs.size > 0 || this.#logs.some(({ purgedUpTo }) => purgedUpTo > 0)
     );
   }
 
-  /** The number up to which this node has had the log; undefined if it does not know the log. */
+  /** The number up to which this node has received the log; undefined if it does not know the log. */
   seenUpTo(id: LogId): number | undefined {
     return this.findLog(id)?.end ?? this.#forgottenLogs.get(id)?.end;
   }
@@ -189,7 +189,7 @@ export class SlotState implements ParentSlot {
     this.#summaries = needed.length === 0 ? NO_SUMMARIES : new Map(needed);
   }
 
-  /** Makes it as if this node had never had a log of the slot. */
+  /** Removes all logs, and all memory of earlier ones. */
   reset(): void {
     assert(this.#channels.length === 0, 'a slot has no channels when it is reset');
     for (const log of [...this.#logs]) this.removeLog(log);

@@ -13,7 +13,7 @@ import type { GapReason } from '../../../wire/messages.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { assert, Contradiction } from '../../runtime/errors.js';
 import { EvictedNames } from '../../runtime/memory/evicted-names.js';
-import { UserBytes } from '../../runtime/memory/user-bytes.js';
+import { NO_USER, UserBytes } from '../../runtime/memory/user-bytes.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
 import { Channel } from './channel.js';
@@ -59,16 +59,16 @@ export class ChannelStore {
   readonly deduplicator: Deduplicator;
   readonly deletions: Deletions;
   readonly keys: KeyStore;
-  /** What the messages of each user take, with the channels to which only that user has written. */
+  /** The memory of each user's messages, and of the channels to which only that user has written. */
   readonly userBytes: UserBytes;
-  /** What stays when a user's messages are gone: producers, and those of these channels that are empty. */
+  /** The memory that stays when a user's messages are gone: producers, and empty channels to which only that user has written. */
   readonly userOverhead: UserBytes;
   readonly evictedNames: EvictedNames;
-  /** For each slot, the stamp up to which readers of patterns were told that no entry will follow. */
+  /** For each slot, the stamp up to which readers of patterns were promised that no entry will follow. */
   readonly closed: ClosedStamps;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
-  /** When a slot summary last removed values of a channel. Other nodes may have forgotten it, with entries that never came here. */
+  /** When a slot summary last removed values of a channel. Other nodes may have forgotten that channel, including entries that this node never received. */
   readonly valuesGoneAt = new WeakMap<Channel, number>();
   readonly #ports: StorePorts;
   /** The slots, in the order in which they were created. */
@@ -234,7 +234,7 @@ export class ChannelStore {
     this.#index(channel, part, address, this.#reader.read(segment.buffer, start), now, askedAt);
   }
 
-  /** Adds an entry from a peer or the journal. Returns null if it comes too late: retention removed all up to its stamp. */
+  /** Adds an entry from a peer or the journal. Returns null if retention has already trimmed the channel past its stamp. */
   addReceived(log: SlotLog, bytes: Buffer, start: number, entry: EntryReader, now: number): Channel | null {
     const slot = this.slot(log.slot.number);
     const channel = this.#channelOf(slot, entry, now);
@@ -276,11 +276,11 @@ export class ChannelStore {
    * channel's state, its readers get a gap, which makes them load the state again.
    */
   addKept(entry: EntryReader, now: number): void {
-    // the journal gets it as it has come, although it may be deleted here
+    // the journal stores the entry with its data, even if this node knows that it is deleted
     if (!this.#tryToKeep(entry, now)) this.deletions.onDiscarded();
   }
 
-  /** Returns whether it is now the newest entry of its key, with its data. */
+  /** Returns whether the entry has become the newest of its key, and is not deleted. */
   #tryToKeep(entry: EntryReader, now: number): boolean {
     const slot = this.slot(entry.slot);
     if (keptNameOf(entry) === undefined || slot.isGoneBySummary(entry)) return false;
@@ -307,7 +307,7 @@ export class ChannelStore {
     return isNewValue && !isDeleted;
   }
 
-  /** Whether a kept value from a peer is no news: this node has had it, and either still holds it in its channel or knows it is gone. */
+  /** Whether a kept value from a peer is redundant: this node has received it before, and either still holds it in its channel or knows it is gone. */
   hasHad(value: EntryReader): boolean {
     if (value.isNull || value.isDeletion) return false;
     const isKept = this.keys.of(value.channel)?.kept.has(value.tagged!.key!) ?? false;
@@ -353,7 +353,7 @@ export class ChannelStore {
     this.checkLimit(channel);
   }
 
-  /** Moves the charge for the channel itself from one count of its only user to another. */
+  /** A channel with a sole user counts as that user's memory. This moves it between accounts; null stands for no account. */
   #chargeChannel({ soleUser, name }: Channel, from: UserBytes | null, to: UserBytes | null): void {
     from?.addTo(soleUser, -CHANNEL_BYTES - name.length);
     to?.addTo(soleUser, CHANNEL_BYTES + name.length);
@@ -362,16 +362,16 @@ export class ChannelStore {
   /** Call it before the entry is inserted. */
   #chargeUser(channel: Channel, entry: EntryReader): void {
     const { userBytes } = this;
-    const user = entry.hasUser ? userBytes.keyOf(entry.user) : -1;
+    const user = entry.hasUser ? userBytes.keyOf(entry.user) : NO_USER;
     userBytes.addTo(user, entry.length);
     if (channel.lastStamp === 0) {
       channel.setSoleUser(user);
       return this.#chargeChannel(channel, null, userBytes);
     }
     if (channel.length === 0) this.#chargeChannel(channel, this.userOverhead, userBytes);
-    if (channel.soleUser === user || channel.soleUser < 0) return;
+    if (channel.soleUser === user || channel.soleUser === NO_USER) return;
     this.#chargeChannel(channel, userBytes, null);
-    channel.setSoleUser(-1);
+    channel.setSoleUser(NO_USER);
   }
 
   /** Whether readers may have got either entry of a message that is stored twice. If both are in one log, its owner has delivered only one. */
@@ -428,8 +428,9 @@ export class ChannelStore {
   /** Call it when the channel has grown, or may keep less than before. */
   checkLimit(channel: Channel): void {
     if (this.isOverLimit(channel)) this.#overLimit.add(channel);
-    else if (this.#overLimit.size > 0 && this.#overLimit.delete(channel)) {
-      // a new set is cheaper for the garbage collector than an old one that is reused: see ../memory/numbered-list.ts
+    else if (this.#overLimit.size > 0) {
+      this.#overLimit.delete(channel);
+      // a new set is cheaper for the garbage collector than an old one that is reused: see runtime/memory/numbered-list.ts
       if (this.#overLimit.size === 0) this.#overLimit = new Set();
     }
   }
@@ -476,7 +477,7 @@ export class ChannelStore {
       hadUndelivered ||= !this.mayRemoveFirst(channel);
       const first = this.entries.at(channel.at(0)!);
       const hasIdExpired = first.stamp < this.stampAt(now - this.options.idTtlMs);
-      // one of the missed entries may have beaten an `ifAbsent`; if that has won, the peer sends its id
+      // one of the missed entries may have beaten an `ifAbsent`; if the `ifAbsent` has won, the peer sends its id
       this.removeFirst(channel, 'size', now, hasIdExpired || first.tagged?.ifAbsent);
       this.deletions.onDiscarded();
     }
@@ -522,7 +523,7 @@ export class ChannelStore {
     this.#wasEvictedElsewhere = true;
   }
 
-  /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so theirs preceded all that came here. */
+  /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so what they evicted is older than all that they sent here. */
   get evictedUpTo(): number {
     if (!this.#wasEvictedElsewhere) return this.#evictedUpTo;
     let first = this.closed.floor;
@@ -530,13 +531,13 @@ export class ChannelStore {
     return Math.max(this.#evictedUpTo, first);
   }
 
-  /** Forgets an empty channel before its time, but not that it has existed. */
+  /** Removes an empty channel early. Its name is remembered, so that it does not look new if it is used again. */
   evictChannel(channel: Channel): void {
     this.evictedNames.add(channel.slot.number, channel.name);
     this.forgetChannel(channel);
   }
 
-  /** Removes a slot that other nodes hold, as if this node had never had it. To keep this short, remove its entries first. */
+  /** Removes a slot that other nodes hold, as if this node had never had it. To avoid a long turn, remove its entries in slices first. */
   giveUp(slot: SlotState, now: number): void {
     for (const channel of [...slot.channels]) {
       while (channel.length > 0) this.removeFirst(channel, 'size', now);

@@ -49,7 +49,8 @@ class HashSet {
     const bucket = bucketOf(hash, this.#buckets);
     if (this.#buckets[bucket] !== 0) return false;
     this.#buckets[bucket] = hash;
-    if (++this.#size * 3 > this.#buckets.length * 2) {
+    this.#size++;
+    if (this.#size * 3 > this.#buckets.length * 2) {
       assert(this.#previous === NOTHING_TO_MOVE, 'all ids have migrated before their table grows again');
       this.#previous = this.#buckets;
       this.#buckets = new Float64Array(this.#previous.length * 2);
@@ -161,7 +162,7 @@ export class KnownIds {
     return this.#tableOf(slot).has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true;
   }
 
-  /** Call it for each entry with the id, which stays taken until `delete` was called as often. Returns whether another has it. */
+  /** Call it for each entry with the id, which stays taken until `delete` was called as often. Returns whether another held entry has the id. */
   add(hash: number, slot: Slot): boolean {
     if (this.#tableOf(slot).add(hash)) {
       this.#heldCount++;
@@ -173,8 +174,10 @@ export class KnownIds {
 
   delete(hash: number, slot: Slot): void {
     const duplicates = this.#duplicates.size === 0 ? undefined : this.#duplicates.get(hash);
-    if (duplicates === undefined) this.#heldCount -= Number(this.#tableOf(slot).delete(hash));
-    else if (duplicates === 1) this.#duplicates.delete(hash);
+    if (duplicates === undefined) {
+      const wasHeld = this.#tableOf(slot).delete(hash);
+      if (wasHeld) this.#heldCount--;
+    } else if (duplicates === 1) this.#duplicates.delete(hash);
     else this.#duplicates.set(hash, duplicates - 1);
   }
 

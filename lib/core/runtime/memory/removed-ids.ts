@@ -15,13 +15,20 @@ export class RemovedIdsBySlot {
   add(slot: Slot, hash: number): void {
     const hashes = this.#latest.get(slot);
     if (hashes === undefined) this.#latest.set(slot, [hash]);
-    else if (hashes.push(hash) >= 2 * LIMITS.removedIdsCopiedMax) hashes.splice(0, LIMITS.removedIdsCopiedMax);
-    if (++this.#added >= LIMITS.removedIdsMax) this.forgetEarlier();
+    else {
+      hashes.push(hash);
+      if (hashes.length >= 2 * LIMITS.removedIdsCopiedMax) hashes.splice(0, LIMITS.removedIdsCopiedMax);
+    }
+    this.#onAdded(1);
   }
 
   addAll(slot: Slot, hashes: readonly number[]): void {
     this.#latest.set(slot, (this.#latest.get(slot)?.concat(hashes) ?? hashes).slice(-LIMITS.removedIdsCopiedMax));
-    this.#added += hashes.length;
+    this.#onAdded(hashes.length);
+  }
+
+  #onAdded(count: number): void {
+    this.#added += count;
     if (this.#added >= LIMITS.removedIdsMax) this.forgetEarlier();
   }
 

@@ -213,12 +213,12 @@ export class Segments {
     for (let cursor = cursors.pop(); cursor !== undefined; cursor = cursors.pop()) {
       const upTo = cursors.at(-1)?.stamp ?? Number.POSITIVE_INFINITY;
       let address = this.#seek(cursor);
-      for (; address >= 0 && cursor.stamp <= upTo; address = this.#seek(cursor)) {
+      for (; address !== null && cursor.stamp <= upTo; address = this.#seek(cursor)) {
         cursor.index++;
         yield address;
       }
       const { stamp } = cursor;
-      if (address >= 0)
+      if (address !== null)
         cursors.splice(
           firstIndex(cursors, (other) => other.stamp <= stamp),
           0,
@@ -227,18 +227,18 @@ export class Segments {
     }
   }
 
-  /** Moves the cursor to the next held entry of its segment, and returns that address; −1 if there is none. */
-  #seek(cursor: Cursor): number {
+  /** Moves the cursor to the next held entry of its segment, and returns that address; null if there is none. */
+  #seek(cursor: Cursor): number | null {
     const start = cursor.number * ADDRESSES_PER_SEGMENT;
     const segment = this.segmentOf(start);
-    if (segment === null) return -1;
+    if (segment === null) return null;
     cursor.order ??= orderOf(segment);
     for (const { order } = cursor; cursor.index < order.length; cursor.index++) {
       if (isRemovedAt(segment.buffer, order[cursor.index]!)) continue;
       cursor.stamp = stampAt(segment.buffer, order[cursor.index]!);
       return start + order[cursor.index]!;
     }
-    return -1;
+    return null;
   }
 
   /** No held entry has a lower stamp. */
@@ -281,20 +281,20 @@ export class Segments {
   /** Holds no reference to the segment between two entries, so that its memory can be freed. */
   *#addressesIn(number: number): Generator<number> {
     const start = number * ADDRESSES_PER_SEGMENT;
-    for (let at = this.#nextHeld(start, 0); at >= 0; ) {
+    for (let at = this.#nextHeld(start, 0); at !== null; ) {
       const length = this.lengthOf(start + at);
       yield start + at;
       at = this.#nextHeld(start, at + length);
     }
   }
 
-  /** The offset of the first held entry from `from` on, in the segment that begins at this address; −1 if there is none. */
-  #nextHeld(start: number, from: number): number {
+  /** The offset of the first held entry from `from` on, in the segment that begins at this address; null if there is none. */
+  #nextHeld(start: number, from: number): number | null {
     const segment = this.segmentOf(start);
-    if (segment === null) return -1;
+    if (segment === null) return null;
     const { buffer, end } = segment;
     for (let at = from; at < end; at += lengthAt(buffer, at)) if (!isRemovedAt(buffer, at)) return at;
-    return -1;
+    return null;
   }
 
   /** Frees the emptiest segment by moving its entries to another. Yields after each entry. */

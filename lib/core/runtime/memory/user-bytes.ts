@@ -5,6 +5,8 @@
 import { hash32 } from '../../../wire/slot.js';
 
 const COUNTERS = 1_024;
+/** The key of the app itself, which has no counter and is never heavy. */
+export const NO_USER = -1;
 
 export class UserBytes {
   readonly #bytes = new Float64Array(COUNTERS);
@@ -16,9 +18,9 @@ export class UserBytes {
     this.#bytesMax = bytesMax;
   }
 
-  /** The number of the user's counter; −1 for the app itself. */
+  /** The number of the user's counter; `NO_USER` for the app itself. */
   keyOf(user: string): number {
-    return user === '' ? -1 : hash32(user) % COUNTERS;
+    return user === '' ? NO_USER : hash32(user) % COUNTERS;
   }
 
   /** `bytes` is negative when an entry is removed. */
@@ -28,7 +30,7 @@ export class UserBytes {
 
   /** `key`: from `keyOf`. */
   addTo(key: number, bytes: number): void {
-    if (key < 0) return;
+    if (key === NO_USER) return;
     const wasHeavy = this.isHeavy(key);
     this.#bytes[key]! += bytes;
     if (this.isHeavy(key) === wasHeavy) return;
@@ -37,7 +39,7 @@ export class UserBytes {
   }
 
   isHeavy(key: number): boolean {
-    return key >= 0 && this.#bytes[key]! > this.#bytesMax;
+    return key !== NO_USER && this.#bytes[key]! > this.#bytesMax;
   }
 
   get hasHeavyUsers(): boolean {

@@ -30,7 +30,7 @@ const WARNED_KEYS_MIN = 100;
 
 /**
  * A keyed message or an edit was stored twice, by two owners. Readers get only one of the two entries, so they may disagree on
- * whether it is older or newer than another message. `value`: the right one, if the channel cannot tell.
+ * whether it is older or newer than another message. `value` is the correct value, if the channel no longer holds it.
  */
 export interface Dispute extends Pick<Entry, 'channel' | 'user' | 'key' | 'replaces'> {
   readonly since: number;
@@ -116,7 +116,7 @@ export class KeyStore {
     return this.#count;
   }
 
-  /** Channels with values that last only while their user is there. */
+  /** Channels with values that last only while their user is present. */
   get withBound(): ReadonlySet<Keys> {
     return this.#withBound;
   }
@@ -204,7 +204,8 @@ export class KeyStore {
     }
     this.#wasUsed = true;
     const kept = this.of(entry.channel)?.kept.get(key);
-    if (kept !== undefined && !isDeleted && this.#isOvertakenBy(kept, entry)) this.#dispute(entry, now, true);
+    if (kept !== undefined && !isDeleted && this.#isOvertakenBy(kept, entry))
+      this.#dispute(entry, now, { isCorrectValue: true });
     return this.#keep(key, entry, isDeleted || entry.isErased);
   }
 
@@ -260,17 +261,17 @@ export class KeyStore {
     return this.of(entry.channel)?.newestOf(key)?.version === entry.version ? key : undefined;
   }
 
-  #dispute(entry: EntryReader, since: number, isRight = false): void {
+  #dispute(entry: EntryReader, since: number, { isCorrectValue = false } = {}): void {
     const { channel, user } = entry;
     // the entry is copied, because the buffer of a journal record is reused
-    const value = isRight
+    const value = isCorrectValue
       ? this.#otherReader.read(Buffer.from(viewOf(entry)), 0).toEntry(entry.log, channel, '')
       : undefined;
     const version = laterVersion(entry.version, this.disputes.get(subjectOf(entry))?.version);
     this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, version, value });
   }
 
-  /** Makes the entry the key's value, unless that has a newer one. Returns whether it did. */
+  /** Makes the entry the key's value, unless the key has a newer one. Returns whether it did. */
   #record(key: string, entry: EntryReader): boolean {
     const { channel, version, stamp, user } = entry;
     const { tagged } = entry;
@@ -354,7 +355,7 @@ export class KeyStore {
     return this.#tombstones.oldest;
   }
 
-  /** Forgets the kept entry, and its key too unless that has a newer entry. */
+  /** Forgets the kept entry, and its key too unless the key has a newer entry. */
   forget(kept: Kept): void {
     if (!this.#isCurrent(kept)) return this.#release(kept);
     const { keys, key, version } = kept;

@@ -19,7 +19,7 @@ const UNINDEXED_MAX = 1_000;
 /** Up to this many keys are sorted whenever they are read. */
 const UNSORTED_MAX = 200;
 
-/** The newest entry of a key, which may still be in its channel or only be kept. */
+/** The newest entry of a key, which may still be in its channel or exist only as a `Kept` copy. */
 export interface Newest {
   readonly key: string;
   readonly version: string;
@@ -28,9 +28,9 @@ export interface Newest {
   readonly user: string;
   /** The length of the entry; 0 if it removes the key. */
   readonly length: number;
-  /** The user, if the value lasts only while that user is there. */
+  /** The user, if the value lasts only while that user is present. */
   readonly boundTo: string | undefined;
-  /** Readers take the key for removed, because its user is missing. */
+  /** Readers see the key as removed, because its user is missing. */
   readonly isHidden: boolean;
 }
 
@@ -131,7 +131,7 @@ export class Keys {
     return this.#valueBytes === 0 ? 0 : CHANNEL_BYTES + this.#valueBytes;
   }
 
-  /** The values that last only while their user is there. */
+  /** The values that last only while their user is present. */
   get bound(): ReadonlySet<Newest> {
     return this.#bound ?? NONE_BOUND;
   }

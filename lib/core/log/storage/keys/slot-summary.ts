@@ -1,7 +1,7 @@
 /**
  * A node cannot remember forever what was deleted. So a copy that has missed something which the sender has forgotten since gets
- * a summary of the slot: how far the sender has had each log, and what it still has. Whatever the copy holds that the sender has
- * had, and has no more, is gone. This is how an observed-remove set does without tombstones (Bieniusa et al. 2012).
+ * a summary of the slot: how far the sender has received each log, and what it still holds (the survivors). The copy removes
+ * every entry that the sender has received but no longer holds. This is how an observed-remove set does without tombstones (Bieniusa et al. 2012).
  */
 import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { LogId } from '../../../../wire/ids.js';

@@ -1,7 +1,7 @@
 /** The kept entries that remove their key or delete a message, and which of them to forget first when they take too much memory. */
 
 import { assert } from '../../../runtime/errors.js';
-import { UserBytes } from '../../../runtime/memory/user-bytes.js';
+import { NO_USER, UserBytes } from '../../../runtime/memory/user-bytes.js';
 import { bytesOfKept, type Kept } from './keys.js';
 
 /** A user is heavy if the user's tombstones take more than this share of the memory for tombstones. */
@@ -35,7 +35,7 @@ export class Tombstones {
   add(kept: Kept, user: string): void {
     const key = this.#userBytes.keyOf(user);
     this.#all.set(kept, key);
-    if (key >= 0) this.#byUser.set(key, (this.#byUser.get(key) ?? new Set<Kept>()).add(kept));
+    if (key !== NO_USER) this.#byUser.set(key, (this.#byUser.get(key) ?? new Set<Kept>()).add(kept));
     this.#count(key, bytesOfKept(kept));
   }
 

@@ -19,7 +19,7 @@ export class ValueBudget {
   readonly #excess = new Map<string, number>();
   /** Invariant: the sum of the values in `#excess`. */
   #excessBytes = 0;
-  /** Users of whom another node holds too much (../heavy-key-users.ts). */
+  /** Users whose values take too much memory on another node (heavy-key-users.ts). */
   readonly #refused = new Set<string>();
 
   constructor(bytesMax: number) {
@@ -56,7 +56,7 @@ export class ValueBudget {
     return Math.max(this.#bytes - this.#excessBytes, Math.min(this.#bytes, this.#shares.openUpTo));
   }
 
-  /** A key has a new newest entry, or none. `growth` includes what its channel takes. */
+  /** The newest entry of a key was added, replaced or forgotten. `growth` includes what its channel takes. */
   replace(before: Newest | undefined, after: Newest | undefined, growth: number): void {
     // the usual case: a user sets a key again, and its size stays the same
     if (growth === 0 && before?.user === after?.user) return;
