@@ -61,7 +61,11 @@ function startNode(journal = new MemoryJournal(), options: Partial<ChannelsOptio
       channels.flush(node.now);
       slices.run(node.now);
     },
-    publish(channel: string, bytes: number, fields: { readonly key?: string } = {}): void {
+    publish(
+      channel: string,
+      bytes: number,
+      fields: { readonly key?: string; readonly explicitId?: string } = {},
+    ): void {
       const from = { user: '', explicitId: `${now}-${node.count++}`, publisher: '', seq: 0 };
       const entry = newEntry({ ...from, channel, data: JSON.stringify('.'.repeat(bytes)), ...fields });
       channels.append({ entry, firstTriedAt: node.now, done: () => undefined }, node.now);
@@ -234,3 +238,24 @@ test('a value survives a snapshot that ends before the logs of its slot have arr
   const valueEnd = lengthAt(copy, 0);
   t.is(keysAfterSnapshot([copy.subarray(0, valueEnd)], Buffer.alloc(0), copy.subarray(valueEnd)), 1);
 });
+
+for (const count of [100, 3_000]) {
+  test(`a node that starts from a snapshot knows the ids of ${count} removed messages until they expire`, (t) => {
+    const options = { history: { ...UNLIMITED, messages: 1 } };
+    const first = startNode(undefined, options);
+    for (let i = 0; i <= count; i++) {
+      first.publish('room', 1, { explicitId: `id-${i}` });
+      first.turn();
+    }
+    const snapshot = Array.from(first.channels.backup(), (record) => Buffer.from(record));
+    const next = startNode(new MemoryJournal(importOf(snapshot)), options, first.now);
+    const retry = (): string[] => {
+      next.publish('room', 1, { explicitId: 'id-0' });
+      next.turn();
+      return idsOf(next);
+    };
+    t.deepEqual(retry(), [`id-${count}`]);
+    for (let period = 0; period < 3; period++) next.turn(OPTIONS.idTtlMs);
+    t.deepEqual(retry(), ['id-0']);
+  });
+}
