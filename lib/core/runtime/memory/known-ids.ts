@@ -13,8 +13,11 @@ import { QueueShares } from './fair-shares.js';
 
 const SIZE_INITIAL = 64;
 
-/** After the table has grown, each `add` migrates this many old buckets. Until all have migrated, a search probes both tables. */
-const MOVED_PER_ADD = SIZE_INITIAL;
+/**
+ * After the table has grown, each `add` migrates this many old buckets. It must divide `SIZE_INITIAL`.
+ * Until all have migrated, a search probes both tables.
+ */
+const MOVED_PER_ADD = 16;
 
 /** A tombstone for a hash that was deleted from the previous table, because a search must not stop there. */
 const DELETED = -1;

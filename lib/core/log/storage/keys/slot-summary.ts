@@ -15,22 +15,39 @@ export function summaryName(channel: string, key = ''): number {
   return hashOfId('', '', `${channel}\n${key}`);
 }
 
+/** Two arrays that are sorted by name, because a map would allocate two objects for each survivor. */
+class Survivors {
+  readonly #names: number[] = [];
+  readonly #stamps: number[] = [];
+
+  constructor(survivors: readonly Survivor[]) {
+    for (const [name, stamp] of survivors.toSorted((a, b) => a[0] - b[0])) {
+      this.#names.push(name);
+      this.#stamps.push(stamp);
+    }
+  }
+
+  has(name: number): boolean {
+    return this.stampOf(name) !== undefined;
+  }
+
+  stampOf(name: number): number | undefined {
+    const index = firstIndex(this.#names, (other) => other >= name);
+    return this.#names[index] === name ? this.#stamps[index] : undefined;
+  }
+}
+
 export class SlotSummary {
   readonly receivedAt: number;
   readonly #logs: ReadonlyMap<LogId, SeenLog>;
   readonly #unlistedUpTo: number;
-  /** The survivors, sorted by name. A map would allocate two objects for each. */
-  readonly #names: number[] = [];
-  readonly #stamps: number[] = [];
+  readonly #survivors: Survivors;
 
   constructor({ logs, unlistedUpTo }: SummaryPart, survivors: readonly Survivor[], now: number) {
     this.receivedAt = now;
     this.#logs = new Map(logs.map((log) => [log.id, log]));
     this.#unlistedUpTo = unlistedUpTo;
-    for (const [name, stamp] of survivors.toSorted((a, b) => a[0] - b[0])) {
-      this.#names.push(name);
-      this.#stamps.push(stamp);
-    }
+    this.#survivors = new Survivors(survivors);
   }
 
   get logs(): Iterable<SeenLog> {
@@ -39,12 +56,7 @@ export class SlotSummary {
 
   /** The stamp of the oldest entry that the sender holds of the channel; infinity if it holds none. */
   heldFrom(channel: string): number {
-    return this.#stampOf(summaryName(channel)) ?? Number.POSITIVE_INFINITY;
-  }
-
-  #stampOf(name: number): number | undefined {
-    const index = firstIndex(this.#names, (other) => other >= name);
-    return this.#names[index] === name ? this.#stamps[index] : undefined;
+    return this.#survivors.stampOf(summaryName(channel)) ?? Number.POSITIVE_INFINITY;
   }
 
   /** The sender has had the entry in its channel, and has removed it from there. Passing its names saves decoding them. */
@@ -57,6 +69,6 @@ export class SlotSummary {
   /** The sender has removed the entry, and keeps nothing for its key either. */
   isGone(entry: EntryReader): boolean {
     const key = keptNameOf(entry);
-    return this.isRemoved(entry) && (key === undefined || this.#stampOf(summaryName(entry.channel, key)) === undefined);
+    return this.isRemoved(entry) && (key === undefined || !this.#survivors.has(summaryName(entry.channel, key)));
   }
 }
