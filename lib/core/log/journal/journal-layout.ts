@@ -11,6 +11,8 @@ import { Pieces } from '../../runtime/memory/pieces.js';
 
 /** This number is a part of the format on disk. */
 export const SHARDS = 16;
+/** A start collects up to this many bytes of log files before it restores them shard by shard. */
+const COLLECTED_BYTES_MAX = 32 * 1024 * 1024;
 
 /** `import`: a restored backup, or a file of a format without snapshots. It is read whole, and merged with the others. */
 export type JournalFileKind =
@@ -44,22 +46,59 @@ export function obsoleteFiles<F extends JournalFile>(files: readonly F[], firstN
   });
 }
 
-/** The records for `Channels.restore`: all but what snapshots have replaced. */
+/** The records for `Channels.restore`, without what snapshots have replaced. Those of each slot keep their order. */
 export function* currentRecords<F extends JournalFile>(
   files: readonly F[],
   read: (file: F) => Iterable<Uint8Array>,
 ): Generator<Uint8Array> {
   const snapshots = newestSnapshots(files);
   const obsolete = new Set(obsoleteFiles(files, Number.POSITIVE_INFINITY));
+  const collected = new RecordsByShard();
   for (const file of files) {
     if (obsolete.has(file)) continue;
     const isReplaced = snapshots.map((number) => file.kind === 'log' && number > file.number);
-    const isCurrent = (slot: Slot): boolean => !isReplaced[shardOf(slot)];
-    const isWhole = !isReplaced.includes(true);
-    for (const record of read(file)) {
-      const current = isWhole ? record : partsOfSlots(record, isCurrent);
-      if (current.length > 0) yield current;
+    if (isReplaced.includes(true)) {
+      for (const record of read(file)) {
+        collected.add(record, isReplaced);
+        if (collected.bytes >= COLLECTED_BYTES_MAX) yield* collected.take();
+      }
+    } else {
+      // a snapshot need not wait, because nothing of its shard has been collected
+      if (file.kind !== 'snapshot') yield* collected.take();
+      yield* read(file);
     }
+  }
+  yield* collected.take();
+}
+
+/**
+ * Splits records by shard. In a log file each entry is in another slot than the one before it, which causes a dozen cache misses.
+ * The slots of one shard fit into the processor's cache, so restoring them together takes half the time.
+ */
+class RecordsByShard {
+  readonly #shards = Array.from({ length: SHARDS }, () => ({ pieces: new Pieces(), records: [] as Uint8Array[] }));
+  #bytes = 0;
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Copies the record's parts, except those of replaced shards. Notes belong to no slot, and go with the first shard. */
+  add(record: Uint8Array, isReplaced: readonly boolean[]): void {
+    const bytes = bufferOver(record);
+    visitParts(bytes, (slot, start, end) => {
+      if (slot === null || !isReplaced[shardOf(slot)])
+        this.#shards[shardOf(slot ?? 0)]!.pieces.addBytes(bytes, start, end);
+    });
+    for (const { pieces, records } of this.#shards) {
+      this.#bytes += pieces.length;
+      if (pieces.length > 0) records.push(pieces.takeCopy());
+    }
+  }
+
+  *take(): Generator<Uint8Array> {
+    this.#bytes = 0;
+    for (const { records } of this.#shards) yield* records.splice(0);
   }
 }
 
@@ -67,13 +106,20 @@ export function* currentRecords<F extends JournalFile>(
 export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boolean): Uint8Array {
   const bytes = bufferOver(record);
   const kept = new Pieces();
-  for (let at = 0, from = 0; at < bytes.length; ) {
+  visitParts(bytes, (slot, start, end) => {
+    if (slot === null || includes(slot)) kept.addBytes(bytes, start, end);
+  });
+  return kept.take();
+}
+
+/** `slot` is null for notes. A slot summary and the survivors before it count as one part. */
+function visitParts(bytes: Buffer, visit: (slot: Slot | null, start: number, end: number) => void): void {
+  for (let at = 0, start = 0; at < bytes.length; ) {
     const slot = slotOfPart(bytes, at);
     // a malformed length is left for `Receiver` to report
     at = Math.min(bytes.length, at + (lengthAt(bytes, at) || bytes.length));
     if (slot === 'next' && at < bytes.length) continue;
-    if (typeof slot === 'string' || includes(slot)) kept.addBytes(bytes, from, at);
-    from = at;
+    visit(typeof slot === 'string' ? null : slot, start, at);
+    start = at;
   }
-  return kept.take();
 }

@@ -73,6 +73,11 @@ export class Pieces {
     this.#ranges.push(start, end);
   }
 
+  /** Like `take`, but the result stays valid. */
+  takeCopy(): Uint8Array {
+    return this.#buffers.length === 1 ? Buffer.from(this.take()) : this.take();
+  }
+
   /** Removes and returns all bytes. A single range is not copied, so use the result in this turn, before its entries change. */
   take(): Uint8Array {
     const [buffers, ranges, length] = [this.#buffers, this.#ranges, this.#length];
