@@ -10,18 +10,9 @@ import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/pattern
 import { parsePlace } from '../../../wire/position/pattern-position.js';
 import { isOfSource } from '../../delivery/grants.js';
 import type { ClusterHealth } from '../../log/health.js';
-import type { ResultCallback } from '../../runtime/result.js';
-import { failure } from '../../runtime/result.js';
+import { failure, type ResultCallback } from '../../runtime/result.js';
 import type { Patterns } from '../patterns/patterns.js';
-import type { PatternQuestions } from '../patterns/questions.js';
-import type { PatternReads } from '../patterns/reads.js';
-import {
-  ASK_AGAIN,
-  NO_ANSWER,
-  type PatternRequest,
-  type PatternRequests,
-  type RequestParts,
-} from '../patterns/requests.js';
+import { ASK_AGAIN, mapResult, NO_ANSWER, type PatternRequest, type RequestParts } from '../patterns/requests.js';
 import { checkGroupName, GROUP_PREFIX } from './names.js';
 import type { GroupSettings } from './storage.js';
 
@@ -59,15 +50,11 @@ type GroupAnswer = PatternMessageOf<'group-answer'>;
 /** Each method throws a HalodError if its arguments are not valid. Numbers must be whole and not negative. */
 export class GroupCalls {
   readonly #parts: CallParts;
-  readonly #requests: PatternRequests;
-  readonly #reads: PatternReads;
-  readonly #questions: PatternQuestions;
+  readonly #patterns: Patterns;
 
-  constructor(parts: CallParts, { requests, reads, questions }: Patterns) {
+  constructor(parts: CallParts, patterns: Patterns) {
     this.#parts = parts;
-    this.#requests = requests;
-    this.#reads = reads;
-    this.#questions = questions;
+    this.#patterns = patterns;
   }
 
   /** Creates the group, which begins now. If it exists with the same channels, only its lease changes, unless `leaseMs` is 0. */
@@ -75,19 +62,16 @@ export class GroupCalls {
     checkGroupName(group);
     checkChoice(choice);
     const askedAt = this.#parts.slices.now;
-    this.#names(0, [], (names) => {
+    this.names((names) => {
       if (!names.ok) return answer(names);
       if (names.value.length >= LIMITS.groupsMax && !names.value.includes(group)) {
         const error = new HalodError('bad-request', `a cluster has at most ${LIMITS.groupsMax} groups; delete one`);
         return answer(failure(error));
       }
-      this.#reads.read({ choice, after: 'now', limit: 1, waitMs: 0 }, (now) => {
-        if (!now.ok) return answer(now);
-        const after = parsePlace(now.value.position);
-        this.#call(
-          this.#unlessStale(askedAt, { type: 'group-put', group, choice, leaseMs, after }),
-          withoutValue(answer),
-        );
+      this.#patterns.reads.read({ choice, after: 'now', limit: 1, waitMs: 0 }, (page) => {
+        if (!page.ok) return answer(page);
+        const request = { type: 'group-put', group, choice, leaseMs, after: parsePlace(page.value.position) } as const;
+        this.#call(this.#unlessStale(askedAt, request), withoutValue(answer));
       });
     });
   }
@@ -139,9 +123,8 @@ export class GroupCalls {
         if (!result.ok) return answer(result);
         const { choice, leaseMs, upTo, open, leased, setAside } = result.value;
         const status = { name: group, choice, leaseMs, node: this.#ownerOf(group)!, leased, setAside };
-        this.#questions.count(choice, upTo, (unread) =>
-          answer(unread.ok ? { ok: true, value: { ...status, lag: open + unread.value } } : unread),
-        );
+        const onCounted = mapResult(answer, (unread: number) => ({ ...status, lag: open + unread }));
+        this.#patterns.questions.count(choice, upTo, onCounted);
       },
     );
   }
@@ -152,7 +135,7 @@ export class GroupCalls {
   }
 
   #names(fromSlot: number, found: readonly string[], answer: ResultCallback<string[]>): void {
-    this.#questions.list(ALL_GROUPS, fromSlot, (result) => {
+    this.#patterns.questions.list(ALL_GROUPS, fromSlot, (result) => {
       if (!result.ok) return answer(result);
       const names = found.concat(result.value.names.map((channel) => channel.slice(GROUP_PREFIX.length)));
       if (result.value.toSlot < this.#parts.options.table.slots) this.#names(result.value.toSlot, names, answer);
@@ -172,19 +155,19 @@ export class GroupCalls {
   }
 
   #call(requestNow: () => GroupRequest | null, answer: ResultCallback<GroupAnswer>, waitMs = 0): void {
-    const attempt = (_: string, done: ResultCallback<GroupAnswer>): void => {
+    const attempt = (done: ResultCallback<GroupAnswer>): void => {
       const request = requestNow();
       if (request === null) return done({ ok: false, error: NO_ANSWER });
       const owner = this.#ownerOf(request.group);
       if (owner === undefined) done({ ok: false, error: ASK_AGAIN });
-      else this.#requests.ask(owner, request, done);
+      else this.#patterns.requests.ask(owner, request, done);
     };
-    this.#requests.retry(attempt, answer, waitMs + TIMEOUTS.routeMs);
+    this.#patterns.requests.retry(attempt, answer, waitMs + TIMEOUTS.routeMs);
   }
 }
 
 function withoutValue(answer: ResultCallback<void>): ResultCallback<unknown> {
-  return (result) => answer(result.ok ? { ok: true, value: undefined } : result);
+  return mapResult(answer, () => undefined);
 }
 
 function checkChoice({ names, isLiteral }: ChannelChoice): void {

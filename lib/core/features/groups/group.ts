@@ -17,11 +17,9 @@ import type { ClusterClock } from '../../cluster/clock.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
-import type { Timers } from '../../runtime/timers.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
-import type { PatternReply } from '../patterns/requests.js';
-import { ASK_AGAIN } from '../patterns/requests.js';
+import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
 import { GroupLedger, REACH, type SavedLedger, type Task } from './ledger.js';
 import { setAsideChannelOf } from './names.js';
 import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
@@ -36,7 +34,6 @@ const STALE_MS = 1_000;
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
 export interface GroupParts extends StorageParts {
-  readonly timers: Timers;
   readonly clock: ClusterClock;
   readonly publishRouter: PublishRouter;
   readonly health: ClusterHealth;

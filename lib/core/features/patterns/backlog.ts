@@ -47,7 +47,6 @@ export class PatternBacklog {
   readonly #cursors: Cursor[] = [];
   /** Indexes of `#cursors`, by the stamp of the next item when it was last looked up. Retention may only have raised that. */
   readonly #queue = new NodeQueue();
-
   #gapsUpTo = 0;
 
   constructor(store: ChannelStore, upTo: number) {

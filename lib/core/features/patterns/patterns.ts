@@ -5,8 +5,7 @@ import type { PatternMessage } from '../../../wire/peer/patterns.js';
 import { type NoteParts, PatternNotes } from './notes.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
 import { PatternReads, type ReadParts } from './reads.js';
-import type { PatternReply } from './requests.js';
-import { PatternRequests } from './requests.js';
+import { type PatternReply, PatternRequests } from './requests.js';
 import { PatternScans, type ScanParts } from './scans.js';
 
 type PatternParts = NoteParts &

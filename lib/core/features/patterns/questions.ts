@@ -11,7 +11,7 @@ import type { HistoryResult } from '../../delivery/history/history-answer.js';
 import type { HistoryQueries } from '../../delivery/history/history-queries.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { COST } from '../../runtime/slices.js';
-import type { PatternRequests, RequestParts } from './requests.js';
+import { gather, mapResult, type PatternRequests, type RequestParts } from './requests.js';
 
 /** The states of this many channels are read at a time. */
 const CHANNELS_AT_ONCE = 16;
@@ -47,32 +47,22 @@ export class PatternQuestions {
   }
 
   count(choice: ChannelChoice, after: PatternPlace, answer: ResultCallback<number>): void {
-    const requests = this.#requests;
-    requests.retry<{ count: number }[]>(
-      (iteration, done) =>
-        requests.askAll(requests.owners(), () => ({ type: 'pattern-count', iteration, choice, after }) as const, done),
-      (result) =>
-        answer(result.ok ? { ok: true, value: result.value.reduce((sum, { count }) => sum + count, 0) } : result),
+    this.#requests.askOwners(
+      (iteration) => ({ type: 'pattern-count', iteration, choice, after }) as const,
+      mapResult(answer, (answers) => answers.reduce((sum, { count }) => sum + count, 0)),
     );
   }
 
   /** The next channels that have keys, by slot and name. They are all in the slots from `fromSlot` and before `toSlot`. */
   list(choice: ChannelChoice, fromSlot: number, answer: ResultCallback<{ names: string[]; toSlot: number }>): void {
-    const requests = this.#requests;
     const slotOf = (name: string): number => this.#parts.placement.slotOf(name);
-    requests.retry<{ names: readonly string[]; toSlot: number }[]>(
-      (iteration, done) =>
-        requests.askAll(
-          requests.owners(),
-          () => ({ type: 'pattern-list', iteration, choice, fromSlot }) as const,
-          done,
-        ),
-      (result) => {
-        if (!result.ok) return answer(result);
-        const toSlot = Math.max(fromSlot + 1, Math.min(...result.value.map((part) => part.toSlot)));
-        const names = result.value.flatMap((part) => part.names).filter((name) => slotOf(name) < toSlot);
-        answer({ ok: true, value: { names: names.sort((a, b) => slotOf(a) - slotOf(b) || (a < b ? -1 : 1)), toSlot } });
-      },
+    this.#requests.askOwners(
+      (iteration) => ({ type: 'pattern-list', iteration, choice, fromSlot }) as const,
+      mapResult(answer, (lists) => {
+        const toSlot = Math.max(fromSlot + 1, Math.min(...lists.map((list) => list.toSlot)));
+        const names = lists.flatMap((list) => list.names).filter((name) => slotOf(name) < toSlot);
+        return { names: names.sort((a, b) => slotOf(a) - slotOf(b) || (a < b ? -1 : 1)), toSlot };
+      }),
     );
   }
 
@@ -100,20 +90,13 @@ export class PatternQuestions {
       return answer({ ok: true, value: { entries, next } });
     }
     const batch = left.slice(0, CHANNELS_AT_ONCE);
-    const states: HistoryResult[] = [];
-    let unanswered = batch.length;
-    for (const [i, [channel, after]] of batch.entries()) {
-      const done: ResultCallback<HistoryResult> = (result) => {
-        if (unanswered === 0) return;
-        unanswered = result.ok ? unanswered - 1 : 0;
-        if (!result.ok) return answer(result);
-        states[i] = result.value;
-        if (unanswered > 0) return;
-        addStates(page, states);
-        slices.add(this.#collectNext(page, answer));
-      };
-      queries.history(channel, after, LIMITS.statePageKeys, done, slices.now);
-    }
+    const callbackFor = gather<HistoryResult>(batch.length, (states) => {
+      if (!states.ok) return answer(states);
+      addStates(page, states.value);
+      slices.add(this.#collectNext(page, answer));
+    });
+    for (const [i, [channel, after]] of batch.entries())
+      queries.history(channel, after, LIMITS.statePageKeys, callbackFor(i), slices.now);
   }
 
   *#collectNext(page: Collected, answer: ResultCallback<PatternStatePage>): Generator<number, void> {

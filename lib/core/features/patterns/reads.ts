@@ -323,10 +323,8 @@ export class PatternReads {
     const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
     if (!(wantsItems && stream.isCatchingUp) && this.#mustRest(served)) return;
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
-    window?.trim(
-      bytesMax,
-      places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window.upTo)),
-    );
+    const slowest = places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window?.upTo ?? 0));
+    window?.trim(bytesMax, slowest);
     stream.pull(wantsItems);
   }
 

@@ -15,8 +15,7 @@ import type { Placement } from '../../cluster/placement.js';
 import type { BaseParts } from '../../host/base-parts.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { ANY_LINK_EVENT, type PeerRequest, RETRY_MS } from '../../runtime/peer-requests.js';
-import type { ResultCallback } from '../../runtime/result.js';
-import { failure } from '../../runtime/result.js';
+import { failure, type ResultCallback } from '../../runtime/result.js';
 import { COST, type Work } from '../../runtime/slices.js';
 
 const ANSWER_TYPES = {
@@ -100,33 +99,25 @@ export class PatternRequests {
     });
   }
 
-  /** Asks all `nodes`. `done` gets their answers in the same order, or the first error without waiting for the rest. */
-  askAll<R extends PatternRequest>(
-    nodes: readonly NodeId[],
-    requestFor: (node: NodeId) => R,
-    done: ResultCallback<AnswerTo<R>[]>,
+  /** Asks all owners, and starts over if the table or a link changes. Any other error ends the call at once. */
+  askOwners<R extends PatternRequest>(
+    requestFor: (iteration: string) => R,
+    answer: ResultCallback<AnswerTo<R>[]>,
   ): void {
-    const answers: AnswerTo<R>[] = [];
-    let left = nodes.length;
-    for (const [i, node] of nodes.entries()) {
-      this.ask(node, requestFor(node), (result) => {
-        if (left === 0) return;
-        left = result.ok ? left - 1 : 0;
-        if (result.ok) answers[i] = result.value;
-        if (left === 0) done(result.ok ? { ok: true, value: answers } : result);
-      });
-    }
+    const attempt = (done: ResultCallback<AnswerTo<R>[]>): void => {
+      const owners = this.owners();
+      const request = requestFor(this.#parts.placement.table.iteration);
+      const callbackFor = gather(owners.length, done);
+      for (const [i, owner] of owners.entries()) this.ask(owner, request, callbackFor(i));
+    };
+    this.retry(attempt, answer, TIMEOUTS.readMs);
   }
 
   /** Makes attempts under the current table until one ends with anything but `ASK_AGAIN`, or `timeoutMs` have passed. */
-  retry<T>(
-    attempt: (iteration: string, done: ResultCallback<T>) => void,
-    answer: ResultCallback<T>,
-    timeoutMs: number = TIMEOUTS.readMs,
-  ): void {
+  retry<T>(attempt: (done: ResultCallback<T>) => void, answer: ResultCallback<T>, timeoutMs: number): void {
     const attemptUnlessRefused = (done: ResultCallback<T>): void => {
       const error = this.refusal();
-      if (error === null) attempt(this.#parts.placement.table.iteration, done);
+      if (error === null) attempt(done);
       else done({ ok: false, error });
     };
     this.#parts.requests.retry(attemptUnlessRefused, timeoutMs, { ok: false, error: NO_ANSWER }, answer);
@@ -160,4 +151,21 @@ export class PatternRequests {
       yield COST.send;
     }
   }
+}
+
+/** Like `Promise.all`, for `count` callbacks. The returned function creates the callback with the given index. */
+export function gather<T>(count: number, done: ResultCallback<T[]>): (index: number) => ResultCallback<T> {
+  const values: T[] = [];
+  let left = count;
+  return (index) => (result) => {
+    if (left === 0) return;
+    left = result.ok ? left - 1 : 0;
+    if (result.ok) values[index] = result.value;
+    if (left === 0) done(result.ok ? { ok: true, value: values } : result);
+  };
+}
+
+/** Returns a callback that converts a value before it passes it to `answer`. Errors pass unchanged. */
+export function mapResult<From, To>(answer: ResultCallback<To>, convert: (value: From) => To): ResultCallback<From> {
+  return (result) => answer(result.ok ? { ok: true, value: convert(result.value) } : result);
 }

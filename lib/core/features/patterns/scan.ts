@@ -73,17 +73,10 @@ export class PatternScan {
     this.#sentUpTo = Math.max(after, next.upTo);
     // a stream may begin at a stamp that this node has not closed yet
     const upTo = Math.min(this.#sentUpTo, closed);
-    const late = this.#late.between(this.selection, after, upTo);
-    const items = next.items.concat(late.items);
+    const { items: lateItems, supersededPlaces } = this.#late.between(this.selection, after, upTo);
+    const items = next.items.concat(lateItems);
     const deletions = this.#deletions.splice(0);
-    return {
-      upTo,
-      hasMore: upTo < closed,
-      gapsUpTo: this.#gapsUpTo,
-      items,
-      deletions,
-      supersededPlaces: late.supersededPlaces,
-    };
+    return { upTo, hasMore: upTo < closed, gapsUpTo: this.#gapsUpTo, items, deletions, supersededPlaces };
   }
 
   #takeRecent(upTo: number): { items: PatternItem[]; upTo: number } {

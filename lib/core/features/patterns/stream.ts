@@ -9,7 +9,7 @@ import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/patt
 import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { entryOf, RANKS } from './items.js';
-import type { PatternRequests } from './requests.js';
+import { gather, type PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
 
 /** What the owners together send in one round, and the least that each does. */
@@ -31,6 +31,7 @@ export interface StreamSettings {
 }
 
 interface Owner {
+  readonly id: NodeId;
   /** Items beyond the stamp that the slowest owner has reached. */
   pending: PatternItem[];
   upTo: number;
@@ -40,7 +41,7 @@ interface Owner {
 export class PatternStream {
   readonly #requests: PatternRequests;
   readonly #settings: StreamSettings;
-  readonly #owners: ReadonlyMap<NodeId, Owner>;
+  readonly #owners: readonly Owner[];
   /** The places of entries that are left out, because they come again at a later place. */
   readonly #supersededPlaces = new Set<string>();
   /** Null for a stream that begins now, until its first round has found out when that is. */
@@ -57,7 +58,7 @@ export class PatternStream {
     this.#requests = requests;
     this.#settings = settings;
     this.#missedUpTo = settings.clusterBeganAt;
-    this.#owners = new Map(requests.owners().map((id) => [id, { pending: [], upTo: 0, hasMore: true }]));
+    this.#owners = requests.owners().map((id) => ({ id, pending: [], upTo: 0, hasMore: true }));
     this.#window = settings.after === 0 ? null : new ItemWindow(settings.after);
   }
 
@@ -89,30 +90,26 @@ export class PatternStream {
 
   /** The highest stamp that any owner has closed. */
   get closedUpTo(): number {
-    return Math.max(...this.#progress.map(({ upTo }) => upTo));
+    return Math.max(...this.#owners.map(({ upTo }) => upTo));
   }
 
   /** The highest stamp that all owners have closed, and up to which they have sent their items. */
   get agreedUpTo(): number {
-    return Math.min(...this.#progress.map(({ upTo }) => upTo));
+    return Math.min(...this.#owners.map(({ upTo }) => upTo));
   }
 
   /** An owner has not yet sent all that it had at the last round. */
   get isCatchingUp(): boolean {
-    return this.#progress.some(({ hasMore }) => hasMore);
+    return this.#owners.some(({ hasMore }) => hasMore);
   }
 
   /** The window has all that the owners had at the last round. */
   get isComplete(): boolean {
-    return this.#progress.every(({ hasMore, pending }) => !hasMore && pending.length === 0);
+    return this.#owners.every(({ hasMore, pending }) => !hasMore && pending.length === 0);
   }
 
   get hasNews(): boolean {
     return this.#isWoken || !this.isComplete;
-  }
-
-  get #progress(): Owner[] {
-    return [...this.#owners.values()];
   }
 
   onWake(): void {
@@ -123,35 +120,32 @@ export class PatternStream {
   pull(wantsItems: boolean): void {
     if (this.#roundsBegun > this.#roundsDone || this.#isClosed) return;
     const { id: stream, iteration, choice, after, onRoundEnded } = this.#settings;
-    const opening = this.#roundsBegun++ === 0 ? { choice, after } : null;
-    const share = Math.min(
-      LIMITS.patternPageMax,
-      Math.max(OWNER_ITEMS_MIN, Math.ceil(ROUND_ITEMS / this.#owners.size)),
-    );
-    const limitFor = (node: NodeId): number =>
-      wantsItems && this.#owners.get(node)!.pending.length < share ? share : 0;
+    const opening = this.#roundsBegun === 0 ? { choice, after } : null;
+    this.#roundsBegun++;
+    const evenShare = Math.ceil(ROUND_ITEMS / this.#owners.length);
+    const share = Math.min(LIMITS.patternPageMax, Math.max(OWNER_ITEMS_MIN, evenShare));
     const closeAt = this.closedUpTo;
     this.#isWoken = false;
-    this.#requests.askAll(
-      [...this.#owners.keys()],
-      (node) => ({ type: 'pattern-pull', stream, iteration, opening, closeAt, limit: limitFor(node) }) as const,
-      (result) => {
-        if (this.#isClosed) return;
-        if (result.ok) this.#onPages(result.value);
-        onRoundEnded(result.ok ? null : result.error);
-      },
-    );
+    const callbackFor = gather<PatternMessageOf<'pattern-page'>>(this.#owners.length, (result) => {
+      if (this.#isClosed) return;
+      if (result.ok) this.#onPages(result.value);
+      onRoundEnded(result.ok ? null : result.error);
+    });
+    for (const [i, { id, pending }] of this.#owners.entries()) {
+      const limit = wantsItems && pending.length < share ? share : 0;
+      this.#requests.ask(id, { type: 'pattern-pull', stream, iteration, opening, closeAt, limit }, callbackFor(i));
+    }
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const node of this.#owners.keys()) this.#requests.send(node, { type: 'pattern-close', stream: this.id });
+    for (const owner of this.#owners) this.#requests.send(owner.id, { type: 'pattern-close', stream: this.id });
   }
 
   #onPages(pages: readonly PatternMessageOf<'pattern-page'>[]): void {
     this.#roundsDone++;
     this.#window ??= new ItemWindow(Math.max(...pages.map(({ upTo }) => upTo)));
-    for (const [i, owner] of this.#progress.entries()) {
+    for (const [i, owner] of this.#owners.entries()) {
       const page = pages[i]!;
       owner.pending = owner.pending.concat(page.items);
       owner.upTo = page.upTo;
@@ -167,7 +161,7 @@ export class PatternStream {
   #merge(window: ItemWindow, upTo: number): void {
     const after = window.upTo;
     const items: PatternItem[] = [];
-    for (const owner of this.#progress) {
+    for (const owner of this.#owners) {
       for (const item of owner.pending) if (item.stamp > after && item.stamp <= upTo) items.push(item);
       owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
     }

@@ -26,10 +26,6 @@ export class ItemWindow {
     return this.#upTo;
   }
 
-  get bytes(): number {
-    return this.#bytes;
-  }
-
   /** No item that follows the place has left the window. */
   reaches(place: PatternPlace): boolean {
     return comparePlaces(this.#from, place) <= 0;

@@ -11,8 +11,7 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { PresenceMessage } from '../../../wire/peer/presence.js';
 import { findSilent, type PeerRequest } from '../../runtime/peer-requests.js';
-import type { ResultCallback } from '../../runtime/result.js';
-import { failure } from '../../runtime/result.js';
+import { failure, type ResultCallback } from '../../runtime/result.js';
 import { COST, COST_PER_TURN, type Work } from '../../runtime/slices.js';
 import { combineReaders, describeReaders, type ReadersNow } from './count-readers.js';
 import type { EndedReaders } from './ended-readers.js';
@@ -51,9 +50,7 @@ export class PresenceQueries {
     const running = this.#byChannel.get(channel);
     if (running !== undefined) return void running.lateAskers.push(answer);
     // the limit for publishes in flight serves for queries too
-    if (this.#byChannel.size >= LIMITS.publishesInFlightMax) {
-      return answer(failure(plainError('overloaded')));
-    }
+    if (this.#byChannel.size >= LIMITS.publishesInFlightMax) return answer(failure(plainError('overloaded')));
     this.#begin(channel, [answer], now);
   }
 

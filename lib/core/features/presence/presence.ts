@@ -14,8 +14,7 @@ import { encodePresence, type PresenceMessage } from '../../../wire/peer/presenc
 import { ruleOf } from '../../log/options.js';
 import type { UserPresence } from '../../log/ports.js';
 import { Deque } from '../../runtime/memory/deque.js';
-import type { ResultCallback } from '../../runtime/result.js';
-import { failure } from '../../runtime/result.js';
+import { failure, type ResultCallback } from '../../runtime/result.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import { NEVER } from '../../runtime/timers.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
@@ -34,7 +33,6 @@ import type { ClientReader, ConnectionEnd, PresenceEvent, PresenceResult, Snapsh
 
 export class ChannelPresence {
   readonly #parts: PresenceParts;
-  readonly #backlog: PresenceBacklog;
   readonly #reports: Reports;
   readonly #rosters: Rosters;
   readonly #views: RosterViews;
@@ -57,9 +55,9 @@ export class ChannelPresence {
       else network.send(to, encodePresence(message));
     };
     const handleOwnMessages = (): void => this.#handleOwnMessages();
-    this.#backlog = new PresenceBacklog(slices, handleOwnMessages);
+    const backlog = new PresenceBacklog(slices, handleOwnMessages);
     const states = new ReaderStates(() => ports.wallNow());
-    this.#parts = { ...coreParts, backlog: this.#backlog, states, send, handleOwnMessages };
+    this.#parts = { ...coreParts, backlog, states, send, handleOwnMessages };
     this.#reports = new Reports(this.#parts);
     this.#rosters = new Rosters(this.#parts);
     this.#queries = new PresenceQueries(this.#parts, this.#betweenPolls);
@@ -154,8 +152,7 @@ export class ChannelPresence {
   /** Finds out who reads the channel now, on all nodes. */
   ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
     if (ruleOf(this.#parts.options.channels, channel).hasPresence) return this.#queries.ask(channel, answer, now);
-    const error = new HalodError('forbidden', 'presence is off for this channel, see --channels');
-    answer(failure(error));
+    answer(failure(new HalodError('forbidden', 'presence is off for this channel, see --channels')));
   }
 
   // the channels and feeds of this node
@@ -167,7 +164,7 @@ export class ChannelPresence {
   presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence {
     const presence = this.#rosters.presenceOf(channel, user, now);
     this.#handleOwnMessages();
-    return presence === 'present' || this.#backlog.handledUpTo >= reportsUntil ? presence : 'unknown';
+    return presence === 'present' || this.#parts.backlog.handledUpTo >= reportsUntil ? presence : 'unknown';
   }
 
   /** Whether the channel's feed must find a new owner soon, because the owner only asks nodes with a stream who reads there. */
@@ -188,7 +185,7 @@ export class ChannelPresence {
     if (m.type === 'track' || m.type === 'readers-ask' || m.type === 'readers-answer') return this.#handle(from, m);
     const cost = costOf(m);
     // a backlog that is far behind must shrink, so each new message has twice its own cost of old work done at once
-    this.#backlog.addStep(() => this.#handle(from, m), cost, this.#backlog.isOverdue ? 2 * cost : 0);
+    this.#parts.backlog.addStep(() => this.#handle(from, m), cost, this.#parts.backlog.isOverdue ? 2 * cost : 0);
   }
 
   /** Another node has begun to read the channel from this one. `isResumed`: it had a stream of the channel before. */
@@ -202,13 +199,13 @@ export class ChannelPresence {
   /** The link broke, or a new one opened. */
   onPeerReset(peer: NodeId, now: number): void {
     // the backlog puts the reset after the messages that came over the old link, and before those of the next
-    this.#backlog.add(this.#rosters.onPeerReset(peer, now));
+    this.#parts.backlog.add(this.#rosters.onPeerReset(peer, now));
     this.#observer?.onPeerReset(peer, now);
   }
 
   /** Messages from other nodes wait to be handled. */
   get hasBacklog(): boolean {
-    return !this.#backlog.isEmpty;
+    return !this.#parts.backlog.isEmpty;
   }
 
   #handle(from: NodeId, m: PresenceMessage): void {
@@ -269,7 +266,7 @@ export class ChannelPresence {
     // the observer comes first, because it needs the rosters of the slots that were lost
     this.#observer?.onTable(now);
     this.#rosters.onTable(now);
-    this.#backlog.add(this.#followTable());
+    this.#parts.backlog.add(this.#followTable());
   }
 
   *#followTable(): Generator<number, void> {
@@ -293,7 +290,7 @@ export class ChannelPresence {
     this.#reports.sendChanges();
     if (this.#isSendingDue) return;
     this.#isSendingDue = true;
-    this.#backlog.add(this.#sendDue(now));
+    this.#parts.backlog.add(this.#sendDue(now));
   }
 
   /** Sends the changes of rosters, and repeats the requests for rosters that were unanswered at `dueAt`. */

@@ -7,7 +7,7 @@ import { EndedReaders } from './ended-readers.js';
 import { LocalReaders } from './local-readers.js';
 import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { ClientReader, ConnectionEnd } from './types.js';
+import { type ClientReader, type ConnectionEnd, NO_REPORT } from './types.js';
 
 export class Reports {
   readonly #parts: PresenceParts;
@@ -27,10 +27,6 @@ export class Reports {
     this.#parts = parts;
     this.#sendChanged = parts.slices.job(() => visitInSteps(this.#changed, (local) => this.#sendPart(local)));
     this.#sendUnfinished = parts.slices.job(() => this.#finishAll());
-  }
-
-  get size(): number {
-    return this.#tracked.size + this.#ended.size;
   }
 
   get isPending(): boolean {
@@ -89,7 +85,7 @@ export class Reports {
     }
     // A user between two long-polls may send the next one to another node, which a new owner only hears of with that poll.
     // So this node goes on reporting such users until the new owner's roster has settled.
-    if (version === 0) local.keepLeavingUntil(tableChangedAt + PRESENCE_TIMES.settleMs);
+    if (version === NO_REPORT) local.keepLeavingUntil(tableChangedAt + PRESENCE_TIMES.settleMs);
     local.trackFor(from, slices.now + PRESENCE_TIMES.ttlMs);
     local.syncOwner(version, send);
     this.#finishLater(local);

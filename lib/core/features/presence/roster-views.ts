@@ -28,10 +28,6 @@ export class RosterViews {
     this.#fanOut = { slices: parts.slices, waitingBytes: 0 };
   }
 
-  get size(): number {
-    return this.#views.size;
-  }
-
   get isPending(): boolean {
     return this.#unanswered.size > 0;
   }
@@ -49,11 +45,8 @@ export class RosterViews {
   /** Checks a roster that has not settled against a query to all nodes. If that fails, new clients wait until the roster has settled. */
   #askNodesIfNeeded(view: RosterView): void {
     if (!view.takeNeedToAsk()) return;
-    this.#queries.ask(
-      view.channel,
-      (result) => void (result.ok && view.onNodesAnswered(result.value)),
-      this.#parts.slices.now,
-    );
+    const { now } = this.#parts.slices;
+    this.#queries.ask(view.channel, (result) => void (result.ok && view.onNodesAnswered(result.value)), now);
   }
 
   unwatch(reader: RosterReader): void {

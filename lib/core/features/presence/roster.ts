@@ -13,6 +13,7 @@ import { COST, type Work } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
 import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
+import { NO_REPORT } from './types.js';
 
 export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
 
@@ -139,9 +140,8 @@ export class Roster {
     return this.#sources.keys();
   }
 
-  /** The version of a node's last report; 0 if there is none. */
   reportVersionOf(node: NodeId): number {
-    return this.#sources.get(node)?.version ?? 0;
+    return this.#sources.get(node)?.version ?? NO_REPORT;
   }
 
   /** Whether a node has reported this user, or with `OCCUPANCY` any reader. */

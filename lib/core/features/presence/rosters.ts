@@ -10,14 +10,13 @@ import { visitInSteps } from '../../runtime/visit-in-steps.js';
 import type { PresenceParts } from './parts.js';
 import { Roster, type RosterParts, type RosterReport } from './roster.js';
 import { PRESENCE_TIMES } from './times.js';
+import { NO_REPORT } from './types.js';
 
 export class Rosters {
   readonly #parts: PresenceParts;
   readonly #rosters = new Map<string, Roster>();
   /** Rosters with changes to send, or with something to do later. */
   readonly #pending = new Set<Roster>();
-  /** Random, so that versions of different owners differ. */
-  readonly #versionPrefix: string;
   #lastVersion = 0;
   readonly #rosterParts: RosterParts;
   /** When slots last moved. Nodes with readers then take a while to find the new owners. */
@@ -28,13 +27,14 @@ export class Rosters {
 
   constructor(parts: PresenceParts) {
     this.#parts = parts;
+    // the prefix is random, so that the versions of different owners differ
+    const versionPrefix = parts.ports.random.name(6);
     this.#rosterParts = {
-      newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
+      newVersion: () => `${versionPrefix}.${(++this.#lastVersion).toString(36)}`,
       streamsComeUntil: () => this.#streamsComeUntil,
       hasRecentFault: () => parts.health.hadFaultWithin(PRESENCE_TIMES.recentFaultMs, parts.slices.now),
       ...parts,
     };
-    this.#versionPrefix = parts.ports.random.name(6);
   }
 
   get size(): number {
@@ -81,14 +81,14 @@ export class Rosters {
     // While the backlog is behind, changes are rarely sent. So earlier ones go first, or a user's join and leave would cancel out.
     const isBehind = this.#parts.backlog.handledUpTo < now - PRESENCE_TIMES.changesMs;
     if (isBehind && this.#pending.has(roster)) roster.sendDue(now);
-    if (!roster.onReport(from, m, now)) this.#ask(roster, [from], { wantsComplete: true });
+    if (!roster.onReport(from, m, now)) this.#askForCompleteReport(roster, from);
     this.#pending.add(roster);
   }
 
   /** The node now has readers of the channel. It is asked for a complete report, because the last one may be of a link that broke. */
   onInterest(from: NodeId, channel: string): void {
     const roster = this.#find(channel);
-    if (roster !== undefined) this.#ask(roster, [from], { wantsComplete: true });
+    if (roster !== undefined) this.#askForCompleteReport(roster, from);
   }
 
   /** Nodes ask a busy new owner for streams slowly (../feed/feed-queue.ts). While such requests come, no roster may settle. */
@@ -149,7 +149,7 @@ export class Rosters {
     const epoch = this.#epochs.of(placement.slotOf(channel), self);
     const roster = new Roster(channel, epoch, this.#rosterParts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
     this.#rosters.set(channel, roster);
-    this.#ask(roster, this.#nodesReading(channel));
+    for (const node of this.#nodesReading(channel)) this.#askForCompleteReport(roster, node);
     return roster;
   }
 
@@ -162,14 +162,8 @@ export class Rosters {
     return [this.#parts.self, ...this.#parts.peerReaders.peersOf(channel)];
   }
 
-  #ask(roster: Roster, nodes: readonly NodeId[], { wantsComplete = false } = {}): void {
-    const { channel } = roster;
-    for (const node of nodes) {
-      roster.awaitReport(node);
-      this.#parts.send(node, {
-        type: 'track',
-        items: [{ channel, version: wantsComplete ? 0 : roster.reportVersionOf(node) }],
-      });
-    }
+  #askForCompleteReport(roster: Roster, node: NodeId): void {
+    roster.awaitReport(node);
+    this.#parts.send(node, { type: 'track', items: [{ channel: roster.channel, version: NO_REPORT }] });
   }
 }

@@ -2,6 +2,9 @@
 import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
 import type { PresentUser } from '../../../wire/peer/presence.js';
 
+/** The version that an owner names in `track` if it has no report of the node, or needs a complete one. */
+export const NO_REPORT = 0;
+
 /** A client's subscription to a channel. */
 export interface ClientReader {
   readonly channel: string;
