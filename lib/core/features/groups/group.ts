@@ -60,7 +60,7 @@ export class Group {
   readonly #storage: GroupStorage;
   readonly #settings: GroupSettings;
   readonly #ledger: GroupLedger;
-  /** Calls that wait for messages, or until the ledger is loaded. */
+  /** Calls that wait for messages or for the ledger to load. Invariant: a call is in only one of `#waiting`, `#unsaved` and `#saving`. */
   #waiting: Call[] = [];
   /** Calls whose answers wait for the next write, and for the write that is under way. */
   #unsaved: Call[] = [];

@@ -7,6 +7,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { idToDelete } from '../../../wire/entry/entry.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { assert } from '../../runtime/errors.js';
 import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
 import { RecordsWriter, readRecords } from './open-records.js';
 
@@ -56,10 +57,15 @@ const UNTRIED = { tries: 0, lease: null } as const;
 const recordsWriter = new RecordsWriter(1_024);
 
 export class GroupLedger {
-  /** In the order of their places. */
+  /** Sorted by place. Invariant: each task is also in the queue of its channel, and counts in `#bytes`. */
   #tasks: Task[] = [];
+  /**
+   * By channel; no queue is empty. Invariant: a channel gets a new lease only while none of its tasks has one, so its messages are
+   * processed in order. Placeholders for missing messages may share a queue across leases, because their channel is only a guess.
+   */
   readonly #queues = new Map<string, Task[]>();
   #bytes = 0;
+  /** By receipt. Invariant: a lease lists exactly the tasks whose `lease` it is. */
   readonly #leases = new Map<string, WorkerLease>();
   /** The place of the last message that was handed out, or up to which there is nothing to hand out. */
   #upTo: PatternPlace;
@@ -184,6 +190,7 @@ export class GroupLedger {
     if (tasks.length === 0) return;
     for (const task of tasks) {
       const { item, queue } = task;
+      assert(!task.hasEnded && task.lease === null, 'a task is removed once, and not while a worker has it');
       task.hasEnded = true;
       this.#bytes -= bytesOfItem(item);
       if (queue[0] === task) queue.shift();
@@ -207,6 +214,7 @@ export class GroupLedger {
 
   /** Leases up to `limit` messages to one of this many waiting `workers`. Returns whether there were any. */
   lease(receipt: string, limit: number, workers: number, until: number, time: number): boolean {
+    assert(!this.#leases.has(receipt), 'a receipt has one lease');
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
     const reached = this.#tasks.slice(0, REACH);
     const queues = freeQueuesOf(reached, time);
@@ -219,6 +227,7 @@ export class GroupLedger {
       for (const task of queue) {
         const isFull = count >= (mustBeAlone ? 1 : limit) || bytes >= ANSWER_BYTES;
         if (isFull || (task.tries >= ALONE_FROM_TRIES && !mustBeAlone) || byPlace(task, reached.at(-1)!) > 0) break;
+        assert(task.lease === null, 'a channel of a group has one lease at a time');
         task.lease = lease;
         count++;
         bytes += bytesOfItem(task.item);

@@ -18,6 +18,7 @@ import {
   placeAfter,
 } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
+import { assert } from '../../runtime/errors.js';
 import { FairShares } from '../../runtime/memory/fair-shares.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
 import type { ResultCallback } from '../../runtime/result.js';
@@ -105,7 +106,7 @@ interface Served {
 interface Readers {
   readonly selection: Selection;
   readonly served: Set<Served>;
-  /** Reads that no stream reaches yet. */
+  /** Reads that no stream can serve yet. Invariant: an unanswered read is either here or in the `reads` of exactly one stream. */
   readonly parked: Set<Read>;
   /** Checks the deadlines of the reads and streams. Invariant: it is set for as long as these readers are in `#readers`. */
   readonly check: Timer;
@@ -118,7 +119,7 @@ export class PatternReads {
   readonly #shares = new FairShares(LIMITS.patternStreamsMax);
   /** By the key of their selection. */
   readonly #readers = new Map<string, Readers>();
-  /** By the number of their stream. */
+  /** By stream id. Invariant: each is also in the `served` of its readers, and counts once in `#shares`. */
   readonly #served = new Map<number, Served>();
   /** Those with new reads or a new round. */
   readonly #due = new Set<Readers>();
@@ -254,6 +255,7 @@ export class PatternReads {
   }
 
   #open(readers: Readers, after: number, openedBy: string): Served {
+    assert(readers.served.size < STREAMS_PER_PATTERN, 'a pattern has a limited number of streams');
     const { placement, clock, slices } = this.#parts;
     const stream = new PatternStream(this.#requests, {
       id: ++this.#lastStreamId,

@@ -51,7 +51,7 @@ export class PatternScans {
   readonly #requests: PatternRequests;
   readonly #notes: PatternNotes;
   readonly #late: LateEntries;
-  /** By node and number. */
+  /** By the reader's node and the stream's id. Invariant: `#index` has the same streams, and `#waiting` has no others. */
   readonly #streams = new Map<string, Stream>();
   readonly #index = new SelectionIndex<Stream>();
   readonly #waiting = new Map<Stream, WaitingPull>();

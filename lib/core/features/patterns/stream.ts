@@ -2,12 +2,14 @@
  * One stream as the node of its readers sees it. In each round it pulls a page from every owner, and merges their items up to the
  * stamp that all of them have reached. It lasts as long as the table and the links with those owners.
  */
+
 import type { ErrorBody } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { assert } from '../../runtime/errors.js';
 import { entryOf, RANKS } from './items.js';
 import { gather, type PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
@@ -51,6 +53,7 @@ export class PatternStream {
   #missedUpTo: number;
   #isWoken = false;
   #isClosed = false;
+  /** Invariant: it equals `#roundsDone`, or is one higher while a round is under way or after a round has failed. */
   #roundsBegun = 0;
   #roundsDone = 0;
 
@@ -144,6 +147,7 @@ export class PatternStream {
 
   #onPages(pages: readonly PatternMessageOf<'pattern-page'>[]): void {
     this.#roundsDone++;
+    assert(this.#roundsDone === this.#roundsBegun, 'a stream has one round under way at a time');
     this.#window ??= new ItemWindow(Math.max(...pages.map(({ upTo }) => upTo)));
     for (const [i, owner] of this.#owners.entries()) {
       const page = pages[i]!;

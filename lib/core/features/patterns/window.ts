@@ -1,7 +1,9 @@
 /** The items that a stream has merged lately, in their order. Its readers take their pages from here. */
+
 import { idToDelete } from '../../../wire/entry/entry.js';
 import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { bytesOfItem, fieldsOf } from './items.js';
 
@@ -9,7 +11,7 @@ import { bytesOfItem, fieldsOf } from './items.js';
 const PAGE_BYTES = { all: 1024 * 1024, each: 1024 } as const;
 
 export class ItemWindow {
-  /** The window has all items after `#from`, and up to the stamp `#upTo`. */
+  /** Invariant: `#items` has all items after `#from` and up to the stamp `#upTo`, sorted by place. Both bounds only rise. */
   #from: PatternPlace;
   #upTo: number;
   readonly #items = new Deque<PatternItem>();
@@ -39,6 +41,7 @@ export class ItemWindow {
 
   /** `items`: all that follow the window up to this stamp, sorted. */
   append(items: readonly PatternItem[], upTo: number): void {
+    assert(upTo > this.#upTo, 'the end of a window only rises');
     for (const item of items) {
       this.#items.push(item);
       this.#bytes += bytesOfItem(item);

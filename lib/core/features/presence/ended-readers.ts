@@ -22,7 +22,7 @@ export interface EndedReader {
 export class EndedReaders {
   /** By channel, then by user, earliest first. Anonymous readers count as one, which keeps the channel occupied. */
   readonly #channels = new Map<string, Map<string, EndedReader>>();
-  /** Each reader counts for its user. */
+  /** Invariant: each reader in `#channels` counts once for its user here, and no channel there is empty. */
   readonly #shares = new FairShares(ENDED_READERS_MAX);
 
   get size(): number {

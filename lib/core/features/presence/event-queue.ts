@@ -6,6 +6,7 @@
 
 import { LIMITS } from '../../../base/limits.js';
 import type { Slot } from '../../../wire/ids.js';
+import { assert } from '../../runtime/errors.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { Timers } from '../../runtime/timers.js';
 import { PRESENCE_TIMES } from './times.js';
@@ -41,7 +42,7 @@ export interface EventQueuePorts {
 
 export class EventQueue {
   readonly #ports: EventQueuePorts;
-  /** All events of the three collections below, by channel and subject, the oldest first. */
+  /** By channel and subject, oldest first. Invariant: each event here is in exactly one of `#waiting`, `#batches` and `#refused`. */
   readonly #unconfirmed = new Map<string, Map<string, QueuedEvent[]>>();
   readonly #waiting = new Set<QueuedEvent>();
   /** The first batch is the one that the receiver has taken, or takes next. */
@@ -151,7 +152,8 @@ export class EventQueue {
 
   /** Call it once after each batch. */
   settle(outcome: BatchOutcome, now: number): void {
-    const { events, snapshots } = this.#batches[0]!;
+    assert(this.#batches[0] !== undefined, 'a receiver settles only a batch that it has taken');
+    const { events, snapshots } = this.#batches[0];
     this.#isFailing = outcome === 'failed' && events.length > 0;
     if (this.#isFailing) return;
     this.#batches.shift();

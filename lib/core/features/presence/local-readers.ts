@@ -37,7 +37,7 @@ export class LocalReaders {
   readonly #users = new Map<string, LocalUser>();
   /** The users that a complete report has yet to name, including any that are added meanwhile; null if none is under way. */
   #unsent: Iterator<string> | null = null;
-  /** Users without a connection, and the time at which each counts as gone, earliest first. */
+  /** When each user counts as gone, earliest first. Invariant: these are exactly the `#users` without a connection. */
   readonly #leaving = new Map<string, number>();
   /** Number of anonymous readers with a connection. */
   #connectedAnonymous = 0;

@@ -11,6 +11,7 @@
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { PresentMember } from '../../../wire/messages.js';
 import { OCCUPANCY, type PresenceMessage } from '../../../wire/peer/presence.js';
+import { assert } from '../../runtime/errors.js';
 import { COST } from '../../runtime/slices.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { NEVER } from '../../runtime/timers.js';
@@ -45,7 +46,7 @@ export class PresenceObserver {
   readonly #toAnnounce = new Set<ObservedChannel>();
   readonly #announcements: SlotAnnouncements;
   #served = new Set<Slot>();
-  /** Slots with followed channels that this node owns, but does not serve yet. */
+  /** Slots with followed channels that this node owns, but does not serve yet. Invariant: none of them is in `#served`. */
   #takingOver = new Set<Slot>();
   /** Slots of which another node may have emitted events since the last repair. The app gets a snapshot of each. */
   readonly #toRepair = new Set<Slot>();
@@ -57,7 +58,7 @@ export class PresenceObserver {
   /** How many batches of rosters for next owners wait in the backlog. */
   #unsentRosters = 0;
   #announceAt = 0;
-  /** When the next repair is due; null if none is. The repair itself also waits until the backlog has been handled up to that time. */
+  /** When the next repair is due. Invariant: it is null exactly while `#repairTimer` is not set. */
   #repairAt: number | null = null;
   readonly #repairTimer: Timer;
 
@@ -348,7 +349,8 @@ export class PresenceObserver {
 
   /** The table is stable and the rosters have settled. Tells the app again whatever it may have missed. */
   #repair(now: number): void {
-    if (this.#parts.backlog.handledUpTo < this.#repairAt!)
+    assert(this.#repairAt !== null, 'the repair timer fires only for a planned repair');
+    if (this.#parts.backlog.handledUpTo < this.#repairAt)
       return void this.#repairTimer.setAt(now + PRESENCE_TIMES.batchMs);
     this.#repairAt = null;
     this.#lost.handOver(now);

@@ -14,6 +14,7 @@ const WAIT_MAX_MS = 10_000;
 const STRETCH_AFTER_MS = 250;
 
 export class PresenceBacklog {
+  /** Oldest first. Invariant: work stays here until its last step has run, which `handledUpTo` relies on. */
   readonly #queue = new Deque<{ readonly steps: Iterable<number, void>; readonly since: number }>();
   readonly #slices: Slices;
   readonly #afterStep: () => void;

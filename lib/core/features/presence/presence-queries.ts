@@ -10,6 +10,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { PresenceMessage } from '../../../wire/peer/presence.js';
+import { assert } from '../../runtime/errors.js';
 import { findSilent, type PeerRequest } from '../../runtime/peer-requests.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import { COST, COST_PER_TURN, type Work } from '../../runtime/slices.js';
@@ -33,7 +34,7 @@ interface Query {
 export class PresenceQueries {
   readonly #parts: PresenceParts;
   readonly #betweenPolls: EndedReaders;
-  /** Queries that wait for peers, or whose result is being computed. */
+  /** Queries that wait for peers, or whose result is being computed. Invariant: a channel has at most one. */
   readonly #byChannel = new Map<string, Query>();
   /** Results for large rooms, which all callers get for a while. */
   readonly #shared = new Map<string, PresenceResult>();
@@ -55,6 +56,7 @@ export class PresenceQueries {
   }
 
   #begin(channel: string, askers: readonly Asker[], now: number): void {
+    assert(!this.#byChannel.has(channel), 'a channel has one presence query at a time');
     const { directory, requests, slices } = this.#parts;
     const query: Query = { channel, ownReaders: this.#readersNow(channel, now), askers, lateAskers: [] };
     this.#byChannel.set(channel, query);

@@ -14,7 +14,7 @@ export class Reports {
   readonly #tracked = new Map<string, LocalReaders>();
   /** Connections that have just ended in the other channels, in case an owner's `track` is on its way. */
   readonly #ended = new EndedReaders();
-  /** Channels whose readers have changed since their last report. */
+  /** Channels with changes to report, now or later. Invariant: these and `#unfinished` are all in `#tracked`. */
   readonly #changed = new Set<LocalReaders>();
   /** Channels whose report has further parts. They have a job of their own, so that small channels do not wait for them. */
   readonly #unfinished = new Set<LocalReaders>();

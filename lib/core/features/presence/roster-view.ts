@@ -42,7 +42,7 @@ export class RosterView {
   hasMoved = false;
   /** When the roster was last requested. */
   askedAt = Number.NEGATIVE_INFINITY;
-  /** Clients, each with the version of its last list, which may be incomplete; '' for none. */
+  /** The version of each reader's last list; '' for none. Invariant: `#audience` has the same readers. */
   readonly #readers = new Map<RosterReader, string>();
   readonly #audience: Audience<RosterReader>;
   /** A client without any list has come, and so waits for `#firstList` to be good. */

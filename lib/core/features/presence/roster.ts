@@ -9,6 +9,7 @@ import type { NodeId } from '../../../wire/ids.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../../wire/peer/presence.js';
 import type { OwnershipEpoch } from '../../cluster/ownership-epochs.js';
 import type { UserPresence } from '../../log/ports.js';
+import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
 import type { PresenceParts } from './parts.js';
@@ -80,7 +81,7 @@ export class Roster {
   #left: Set<string> | null = null;
   /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
   #anonymousMin = { count: 0, until: 0 };
-  /** The numbers of anonymous readers and of users last sent to watchers. */
+  /** The counts last sent to watchers. Invariant: `#shownUsers` is the number of `#users` whose `shown` is set. */
   #shownAnonymous = 0;
   #shownUsers = 0;
   /** Watchers get the users, and not only their number. */
@@ -314,6 +315,7 @@ export class Roster {
       }
     }
     this.#shownUsers -= left.length;
+    assert(this.#shownUsers >= 0 && this.#shownUsers <= this.#users.size, 'a roster counts only users that it has');
     this.#changed.clear();
     return { users, left };
   }
