@@ -25,7 +25,7 @@ export interface GroupStatus extends GroupSettings {
   /** Messages that are not acknowledged, including those that workers have now. */
   readonly lag: number;
   readonly leased: number;
-  /** Messages that were set aside since the group was created. */
+  /** The number of dead letters since the group was created. */
   readonly setAside: number;
 }
 
@@ -36,7 +36,7 @@ export interface WorkBatch {
   readonly leaseMs: number;
 }
 
-/** Indexes of a batch's items. Without `done`, all are done that have not failed. The rest is handed out again. */
+/** Indexes of a batch's items. Without `done`, every item that has not failed is done. Items that are not done are handed out again. */
 export interface Acknowledgement {
   readonly receipt: string;
   readonly done?: readonly number[] | undefined;
@@ -84,7 +84,7 @@ export class GroupCalls {
     );
   }
 
-  /** Leases up to `limit` messages. Returns a function to call if the worker has gone, so that they go to another. */
+  /** Leases up to `limit` messages. Call the returned function if the worker disconnects, so that another worker gets them. */
   next(group: string, limit: number, waitMs: number, answer: ResultCallback<WorkBatch>): () => void {
     checkGroupName(group);
     const { slices, core } = this.#parts;
@@ -148,7 +148,7 @@ export class GroupCalls {
     return placement.ownerOf(placement.slotOf(GROUP_PREFIX + group));
   }
 
-  /** The caller of a change that has waited through a stall or a cut may have made later ones at another node. */
+  /** Drops a change that has waited through a stall or a partition, because its caller may have made later changes at another node. */
   #unlessStale(askedAt: number, request: GroupRequest): () => GroupRequest | null {
     const { health, slices } = this.#parts;
     return () => (health.mayBeOutdated(askedAt, slices.now) ? null : request);

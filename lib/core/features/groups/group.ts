@@ -20,11 +20,11 @@ import { COST, type Work } from '../../runtime/slices.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
-import { GroupLedger, REACH, type SavedLedger, type Task } from './ledger.js';
-import { setAsideChannelOf } from './names.js';
+import { GroupLedger, OPEN_TASKS_MAX, type SavedLedger, type Task } from './ledger.js';
+import { deadLetterChannelOf } from './names.js';
 import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
 
-/** Without messages, the ledger is stored when its position has moved this far, so that it never gets too old. */
+/** While no messages come, the ledger is still stored whenever its position has moved this far, so that the position does not expire. */
 const IDLE_SAVE_MS = 60_000;
 
 /** Before the group passes a message on, it must have read the deletions that are older than this. */
@@ -50,13 +50,13 @@ interface Call {
   readonly reply: PatternReply;
   readonly request: WorkerRequest;
   readonly at: number;
-  /** The number of reads that had begun before it came. */
+  /** The number of reads that had begun before the call arrived. */
   readonly readsBefore: number;
 }
 
 export class Group {
   readonly #ports: GroupPorts;
-  readonly #setAsideChannel: string;
+  readonly #deadLetterChannel: string;
   readonly #storage: GroupStorage;
   readonly #settings: GroupSettings;
   readonly #ledger: GroupLedger;
@@ -72,17 +72,17 @@ export class Group {
   #reading: { readonly waits: boolean; readonly cancel: () => void } | null = null;
   #readsBegun = 0;
   /** The last read that has reached the present or filled the ledger. */
-  #lastLook = { number: 0, beganAt: Number.NEGATIVE_INFINITY };
-  /** Since when messages wait to be set aside; null if none do. */
+  #lastCatchUp = { number: 0, beganAt: Number.NEGATIVE_INFINITY };
+  /** Since when messages have been waiting to become dead letters; null if none are. */
   #exhaustedAt: number | null = null;
-  readonly #beingSetAside = new Set<Task>();
+  readonly #deadLettersInFlight = new Set<Task>();
   #usedAt: number;
   #isScheduled = false;
   #hasEnded = false;
 
   constructor(ports: GroupPorts, name: string, storage: GroupStorage, settings: GroupSettings, saved: SavedLedger) {
     this.#ports = ports;
-    this.#setAsideChannel = setAsideChannelOf(name);
+    this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
     this.#settings = settings;
     this.#ledger = new GroupLedger(saved);
@@ -95,7 +95,7 @@ export class Group {
     return this.#ports.parts.slices.now;
   }
 
-  get #time(): number {
+  get #clusterTime(): number {
     return Math.floor(this.#ports.parts.clock.at(this.#now));
   }
 
@@ -140,7 +140,7 @@ export class Group {
     if (!this.isCurrent) return this.end();
     if (this.#ledger.isLoaded) {
       this.#serveCalls();
-      this.#setAsideExhausted();
+      this.#publishDeadLetters();
       this.#save();
     }
     try {
@@ -155,7 +155,7 @@ export class Group {
 
   #serveCalls(): void {
     const ledger = this.#ledger;
-    const time = this.#time;
+    const time = this.#clusterTime;
     const calls = this.#waiting;
     this.#waiting = [];
     for (const call of calls) {
@@ -176,27 +176,27 @@ export class Group {
         this.#waiting.push(call);
         continue;
       }
-      if (!isRepeated) hasFreeWork &&= ledger.lease(receipt, limit, workers.length - i, until, time);
-      const isOver = this.#now >= call.at + waitMs && (this.#hasLooked(call) || !ledger.hasRoom);
+      if (!isRepeated && hasFreeWork) hasFreeWork = ledger.lease(receipt, limit, workers.length - i, until, time);
+      const isOver = this.#now >= call.at + waitMs && (this.#hasCaughtUpWith(call) || !ledger.hasRoom);
       if (isRepeated || hasFreeWork) this.#unsaved.push(call);
       else if (isOver) this.#answer(call);
       else this.#waiting.push(call);
     }
   }
 
-  /** A full ledger takes no more items, so it never counts as stale. */
+  /** Whether the ledger may lack deletions. A full ledger cannot read on, so it never counts as stale. */
   #isStaleAt(time: number): boolean {
-    return this.#ledger.hasRoom && time - this.#lastLook.beganAt > STALE_MS;
+    return this.#ledger.hasRoom && time - this.#lastCatchUp.beganAt > STALE_MS;
   }
 
-  /** The ledger has all that was published before the call. */
-  #hasLooked({ readsBefore }: Call): boolean {
-    return this.#lastLook.number > readsBefore;
+  /** Whether the ledger has all messages that were published before the call. */
+  #hasCaughtUpWith({ readsBefore }: Call): boolean {
+    return this.#lastCatchUp.number > readsBefore;
   }
 
   #answer({ reply, request }: Call): void {
     const items = request.type === 'group-next' ? (this.#ledger.itemsOf(request.receipt) ?? []) : [];
-    const status = request.type === 'group-status' ? this.#ledger.statusAt(this.#time) : NO_STATUS;
+    const status = request.type === 'group-status' ? this.#ledger.statusAt(this.#clusterTime) : NO_STATUS;
     reply.send({ type: 'group-answer', ...this.#settings, ...status, items });
   }
 
@@ -217,21 +217,21 @@ export class Group {
   }
 
   #read(): void {
-    const mustLook = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
+    const mustCatchUp = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
     const isWanted = this.#exhaustedAt !== null || this.#waiting.length > 0 || this.#saving !== null;
     if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
-    const mustNotWait = mustLook || this.#waiting.some((call) => !this.#hasLooked(call));
+    const mustNotWait = mustCatchUp || this.#waiting.some((call) => !this.#hasCaughtUpWith(call));
     if (this.#reading?.waits && mustNotWait) this.#reading.cancel();
     else if (this.#reading !== null) return;
-    const look = { number: ++this.#readsBegun, beganAt: this.#now };
+    const thisRead = { number: ++this.#readsBegun, beganAt: this.#now };
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
-    const query = { choice: this.#settings.choice, after, limit: REACH, waitMs, isAlone: true };
+    const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isAlone: true };
     const cancel = this.#ports.reads.read(query, (result) => {
       this.#reading = null;
       if (!result.ok) return this.end(result.error);
       this.#onPage(result.value);
-      if (!result.value.hasMore || !this.#ledger.hasRoom) this.#lastLook = look;
+      if (!result.value.hasMore || !this.#ledger.hasRoom) this.#lastCatchUp = thisRead;
     });
     this.#reading = { waits: !mustNotWait, cancel };
   }
@@ -246,33 +246,33 @@ export class Group {
 
   /** Workers get gaps, and the stored messages that users and apps have published. */
   #isWork(item: PatternItem): boolean {
-    if (item.channel === this.#setAsideChannel) return false;
+    if (item.channel === this.#deadLetterChannel) return false;
     const entry = fieldsOf(item);
     if (entry === undefined) return true;
     return !entry.isRepeat && (entry.kind === undefined || (entry.kind === 'end' && !entry.isNull));
   }
 
-  #setAsideExhausted(): void {
+  #publishDeadLetters(): void {
     const { exhausted } = this.#ledger;
     this.#exhaustedAt ??= this.#now;
     if (exhausted.length > 0 && this.#isStaleAt(this.#exhaustedAt)) return;
     this.#exhaustedAt = null;
-    for (const task of exhausted) this.#setAside(task);
+    for (const task of exhausted) this.#publishDeadLetter(task);
   }
 
-  #setAside(task: Task): void {
-    if (this.#beingSetAside.has(task)) return;
-    this.#beingSetAside.add(task);
+  #publishDeadLetter(task: Task): void {
+    if (this.#deadLettersInFlight.has(task)) return;
+    this.#deadLettersInFlight.add(task);
     const { stamp, rank, channel, gap } = task.item;
     const entry = entryOf(task.item);
     const whole = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
     const fits = Buffer.byteLength(whole) <= LIMITS.dataBytesMax && isData(whole);
     const data = fits ? whole : JSON.stringify({ ...wireMessageOf(entry!), data: undefined });
-    const message = { channel: this.#setAsideChannel, user: '', publisher: '', seq: 0, data };
+    const message = { channel: this.#deadLetterChannel, user: '', publisher: '', seq: 0, data };
     const done = ({ ok }: { readonly ok: boolean }): void => {
-      this.#beingSetAside.delete(task);
+      this.#deadLettersInFlight.delete(task);
       if (!ok) return;
-      this.#ledger.onSetAside(task);
+      this.#ledger.onDeadLetter(task);
       this.#needsSave = true;
       this.schedule();
     };

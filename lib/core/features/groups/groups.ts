@@ -12,7 +12,7 @@ import { GroupStorage } from './storage.js';
 /** Groups check this often for leases and waits that have ended. */
 const CHECK_MS = 100;
 const IDLE_MS = 60_000;
-const USUAL_LEASE_MS = 30_000;
+const DEFAULT_LEASE_MS = 30_000;
 
 export class Groups {
   readonly #ports: GroupPorts;
@@ -28,7 +28,7 @@ export class Groups {
     const { parts } = this.#ports;
     const { group: name } = request;
     const storage = new GroupStorage(parts, name);
-    // a change may have waited in the link through a cut; if its caller still waits, it comes again
+    // A change may have waited in the link during a partition. If its caller is still waiting, the other node sends it again.
     const isChange = request.type === 'group-put' || request.type === 'group-delete';
     if (!storage.isOwned || (isChange && parts.health.mayBeOutdatedFrom(reply.to, parts.slices.now)))
       return reply.refuse();
@@ -57,7 +57,7 @@ export class Groups {
       return reply.refuse(new HalodError('exists', text));
     }
     const ledger = { upTo: after, open: '', leases: [], setAside: 0 };
-    const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? USUAL_LEASE_MS) };
+    const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? DEFAULT_LEASE_MS) };
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger }), settings }, (result) => {
       if (result.ok) this.onRequest({ type: 'group-status', req, group }, reply);

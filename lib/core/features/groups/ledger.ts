@@ -1,6 +1,6 @@
 /**
- * The messages of a group that are not acknowledged, and which worker has which. A channel is with one worker at a time, who gets
- * its oldest messages. The ledger has no I/O: group.ts fills it, and stores what `toSaved` returns. Its times are the cluster's.
+ * The unacknowledged messages of a group, and which worker has leased which. One worker at a time has a channel, and gets its oldest
+ * messages. The ledger does no I/O: group.ts fills it, and stores what `toSaved` returns. All times are from the cluster's clock.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -12,7 +12,7 @@ import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
 import { RecordsWriter, readRecords } from './open-records.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
-export const REACH = 4_000;
+export const OPEN_TASKS_MAX = 4_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 const ANSWER_BYTES = 2 * 1024 * 1024;
 /** After this many tries a message is handed out alone, so that one which crashes its worker takes no others with it. */
@@ -25,12 +25,12 @@ export interface Task {
   /** The tasks of its channel, in the order of their places. */
   readonly queue: Task[];
   tries: number;
-  /** It is not handed out before this time. */
+  /** The task is not handed out before this time. */
   dueAt: number;
   lease: WorkerLease | null;
-  /** It is about to leave the list of all tasks. */
+  /** The task has been removed from the ledger. */
   hasEnded: boolean;
-  /** A worker has the message, but its channel no longer does. The task only keeps its index in the lease, and ends with that. */
+  /** The message has left its channel while a worker had it. The task stays until the lease ends, so that the worker's indexes stay valid. */
   isGone: boolean;
 }
 
@@ -43,7 +43,7 @@ interface WorkerLease {
 
 /** What is stored of a ledger. */
 export interface SavedLedger {
-  /** All up to this place is acknowledged, except `open`. */
+  /** All messages up to this place are acknowledged, except those in `open`. */
   readonly upTo: PatternPlace;
   /** See open-records.ts. */
   readonly open: string;
@@ -73,16 +73,16 @@ export class GroupLedger {
   #readUpTo: PatternPlace;
   /** Open messages of the saved ledger that have not been read again yet. */
   #toFind: OpenRecord[] = [];
-  #setAside: number;
+  #deadLetters: number;
 
   constructor({ upTo, open, leases, setAside }: SavedLedger) {
     this.#upTo = upTo;
-    this.#setAside = setAside;
+    this.#deadLetters = setAside;
     for (const [receipt, until] of leases) this.#leases.set(receipt, { receipt, until, tasks: [] });
     const byIndex = [null, ...this.#leases.values()];
     for (const record of readRecords(open)) this.#toFind.push({ ...record, lease: byIndex[record.lease] ?? null });
     const [first] = this.#toFind;
-    // no stream has this name, so the history is read anew, with the gaps that the last owner may still have had to get
+    // no stream is named `saved`, so a new stream reads the history again, including any gaps that the last owner had not received
     this.#readUpTo = { ...(first === undefined ? upTo : placeAfter(first.stamp - 1)), via: 'saved' };
   }
 
@@ -96,7 +96,7 @@ export class GroupLedger {
   }
 
   get hasRoom(): boolean {
-    return !this.isLoaded || (this.#tasks.length < REACH && this.#bytes < BYTES_MAX);
+    return !this.isLoaded || (this.#tasks.length < OPEN_TASKS_MAX && this.#bytes < BYTES_MAX);
   }
 
   get isEmpty(): boolean {
@@ -106,7 +106,7 @@ export class GroupLedger {
   statusAt(time: number): { upTo: PatternPlace; open: number; leased: number; setAside: number } {
     const open = [...this.#handedOut(), ...this.#toFind];
     const leased = open.filter(({ lease }) => lease !== null && lease.until > time).length;
-    return { upTo: this.#upTo, open: open.length, leased, setAside: this.#setAside };
+    return { upTo: this.#upTo, open: open.length, leased, setAside: this.#deadLetters };
   }
 
   #handedOut(): Task[] {
@@ -121,28 +121,33 @@ export class GroupLedger {
       recordsWriter.add(item, tries, lease === null ? 0 : indexes.get(lease)!);
     const open = recordsWriter.take();
     const upTo = { stamp: this.#upTo.stamp, rank: this.#upTo.rank };
-    return { upTo, open, leases: leases.map(({ receipt, until }) => [receipt, until]), setAside: this.#setAside };
+    return { upTo, open, leases: leases.map(({ receipt, until }) => [receipt, until]), setAside: this.#deadLetters };
   }
 
   // reading
 
-  /** `items`: all that follow `readUpTo`, up to the place `end`. `isWork` says which of them workers get. */
+  /** `items`: all items after `readUpTo`, up to the place `end`. `isWork` says which of them workers get. */
   add(items: readonly PatternItem[], end: PatternPlace, isWork: (item: PatternItem) => boolean): void {
     const { isLoaded } = this;
     for (const item of items) {
       if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
       const record = isLoaded || comparePlaces(item, this.#upTo) > 0 ? UNTRIED : this.#takeRecordOf(item);
       if (record === undefined) continue;
-      if (isWork(item)) this.#addTask(item, record, false);
+      if (isWork(item)) this.#addTask(item, record);
       // a deleted value is still an item, because it removes its key
-      else if (record.lease !== null) this.#addTask(gapItem(item.stamp, item.rank, item.channel, 'size'), record, true);
+      else if (record.lease !== null) this.#addPlaceholder(item, item.channel, record);
     }
     this.#readUpTo = end;
     if (this.isLoaded && this.#toFind.length > 0) this.#keepGoneInLeases();
     this.#skipIfEmpty();
   }
 
-  #addTask(item: PatternItem, { tries, lease }: Pick<Task, 'tries' | 'lease'>, isGone: boolean): void {
+  /** Stands in for a leased message that is gone. */
+  #addPlaceholder({ stamp, rank }: PatternPlace, channel: string, record: Pick<Task, 'tries' | 'lease'>): void {
+    this.#addTask(gapItem(stamp, rank, channel, 'size'), record, { isGone: true });
+  }
+
+  #addTask(item: PatternItem, { tries, lease }: Pick<Task, 'tries' | 'lease'>, { isGone = false } = {}): void {
     const queue = this.#queues.get(item.channel) ?? [];
     if (queue.length === 0) this.#queues.set(item.channel, queue);
     const task = { item, queue, tries, dueAt: 0, lease, isGone, hasEnded: false };
@@ -152,15 +157,12 @@ export class GroupLedger {
     this.#bytes += bytesOfItem(item);
   }
 
-  /** The open messages that were not found again were deleted, or a gap stands for them. */
+  /** Open messages that were not found again have been deleted or trimmed. Those that a worker has get placeholders. */
   #keepGoneInLeases(): void {
     const gaps = this.#tasks.filter(({ item }) => item.gap !== undefined);
     const channelsBySlot = new Map(gaps.map(({ item }) => [slotOfPlace(item), item.channel]));
-    for (const { stamp, rank, tries, lease } of this.#toFind.splice(0)) {
-      if (lease === null) continue;
-      const item = gapItem(stamp, rank, channelsBySlot.get(slotOfPlace({ stamp, rank })) ?? '', 'size');
-      this.#addTask(item, { tries, lease }, true);
-    }
+    for (const record of this.#toFind.splice(0))
+      if (record.lease !== null) this.#addPlaceholder(record, channelsBySlot.get(slotOfPlace(record)) ?? '', record);
     const ofLeases = [...this.#leases.values()].map((lease) => lease.tasks);
     for (const tasks of [this.#tasks, ...this.#queues.values(), ...ofLeases]) tasks.sort(byPlace);
   }
@@ -212,11 +214,11 @@ export class GroupLedger {
     return this.#leases.get(receipt)?.tasks.map(({ item }) => item);
   }
 
-  /** Leases up to `limit` messages to one of this many waiting `workers`. Returns whether there were any. */
+  /** Leases up to `limit` messages, and returns whether there were any. The free channels are divided among `workers` waiting workers. */
   lease(receipt: string, limit: number, workers: number, until: number, time: number): boolean {
     assert(!this.#leases.has(receipt), 'a receipt has one lease');
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
-    const reached = this.#tasks.slice(0, REACH);
+    const reached = this.#tasks.slice(0, OPEN_TASKS_MAX);
     const queues = freeQueuesOf(reached, time);
     const lease = { receipt, until, tasks: [] as Task[] };
     let count = 0;
@@ -243,8 +245,8 @@ export class GroupLedger {
   }
 
   /**
-   * Ends a lease. `done` and `failed` are indexes of its messages, and a `done` of null means all. A channel's messages count as done
-   * only up to the first that is not, because the others must follow that one again.
+   * Ends a lease. `done` and `failed` are indexes of its messages, and a `done` of null means all. Each channel keeps its order: if its
+   * second message has failed, its third is handed out again too, even if the worker has done it.
    */
   acknowledge(receipt: string, done: readonly number[] | null, failed: readonly number[], time: number): void {
     const lease = this.#leases.get(receipt);
@@ -256,7 +258,10 @@ export class GroupLedger {
     for (let i = 0; i < lease.tasks.length; i++) {
       const task = lease.tasks[i]!;
       task.lease = null;
-      if (hasFailed.has(i)) task.dueAt = time + BACKOFF_MS * 2 ** task.tries++;
+      if (hasFailed.has(i)) {
+        task.dueAt = time + BACKOFF_MS * 2 ** task.tries;
+        task.tries++;
+      }
       if (hasFailed.has(i) || isDone?.has(i) === false) stopped.add(task.queue);
       if (task.isGone || stopped.size === 0 || !stopped.has(task.queue)) finished.push(task);
     }
@@ -276,23 +281,23 @@ export class GroupLedger {
     }
   }
 
-  // setting aside
+  // dead letters
 
   /** The messages that have had their last try. */
   get exhausted(): Task[] {
     return this.#tasks.filter(({ tries, lease }) => tries >= LIMITS.groupTriesMax && lease === null);
   }
 
-  onSetAside(task: Task): void {
+  onDeadLetter(task: Task): void {
     if (task.hasEnded) return;
-    this.#setAside++;
+    this.#deadLetters++;
     this.#remove([task]);
   }
 }
 
-/** The queues of the channels that no worker has and that do not wait, beginning with that of the oldest of these tasks. */
+/** The queues of the channels that can be leased now, ordered by their oldest task. */
 function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
-  const isHeld = ({ lease, dueAt, tries }: Task): boolean =>
+  const isBlocked = ({ lease, dueAt, tries }: Task): boolean =>
     lease !== null || dueAt > time || tries >= LIMITS.groupTriesMax;
   // a new owner knows only the slot of a message that is gone, so its worker may have any channel of that slot
   const busySlots = new Set(
@@ -300,7 +305,7 @@ function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
   );
   const isInBusySlot = ({ item }: Task): boolean => busySlots.size > 0 && busySlots.has(slotOfPlace(item));
   return tasks
-    .filter((task) => task === task.queue[0] && !task.queue.some(isHeld) && !isInBusySlot(task))
+    .filter((task) => task === task.queue[0] && !task.queue.some(isBlocked) && !isInBusySlot(task))
     .map(({ queue }) => queue);
 }
 

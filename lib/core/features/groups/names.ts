@@ -5,7 +5,7 @@ import { LIMITS } from '../../../base/limits.js';
 export { GROUP_PREFIX } from '../../../wire/client/groups.js';
 
 /** Messages that keep failing are published to this channel, which apps can read. */
-export function setAsideChannelOf(group: string): string {
+export function deadLetterChannelOf(group: string): string {
   return `#failed:${group}`;
 }
 

@@ -1,8 +1,8 @@
 /**
- * The open messages of a saved ledger, as base64 of these numbers (../../wire/bytes.ts). A busy group stores thousands of them with
- * each batch, and a list for JSON would make a tenth of its owner's garbage.
+ * The open messages of a saved ledger, as base64 of the numbers below (wire/bytes.ts). A busy group stores thousands of them with
+ * each batch, and a JSON array would cause a tenth of its owner's allocations.
  *
- *   (stamp minus that of the one before  rank  tries  lease)*
+ *   (stampDelta rank tries lease)*
  */
 import { ByteReader, ByteWriter } from '../../../wire/bytes.js';
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
@@ -12,7 +12,7 @@ const RECORD_BYTES_MAX = 4 * 8;
 
 export interface SavedRecord extends PatternPlace {
   readonly tries: number;
-  /** The index of its lease + 1, or 0. */
+  /** The index of the message's lease, counted from 1; 0 if it has none. */
   readonly lease: number;
 }
 

@@ -61,7 +61,7 @@ export class GroupStorage {
     return isShown(newest) ? JSON.parse(entryOfValue(store, keys!, newest!).data as string) : null;
   }
 
-  /** Null removes a key. `done` gets the first failure, after which the values may be committed or not, or else the last success. */
+  /** Null removes a key. `done` is called once, when all keys are committed or one has failed. A failed write may still be committed. */
   write(values: { readonly [Key in keyof Values]?: Values[Key] | null }, done: (result: AppendResult) => void): void {
     const { channels, core, slices } = this.#parts;
     let left = Object.keys(values).length;

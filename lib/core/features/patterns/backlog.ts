@@ -1,6 +1,6 @@
 /**
- * Reads what the selected channels of this node have stored between two stamps, in the order of stamps. It finds the channels once,
- * and keeps them in a heap by their next entry, so each further item costs the logarithm of their number.
+ * On the owner: reads what the selected channels have stored between two stamps, in the order of stamps. It finds the channels once, and
+ * keeps them in a heap by their next entry, so each further item costs O(log channels).
  */
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { NodeQueue } from '../../cluster/table/node-queue.js';
@@ -11,7 +11,7 @@ import { bytesOfItem, RANKS, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const PAGE_BYTES = 1024 * 1024;
-/** Yielding takes longer than one of these steps. */
+/** A `yield` costs more than one of these steps, so this many run between two yields. */
 const STEPS_AT_ONCE = { slots: 256, channels: 32, items: 16 } as const;
 
 /** Calls `visit` for each selected channel that this node serves, and that has or had an entry after this stamp. */
@@ -45,7 +45,7 @@ export class PatternBacklog {
   readonly upTo: number;
   readonly #store: ChannelStore;
   readonly #cursors: Cursor[] = [];
-  /** Indexes of `#cursors`, by the stamp of the next item when it was last looked up. Retention may only have raised that. */
+  /** A heap of indexes into `#cursors`, by the stamp of the next item. Invariant: the real stamp is never lower than the queued one. */
   readonly #queue = new NodeQueue();
   #gapsUpTo = 0;
 
@@ -54,16 +54,17 @@ export class PatternBacklog {
     this.upTo = upTo;
   }
 
-  /** The stamp of the last gap that it knows of. */
+  /** The stamp of the latest gap found so far. */
   get gapsUpTo(): number {
     return this.#gapsUpTo;
   }
 
   /** Call it once, before `read`. */
   find(selection: Selection, after: number): Generator<number, void> {
-    return visitChannels(this.#store, selection, after, (channel) =>
-      this.#enqueue(this.#cursors.push({ channel, readUpTo: after, index: 0 }) - 1),
-    );
+    return visitChannels(this.#store, selection, after, (channel) => {
+      this.#cursors.push({ channel, readUpTo: after, index: 0 });
+      this.#enqueue(this.#cursors.length - 1);
+    });
   }
 
   /** The next items, about `limit` of them, and the stamp up to which they are complete. */

@@ -1,4 +1,4 @@
-/** Makes and measures the items that readers of many channels get. */
+/** On both sides: creates and measures items. An item is an entry or a gap, with its place (stamp and rank) in a pattern's order. */
 import type { Entry } from '../../../wire/entry/entry.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -6,7 +6,7 @@ import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 
-/** Heap bytes of an item besides those of its entry, with the message that readers share. */
+/** The heap bytes of an item beyond those of its entry, including the message object that its readers share. */
 const ITEM_BYTES = 400;
 const SLOTS_MAX = 0x1_0000;
 /** An entry at its own stamp has its slot as its rank. Other items add one of these, so that no two have the same place. */

@@ -1,6 +1,6 @@
 /**
- * Entries that have reached this node after it had closed their stamps, from a node that was away. Readers may be past those stamps,
- * so each such entry gets a new place, after all that is closed. Every node is asked for each page, so this node need not be the owner.
+ * On the owner: entries that arrive from a returning node after this node has closed their stamps. Readers may be past those stamps, so
+ * each entry gets a new, later place. All owners are asked for each page, so this also works for slots that this node only copies.
  */
 
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -16,7 +16,7 @@ import type { Selection } from './selection.js';
 const RECORDS_MAX = 10_000;
 
 interface LateRecord {
-  /** The place at which readers get it. */
+  /** The place at which readers get the entry. */
   readonly place: PatternPlace;
   /** '' for all channels. */
   readonly channel: string;
@@ -36,14 +36,14 @@ export class LateEntries {
     this.#copies = copies;
   }
 
-  /** `address`: of the late entry; undefined if entries have come that retention had already removed. */
+  /** `address` is that of the late entry. It is undefined if retention had removed the late entries before they could arrive. */
   add(channel: Channel, address: number | undefined, now: number): void {
     const { entries, closed } = this.#store;
     const rank = channel.slot.number;
     const supersededPlace = address === undefined ? null : { stamp: entries.stampOf(address), rank };
-    // only a reader that has changed sides in a split can lack the earlier entry of a duplicate, and it gets a gap
+    // readers have the original of a duplicate, unless they changed sides during a partition, and then they get a gap
     if (address !== undefined && entries.at(address).isDuplicate) return;
-    // readers have had the message at the place of its retry, if its publisher has sent it again to this node
+    // if the publisher has retried the message at this node, readers have already received it at the retry's place
     const others = address === undefined ? [] : channel.otherEntriesOf(address);
     const retry = others.find((other) => entries.stampOf(other) > supersededPlace!.stamp);
     if (supersededPlace !== null && retry === undefined && supersededPlace.stamp > closed.of(rank)) return;
@@ -67,15 +67,15 @@ export class LateEntries {
   ): { items: PatternItem[]; supersededPlaces: PatternPlace[] } {
     const records = this.#records
       .filter(({ place, channel }) => place.stamp > after && (channel === '' || selection.includes(channel)))
-      // a node that no longer holds the slot hears of no deletions, so it can only report a gap
-      .map((record) => (this.#holds(record) ? record : { ...record, supersededPlace: null }));
+      // a node that no longer holds the slot receives no deletions, so it can only report a gap
+      .map((record) => (this.#isHolderOf(record) ? record : { ...record, supersededPlace: null }));
     return {
       items: records.filter(({ place }) => place.stamp <= upTo).flatMap((record) => this.#itemsOf(record)),
       supersededPlaces: records.flatMap(({ supersededPlace }) => supersededPlace ?? []),
     };
   }
 
-  #holds({ place }: LateRecord): boolean {
+  #isHolderOf({ place }: LateRecord): boolean {
     return this.#copies.isHolder(this.#copies.self.id, slotOfPlace(place));
   }
 
@@ -85,7 +85,7 @@ export class LateEntries {
     const isRetry = place.rank < RANKS.late;
     const [address] =
       channel && supersededPlace ? store.entries.between(channel, supersededPlace.stamp, supersededPlace.stamp) : [];
-    // of a retry that is gone, its owner reports the gap
+    // if a retry has been removed, the channel's owner reports the gap
     if (address === undefined)
       return isRetry ? [] : [gapItem(place.stamp, place.rank, name, channel?.removalReason ?? 'size')];
     const item = storedItem(store, channel!, address, place);
@@ -95,7 +95,7 @@ export class LateEntries {
     return [gapItem(place.stamp, slotOfPlace(place) + RANKS.notStored, name, 'reset'), item];
   }
 
-  forgetBefore(oldest: number): void {
+  trimBefore(oldest: number): void {
     if ((this.#records[0]?.place.stamp ?? oldest) < oldest)
       this.#records = this.#records.filter(({ place }) => place.stamp >= oldest);
   }

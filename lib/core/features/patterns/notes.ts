@@ -1,6 +1,6 @@
 /**
- * What all nodes have to know about late entries, even after the node that has seen them is gone (docs/design/patterns.md). A note is
- * a name with a stamp that only rises. Each node keeps all notes, in its journal too, and sends them to the other owners.
+ * On the owner: what all nodes must know about late entries, even after the node that saw them is gone (docs/design/patterns.md). A note
+ * is a name with a stamp that only rises. Each node keeps all notes, in its journal too, and sends them to the other owners.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -18,15 +18,15 @@ const READ = 'read';
 const READ_AHEAD = 3_600_000 * STAMPS_PER_MS;
 /** Readers before this stamp get a gap for all channels. */
 const MISSED = 'missed';
-/** Followed by a process: it has given late entries new places up to this stamp. */
+/** `late <node> <generation>`: that process has given late entries new places up to this stamp. */
 const LATE = 'late ';
-/** Followed by a process and its incarnation: it is decided whether this absence needs a gap. */
-const AWAY = 'away ';
-/** Followed by a member and a hash of the owners: they have closed stamps while it had failed, so they recognise its late entries. */
+/** `away <node> <generation> <incarnation>`: an owner has already decided whether this absence needs a gap. */
+const ABSENT = 'away ';
+/** `failed <node> <hash of owners>`: these owners closed stamps while the node was down, so they recognise its late entries. */
 const FAILED = 'failed ';
-/** Followed by a member: it has checked the notes of its failures up to this stamp. */
+/** `back <node>`: the node has checked its `failed` notes up to this stamp. */
 const BACK = 'back ';
-/** If nodes fail further apart, what the first one had was copied again in between. */
+/** If two nodes fail further apart than this, the entries of the first were replicated again before the second failed. */
 const TOGETHER_MS = 60_000;
 
 export interface NoteParts {
@@ -44,7 +44,7 @@ export class PatternNotes {
   /** The iteration of the table under which this node has last closed a stamp. */
   #closedUnder: string | undefined;
   /** Members that may have stored messages of their own, or may have had all copies of a slot, while this node closed stamps. */
-  readonly #splitOff = new Set<NodeId>();
+  readonly #partitioned = new Set<NodeId>();
 
   constructor(parts: NoteParts, requests: PatternRequests) {
     this.#parts = parts;
@@ -61,10 +61,10 @@ export class PatternNotes {
     const { store } = this.#parts.channels;
     const stamp = store.stampAt(now);
     if (stamp > (this.#stamps.get(READ) ?? 0)) this.#raise(READ, stamp + READ_AHEAD);
-    this.#judgeAbsences(store.options.acks, now);
+    this.#checkAbsences(store.options.acks, now);
     const late = [...this.#stamps].filter(([name, upTo]) => name.startsWith(LATE) && upTo > this.missedUpTo);
     if (late.length === 0) return;
-    // only owners are asked for pages, so the reader passes the late entries of all other processes
+    // only owners are asked for pages, so the reader would miss the late entries that any other process has placed
     const ofOwners = new Set(this.#requests.owners().map((id) => LATE + this.#processOf(id)));
     for (const [name, upTo] of late) if (!ofOwners.has(name)) this.#raise(MISSED, upTo);
   }
@@ -89,23 +89,23 @@ export class PatternNotes {
     if (this.#stamps.size === 0 || !(isNewTable || this.#hasUnchecked)) return;
     const owners = this.#requests.owners();
     if (!owners.includes(self) || !channels.areAllReadable(now)) return;
-    this.#judgeOwnReturn(owners, now);
+    this.#checkOwnReturn(owners, now);
     if (!isNewTable) return;
     const { away } = copies;
-    const returned = owners.filter((id) => this.#splitOff.delete(id));
+    const returned = owners.filter((id) => this.#partitioned.delete(id));
     if (returned.length > 0) this.#addGap(now);
     if (channels.health.mayBeSplit || away.length >= store.options.copies)
-      for (const id of away) this.#splitOff.add(id);
-    this.#judgeAbsences(store.options.copies, now);
+      for (const id of away) this.#partitioned.add(id);
+    this.#checkAbsences(store.options.copies, now);
     this.#closedUnder = copies.table!.iteration;
     const closed = channels.closeStamps(0, now);
     const failed = away.filter((id) => membership.get(id)?.state === 'failed');
-    for (const id of [...failed, ...this.#splitOffJoiners()])
+    for (const id of [...failed, ...this.#partitionedJoiners()])
       this.#raise(`${FAILED}${id} ${this.#hashOf(owners)}`, closed);
   }
 
-  /** Joiners are in no table, but if enough of them are out of reach together, they may have begun to serve on their own. */
-  #splitOffJoiners(): NodeId[] {
+  /** Joining nodes are in no table, but if enough of them are unreachable together, they may have begun to serve on their own. */
+  #partitionedJoiners(): NodeId[] {
     const { channels, membership } = this.#parts;
     const silent = membership
       .members()
@@ -114,7 +114,7 @@ export class PatternNotes {
   }
 
   /** Adds a gap if this node has failed, and the processes that would recognise its late entries are no longer the other owners. */
-  #judgeOwnReturn(owners: readonly NodeId[], now: number): void {
+  #checkOwnReturn(owners: readonly NodeId[], now: number): void {
     const { self } = this.#parts;
     this.#hasUnchecked = false;
     const prefix = `${FAILED}${self} `;
@@ -129,15 +129,15 @@ export class PatternNotes {
   }
 
   /** Adds a gap if at least `count` members have failed together. Each absence causes at most one. */
-  #judgeAbsences(count: number, now: number): void {
+  #checkAbsences(count: number, now: number): void {
     const { channels, membership } = this.#parts;
     const away = channels.copies.away.flatMap((id) => membership.get(id) ?? []);
     for (const { id, record, stateSince } of away) {
-      const name = `${AWAY}${this.#processOf(id)} ${record.incarnation}`;
+      const name = `${ABSENT}${this.#processOf(id)} ${record.incarnation}`;
       if (this.#stamps.has(name)) continue;
       const together = away.filter((other) => Math.abs(other.stateSince - stateSince) < TOGETHER_MS).length;
       if (together >= count) this.#addGap(now);
-      // enough to have had all copies of an acknowledged message, which only matters if a pattern is read before they return
+      // these nodes may have all copies of an acknowledged message. That only matters if a pattern is read, so `onRead` decides
       else if (together >= channels.store.options.acks) continue;
       this.#raise(name, channels.store.stampAt(now));
     }
@@ -170,12 +170,12 @@ export class PatternNotes {
   }
 
   /** `oldest`: readers before this stamp get a gap anyway. */
-  forgetBefore(oldest: number): void {
+  trimBefore(oldest: number): void {
     for (const [name, stamp] of this.#stamps) {
       const isTooMany = this.#stamps.size > LIMITS.notesMax / 2 && name !== READ && name !== MISSED;
       if (stamp < oldest || isTooMany) this.#stamps.delete(name);
       if (isTooMany && name.startsWith(LATE)) this.#raise(MISSED, stamp);
     }
-    for (const id of this.#splitOff) if (this.#splitOff.size > LIMITS.membersMax) this.#splitOff.delete(id);
+    for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
   }
 }

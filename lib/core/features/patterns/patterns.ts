@@ -1,4 +1,7 @@
-/** Reading many channels at once, by a pattern. Groups of workers build on it. docs/design/patterns.md has the design. */
+/**
+ * On both sides: dispatches the messages with which many channels are read by a pattern (docs/design/patterns.md). Each node plays two
+ * roles: as the reader's node it pulls and merges pages, and as an owner it scans its own channels for them.
+ */
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage } from '../../../wire/peer/patterns.js';
@@ -17,9 +20,9 @@ type PatternParts = NoteParts &
   };
 
 export class Patterns {
-  /** This node as the owner of channels. */
+  /** The owner's side. */
   readonly scans: PatternScans;
-  /** This node as that of readers and workers. */
+  /** The reader's side. */
   readonly reads: PatternReads;
   readonly questions: PatternQuestions;
   readonly requests: PatternRequests;

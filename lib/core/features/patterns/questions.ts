@@ -1,4 +1,4 @@
-/** Questions about all channels of a pattern: how many messages follow a position, and which values their keys have. */
+/** On the reader's node: asks all owners how many messages of a pattern follow a position, or which values its keys have. */
 
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -15,6 +15,7 @@ import { gather, mapResult, type PatternRequests, type RequestParts } from './re
 
 /** The states of this many channels are read at a time. */
 const CHANNELS_AT_ONCE = 16;
+/** `<slot>`, or `<slot> <position in the channel's state> <channel>`. */
 const CURSOR = /^(\d{1,6})(?: (state(?:-[\x21-\x7e]{19})?) (.+))?$/s;
 
 export interface PatternStatePage {
@@ -105,7 +106,7 @@ export class PatternQuestions {
   }
 }
 
-/** Adds the states of the first channels that are left, until the page is full or one of them has more. */
+/** Adds `states`, which belong to the first channels of `page.left`, until the page is full or a channel has further keys. */
 function addStates(page: Collected, states: readonly HistoryResult[]): void {
   for (const { entries, hasMore } of states) {
     if (page.bytes >= LIMITS.statePageBytes) return;

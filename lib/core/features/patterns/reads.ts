@@ -1,6 +1,6 @@
 /**
- * Answers the readers of patterns on this node. A reader has nothing but its position, and asks for the page that follows it.
- * Readers of one pattern whose positions are close together share a stream, so the owners do their work once.
+ * On the reader's node: answers the reads of patterns. A reader keeps only its position, and asks for the page that follows it. Readers
+ * of one pattern whose positions are close together share a stream, so the owners do their work once.
  */
 
 import { plainError } from '../../../base/error-meanings.js';
@@ -33,10 +33,10 @@ import { PatternStream } from './stream.js';
 const STREAMS_PER_PATTERN = 4;
 /** A stream without readers is closed after `always`, or after `ifNeeded` if another one should take its place. */
 const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
-/** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
+/** How many bytes of items that were already read the windows keep for slower readers: per window, and in total. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
-/** A round costs a frame to and from every node. So a stream with this many readers makes one in this time, after a burst. */
+/** A round costs a frame to and from every node. So once a stream has had `readers` readers, it is limited to one round per `everyMs`. */
 const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
@@ -78,34 +78,34 @@ interface Read {
   readonly isStart: boolean;
   readonly isAlone: boolean;
   readonly user: string;
-  /** The number of the last stream that was opened before it came. */
+  /** The id of the last stream that was opened before this read was parked. */
   lastStreamId: number;
   readonly limit: number;
   readonly waitsUntil: number;
   readonly failsAt: number;
-  /** The round that must succeed before it is answered, so that it gets nothing which was deleted before it asked. */
+  /** The read is only answered after this round, so that it gets no message that was deleted before the read arrived. */
   round: number;
   readonly answer: ResultCallback<PatternPage>;
 }
 
 /** A stream and the reads that wait for it. */
-interface Served {
+interface ServedStream {
   readonly stream: PatternStream;
   readonly readers: Readers;
   readonly reads: Set<Read>;
   readonly openedBy: string;
   usedAt: number;
-  /** It has had a read that is not `isAlone`. */
+  /** The stream has had a read that is not `isAlone`. */
   isShared: boolean;
-  /** When its rounds so far would have ended at the pace of `ROUNDS`; null until it has had enough readers at once. */
+  /** When the rounds so far would have ended at the pace of `ROUNDS`; null while the stream is not rate-limited. */
   pacedUntil: number | null;
-  isResting: boolean;
+  isThrottled: boolean;
 }
 
-/** All that reads one selection. */
+/** The reads and streams of one selection. */
 interface Readers {
   readonly selection: Selection;
-  readonly served: Set<Served>;
+  readonly served: Set<ServedStream>;
   /** Reads that no stream can serve yet. Invariant: an unanswered read is either here or in the `reads` of exactly one stream. */
   readonly parked: Set<Read>;
   /** Checks the deadlines of the reads and streams. Invariant: it is set for as long as these readers are in `#readers`. */
@@ -120,8 +120,8 @@ export class PatternReads {
   /** By the key of their selection. */
   readonly #readers = new Map<string, Readers>();
   /** By stream id. Invariant: each is also in the `served` of its readers, and counts once in `#shares`. */
-  readonly #served = new Map<number, Served>();
-  /** Those with new reads or a new round. */
+  readonly #served = new Map<number, ServedStream>();
+  /** Selections with a new read or a finished round. */
   readonly #due = new Set<Readers>();
   readonly #serveDue: (budget?: number) => void;
   #lastStreamId = 0;
@@ -192,7 +192,7 @@ export class PatternReads {
     }
   }
 
-  #onRoundEnded(served: Served, error: ErrorBody | null): void {
+  #onRoundEnded(served: ServedStream, error: ErrorBody | null): void {
     const { readers } = served;
     if (error === null) return this.#schedule(readers);
     if (error.code !== ASK_AGAIN.code) failAll(served.reads, error);
@@ -211,7 +211,7 @@ export class PatternReads {
       this.#due.delete(readers);
       const refusal = this.#requests.refusal();
       if (refusal !== null) failAll(readers.parked, refusal);
-      this.#placeParked(readers);
+      this.#assignParked(readers);
       if (readers.parked.size > 0) this.#checkLater(readers, this.#parts.slices.now + CHECK_MS);
       for (const served of [...readers.served]) {
         if (refusal === null) yield* this.#serve(served);
@@ -221,28 +221,28 @@ export class PatternReads {
     }
   }
 
-  #placeParked(readers: Readers): void {
+  #assignParked(readers: Readers): void {
     const { parked, served } = readers;
-    const place = (read: Read, at: Served): void => {
+    const assign = (read: Read, at: ServedStream): void => {
       read.round = at.stream.roundsBegun + 1;
       parked.delete(read);
       at.reads.add(read);
       at.isShared ||= !read.isAlone && !read.isNow;
       if (at.isShared && at.reads.size >= ROUNDS.readers) at.pacedUntil ??= 0;
     };
-    // the stream that is furthest on comes first, so that those behind it lose their readers
+    // the most advanced stream is preferred, so that the streams behind it become idle and close
     const streams = [...served].sort((a, b) => (b.stream.window?.upTo ?? 0) - (a.stream.window?.upTo ?? 0));
     for (const read of parked) {
-      const found = streams.find(({ stream }) => isFor(stream, read));
-      if (found !== undefined) place(read, found);
+      const found = streams.find(({ stream }) => canServe(stream, read));
+      if (found !== undefined) assign(read, found);
     }
-    // a stream that has just begun may reach the others with its first round
+    // a stream that has just opened may be able to serve the parked reads after its first round
     const isOpening = streams.some(({ stream, reads }) => stream.roundsDone === 0 && reads.size > 0);
     if (parked.size === 0 || isOpening || !this.#makeRoom(readers)) return;
     this.#refuseHeavyUsers(parked);
     if (parked.size === 0) return;
     const first = [...parked].reduce((a, b) => (isEarlier(b.after, a.after) ? b : a));
-    place(first, this.#open(readers, first.after === null ? 0 : stampBefore(first.after), first.user));
+    assign(first, this.#open(readers, first.after === null ? 0 : stampBefore(first.after), first.user));
   }
 
   /** Owners do not know the users, so the reader's node decides who may open a stream. The app is only limited by the owners. */
@@ -254,7 +254,7 @@ export class PatternReads {
     }
   }
 
-  #open(readers: Readers, after: number, openedBy: string): Served {
+  #open(readers: Readers, after: number, openedBy: string): ServedStream {
     assert(readers.served.size < STREAMS_PER_PATTERN, 'a pattern has a limited number of streams');
     const { placement, clock, slices } = this.#parts;
     const stream = new PatternStream(this.#requests, {
@@ -266,7 +266,7 @@ export class PatternReads {
       clusterBeganAt: clock.beganAt * STAMPS_PER_MS,
       onRoundEnded: (error) => this.#onRoundEnded(served, error),
     });
-    const served: Served = {
+    const served: ServedStream = {
       stream,
       readers,
       reads: new Set(),
@@ -274,7 +274,7 @@ export class PatternReads {
       usedAt: slices.now,
       isShared: false,
       pacedUntil: null,
-      isResting: false,
+      isThrottled: false,
     };
     readers.served.add(served);
     this.#served.set(stream.id, served);
@@ -289,11 +289,11 @@ export class PatternReads {
     return idle !== undefined;
   }
 
-  #isIdle({ reads, usedAt }: Served, ms: number): boolean {
+  #isIdle({ reads, usedAt }: ServedStream, ms: number): boolean {
     return reads.size === 0 && this.#parts.slices.now - usedAt >= ms;
   }
 
-  #close(served: Served): void {
+  #close(served: ServedStream): void {
     const { stream, readers, reads } = served;
     stream.close();
     readers.served.delete(served);
@@ -307,7 +307,7 @@ export class PatternReads {
   }
 
   /** Answers the reads that can be answered, and begins a round if the others need one. */
-  *#serve(served: Served): Generator<number, void> {
+  *#serve(served: ServedStream): Generator<number, void> {
     const { stream, reads } = served;
     for (const read of [...reads]) {
       const page = reads.has(read) && stream.roundsDone >= read.round ? this.#pageFor(read, stream) : null;
@@ -323,27 +323,27 @@ export class PatternReads {
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
     if (!needsRound && !stream.hasNews) return;
     const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
-    if (!(wantsItems && stream.isCatchingUp) && this.#mustRest(served)) return;
+    if (!(wantsItems && stream.isCatchingUp) && this.#throttle(served)) return;
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     const slowest = places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window?.upTo ?? 0));
     window?.trim(bytesMax, slowest);
     stream.pull(wantsItems);
   }
 
-  /** Counts the next round, or returns true and serves the stream again later. */
-  #mustRest(served: Served): boolean {
+  /** Applies the rate limit. Returns true if the next round must wait, and then schedules it. Otherwise it counts the round. */
+  #throttle(served: ServedStream): boolean {
     const { now } = this.#parts.slices;
     if (served.pacedUntil === null) return false;
     if (served.pacedUntil < now + ROUNDS.burst * ROUNDS.everyMs) {
       served.pacedUntil = Math.max(served.pacedUntil, now) + ROUNDS.everyMs;
       return false;
     }
-    if (!served.isResting)
+    if (!served.isThrottled)
       this.#parts.timers.after(RETRY_MS, () => {
-        served.isResting = false;
+        served.isThrottled = false;
         this.#schedule(served.readers);
       });
-    served.isResting = true;
+    served.isThrottled = true;
     return true;
   }
 
@@ -358,7 +358,7 @@ export class PatternReads {
         : null;
     }
     const page = window.page(read.after!, read.limit);
-    // a reader from the start expects nothing of channels that are forgotten
+    // a reader from `start` asks only for what is still stored, so it gets no gaps for all channels
     const items = read.isStart ? page.items.filter(({ channel }) => channel !== '') : page.items;
     const end = stream.positionAt(page.end);
     if (items.length === 0) read.after = end;
@@ -403,16 +403,16 @@ function failAll(reads: Set<Read>, error: ErrorBody): void {
 }
 
 /** Whether the stream has what follows the read's place, or will have it next. */
-function isFor(stream: PatternStream, { after: place, lastStreamId }: Read): boolean {
+function canServe(stream: PatternStream, { after: place, lastStreamId }: Read): boolean {
   const { window, isCatchingUp, roundsDone } = stream;
-  // only its own stream, or one that reads the history anew, has the gaps that the reader is still to get
+  // the reader still has gaps to get, which only its own stream has, or a new stream that reads the history again
   if (place?.via !== undefined && place.via !== stream.name && stream.id <= lastStreamId) return false;
   if (window === null) return place === null;
   if (place === null) return !isCatchingUp;
   return window.reaches(place) && (place.stamp <= window.upTo + 1 || (!isCatchingUp && roundsDone > 0));
 }
 
-/** Null is now, and so later than any place. */
+/** Null stands for `now`, which is later than any place. */
 function isEarlier(place: PatternPlace | null, than: PatternPlace | null): boolean {
   return place !== null && (than === null || comparePlaces(place, than) < 0);
 }

@@ -1,4 +1,4 @@
-/** Requests about patterns and groups, to another node or to this one. A request to this node is handled later in the turn. */
+/** On both sides: requests and replies about patterns and groups. A message to this node itself is handled later in the turn. */
 
 import { plainError } from '../../../base/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
@@ -130,7 +130,7 @@ export class PatternRequests {
     if (this.#toSelf.length === 1) this.#parts.slices.add(this.#handleOwn());
   }
 
-  /** An earlier release closes its link at a message that it does not know, and a node without a link so far may run one. */
+  /** An older release closes the link when it gets an unknown message. A node that has had no link yet may run such a release. */
   #understands(node: NodeId): boolean {
     return node === this.#parts.self || (this.#parts.network.wireOf(node) ?? 0) >= WIRE_WITH_PATTERNS;
   }
@@ -144,7 +144,7 @@ export class PatternRequests {
 
   *#handleOwn(): Work {
     while (this.#toSelf.length > 0) {
-      // it stays in the queue meanwhile, so that a message which it causes starts no second job
+      // the message stays queued while it is handled, so that `send` does not start a second job
       this.#onOwnMessage(this.#toSelf.peek()!);
       this.#toSelf.shift();
       if (this.#toSelf.length === 0) return;

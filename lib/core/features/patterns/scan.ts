@@ -1,6 +1,6 @@
 /**
- * One stream as the owner of slots sees it. It answers each pull with the next items: first from the history, and then those that
- * it has noted as they were delivered. If the reader's node lets too many of those wait, they are read from the history too.
+ * On the owner: the scan that feeds one stream. It answers each pull with the next items: first from the history, and then from a buffer
+ * of entries that were just delivered. If that buffer overflows, the scan returns to the history.
  */
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -23,12 +23,12 @@ export class PatternScan {
   /** All items up to this stamp were sent. 0 for a stream that begins now, until its first page. */
   #sentUpTo: number;
   #backlog: PatternBacklog | null = null;
-  /** `#recent` has all items above this stamp. It is infinite while none are noted. */
-  #recentAfter = Number.POSITIVE_INFINITY;
+  /** Invariant: `#recent` has all unsent items above this stamp. While it is null, nothing is buffered. */
+  #recentAfter: number | null = null;
   #recent: PatternItem[] = [];
   #recentBytes = 0;
   #gapsUpTo = 0;
-  /** The deletions since the last page. The reader's node may hold what they delete. */
+  /** The deletions since the last page. The window on the reader's node may still have the deleted messages. */
   #deletions: PatternItem[] = [];
 
   constructor(channels: Channels, late: LateEntries, selection: Selection, after: number) {
@@ -38,7 +38,7 @@ export class PatternScan {
     this.#sentUpTo = after;
   }
 
-  /** So many deletions wait that the stream has to begin again. */
+  /** Too many deletions are waiting, so the stream has to begin again. */
   get isOverrun(): boolean {
     return this.#deletions.length > DELETIONS_MAX;
   }
@@ -46,17 +46,17 @@ export class PatternScan {
   /** Call it with each closed stamp, before `read`. */
   onClosed(stamp: number): void {
     if (this.#sentUpTo === 0) this.#sentUpTo = stamp;
-    if (this.#backlog === null) this.#recentAfter = Math.min(this.#recentAfter, stamp);
+    if (this.#backlog === null) this.#recentAfter = Math.min(this.#recentAfter ?? stamp, stamp);
   }
 
-  /** Notes an item that was just delivered. `isLate`: it comes at another place (late-entries.ts). */
+  /** Buffers an item that was just delivered. `isLate`: readers get it at another place instead (late-entries.ts). */
   add(item: PatternItem, isLate: boolean): void {
     if (fieldsOf(item)?.isDeletion && !this.isOverrun) this.#deletions.push(item);
-    if (isLate || item.stamp <= this.#recentAfter) return;
+    if (isLate || this.#recentAfter === null || item.stamp <= this.#recentAfter) return;
     this.#recent.push(item);
     this.#recentBytes += bytesOfItem(item);
     if (this.#recentBytes <= RECENT_BYTES_MAX) return;
-    this.#recentAfter = Number.POSITIVE_INFINITY;
+    this.#recentAfter = null;
     this.#recent = [];
     this.#recentBytes = 0;
   }
@@ -65,8 +65,8 @@ export class PatternScan {
   *read(closed: number, limit: number, now: number): Generator<number, ScanPage> {
     const after = this.#sentUpTo;
     let next = { items: [] as PatternItem[], upTo: after };
-    if (limit > 0 && this.#backlog === null && this.#recentAfter > after) {
-      this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#recentAfter));
+    if (limit > 0 && this.#backlog === null && (this.#recentAfter === null || this.#recentAfter > after)) {
+      this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#recentAfter ?? closed));
       yield* this.#backlog.find(this.selection, after);
     }
     if (limit > 0) next = this.#backlog === null ? this.#takeRecent(closed) : yield* this.#readBacklog(limit, now);
@@ -90,14 +90,14 @@ export class PatternScan {
     const backlog = this.#backlog!;
     const { items, upTo } = yield* backlog.read(limit);
     if (upTo === backlog.upTo) this.#backlog = null;
-    const forgotten = Math.min(this.#forgottenUpTo(now), backlog.upTo);
-    this.#gapsUpTo = Math.max(this.#gapsUpTo, backlog.gapsUpTo, forgotten);
-    if (forgotten > this.#sentUpTo && forgotten <= upTo) items.push(gapItem(forgotten, RANKS.ofAll, '', 'size'));
+    const evicted = Math.min(this.#evictedUpTo(now), backlog.upTo);
+    this.#gapsUpTo = Math.max(this.#gapsUpTo, backlog.gapsUpTo, evicted);
+    if (evicted > this.#sentUpTo && evicted <= upTo) items.push(gapItem(evicted, RANKS.ofAll, '', 'size'));
     return { items, upTo };
   }
 
-  /** Selected channels with entries up to this stamp may have been forgotten, here or on an earlier owner, and so report no gap. */
-  #forgottenUpTo(now: number): number {
+  /** Channels whose entries end by this stamp may have been evicted, here or on an earlier owner, and then cannot report their own gap. */
+  #evictedUpTo(now: number): number {
     const { store } = this.#channels;
     const { messages, ageMs } = store.limits.knownOf(this.selection.pattern);
     const keptMs = Math.max(store.options.emptyChannelTtlMs, messages === 0 ? 0 : ageMs);

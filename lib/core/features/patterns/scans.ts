@@ -1,4 +1,4 @@
-/** The owner's side of patterns: it answers the requests of the nodes that have readers, and wakes them when there is news. */
+/** On the owner: keeps a scan for each stream, answers the requests of readers' nodes, and wakes those nodes when there are new items. */
 
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -35,11 +35,11 @@ interface Stream {
   readonly scan: PatternScan;
   readonly openedAt: number;
   pulledAt: number;
-  /** The reader's node knows that there is news. */
+  /** The reader's node knows that there are new items. */
   isAwake: boolean;
 }
 
-/** A pull that waits until this node can close a stamp, and then until all up to that stamp is delivered. */
+/** A pull that waits until this node can close a stamp, and then until all entries up to that stamp are delivered. */
 interface WaitingPull {
   readonly request: PatternMessageOf<'pattern-pull'>;
   readonly reply: PatternReply;
@@ -85,7 +85,7 @@ export class PatternScans {
     this.#wake(streams);
   }
 
-  /** `address`: of an entry whose stamp this node has closed; undefined if such entries were removed before they came here. */
+  /** An entry has arrived whose stamp this node has already closed. See `LateEntries.add`. */
   onLate(channel: Channel, address: number | undefined): void {
     this.#late.add(channel, address, this.#parts.slices.now);
     this.#wake(this.#index.find(channel) ?? []);
@@ -158,7 +158,7 @@ export class PatternScans {
     const { channels, slices } = this.#parts;
     const uncommittedFrom = channels.oldestUncommittedStamp;
     for (const [stream, pull] of this.#waiting) {
-      // another node may have owned the slots meanwhile
+      // if the lease has lapsed, another node may have owned the slots meanwhile
       if (channels.lease.lapsedAt >= stream.openedAt || stream.scan.isOverrun) {
         this.#drop(stream);
         continue;
@@ -188,8 +188,8 @@ export class PatternScans {
     const { store } = this.#parts.channels;
     // a reader before this stamp gets a gap for all channels anyway
     const oldest = store.stampAt(now - Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs));
-    this.#late.forgetBefore(oldest);
-    this.#notes.forgetBefore(oldest);
+    this.#late.trimBefore(oldest);
+    this.#notes.trimBefore(oldest);
     for (const stream of this.#streams.values()) if (now - stream.pulledAt > IDLE_MS) this.#drop(stream);
   }
 

@@ -1,4 +1,4 @@
-/** The channels that a reader of many has chosen, and an index that finds the selections which include a channel. */
+/** On both sides: a selection is the set of channels that a pattern or a list names. Owners find a channel's selections in an index. */
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import { matchesParts } from '../../../wire/wildcards.js';
 import { isForApps, isOfSource } from '../../delivery/grants.js';
@@ -22,7 +22,7 @@ export class Selection {
     return this.choice.names[0] ?? '';
   }
 
-  /** As in tokens, a private channel matches only a pattern that begins like it. */
+  /** As in tokens, a private channel matches only a pattern with its prefix: `@*` includes `@alice`, but `*` does not. */
   includes(channel: string): boolean {
     if (this.#names !== null) return this.#names.has(channel);
     const prefix = this.#parts[0]!;
@@ -37,7 +37,7 @@ interface TrieNode<T> {
   readonly children: Map<number, TrieNode<T>>;
   /** The child for `*`. */
   star: TrieNode<T> | undefined;
-  /** Those whose pattern or name ends here. */
+  /** The values whose pattern or name ends here. */
   readonly values: Set<T>;
   /** For the node of a `*`: the number of the last search that has reached it. */
   search: number;

@@ -1,6 +1,6 @@
 /**
- * One stream as the node of its readers sees it. In each round it pulls a page from every owner, and merges their items up to the
- * stamp that all of them have reached. It lasts as long as the table and the links with those owners.
+ * On the reader's node: one stream of a pattern. In each round it pulls a page from every owner's scan, and merges their items up to the
+ * stamp that all owners have reached. It ends when the table or a link with an owner changes.
  */
 
 import type { ErrorBody } from '../../../base/errors.js';
@@ -14,7 +14,7 @@ import { entryOf, RANKS } from './items.js';
 import { gather, type PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
 
-/** What the owners together send in one round, and the least that each does. */
+/** A round asks all owners together for `ROUND_ITEMS` items, but each owner for at least `OWNER_ITEMS_MIN`. */
 const ROUND_ITEMS = 2_000;
 const OWNER_ITEMS_MIN = 50;
 
@@ -24,11 +24,11 @@ export interface StreamSettings {
   readonly name: string;
   readonly iteration: string;
   readonly choice: ChannelChoice;
-  /** The stamp after which it begins; 0 for now. */
+  /** The stamp after which the stream begins; 0 for now, as in `pattern-pull`. */
   readonly after: number;
   /** The stamp at which the cluster began with an empty history. */
   readonly clusterBeganAt: number;
-  /** After an error the stream is of no more use. */
+  /** After an error the stream must be closed. */
   onRoundEnded(error: ErrorBody | null): void;
 }
 
@@ -73,7 +73,10 @@ export class PatternStream {
     return this.#settings.name;
   }
 
-  /** The place as a position. Another stream may have messages where this one has a gap, so a reader stays here until it has the gaps. */
+  /**
+   * Turns a place into a position. Before the last gap, the position names this stream in `via`. That keeps the reader from changing to
+   * an older stream, which may have only some of the removed messages and no gap.
+   */
   positionAt<P extends PatternPlace>(place: P): P {
     const isPastGaps = comparePlaces(place, placeAfter(this.#gapsUpTo)) >= 0;
     return isPastGaps && place.via === undefined ? place : { ...place, via: isPastGaps ? undefined : this.name };
@@ -173,11 +176,11 @@ export class PatternStream {
     if (stamp > after && stamp <= upTo) items.push(gapItem(stamp, RANKS.ofAll, '', 'unknown'));
     items.sort(compareItems);
     // several nodes may report the same gap, or the same retry of a late entry
-    const isRepeat = (item: PatternItem, i: number): boolean =>
+    const isDuplicate = (item: PatternItem, i: number): boolean =>
       i > 0 && compareItems(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
     const isSuperseded = (item: PatternItem): boolean =>
       this.#supersededPlaces.size > 0 && this.#supersededPlaces.has(formatPlace(item));
-    const merged = items.filter((item, i) => !isRepeat(item, i) && !isSuperseded(item));
+    const merged = items.filter((item, i) => !isDuplicate(item, i) && !isSuperseded(item));
     window.append(this.#gapsUpTo < after ? merged : merged.map((item) => this.positionAt(item)), upTo);
   }
 }

@@ -1,4 +1,4 @@
-/** The items that a stream has merged lately, in their order. Its readers take their pages from here. */
+/** On the reader's node: the items that a stream has merged recently, in order. The stream's readers take their pages from here. */
 
 import { idToDelete } from '../../../wire/entry/entry.js';
 import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -7,7 +7,7 @@ import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { bytesOfItem, fieldsOf } from './items.js';
 
-/** A page ends at this size, or at `each` for each item that it may have, if that is more. */
+/** A page ends at `all` bytes, or at `each` times its limit of items if that is more. */
 const PAGE_BYTES = { all: 1024 * 1024, each: 1024 } as const;
 
 export class ItemWindow {
@@ -16,7 +16,7 @@ export class ItemWindow {
   #upTo: number;
   readonly #items = new Deque<PatternItem>();
   #bytes = 0;
-  /** The stamps of deletions that may apply to items here, by channel and id; the id of a clearing is ''. */
+  /** The stamps of deletions that may apply to items here, by channel and message id. The id '' means that the channel was cleared. */
   readonly #deletions = new Map<string, number>();
 
   constructor(after: number) {
@@ -39,7 +39,7 @@ export class ItemWindow {
     return last !== undefined && comparePlaces(last, place) > 0;
   }
 
-  /** `items`: all that follow the window up to this stamp, sorted. */
+  /** `items`: all items between the window's end and `upTo`, sorted. */
   append(items: readonly PatternItem[], upTo: number): void {
     assert(upTo > this.#upTo, 'the end of a window only rises');
     for (const item of items) {

@@ -20,7 +20,7 @@ export interface ReadersNow {
   readonly betweenPolls: readonly EndedReader[];
 }
 
-/** The first `listed` users are described, those up to `named` are named, and the rest are counted. */
+/** The first `listed` users come with their info and state. Further users, up to `named` in all, come by name. The rest are counted. */
 export function* describeReaders(
   { connected, betweenPolls }: ReadersNow,
   states: ReaderStates,

@@ -1,6 +1,6 @@
 /**
- * Readers whose connection has just ended. A long-poll may be over before the owner's `track` or a question arrives, and its user
- * must be reported all the same.
+ * Readers whose connection has just ended. A long-poll may be over before the owner's `track` or a query arrives, and its user must
+ * still be reported.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -11,7 +11,7 @@ import { FairShares } from '../../runtime/memory/fair-shares.js';
 import { COST } from '../../runtime/slices.js';
 import { entriesOf, visitInSteps } from '../../runtime/visit-in-steps.js';
 
-/** The most users and channels, together, that are remembered. Beyond that, a poll is only reported if it is open when `track` comes. */
+/** The limit for readers plus channels. Beyond it, a long-poll is only reported if it is open when `track` arrives. */
 export const ENDED_READERS_MAX = 20_000;
 
 export interface EndedReader {
@@ -52,7 +52,7 @@ export class EndedReaders {
     return [...(this.#channels.get(channel)?.values() ?? [])].filter(({ goneAt }) => now < goneAt);
   }
 
-  /** Like `of`, but also forgets them. */
+  /** Like `of`, but also deletes the channel's readers. */
   take(channel: string, now: number): EndedReader[] {
     const ended = this.of(channel, now);
     for (const user of this.#channels.get(channel)?.keys() ?? []) this.delete(channel, user);

@@ -12,7 +12,7 @@ import type { Timers } from '../../runtime/timers.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { BatchOutcome, EventBatch, SlotEvent, Snapshot } from './types.js';
 
-/** A refused event is offered this often, over about four minutes. After that only a snapshot corrects the app. */
+/** A refused event is offered this many times, over about four minutes. After that only a snapshot corrects the app. */
 const OFFERS_MAX = 9;
 
 /** `subject`: the user in `channel` that the event is about, or '' for whether the channel is occupied. */
@@ -22,7 +22,7 @@ export interface SubjectEvent extends SlotEvent {
 }
 
 interface QueuedEvent extends SubjectEvent {
-  /** The app may or may not believe the opposite, so the next event about the subject cannot cancel this one. */
+  /** It is unknown which state of the subject the app has. So the next event may replace this one, but the two never cancel out. */
   isCorrection: boolean;
   refusals: number;
 }
@@ -50,8 +50,8 @@ export class EventQueue {
   /** Events that the app has refused, and when to offer each again. */
   readonly #refused = new Map<QueuedEvent, number>();
   readonly #slotsToSnapshot = new Set<Slot>();
-  /** After a snapshot was not accepted, the next one waits until then. 0 otherwise. */
-  #snapshotsPausedUntil = 0;
+  /** Set after the app has not accepted a snapshot. */
+  #snapshotsPausedUntil: number | null = null;
   #snapshotFailures = 0;
   #isFailing = false;
   readonly #retry: Timer;
@@ -61,7 +61,7 @@ export class EventQueue {
     this.#retry = timers.create((now) => this.#offerAgain(now));
   }
 
-  // the observer
+  // called by the observer
 
   add(event: SubjectEvent, isCorrection: boolean): void {
     const queued: QueuedEvent = { ...event, isCorrection, refusals: 0 };
@@ -123,13 +123,14 @@ export class EventQueue {
       this.#refused.delete(queued);
       this.#waiting.add(queued);
     }
-    if (now >= this.#snapshotsPausedUntil) this.#snapshotsPausedUntil = 0;
+    if (this.#snapshotsPausedUntil !== null && now >= this.#snapshotsPausedUntil) this.#snapshotsPausedUntil = null;
     // each run looks at all refused events, so runs are a fixed time apart
-    if (this.#refused.size > 0 || this.#snapshotsPausedUntil > 0) this.#retry.setAt(now + PRESENCE_TIMES.refusedMs);
+    if (this.#refused.size > 0 || this.#snapshotsPausedUntil !== null)
+      this.#retry.setAt(now + PRESENCE_TIMES.refusedMs);
     this.#ports.onWaiting();
   }
 
-  // the receiver
+  // called by the receiver
 
   /** The next batch would not grow if the receiver waited. */
   get hasCompleteBatch(): boolean {
@@ -168,11 +169,12 @@ export class EventQueue {
     const events: QueuedEvent[] = [];
     for (const queued of this.#waiting) {
       this.#waiting.delete(queued);
-      if (events.push(queued) === LIMITS.webhookEventsPerRequestMax) break;
+      events.push(queued);
+      if (events.length === LIMITS.webhookEventsPerRequestMax) break;
     }
     if (events.length > 0) this.#batches.push({ events, snapshots: [] });
     // a snapshot shows the present, so it must come after all earlier events
-    if (this.#waiting.size > 0 || this.#snapshotsPausedUntil > 0) return;
+    if (this.#waiting.size > 0 || this.#snapshotsPausedUntil !== null) return;
     const snapshots: Snapshot[] = [];
     let entries = 0;
     for (const slot of this.#slotsToSnapshot) {
@@ -192,18 +194,20 @@ export class EventQueue {
       return;
     }
     for (const { slot } of snapshots) this.#slotsToSnapshot.add(slot);
-    const pauseMs = PRESENCE_TIMES.refusedMs * 2 ** this.#snapshotFailures++;
+    const pauseMs = PRESENCE_TIMES.refusedMs * 2 ** this.#snapshotFailures;
+    this.#snapshotFailures++;
     this.#snapshotsPausedUntil = now + Math.min(pauseMs, PRESENCE_TIMES.snapshotPauseMaxMs);
     this.#retry.setAtLatest(this.#snapshotsPausedUntil);
   }
 
-  /** The event is offered again later, unless a newer one about its subject replaces it, or only a snapshot can help. */
+  /** Offers the event again later, unless its subject has a newer event. After too many refusals, a snapshot replaces it. */
   #onRefused(queued: QueuedEvent, now: number): void {
     const events = this.#eventsAbout(queued);
     if (!events.includes(queued)) return;
     for (const each of events) each.isCorrection = true;
     if (events.at(-1) !== queued) return this.#remove(queued);
-    if (++queued.refusals === OFFERS_MAX || this.#refused.size >= LIMITS.webhookRefusedMax) {
+    queued.refusals++;
+    if (queued.refusals === OFFERS_MAX || this.#refused.size >= LIMITS.webhookRefusedMax) {
       this.#slotsToSnapshot.add(queued.slot);
       return this.#remove(queued);
     }

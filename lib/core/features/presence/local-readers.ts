@@ -49,14 +49,14 @@ export class LocalReaders {
   #keepsLeavingUntil = 0;
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
   #version: number;
-  #completeVersion = Number.POSITIVE_INFINITY;
+  #lastCompleteVersion: number | null = null;
   /** The version that the owner named in its last `track`. */
   #namedVersion = 0;
   /** Users who have come, changed or gone since the last report. */
   readonly #changed = new Set<string>();
   #reportedAnonymous = 0;
 
-  /** `readers`: all that the channel has now. This object empties the array. */
+  /** `readers`: the channel's current readers. This object takes the array over, and empties it. */
   constructor(channel: string, readers: object[], states: ReaderStates, nextVersion: () => number) {
     this.channel = channel;
     this.#uncounted = readers;
@@ -161,7 +161,7 @@ export class LocalReaders {
 
   /** Sends the changes since the last report, or the next part of a complete one. Returns how many users it has handled. */
   report(now: number, send: Send): number {
-    if (this.#uncounted.length > 0) return this.count(PART);
+    if (this.#uncounted.length > 0) return this.#countNextPart();
     this.#removeExpired(now);
     const wasSending = this.#unsent !== null;
     const { users, left } = this.#takePart();
@@ -172,29 +172,30 @@ export class LocalReaders {
     return count;
   }
 
-  /** `version`: of the last report that the owner has. If it lacks later ones, begins a complete new one. */
+  /** Begins a complete report if the owner has missed a report. `version` is that of the last one that the owner has. */
   syncOwner(version: number, send: Send): void {
-    // The owner's request may have crossed the later reports on the link. If these are lost, it names the same version again.
-    const lacksOnlyChanges = version >= this.#completeVersion && version < this.#version;
+    // The owner's `track` may have crossed later reports on the link. If they were lost, its next `track` names the same version.
+    const hasComplete = this.#lastCompleteVersion !== null && version >= this.#lastCompleteVersion;
+    const lacksOnlyChanges = hasComplete && version < this.#version;
     const mayHaveCrossed = lacksOnlyChanges && version !== this.#namedVersion;
     this.#namedVersion = version;
     if (version === this.#version || mayHaveCrossed) return;
-    this.count(PART);
+    this.#countNextPart();
     this.#changed.clear();
     this.#unsent = this.#users.keys();
     // until all readers are counted, the owner only learns that it has to wait
     const users = this.#uncounted.length > 0 ? [] : this.#takePart().users;
     const head = this.#nextHead();
-    this.#completeVersion = head.version;
+    this.#lastCompleteVersion = head.version;
     send(this.#owner, { type: 'readers', users, ...head });
   }
 
-  /** Counts up to this many of the readers that were there at the start. Returns how many. */
-  count(countMax: number): number {
-    const readers = this.#uncounted.splice(Math.max(0, this.#uncounted.length - countMax));
+  /** Returns how many readers it has taken from `#uncounted`. */
+  #countNextPart(): number {
+    const readers = this.#uncounted.splice(-PART);
     for (const reader of readers) {
       if (!isVisibleClient(reader)) continue;
-      // an anonymous reader that has left meanwhile was subtracted then, so it is added all the same
+      // an anonymous reader that has left meanwhile was already subtracted, so it must still be added
       if (reader.session.user === '') this.#connectedAnonymous++;
       else if (reader.state !== 'gone') this.#addReader(reader);
     }

@@ -8,7 +8,7 @@ import type { PresenceEvent } from './types.js';
 
 export interface ChannelListener {
   beforeChange(channel: ObservedChannel): void;
-  /** The user has joined or left, or with `OCCUPANCY` the first or last reader. `isInFirstList`: that may have been long ago. */
+  /** A user has joined or left; with `OCCUPANCY`, the first or last reader has. If `isInFirstList`, the join may be long past. */
   onChange(channel: ObservedChannel, member: PresentMember, isInFirstList: boolean): void;
 }
 
@@ -17,10 +17,10 @@ export class ObservedChannel implements RosterReader {
   readonly slot: Slot;
   /** A roster view sends to the `session` of each reader. This reader is its own session. */
   readonly session = this;
-  /** While another node owns the channel, this one follows it until this time. Each `follow` extends that. */
+  /** While another node owns the channel, this node follows it until this time. Each `follow` extends the time. */
   followedUntil = 0;
-  /** Since when it is known to have no readers and no waiting events; infinite while it may have some. */
-  unneededSince = Number.POSITIVE_INFINITY;
+  /** Since when the channel has had no readers and no unconfirmed subjects; null while it may have some. */
+  unneededSince: number | null = null;
   readonly #listener: ChannelListener;
   readonly #members = new Map<string, PresentMember>();
   #isOccupied = false;
@@ -63,7 +63,7 @@ export class ObservedChannel implements RosterReader {
     return [...(this.#isOccupied ? [OCCUPANCY] : []), ...this.#members.keys()];
   }
 
-  /** The event that says how things stand with this subject now; null if there is no such kind of event. */
+  /** The event that gives the subject's current state; null if such subjects have no events. */
   eventAbout(lastSeen: PresentMember): PresenceEvent | null {
     const { channel } = this;
     if (lastSeen.user === OCCUPANCY) {
@@ -95,20 +95,20 @@ export class ObservedChannel implements RosterReader {
     this.#listener.beforeChange(this);
     const wasOccupied = this.#isOccupied;
     this.#isOccupied = readers > 0;
-    if (this.#isOccupied && !wasOccupied) this.#report({ user: OCCUPANCY });
+    if (this.#isOccupied && !wasOccupied) this.#notify({ user: OCCUPANCY });
     for (const member of present) {
       const isNew = !this.#members.has(member.user);
       this.#members.set(member.user, member);
-      if (isNew) this.#report(member);
+      if (isNew) this.#notify(member);
     }
     for (const user of left) {
       const member = this.#members.get(user);
-      if (this.#members.delete(user)) this.#report(member!);
+      if (this.#members.delete(user)) this.#notify(member!);
     }
-    if (!this.#isOccupied && wasOccupied) this.#report({ user: OCCUPANCY });
+    if (!this.#isOccupied && wasOccupied) this.#notify({ user: OCCUPANCY });
   }
 
-  #report(member: PresentMember): void {
+  #notify(member: PresentMember): void {
     const isInFirstList = this.#list === 'none';
     if (!(isInFirstList && this.#beginsSilently)) this.#listener.onChange(this, member, isInFirstList);
   }

@@ -1,11 +1,11 @@
 /**
- * Tells the app who is online, only for channels that this node owns, so no two nodes emit the same event. docs/design/presence.md says
- * how the app's picture becomes right after each kind of fault. It uses these words:
+ * Emits the app's presence events, only for channels that this node owns, so that no two nodes emit the same event.
+ * docs/design/presence.md says how the app's list is corrected after each kind of fault. The terms:
  *
- *   subject   what an event is about: a user in a channel, or whether the channel is occupied
- *   follow    to keep the roster of a channel that this node may own next. The owner asks for that by announcing the channel
- *   doubt     a subject about which the app may be wrong, for example because a former owner's event may not have reached it
- *   repair    once the table is stable, the owner emits the present state of each doubt
+ *   subject       what an event is about: a user in a channel, or whether the channel is occupied
+ *   follow        to keep the roster of a channel that this node may own next. The owner asks for that by announcing the channel
+ *   unconfirmed   a subject about which the app may be wrong: its event is still queued, or a former owner's event may be lost
+ *   repair        once the table is stable, the owner emits the current state of the unconfirmed subjects that have no event
  */
 
 import type { NodeId, Slot } from '../../../wire/ids.js';
@@ -16,7 +16,7 @@ import { COST } from '../../runtime/slices.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { NEVER } from '../../runtime/timers.js';
 import { EventQueue } from './event-queue.js';
-import { LostSlots, type Told } from './lost-slots.js';
+import { type AppState, LostSlots } from './lost-slots.js';
 import { type ChannelListener, ObservedChannel } from './observed-channel.js';
 import type { PresenceParts } from './parts.js';
 import { ANY_LIST } from './roster-view.js';
@@ -40,8 +40,8 @@ export class PresenceObserver {
   readonly #parts: ObserverParts;
   readonly #queues: EventQueue[] = [];
   readonly #slots = new Map<Slot, Map<string, ObservedChannel>>();
-  /** By channel and subject, the doubts for which no queue has an event, each with the member as it was last seen. */
-  readonly #doubts = new Map<ObservedChannel, Map<string, PresentMember>>();
+  /** The unconfirmed subjects that wait for a repair, by channel and subject, each with the member as it was last seen. */
+  readonly #toCorrect = new Map<ObservedChannel, Map<string, PresentMember>>();
   /** Channels about which the next owners need a new `follow`. */
   readonly #toAnnounce = new Set<ObservedChannel>();
   readonly #announcements: SlotAnnouncements;
@@ -97,7 +97,7 @@ export class PresenceObserver {
     return Math.min(...queues.map((queue) => queue.oldestTime));
   }
 
-  /** Whether this node has seen a table, present or next, that has the node. */
+  /** Whether `node` is in the current table, or in a next table that this node has seen since. */
   expects(node: NodeId): boolean {
     return this.#expectedOwners.has(node);
   }
@@ -114,10 +114,10 @@ export class PresenceObserver {
   }
 
   /** Observes a channel that this node owns. `emitsPresent`: also emits events for users who are already there. */
-  observe(channel: string, emitsPresent: boolean): void {
+  observe(channel: string, { emitsPresent } = { emitsPresent: true }): void {
     const known = this.#find(channel);
-    if (known === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent));
-    else known.unneededSince = Number.POSITIVE_INFINITY;
+    if (known === undefined) this.#toAnnounce.add(this.#follow(channel, { emitsPresent }));
+    else known.unneededSince = null;
   }
 
   // other nodes
@@ -129,28 +129,29 @@ export class PresenceObserver {
       const slot = this.#parts.placement.slotOf(channel);
       const known = this.#channelsIn(slot)?.get(channel);
       if (known !== undefined) this.#parts.views.askIfMoved(channel);
-      const observed = known ?? this.#follow(channel, true);
+      const observed = known ?? this.#follow(channel);
       observed.followedUntil = now + PRESENCE_TIMES.ttlMs;
-      const earlier = this.#doubts.get(observed);
-      // The owner's list replaces this node's doubts. But a former owner cannot know what the app has accepted from this node.
+      const earlier = this.#toCorrect.get(observed);
+      // The owner's list replaces a follower's. If this node is the owner by now, the sender's list is outdated and only adds to it.
       if (this.#served.has(slot)) this.#repairSoon(now);
-      else this.#doubts.delete(observed);
-      for (const user of subjectsByChannel.get(channel) ?? []) this.#doubt(observed, earlier?.get(user) ?? { user });
+      else this.#toCorrect.delete(observed);
+      for (const user of subjectsByChannel.get(channel) ?? [])
+        this.#correctLater(observed, earlier?.get(user) ?? { user });
     }
   }
 
-  /** A former owner that this node did not follow says what it has told the app. Each difference from this node's list is a doubt. */
-  onTold({ slot, channels }: Told, now: number): void {
+  /** Comes from a former owner that this node did not follow. Each subject that differs from this node's list is unconfirmed. */
+  onAppState({ slot, channels }: AppState, now: number): void {
     for (const { channel, unconfirmed } of channels) {
-      const observed = this.#find(channel) ?? this.#follow(channel, true);
+      const observed = this.#find(channel) ?? this.#follow(channel);
       observed.followedUntil = now + PRESENCE_TIMES.ttlMs;
-      for (const user of unconfirmed) this.#doubt(observed, { user });
+      for (const user of unconfirmed) this.#correctLater(observed, { user });
     }
-    const told = new Map(channels.map(({ channel, subjects }) => [channel, subjects]));
+    const knownToApp = new Map(channels.map(({ channel, subjects }) => [channel, subjects]));
     for (const observed of this.#channelsOf(slot)) {
-      const differing = new Set(told.get(observed.channel));
+      const differing = new Set(knownToApp.get(observed.channel));
       for (const subject of observed.subjects) if (!differing.delete(subject)) differing.add(subject);
-      for (const user of differing) this.#doubt(observed, { user });
+      for (const user of differing) this.#correctLater(observed, { user });
     }
     if (this.#served.has(slot)) this.#toRepair.add(slot);
     this.#repairSoon(now);
@@ -187,7 +188,7 @@ export class PresenceObserver {
     for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
     for (const slot of this.#served) if (!before.has(slot)) this.#onSlotGained(slot);
     // if a slot moves on before this node has served it, no node has prepared its new owner
-    for (const slot of this.#takingOver) if (!this.#owns(slot)) this.#lose(slot, false, now);
+    for (const slot of this.#takingOver) if (!this.#owns(slot)) this.#lose(slot, { isPrepared: false }, now);
     // queued events of lost slots are dropped at once, because they must not reach the app after those of the new owner
     for (const queue of this.#queues) for (const slot of queue.slots()) this.#lost.giveUpIfLost(slot);
     this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
@@ -205,7 +206,7 @@ export class PresenceObserver {
     return this.#owns(slot) && !this.#served.has(slot);
   }
 
-  /** A slot may come back before its loss has had its turn in `#lost`. Its old events must be dropped before new ones are queued. */
+  /** A slot may come back before `#lost` has given it up. Its old events must be dropped before new ones are queued. */
   #onSlotGained(slot: Slot): void {
     this.#lost.giveUpIfLost(slot);
     this.#toRepair.add(slot);
@@ -214,24 +215,23 @@ export class PresenceObserver {
   #onSlotLost(slot: Slot, now: number): void {
     const owner = this.#parts.placement.ownerOf(slot);
     const lacksRosters = this.#announcements.delete(slot);
-    this.#lose(slot, !lacksRosters && this.#expectedOwners.has(owner!), now);
+    this.#lose(slot, { isPrepared: !lacksRosters && this.#expectedOwners.has(owner!) }, now);
   }
 
-  /** `isPrepared`: the new owner has followed the slot. */
-  #lose(slot: Slot, isPrepared: boolean, now: number): void {
-    this.#lost.add(slot, isPrepared, now);
-    // the doubts of a slot that awaits its repair depend on its rosters, which end with this table
+  #lose(slot: Slot, newOwner: { isPrepared: boolean }, now: number): void {
+    this.#lost.add(slot, newOwner, now);
+    // until a slot is repaired, its unconfirmed subjects are computed from its rosters, which end with this table
     if (this.#toRepair.has(slot)) this.#lost.giveUpIfLost(slot);
   }
 
   /** Drops the queued events of a lost slot, and returns what the app knows of it, for the new owner. */
-  #giveUp(slot: Slot, lostAt: number, prepared: NodeId | undefined): Told {
+  #giveUp(slot: Slot, lostAt: number, prepared: NodeId | undefined): AppState {
     const channels = [...this.#channelsOf(slot)].map((observed) => {
-      const unconfirmed = this.#doubtsForNextOwner(observed);
+      const unconfirmed = this.#unconfirmedForNextOwner(observed);
       // a channel may be so new that the follower has not got its roster, and would never notice that these users have left
       if (prepared !== undefined && !this.#parts.rosters.wasWatchedBy(observed.channel, prepared))
         unconfirmed.push(...observed.subjects);
-      for (const user of unconfirmed) this.#doubt(observed, { user });
+      for (const user of unconfirmed) this.#correctLater(observed, { user });
       for (const queue of this.#queues) queue.dropChannel(observed.channel);
       observed.followedUntil = lostAt + PRESENCE_TIMES.ttlMs;
       return { channel: observed.channel, subjects: observed.subjects, unconfirmed };
@@ -249,14 +249,14 @@ export class PresenceObserver {
     });
   }
 
-  /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
+  /** Asks the next owners again to follow this node's channels, and deletes the channels that have expired. */
   *renew(now: number): Generator<number, void> {
     this.#lost.expire(now);
     for (const [slot, channels] of this.#slots) {
       for (const observed of this.#channelsOf(slot)) {
         if (this.#hasExpired(observed)) {
           channels.delete(observed.channel);
-          this.#doubts.delete(observed);
+          this.#toCorrect.delete(observed);
           this.#parts.views.unwatch(observed);
         }
         yield COST.update;
@@ -266,14 +266,15 @@ export class PresenceObserver {
     }
   }
 
-  /** A followed channel expires unless its `follow` is renewed, and an own one when it has no readers and no unconfirmed events. */
+  /** A followed channel expires unless its `follow` is renewed. An owned channel expires once it is no longer needed. */
   #hasExpired(observed: ObservedChannel): boolean {
     const { feeds, slices, backlog } = this.#parts;
     const isNeeded =
       !observed.isEmpty || feeds.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
-    observed.unneededSince = isNeeded ? Number.POSITIVE_INFINITY : Math.min(observed.unneededSince, slices.now);
-    // not `now`: the next `follow`, or the report of a short visit, may still wait in the queue of presence work
-    return backlog.handledUpTo >= (this.#served.has(observed.slot) ? observed.unneededSince : observed.followedUntil);
+    observed.unneededSince = isNeeded ? null : (observed.unneededSince ?? slices.now);
+    const expiresAt = this.#served.has(observed.slot) ? observed.unneededSince : observed.followedUntil;
+    // the backlog's clock counts, because the next `follow`, or the report of a short visit, may still wait there
+    return expiresAt !== null && backlog.handledUpTo >= expiresAt;
   }
 
   /** When a node begins to join or leave, sends the next owners the rosters before they take over. */
@@ -300,7 +301,7 @@ export class PresenceObserver {
       this.#unsentRosters--;
     };
     this.#unsentRosters++;
-    // through the backlog, because the end of an earlier link with that node may still wait there, and would end this watch
+    // this goes through the backlog, because the reset of an earlier link with that node may still wait there, and would end the watch
     backlog.addStep(watchAll, COST.channel * channels.length);
   }
 
@@ -312,9 +313,11 @@ export class PresenceObserver {
     const channels: ObservedChannel[] = [];
     for (const observed of this.#toAnnounce) {
       this.#toAnnounce.delete(observed);
-      if (channels.push(observed) === CHANNELS_PER_STEP) break;
+      channels.push(observed);
+      if (channels.length === CHANNELS_PER_STEP) break;
     }
-    this.#announceAt = now + this.#announce(channels) * PRESENCE_TIMES.announcePerUserMs;
+    const subjectCount = this.#announce(channels);
+    this.#announceAt = now + subjectCount * PRESENCE_TIMES.announcePerUserMs;
   }
 
   /** Sends `follow` to the possible next owners. Returns how many subjects it names. */
@@ -325,7 +328,7 @@ export class PresenceObserver {
     for (const observed of channels) {
       if (!this.#served.has(observed.slot)) continue;
       const { channel } = observed;
-      const subjects = this.#doubtsForNextOwner(observed);
+      const subjects = this.#unconfirmedForNextOwner(observed);
       subjectCount += subjects.length;
       for (const node of this.#parts.directory.successorsOf(channel)) {
         const message = messages.get(node) ?? { type: 'follow', channels: [], unconfirmed: [] };
@@ -347,19 +350,19 @@ export class PresenceObserver {
     this.#repairTimer.setAt(at);
   }
 
-  /** The table is stable and the rosters have settled. Tells the app again whatever it may have missed. */
+  /** Emits what the app may have missed. It first waits until the backlog has handled all that arrived before `#repairAt`. */
   #repair(now: number): void {
     assert(this.#repairAt !== null, 'the repair timer fires only for a planned repair');
     if (this.#parts.backlog.handledUpTo < this.#repairAt)
       return void this.#repairTimer.setAt(now + PRESENCE_TIMES.batchMs);
     this.#repairAt = null;
     this.#lost.handOver(now);
-    for (const [observed, doubts] of this.#doubts) {
+    for (const [observed, toCorrect] of this.#toCorrect) {
       if (!this.#served.has(observed.slot)) continue;
-      // a room that is too large to list only shows whether it is occupied. The doubts about its users wait for a list
-      if (observed.isUnlisted && doubts.has(OCCUPANCY)) this.#tell(observed, { user: OCCUPANCY });
+      // A room that is too large to list only shows whether it is occupied. Its users stay unconfirmed until it is listed again.
+      if (observed.isUnlisted && toCorrect.has(OCCUPANCY)) this.#emit(observed, { user: OCCUPANCY });
       if (observed.hasCompleteList)
-        for (const member of inOrderOfEvents(observed, doubts)) this.#tell(observed, member);
+        for (const member of inOrderOfEvents(observed, toCorrect)) this.#emit(observed, member);
       else this.#repairSoon(now);
     }
     for (const queue of this.#queues) queue.addSnapshots(this.#toRepair);
@@ -372,40 +375,40 @@ export class PresenceObserver {
   readonly #listener: ChannelListener = {
     beforeChange: ({ slot }) => void this.#lost.giveUpIfLost(slot),
     onChange: (observed, member, isInFirstList) => {
-      if (this.#served.has(observed.slot)) this.#tell(observed, member);
-      // a follower doubts each change until the owner's next `follow` shows that the app has accepted its event
-      else if (!isInFirstList) this.#doubt(observed, member);
+      if (this.#served.has(observed.slot)) this.#emit(observed, member);
+      // for a follower, each change is unconfirmed until the owner's next `follow` shows that the app has accepted its event
+      else if (!isInFirstList) this.#correctLater(observed, member);
     },
   };
 
   /** Queues the event that gives the app the present state of this subject. */
-  #tell(observed: ObservedChannel, member: PresentMember): void {
+  #emit(observed: ObservedChannel, member: PresentMember): void {
     const { channel, slot } = observed;
-    const doubts = this.#doubts.get(observed);
-    const isCorrection = doubts?.delete(member.user) ?? false;
-    if (doubts?.size === 0) this.#doubts.delete(observed);
+    const toCorrect = this.#toCorrect.get(observed);
+    const isCorrection = toCorrect?.delete(member.user) ?? false;
+    if (toCorrect?.size === 0) this.#toCorrect.delete(observed);
     this.#toAnnounce.add(observed);
     const event = observed.eventAbout(member);
     if (event === null) return;
-    const told = { event, slot, time: this.#parts.ports.wallNow(), channel, subject: member.user };
-    for (const queue of this.#queues) queue.add(told, isCorrection);
+    const subjectEvent = { event, slot, time: this.#parts.ports.wallNow(), channel, subject: member.user };
+    for (const queue of this.#queues) queue.add(subjectEvent, isCorrection);
   }
 
-  #doubt(observed: ObservedChannel, member: PresentMember): void {
-    const doubts = this.#doubts.get(observed) ?? new Map<string, PresentMember>();
-    if (!doubts.has(member.user)) this.#doubts.set(observed, doubts.set(member.user, member));
+  #correctLater(observed: ObservedChannel, member: PresentMember): void {
+    const toCorrect = this.#toCorrect.get(observed) ?? new Map<string, PresentMember>();
+    if (!toCorrect.has(member.user)) this.#toCorrect.set(observed, toCorrect.set(member.user, member));
   }
 
-  /** The doubts, and the subjects of events that a receiver has not accepted yet. */
+  /** The subjects that wait for a repair, and those of events that a receiver has not accepted yet. */
   #unconfirmedIn(observed: ObservedChannel): string[] {
-    if (!this.#doubts.has(observed) && !this.#queues.some((queue) => queue.hasEventsOf(observed.channel))) return [];
+    if (!this.#toCorrect.has(observed) && !this.#queues.some((queue) => queue.hasEventsOf(observed.channel))) return [];
     const queued = this.#queues.flatMap((queue) => [...queue.unconfirmedIn(observed.channel)]);
-    return [...new Set([...(this.#doubts.get(observed)?.keys() ?? []), ...queued])];
+    return [...new Set([...(this.#toCorrect.get(observed)?.keys() ?? []), ...queued])];
   }
 
-  #doubtsForNextOwner(observed: ObservedChannel): string[] {
+  #unconfirmedForNextOwner(observed: ObservedChannel): string[] {
     const unconfirmed = this.#unconfirmedIn(observed);
-    // A new follower of a room that is too large to list cannot see whom the app knows there, so it gets all those users as doubts.
+    // a new follower of a room that is too large to list cannot see which users the app knows, so all of them count as unconfirmed
     if (observed.isUnlisted) return [...new Set([...unconfirmed, ...observed.users])];
     if (!this.#toRepair.has(observed.slot)) return unconfirmed;
     // users whom this node only knows from the last owner may be gone, and a new follower would never see them
@@ -418,7 +421,7 @@ export class PresenceObserver {
     for (const observed of this.#channelsOf(slot)) {
       const { channel } = observed;
       // until the room is listed again, the app keeps the users that earlier owners have named
-      const inherited = observed.isUnlisted ? (this.#doubts.get(observed)?.keys() ?? []) : [];
+      const inherited = observed.isUnlisted ? (this.#toCorrect.get(observed)?.keys() ?? []) : [];
       for (const user of inherited) if (user !== OCCUPANCY && !observed.has(user)) joined.push({ channel, user });
       for (const user of observed.subjects) {
         const event = observed.eventAbout({ user });
@@ -447,7 +450,7 @@ export class PresenceObserver {
     return this.#slots.get(slot);
   }
 
-  #follow(channel: string, emitsPresent: boolean): ObservedChannel {
+  #follow(channel: string, { emitsPresent } = { emitsPresent: true }): ObservedChannel {
     const slot = this.#parts.placement.slotOf(channel);
     const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#listener);
     this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
@@ -458,9 +461,9 @@ export class PresenceObserver {
 }
 
 /** `occupied` comes before the joins, and `vacated` after the leaves. */
-function inOrderOfEvents(observed: ObservedChannel, doubts: ReadonlyMap<string, PresentMember>): PresentMember[] {
-  const users = [...doubts.values()].filter(({ user }) => user !== OCCUPANCY);
-  if (!doubts.has(OCCUPANCY)) return users;
+function inOrderOfEvents(observed: ObservedChannel, toCorrect: ReadonlyMap<string, PresentMember>): PresentMember[] {
+  const users = [...toCorrect.values()].filter(({ user }) => user !== OCCUPANCY);
+  if (!toCorrect.has(OCCUPANCY)) return users;
   return observed.isEmpty ? [...users, { user: OCCUPANCY }] : [{ user: OCCUPANCY }, ...users];
 }
 

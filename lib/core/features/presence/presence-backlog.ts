@@ -7,7 +7,7 @@ import { COST_PER_SHARE, type Slices } from '../../runtime/slices.js';
 
 /**
  * Work that has waited this long is done even if that makes turns long. If a node were further behind, its peers would send it whole
- * rosters and reports again with every renewal, and a joining node would give up waiting for it (`prepareMs` in ../lifecycle.ts).
+ * rosters and reports again with every renewal, and a joining node would give up waiting for it (`prepareMs` in core/lifecycle.ts).
  */
 const WAIT_MAX_MS = 10_000;
 /** Slices grow by their usual length each time that the oldest work has waited this much longer. */
@@ -40,7 +40,7 @@ export class PresenceBacklog {
     return this.#slices.now - this.handledUpTo > WAIT_MAX_MS;
   }
 
-  /** `budget`: how much of the oldest work is done at once. The rest begins at the end of the turn. */
+  /** `budget`: how much of the oldest work is done before this returns. The rest begins at the end of the turn. */
   add(steps: Iterable<number, void>, budget = COST_PER_SHARE): void {
     this.#queue.push({ steps, since: this.#slices.now });
     this.#run(budget);

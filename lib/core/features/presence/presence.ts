@@ -1,7 +1,7 @@
 /**
  * Presence on this node: passes each input to the part that handles it. docs/design/presence.md describes the protocol.
  *
- *   reports.ts        tells the owner of a channel who reads it on this node
+ *   reports.ts        reports to the owner of a channel who reads it on this node
  *   rosters.ts        on the owner, merges the reports of all nodes into the channel's user list, its roster
  *   roster-views.ts   gets rosters from their owners, for the clients of this node and for the observer
  *   observer.ts       turns the changes of rosters into events for the app
@@ -103,7 +103,7 @@ export class ChannelPresence {
   #observeIfServed(channel: string, { emitsPresent } = { emitsPresent: true }): void {
     const { channels, placement } = this.#parts;
     if (this.#observer !== null && channels.serves(placement.slotOf(channel)))
-      this.#observer.observe(channel, emitsPresent);
+      this.#observer.observe(channel, { emitsPresent });
   }
 
   // the clients of this node. Hidden ones are never present: the app itself, and polls that do not wait
@@ -175,7 +175,7 @@ export class ChannelPresence {
   /** This node now serves a channel that had readers here before. */
   onFeedMovedHere(channel: string): void {
     this.#views.askIfUnanswered(channel);
-    this.#observer?.observe(channel, true);
+    this.#observer?.observe(channel);
   }
 
   // other nodes
@@ -184,7 +184,7 @@ export class ChannelPresence {
     // these skip the backlog, because their senders or askers give up after a fixed time
     if (m.type === 'track' || m.type === 'readers-ask' || m.type === 'readers-answer') return this.#handle(from, m);
     const cost = costOf(m);
-    // a backlog that is far behind must shrink, so each new message has twice its own cost of old work done at once
+    // a backlog that is far behind must shrink, so for each new message, old work of twice its cost is done at once
     this.#parts.backlog.addStep(() => this.#handle(from, m), cost, this.#parts.backlog.isOverdue ? 2 * cost : 0);
   }
 
@@ -228,7 +228,7 @@ export class ChannelPresence {
       case 'follow':
         return this.#observer?.onFollow(m, now);
       case 'told':
-        return this.#observer?.onTold(m, now);
+        return this.#observer?.onAppState(m, now);
       case 'readers-ask':
         this.#parts.feeds.prioritize(m.channel);
         return this.#queries.onAsk(from, m.req, m.channel, now);
@@ -274,7 +274,7 @@ export class ChannelPresence {
     if (this.#observer === null) return;
     const { feeds } = this.#parts;
     yield* visitInSteps({ size: feeds.size, values: () => feeds.channels() }, (channel) => {
-      // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
+      // if this node did not follow the channel before, the app gets a join for each user, because a duplicate is better than a loss
       this.#observeIfServed(channel);
       return COST.check;
     });

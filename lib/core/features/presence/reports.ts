@@ -1,4 +1,4 @@
-/** Tells the owners of channels which clients read them on this node. A channel is reported only while its owner asks with `track`. */
+/** Reports to the owners of channels which clients read them on this node, but only while an owner asks for that with `track`. */
 import type { NodeId } from '../../../wire/ids.js';
 import type { TrackedChannel } from '../../../wire/peer/presence.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
@@ -12,7 +12,7 @@ import { type ClientReader, type ConnectionEnd, NO_REPORT } from './types.js';
 export class Reports {
   readonly #parts: PresenceParts;
   readonly #tracked = new Map<string, LocalReaders>();
-  /** Connections that have just ended in the other channels, in case an owner's `track` is on its way. */
+  /** Connections that have just ended in untracked channels, in case an owner's `track` is on its way. */
   readonly #ended = new EndedReaders();
   /** Channels with changes to report, now or later. Invariant: these and `#unfinished` are all in `#tracked`. */
   readonly #changed = new Set<LocalReaders>();
@@ -71,7 +71,7 @@ export class Reports {
     if (local !== undefined) this.#changed.add(local);
   }
 
-  /** The owner of the channel asks who reads it here. `version`: of the last report that it has. */
+  /** The owner of the channel asks who reads it here. `version` is that of the last report that the owner has. */
   onTrack(from: NodeId, { channel, version }: TrackedChannel, tableChangedAt: number): void {
     const { placement, feeds, states, send, slices } = this.#parts;
     // a former owner that still asks must not divert the reports from the new one
@@ -95,12 +95,12 @@ export class Reports {
     for (const local of this.#changed) local.keepLeavingUntil(until);
   }
 
-  /** Reports do not wait in the backlog, because the owner would meanwhile take a user who has moved here for gone. */
+  /** Reports skip the backlog. Otherwise the owner would meanwhile treat a user who has moved here as gone. */
   sendChanges(): void {
     this.#sendChanged(COST_PER_SHARE);
   }
 
-  /** Stops the reports that no owner has asked for again, and forgets ended connections. */
+  /** Stops the reports whose TTL has run out, and deletes the expired records of ended connections. */
   expire(now: number): Iterable<number, void> {
     for (const [channel, local] of this.#tracked) {
       if (local.isTrackedAt(now)) continue;

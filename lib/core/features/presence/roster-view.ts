@@ -38,7 +38,7 @@ export class RosterView {
   version = '';
   /** The node that sent the roster. */
   owner: NodeId | undefined;
-  /** The channel has had another owner since. So `owner` has deleted this roster, even if it owns the channel again. */
+  /** The channel has moved since `owner` sent the roster. So `owner` has deleted the roster, even if it owns the channel again. */
   hasMoved = false;
   /** When the roster was last requested. */
   askedAt = Number.NEGATIVE_INFINITY;
@@ -54,8 +54,8 @@ export class RosterView {
   /** The owner's list is complete: all nodes with readers have reported. */
   #isSettled = false;
   /**
-   * Whether the list is good enough to be a client's first one, which must not say "nobody" if the owner just does not know yet.
-   * An unsettled list is good enough once it has all readers that a query to all nodes has found. Until then, this is that query's result.
+   * Whether the list may be a client's first one, which must not be empty just because the owner lacks reports. An unsettled list is
+   * checked against a query to all nodes. This field keeps the query's result until the list has all its readers, and is then `good`.
    */
   #firstList: 'unchecked' | 'asking' | PresenceResult | 'good' = 'unchecked';
   /** The message for new clients, created once for all of them. */
@@ -97,7 +97,7 @@ export class RosterView {
     this.#sendList((listVersion) => listVersion === '');
   }
 
-  /** `knownVersion`: of the list that the client already has; '' for none. */
+  /** `knownVersion`: the version of the list that the client already has; '' for none. */
   add(reader: RosterReader, knownVersion: string): void {
     this.#readers.set(reader, knownVersion);
     this.#audience.add(reader, reader.isObserver !== true);
@@ -150,7 +150,7 @@ export class RosterView {
     return this.#users === null && !this.#isSettled;
   }
 
-  /** Applies changes to the list, and sends the readers those that are real. */
+  /** Applies changes to the list, and sends the readers those that made a difference. */
   #apply(users: readonly PresentUser[], left: readonly string[], count: number, anonymous: number): void {
     const current = this.#users;
     const joined: PresentMember[] = [];

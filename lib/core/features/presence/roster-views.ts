@@ -32,7 +32,7 @@ export class RosterViews {
     return this.#unanswered.size > 0;
   }
 
-  /** `knownVersion`: of the list that the client already has; '' for none. */
+  /** `knownVersion`: the version of the list that the client already has; '' for none. */
   watch(reader: RosterReader, knownVersion: string): void {
     const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel, this.#fanOut);
     this.#views.set(reader.channel, view);
@@ -58,7 +58,7 @@ export class RosterViews {
     if (view === undefined) return;
     const isFromOwner = this.#ownerOf(view) === from;
     // The first roster may come from any node: if this node will soon own the channel, it may not know the current owner yet.
-    // A former owner is heard until the new one has sent its roster, because it may still tell the app of changes.
+    // A former owner's messages count until the new owner has sent its roster, because the former one may still emit events.
     if (!isFromOwner && view.version !== '' && view.owner !== from) return;
     if (m.type === 'roster') {
       view.owner = from;
@@ -71,7 +71,7 @@ export class RosterViews {
     } else if (!view.onChanges(m)) this.#ask(view);
   }
 
-  /** Asks the new owners for the rosters of channels that have moved. Views that nobody waits for ask with `follow` or a renewal. */
+  /** Asks the new owners for the rosters of moved channels. A view that is only followed waits for the next `follow` or renewal. */
   askNewOwners(): Iterable<number, void> {
     return visitInSteps(this.#views, (view) => {
       view.hasMoved = this.#hasMoved(view);

@@ -61,23 +61,24 @@ export class Roster {
   readonly #watchers = new Map<NodeId, number>();
   /** Nodes that were asked for their readers and have not answered. */
   readonly #asked = new Set<NodeId>();
-  /** Keys that last while their user is there need the roster until then, even if no node watches it. */
-  #neededUntil = 0;
+  /** Keys that are removed when their user leaves need the roster until this time, even if no node watches it; null without such keys. */
+  #neededUntil: number | null = null;
   readonly #epoch: OwnershipEpoch;
   readonly #parts: RosterParts;
+  /** The nodes that report readers, each with its last report. */
   readonly #sources = new Map<NodeId, NodeReport>();
   readonly #users = new Map<string, RosterUser>();
   /** Users with reports that watchers may not know yet. */
   readonly #changed = new Set<string>();
   /** Some changes were applied without being sent. */
   #hasSkippedChanges = false;
-  /** Rises whenever all earlier reports of a node become outdated. They are then removed in slices, and told from new ones by this number. */
+  /** Rises whenever all earlier reports of a node become outdated. `#sweep` recognises those reports by their lower round. */
   #round = 0;
   /** How many searches for outdated reports are under way. */
   #sweeps = 0;
   /** Users of a lost node, and until when watchers go on seeing them unchanged, earliest first. */
   readonly #lost = new Map<string, number>();
-  /** Users whose nodes have recently reported that they left. It is only kept for keys that last while their user is there. */
+  /** Users whose nodes have recently reported that they left. They are only recorded once `#neededUntil` is set. */
   #left: Set<string> | null = null;
   /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
   #anonymousMin = { count: 0, until: 0 };
@@ -113,7 +114,7 @@ export class Roster {
   }
 
   isNeeded(now: number): boolean {
-    return !this.hasEnded && (this.#watchers.size > 0 || now < this.#neededUntil);
+    return !this.hasEnded && (this.#watchers.size > 0 || (this.#neededUntil !== null && now < this.#neededUntil));
   }
 
   keepUntil(until: number): void {
@@ -163,15 +164,17 @@ export class Roster {
 
   /** Returns false if an earlier report is missing. */
   onReport(from: NodeId, m: RosterReport, now: number): boolean {
-    const source = this.#sources.get(from);
-    if (m.type === 'readers-changed' && source?.version !== m.after) return false;
+    const previous = this.#sources.get(from);
+    if (m.type === 'readers-changed' && previous?.version !== m.after) return false;
     // a complete report replaces all that the node has reported before
-    const isReplacement = m.type === 'readers' && source !== undefined;
-    const replacesBefore = isReplacement ? ++this.#round : (source?.replacesBefore ?? 0);
+    const isReplacement = m.type === 'readers' && previous !== undefined;
+    if (isReplacement) this.#round++;
+    const replacesBefore = isReplacement ? this.#round : (previous?.replacesBefore ?? 0);
     if (m.type === 'readers-changed') for (const user of m.left) this.#remove(from, user);
     for (const member of m.users) this.#add(from, member);
     if (m.hasMore) {
-      this.#sources.set(from, { version: m.version, anonymous: source?.anonymous ?? 0, hasMore: true, replacesBefore });
+      const anonymous = previous?.anonymous ?? 0;
+      this.#sources.set(from, { version: m.version, anonymous, hasMore: true, replacesBefore });
     } else {
       this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: 0 });
       this.#asked.delete(from);
@@ -194,7 +197,8 @@ export class Roster {
       this.#lost.delete(user);
       this.#lost.set(user, until);
     };
-    this.#parts.slices.start(this.#sweep(node, ++this.#round, onRemoved));
+    this.#round++;
+    this.#parts.slices.start(this.#sweep(node, this.#round, onRemoved));
     return true;
   }
 
@@ -267,22 +271,24 @@ export class Roster {
   #onLeft(user: string): void {
     const isElsewhere = this.#users.get(user)!.reports.length > 0;
     this.#change(user);
-    if (this.#neededUntil === 0 || isElsewhere || this.#parts.hasRecentFault()) return;
+    if (this.#neededUntil === null || isElsewhere || this.#parts.hasRecentFault()) return;
     this.#left = (this.#left ?? new Set<string>()).add(user);
     if (this.#left.size > CHANGES_MAX) this.#left.delete(this.#left.values().next().value!);
   }
 
   #change(user: string): void {
-    if (this.#changed.add(user).size <= CHANGES_MAX) return;
+    this.#changed.add(user);
+    if (this.#changed.size <= CHANGES_MAX) return;
     this.#takeChanges();
     this.#hasSkippedChanges = true;
   }
 
-  /** Ends the wait for users of lost nodes, a limited number at a time. Not while a report has further parts, which may name them. */
+  /** Ends the wait for users of lost nodes, a limited number at a time. It pauses while a report has parts to come, which may name them. */
   #endLost(now: number): void {
     let allowed = this.#awaitsParts ? 0 : CHANGES_MAX;
     for (const [user, goneAt] of this.#lost) {
-      if (now < goneAt || allowed-- === 0) break;
+      if (now < goneAt || allowed === 0) break;
+      allowed--;
       this.#lost.delete(user);
       this.#change(user);
     }
@@ -369,7 +375,7 @@ function withoutNode(reports: readonly UserReport[], node: NodeId): UserReport[]
   return reports.filter((report) => report.node !== node);
 }
 
-/** Of a user on several nodes, the state that was set last counts. */
+/** If a user is on several nodes, the state that was set last counts. */
 function latestOf(reports: readonly UserReport[]): PresentUser | null {
   let latest: PresentUser | null = null;
   for (const { member } of reports) if (latest === null || member.stateAt > latest.stateAt) latest = member;

@@ -85,13 +85,13 @@ export class Rosters {
     this.#pending.add(roster);
   }
 
-  /** The node now has readers of the channel. It is asked for a complete report, because the last one may be of a link that broke. */
+  /** The node now has readers of the channel. Its last report may have come over a link that has broken since. */
   onInterest(from: NodeId, channel: string): void {
     const roster = this.#find(channel);
     if (roster !== undefined) this.#askForCompleteReport(roster, from);
   }
 
-  /** Nodes ask a busy new owner for streams slowly (../feed/feed-queue.ts). While such requests come, no roster may settle. */
+  /** Nodes ask a busy new owner for streams slowly (delivery/feed/feed-queue.ts). While such requests come, no roster may settle. */
   onStreamResumed(now: number): void {
     const { queueMs, queuePauseMs } = FEED_TIMES;
     if (now < this.#tableAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
@@ -123,7 +123,7 @@ export class Rosters {
     });
   }
 
-  /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */
+  /** Sends each node with readers the version of its last report. If later reports were lost, that node sends a complete one. */
   renew(now: number): Generator<number, void> {
     // a roster must not expire while its renewal waits in the backlog
     const handledAt = this.#parts.backlog.handledUpTo;

@@ -71,7 +71,8 @@ export class SlotAnnouncements {
     for (const slot of queue) {
       queue.delete(slot);
       channels += this.#ports.channelCount(slot);
-      if (slots.push(slot) >= slotsMin && channels >= CHANNELS_PER_STEP) break;
+      slots.push(slot);
+      if (slots.length >= slotsMin && channels >= CHANNELS_PER_STEP) break;
     }
     return slots;
   }

@@ -61,7 +61,7 @@ test('a worker that names no lease leaves that of the group as it is', (t) => {
   t.like(cluster.status(), { leaseMs: 5_000 });
 });
 
-test('a message that fails comes again before the later ones of its channel, and is finally set aside', (t) => {
+test('a message that fails comes again before the later ones of its channel, and finally becomes a dead letter', (t) => {
   const cluster = withGroup(['a1', 'a2', 'b1']);
   const batches: unknown[][] = [];
   while (cluster.status().lag > 0) {
@@ -117,7 +117,7 @@ test('the indexes of an acknowledgement hold although a leased message is delete
 
 for (let tries = 1; tries <= LIMITS.groupTriesMax; tries++) {
   for (const end of ['fails', 'crashes', ...(tries < LIMITS.groupTriesMax ? ['has failed'] : [])]) {
-    test(`a message that is deleted when its worker ${end} in try ${tries} is neither handed out nor set aside`, (t) => {
+    test(`a message that is deleted when its worker ${end} in try ${tries} is neither handed out nor dead-lettered`, (t) => {
       const cluster = withGroup([], 3_000);
       cluster.send('a1', { channel: 'order:a', explicitId: 'a1' });
       for (let i = 1; i < tries; i++) cluster.ack(cluster.next(100, 30_000), { failed: [0] });
@@ -156,7 +156,7 @@ test('the deletion of a message that a worker has holds up no other channel of i
   t.deepEqual(shown(cluster.next(100, 1_000).items), ['other']);
 });
 
-test('a message that is too large to become the data of another is set aside without `data`', (t) => {
+test('a message that is too large to become the data of another is dead-lettered without `data`', (t) => {
   const cluster = withGroup([]);
   cluster.send('x'.repeat(LIMITS.dataBytesMax - 2), { channel: 'order:a', explicitId: 'large' });
   for (let i = 0; i < LIMITS.groupTriesMax; i++) cluster.ack(cluster.next(100, 30_000), { failed: [0] });

@@ -55,7 +55,7 @@ test('if the node that would see it arrive dies as the owner returns, the reader
   }
 });
 
-test('a node that has taken the slot over while nobody read still recognises the entry as late', (t) => {
+test('a node that has taken the slot over while no pattern was read still recognises the entry as late', (t) => {
   const { cluster, heir, during } = passLateEntry(4);
   heir.core.drain(cluster.now);
   cluster.runUntil(() => heir.core.state === 'left', 30_000);
@@ -65,7 +65,7 @@ test('a node that has taken the slot over while nobody read still recognises the
   t.deepEqual(shown(cluster.readAll('order:*', during.position).items), ['late']);
 });
 
-test('after a split in which the other side had all copies of a channel, a reader gets one gap', (t) => {
+test('after a partition in which the other side had all copies of a channel, a reader gets one gap', (t) => {
   const cluster = new PatternCluster(6);
   const { table } = cluster.live[0]!.core.placement;
   const holders = table.holdersOf(cluster.live[0]!.core.placement.slotOf('order:1'));

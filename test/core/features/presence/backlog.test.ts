@@ -77,7 +77,7 @@ test('the backlog of a node that is 11 s behind stops growing', (t) => {
   t.true(owner.rosters.length >= 100);
 });
 
-test('a lease does not expire while its renewal waits in the backlog', (t) => {
+test('a TTL does not run out while its renewal waits in the backlog', (t) => {
   const owner = new BusyOwner();
   owner.watch('room', '', 0);
   owner.catchUp(0);

@@ -43,41 +43,41 @@ function ownManySlots() {
     readers.get(channel)!.session.send({ type: 'members', channel, version: '', complete: true, members, ...counts });
   };
   for (const slot of SLOTS) {
-    observer.observe(String(slot), false);
+    observer.observe(String(slot), { emitsPresent: false });
     list(slot, 'alice');
   }
   const loseAll = (): void => {
     owner = 'other';
     observer.onTable(10_000);
   };
-  const toldOf = (slot: number) => {
+  const appStateOf = (slot: number) => {
     slices.setTime(10_000 + PRESENCE_TIMES.repairMs);
     timers.run();
     return sent.flatMap((message) => (message.type === 'told' && message.slot === slot ? message.channels : []));
   };
-  return { slices, queue, list, loseAll, toldOf };
+  return { slices, queue, list, loseAll, appStateOf };
 }
 
 test('what the app knows is noted over many turns', (t) => {
-  const { slices, loseAll, toldOf } = ownManySlots();
+  const { slices, loseAll, appStateOf } = ownManySlots();
   loseAll();
   let turns = 0;
   for (; slices.hasWork && turns < 1_000; turns++) slices.run(10_000);
   t.true(turns >= 10 && turns < 1_000, `${turns} turns`);
-  t.deepEqual(toldOf(LAST), [{ channel: String(LAST), subjects: ['', 'alice'], unconfirmed: [] }]);
+  t.deepEqual(appStateOf(LAST), [{ channel: String(LAST), subjects: ['', 'alice'], unconfirmed: [] }]);
 });
 
 test('a user who comes before the slot has had its turn is not passed on as known to the app', (t) => {
-  const { list, loseAll, toldOf } = ownManySlots();
+  const { list, loseAll, appStateOf } = ownManySlots();
   loseAll();
   list(LAST, 'alice', 'bob');
-  t.deepEqual(toldOf(LAST)[0]!.subjects, ['', 'alice']);
+  t.deepEqual(appStateOf(LAST)[0]!.subjects, ['', 'alice']);
 });
 
 test('an event that waits for the app is withdrawn at once, and passed on as unconfirmed', (t) => {
-  const { queue, list, loseAll, toldOf } = ownManySlots();
+  const { queue, list, loseAll, appStateOf } = ownManySlots();
   list(LAST, 'alice', 'bob');
   loseAll();
   t.is(queue.next(), null);
-  t.deepEqual(toldOf(LAST)[0]!.unconfirmed, ['bob']);
+  t.deepEqual(appStateOf(LAST)[0]!.unconfirmed, ['bob']);
 });

@@ -1,4 +1,4 @@
-/** A node that cannot know who reads a channel says so, and never answers "nobody" instead. */
+/** A node that cannot know who reads a channel says so, and never answers with an empty list instead. */
 
 import test from 'ava';
 import { TIMEOUTS } from '../../../../lib/base/timeouts.js';
@@ -16,7 +16,7 @@ function startCluster(): TestCluster {
   return cluster;
 }
 
-/** Returns the users, or the code of the error. `meanwhile` runs right after the question. */
+/** Returns the users, or the code of the error. `meanwhile` runs right after the query. */
 function ask(cluster: TestCluster, node: TestNode, meanwhile = (): void => undefined): string {
   const { session, sink } = cluster.connect(node, '', { relay: true });
   session.onMessage({ type: 'presence', ref: 1, channel: 'room' }, cluster.now);
@@ -26,7 +26,7 @@ function ask(cluster: TestCluster, node: TestNode, meanwhile = (): void => undef
   return answer()!;
 }
 
-test('a node that joins refuses the question until it knows the cluster', (t) => {
+test('a node that joins refuses the query until it knows the cluster', (t) => {
   const cluster = startCluster();
   const joiner = cluster.start({ seeds: [0] });
   t.is(ask(cluster, joiner), 'starting');
@@ -49,7 +49,7 @@ for (const [isAnswered, users] of [
   });
 }
 
-test('a question that is lost with a link is asked again', (t) => {
+test('a query that is lost with a link is asked again', (t) => {
   const cluster = startCluster();
   const [first, second] = cluster.nodes as [TestNode, TestNode];
   t.is(
@@ -58,7 +58,7 @@ test('a question that is lost with a link is asked again', (t) => {
   );
 });
 
-test('the question fails while a live node cannot be reached, and is answered without a node that has died', (t) => {
+test('the query fails while a live node cannot be reached, and is answered without a node that has died', (t) => {
   const cluster = startCluster();
   const [first, second, third] = cluster.nodes as [TestNode, TestNode, TestNode];
   cluster.cut(first, second);
