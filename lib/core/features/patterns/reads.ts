@@ -41,6 +41,7 @@ const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
 const START = placeAfter(1);
+const STOPPED = plainError('draining').toBody();
 const SHARE_USED = new HalodError(
   'too-many',
   'the cluster reads nearly as many patterns as it can, and this user may add no more',
@@ -125,6 +126,7 @@ export class PatternReads {
   readonly #due = new Set<Readers>();
   readonly #serveDue: (budget?: number) => void;
   #lastStreamId = 0;
+  #isStopped = false;
 
   constructor(parts: ReadParts, requests: PatternRequests, scans: Pick<PatternScans, 'streamCount'>) {
     this.#scans = scans;
@@ -209,7 +211,7 @@ export class PatternReads {
   *#serveAll(): Generator<number, void> {
     for (const readers of this.#due) {
       this.#due.delete(readers);
-      const refusal = this.#requests.refusal();
+      const refusal = this.#isStopped ? STOPPED : this.#requests.refusal();
       if (refusal !== null) failAll(readers.parked, refusal);
       this.#assignParked(readers);
       if (readers.parked.size > 0) this.#checkLater(readers, this.#parts.slices.now + CHECK_MS);
@@ -390,11 +392,11 @@ export class PatternReads {
     this.#schedule(readers);
   }
 
-  /** This node has stopped. */
+  /** This node has stopped. Later reads fail too, because the work that it still finishes may begin one. */
   failAll(): void {
-    const error = plainError('draining').toBody();
-    for (const { parked } of this.#readers.values()) failAll(parked, error);
-    for (const { reads } of this.#served.values()) failAll(reads, error);
+    this.#isStopped = true;
+    for (const { parked } of this.#readers.values()) failAll(parked, STOPPED);
+    for (const { reads } of this.#served.values()) failAll(reads, STOPPED);
   }
 }
 

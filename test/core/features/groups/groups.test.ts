@@ -3,7 +3,7 @@ import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { slotOf as slotIn } from '../../../../lib/wire/slot.js';
-import { PatternCluster, shown } from '../patterns/cluster.js';
+import { matching, PatternCluster, shown } from '../patterns/cluster.js';
 
 /** Each message is `<channel><number>`. */
 function withGroup(messages: readonly string[], leaseMs?: number, cluster = new PatternCluster(3)) {
@@ -203,4 +203,16 @@ test('the same group again changes nothing, another one with its name is refused
     cluster.call((core, answer, now) => core.groupNames(answer, now)),
     [],
   );
+});
+
+test('each call about a group is answered if its node stops in the same turn', (t) => {
+  const cluster = withGroup(['a1'], undefined, new PatternCluster(1));
+  const { core } = cluster.live[0]!;
+  const answered: string[] = [];
+  core.putGroup('other', { choice: matching('order:*'), leaseMs: 0 }, () => answered.push('put'), cluster.now);
+  core.nextBatch('work', 1, 1_000, () => answered.push('next'), cluster.now);
+  core.groupStatus('work', () => answered.push('status'), cluster.now);
+  core.deleteGroup('work', () => answered.push('delete'), cluster.now);
+  core.stop();
+  t.deepEqual(answered.sort(), ['delete', 'next', 'put', 'status']);
 });
