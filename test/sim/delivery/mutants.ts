@@ -133,7 +133,11 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'a copy in the same zone is enough for a commit',
-    edit: { file: 'core/log/replication/commits', find: 'otherZones.committableUpTo(log)', replace: 'log.end' },
+    edit: {
+      file: 'core/log/replication/commits',
+      find: 'this.#copies.otherZones.committableUpTo(log)',
+      replace: 'log.end',
+    },
     scenarios: ['other-zone-slow'],
     profiles: [],
     seedsMax: 0,

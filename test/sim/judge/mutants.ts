@@ -55,7 +55,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
       ...inLog('replication/gone', 'hasMissed = true;', ''),
       alsoEdit: inLog('storage/store', '!slot.hasSeen(entry)', 'false'),
     },
-    seeds: [284, 657],
+    seeds: [216],
   },
   {
     name: 'a clearing is not passed on once its entry is removed',
@@ -65,7 +65,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'a slot summary is ignored',
     edit: inLog('replication/gone', 'if (missed.length > 0) {', 'if (false) {'),
-    seeds: [469],
+    seeds: [6842, 7624, 13509],
   },
   {
     name: 'a slot summary also removes the values that its sender keeps',
