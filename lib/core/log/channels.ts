@@ -345,7 +345,7 @@ export class Channels {
     this.store.tick(now);
     this.#keyUpkeep.sweep(now);
     this.#formerSlots.sweep(now);
-    this.#takeover.forgetAwaited(now);
+    this.#takeover.expireAwaited(now);
     forgetDamage(this.store, now);
     this.#journal?.compaction.check(now);
     this.#barrier?.check(this.copies.livePeers().length >= this.copies.requiredHolders);

@@ -35,7 +35,7 @@ export class ClusterHealth {
     const { acks, lostLogSearchMs } = this.#options;
     if (this.#copies.table === null || !this.#isStableFor(acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs, now))
       return false;
-    return acks === 1 || (this.#copies.away.length < acks && !this.mayBeSplit);
+    return acks === 1 || (this.#copies.failedMembers.length < acks && !this.mayBeSplit);
   }
 
   /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
@@ -55,7 +55,7 @@ export class ClusterHealth {
   /** Whether all nodes that held the slot have failed, and none of them wrote one of `logs`. The slot's history may then be lost. */
   hasLostHolders(slot: Slot, logs: readonly SlotLog[] = []): boolean {
     const { copies } = this.#options;
-    const failed = new Set(this.#copies.away);
+    const failed = new Set(this.#copies.failedMembers);
     if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
     // while a whole cluster restarts, only the next table has all its members, and so names the former holders
     const orders = [this.#copies.table?.orderOf(slot), this.#copies.nextTable?.orderOf(slot)];
@@ -77,7 +77,7 @@ export class ClusterHealth {
 
   /** The failed members are enough to commit entries, and they may still be running. */
   get mayBeSplit(): boolean {
-    return this.#mayCommitAlone(this.#copies.away, this.#copies.requiredHolders);
+    return this.#mayCommitAlone(this.#copies.failedMembers, this.#copies.requiredHolders);
   }
 
   /** Like `mayBeSplit`, but suspected members count too, because the other side may already have declared this side failed. */
@@ -95,7 +95,7 @@ export class ClusterHealth {
 
   /** No node is down, not even one that is no longer a member, and neither the table nor a link has changed for this long. */
   isWholeFor(ms: number, now: number): boolean {
-    if (this.#copies.away.length > 0 || !this.#isStableFor(ms, now)) return false;
+    if (this.#copies.failedMembers.length > 0 || !this.#isStableFor(ms, now)) return false;
     return [...this.#copies.missingSince.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
   }
 

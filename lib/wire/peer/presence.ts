@@ -92,14 +92,14 @@ const MESSAGES = {
  * sent after the fields of an empty `follow`, because older releases close the link at an unknown number, but ignore further fields.
  */
 const TOLD = {
-  told: [109, { slot: uint, channels: listOf(record({ channel, subjects, unconfirmed: subjects })) }],
+  'app-state': [109, { slot: uint, channels: listOf(record({ channel, subjects, unconfirmed: subjects })) }],
 } as const;
 
 export type PresenceMessage = MessageOf<typeof MESSAGES> | MessageOf<typeof TOLD>;
 const [plain, told] = [codecOf(MESSAGES), codecOf(TOLD)];
 
 export function encodePresence(m: PresenceMessage): EncodedMessage {
-  return m.type === 'told' ? [109, [], [], ...told.encode(m).slice(1)] : plain.encode(m);
+  return m.type === 'app-state' ? [109, [], [], ...told.encode(m).slice(1)] : plain.encode(m);
 }
 
 /** @throws MalformedFrame if the message is malformed: the link is then closed. */

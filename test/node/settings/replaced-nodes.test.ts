@@ -10,7 +10,7 @@ test('a retry is answered at once although two former identities are failed memb
   for (const [i, node] of others.entries()) {
     await node.close({ drain: false });
     await startNode(t, { port: Number(new URL(node.url).port), seeds: [first!.url] });
-    await until(() => first!.core.channels.copies.away.length === i + 1, 'the old identity to fail');
+    await until(() => first!.core.channels.copies.failedMembers.length === i + 1, 'the old identity to fail');
   }
   await t.notThrowsAsync(setAll());
   for (const name of channels) t.is((await first!.history(name)).messages.length, 1);

@@ -46,7 +46,7 @@ const GOLDEN: readonly [PresenceMessage, string][] = [
     '936d91a1639192a16392a0a175',
   ],
   [
-    { type: 'told', slot: 7, channels: [{ channel: 'c', subjects: [''], unconfirmed: ['u'] }] },
+    { type: 'app-state', slot: 7, channels: [{ channel: 'c', subjects: [''], unconfirmed: ['u'] }] },
     '956d9090079193a16391a091a175',
   ],
   [{ type: 'readers-ask', req: 7, channel: 'c' }, '936b07a163'],

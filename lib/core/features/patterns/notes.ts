@@ -91,7 +91,7 @@ export class PatternNotes {
     if (!owners.includes(self) || !channels.areAllReadable(now)) return;
     this.#checkOwnReturn(owners, now);
     if (!isNewTable) return;
-    const { away } = copies;
+    const away = copies.failedMembers;
     const returned = owners.filter((id) => this.#partitioned.delete(id));
     if (returned.length > 0) this.#addGap(now);
     if (channels.health.mayBeSplit || away.length >= store.options.copies)
@@ -131,7 +131,7 @@ export class PatternNotes {
   /** Adds a gap if at least `count` members have failed together. Each absence causes at most one. */
   #checkAbsences(count: number, now: number): void {
     const { channels, membership } = this.#parts;
-    const away = channels.copies.away.flatMap((id) => membership.get(id) ?? []);
+    const away = channels.copies.failedMembers.flatMap((id) => membership.get(id) ?? []);
     for (const { id, record, stateSince } of away) {
       const name = `${ABSENT}${this.#processOf(id)} ${record.incarnation}`;
       if (this.#stamps.has(name)) continue;

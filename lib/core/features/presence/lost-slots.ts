@@ -9,7 +9,7 @@ import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
 
 /** What the app knows about the channels of one slot. */
-export type AppState = Extract<PresenceMessage, { type: 'told' }>;
+export type AppState = Extract<PresenceMessage, { type: 'app-state' }>;
 
 /** Stops the events of the slot, and returns what the app knows of it. */
 type GiveUp = (slot: Slot, lostAt: number, prepared: NodeId | undefined) => AppState;

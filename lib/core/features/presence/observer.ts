@@ -237,7 +237,7 @@ export class PresenceObserver {
       return { channel: observed.channel, subjects: observed.subjects, unconfirmed };
     });
     this.#toRepair.delete(slot);
-    return { type: 'told', slot, channels };
+    return { type: 'app-state', slot, channels };
   }
 
   // time

@@ -227,7 +227,7 @@ export class ChannelPresence {
         return this.#views.onMessage(from, m);
       case 'follow':
         return this.#observer?.onFollow(m, now);
-      case 'told':
+      case 'app-state':
         return this.#observer?.onAppState(m, now);
       case 'readers-ask':
         this.#parts.feeds.prioritize(m.channel);

@@ -22,7 +22,7 @@ export function judgeDamage(store: ChannelStore, copies: Copies, now: number): v
   const since = store.stampAt(now) - REPAIRED_MS * STAMPS_PER_MS;
   const damaged = [...store.closed.notes].filter(([name, stamp]) => name.startsWith(DAMAGED) && stamp > since);
   if (damaged.length === 0 || !copies.isMember) return;
-  const lacking = new Set([...damaged.map(([name]) => name.slice(DAMAGED.length)), ...copies.away]);
+  const lacking = new Set([...damaged.map(([name]) => name.slice(DAMAGED.length)), ...copies.failedMembers]);
   const isAlone = !copies.hasOtherMembers && ![...copies.peers].some(({ isUp }) => isUp);
   const holders = isAlone || store.options.copies === 1 ? 1 : Math.max(2, store.options.acks);
   if (lacking.size >= holders) store.closed.mergeNotes([[LOST, Math.max(...damaged.map(([, stamp]) => stamp))]]);

@@ -169,7 +169,7 @@ export class Owner {
     const { firstTriedAt } = request;
     if (channel !== undefined && this.#store.deduplicator.mayHideEarlierAttempt(channel, request)) return true;
     const wasTriedBeforeEnd = channel?.hasEnded === true && this.#store.stampAt(firstTriedAt) <= channel.endStamp;
-    return firstTriedAt < this.#slotsChangedAt && (wasTriedBeforeEnd || this.#copies.away.length > 0);
+    return firstTriedAt < this.#slotsChangedAt && (wasTriedBeforeEnd || this.#copies.failedMembers.length > 0);
   }
 
   /** Whether another attempt of this claim was refused. The caller may have seen that, so this one must fail too. */

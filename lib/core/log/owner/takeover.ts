@@ -210,7 +210,7 @@ export class Takeover {
   }
 
   /** Stops waiting for entries that have arrived, or have taken too long. */
-  forgetAwaited(now: number): void {
+  expireAwaited(now: number): void {
     assert(this.#gained.size === 0 || this.#nextRound.isSet, 'a round is scheduled for every gained slot');
     assert(!this.#owner.isPaused || this.#rounds.size > 0, 'the owner is paused only during a round');
     for (const [request, round] of this.#unanswered) {

@@ -143,7 +143,7 @@ export class Copies {
   }
 
   #noteMissing({ members }: Table, now: number): void {
-    for (const id of this.away) this.#missing.set(id, now);
+    for (const id of this.failedMembers) this.#missing.set(id, now);
     for (const { id } of members) this.#missing.delete(id);
     for (const id of this.#missing.keys()) if (this.#missing.size > LIMITS.membersMax) this.#missing.delete(id);
   }
@@ -213,7 +213,7 @@ export class Copies {
   }
 
   /** The members that are not live. */
-  get away(): NodeId[] {
+  get failedMembers(): NodeId[] {
     return this.#members.filter(({ live }) => !live).map(({ id }) => id);
   }
 

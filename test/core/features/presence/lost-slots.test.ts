@@ -53,7 +53,7 @@ function ownManySlots() {
   const appStateOf = (slot: number) => {
     slices.setTime(10_000 + PRESENCE_TIMES.repairMs);
     timers.run();
-    return sent.flatMap((message) => (message.type === 'told' && message.slot === slot ? message.channels : []));
+    return sent.flatMap((message) => (message.type === 'app-state' && message.slot === slot ? message.channels : []));
   };
   return { slices, queue, list, loseAll, appStateOf };
 }
