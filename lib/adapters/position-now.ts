@@ -6,7 +6,7 @@ import type { HalodError, Node } from '../index.js';
 import { privateName } from './private-name.js';
 
 /** A message to this channel is published only to read the cluster's clock, which may be far from this machine's. */
-const CLOCK = privateName('adapters#clock');
+const CLOCK_CHANNEL = privateName('adapters#clock');
 const FAILURES_MAX = 3;
 
 export function isJoining({ state }: Node): boolean {
@@ -21,10 +21,11 @@ export async function positionNow(node: Node, channel: string): Promise<string> 
   const calledAt = performance.now();
   for (let failures = 0; failures < FAILURES_MAX; ) {
     try {
-      await node.publish(CLOCK, null);
-      const [tick] = (await node.history(CLOCK, { limit: 1 })).messages;
+      await node.publish(CLOCK_CHANNEL, null);
+      const [tick] = (await node.history(CLOCK_CHANNEL, { limit: 1 })).messages;
       if (tick === undefined) return 'now';
-      return await positionAt(node, channel, tick.time - Math.ceil(performance.now() - calledAt));
+      const calledAtInCluster = tick.time - Math.ceil(performance.now() - calledAt);
+      return await positionAt(node, channel, calledAtInCluster);
     } catch (error) {
       // `starting` is not a failure while the node joins: the call gives up after ten seconds, but seeds may take much longer
       if ((error as HalodError).code !== 'starting' || !isJoining(node)) failures++;

@@ -15,15 +15,14 @@ const HISTORY_PAGE = 1_000;
 const RECEIVE_TIMEOUT_MS = 5_000;
 /** Number of newest received messages whose ids are remembered, to recognise them in pages of the history. */
 const RECEIVED_IDS_MAX = 2 * HISTORY_PAGE;
-/** An incomplete value is dropped after this time. */
 const INCOMPLETE_VALUE_TIMEOUT_MS = 30_000;
 /** The first byte of a message that contains complete values. MessagePack never uses this byte. */
 const COMPLETE = Uint8Array.of(0xc1);
 /** This many characters of a message's id are enough to recognise it among the messages after a position. */
 const ID_PREFIX_LENGTH = 6;
 
-/** [id of the value, index of this part, number of parts, bytes] */
-type Part = readonly [id: string, index: number, count: number, bytes: Uint8Array];
+/** One of the messages into which a large value is split. */
+type Part = readonly [valueId: string, index: number, partCount: number, bytes: Uint8Array];
 
 type PublishOptions = NonNullable<Parameters<Node['publish']>[2]>;
 
@@ -79,14 +78,7 @@ export class ValueChannel<T> {
   /** Resolves once the subscription is active. */
   async listen(
     onValue: (value: T, position: string, time: number, id: string) => void,
-    {
-      after = 'now',
-      onGap = () => {
-        // with `after: 'start'`, a gap before the first message is expected
-        if (after !== 'start' || this.#newestReceivedId !== '')
-          this.warn('this server has missed messages that are no longer kept');
-      },
-    }: ListenOptions = {},
+    { after = 'now', onGap = () => this.#warnOfGap(after) }: ListenOptions = {},
   ): Promise<void> {
     const subscription = this.#node.subscribe(this.#channel, { after });
     this.#subscription = subscription;
@@ -110,6 +102,11 @@ export class ValueChannel<T> {
     await once(subscription, 'subscribed');
   }
 
+  #warnOfGap(after: string): void {
+    const isBeforeFirstMessage = after === 'start' && this.#receivedIds.size === 0;
+    if (!isBeforeFirstMessage) this.warn('this server has missed messages that are no longer kept');
+  }
+
   #remember(id: string): void {
     this.#newestReceivedId = id;
     this.#receivedIds.add(id);
@@ -127,13 +124,13 @@ export class ValueChannel<T> {
   /** Resolves when the value is stored, or immediately if `keep` is false. */
   async send(value: T, { keep = true } = {}): Promise<void> {
     const options = keep ? STORED : NOT_STORED;
-    await this.#addToBatch(encode(value), options, options);
+    await this.#addToBatch(encode(value), options);
   }
 
   /** Sends a value to the listeners on these nodes. If a node or the link to it fails, that node misses the value. */
   sendToNodes(value: T, nodes: Iterable<string>): void {
     const bytes = encode(value);
-    for (const toNode of nodes) void this.#addToBatch(bytes, toNode, { keep: false, toNode }).catch(() => undefined);
+    for (const toNode of nodes) void this.#addToBatch(bytes, { keep: false, toNode }).catch(() => undefined);
   }
 
   /** Resolves once the nodes have received what `sendToNodes` has sent so far, or cannot be asked. */
@@ -162,13 +159,13 @@ export class ValueChannel<T> {
    * Returns null if some of them are no longer kept.
    */
   async valuesAfter(position: string): Promise<Received<T>[] | null> {
+    // a position between two values of one message also has that message's id and an index: see `Assembler.add`
     const [start = '', id, index] = position.split('#');
     const found: Received<T>[] = [];
     /** For each message id, the length of `found` once that message was added. */
     const lengths = new Map<string, number>();
     const assembler = new Assembler<T>();
     assembler.startAt(start);
-    // a position with an id is between two values of the message with that id
     let isPastPosition = id === undefined;
     for (let after = start, last: WireMessage | undefined; ; ) {
       const { messages, gap, position: next } = await this.#node.history(this.#channel, { after, limit: HISTORY_PAGE });
@@ -184,12 +181,13 @@ export class ValueChannel<T> {
       if (messages.length === 0) await this.#untilReceived(last);
       // stop at the listener's newest message, because an empty page may never come while others keep publishing
       const length = last === undefined ? 0 : lengths.get(this.#newestReceivedId);
-      if (length !== undefined) return assembler.lacksFirstPart || !isPastPosition ? null : found.slice(0, length);
+      if (length !== undefined) return isPastPosition && !assembler.lacksFirstPart ? found.slice(0, length) : null;
       after = next;
     }
   }
 
-  #addToBatch(value: Uint8Array, destination: PublishOptions | string, options: PublishOptions): Promise<void> {
+  #addToBatch(value: Uint8Array, options: PublishOptions): Promise<void> {
+    const destination = options.toNode ?? options;
     let batch = this.#batches.get(destination);
     if (batch === undefined || batch.bytes + value.length > PART_BYTES) {
       const values: Uint8Array[] = [];
@@ -207,15 +205,15 @@ export class ValueChannel<T> {
 
   async #publish(values: readonly Uint8Array[], options: PublishOptions): Promise<void> {
     // a value that needs several messages is alone in its batch
-    const [first] = values;
-    if (first!.length <= PART_BYTES) {
+    const first = values[0]!;
+    if (first.length <= PART_BYTES) {
       await this.#node.publish(this.#channel, Buffer.concat([COMPLETE, ...values]), options);
       return;
     }
-    const count = Math.ceil(first!.length / PART_BYTES);
+    const count = Math.ceil(first.length / PART_BYTES);
     const id = `${this.#idPrefix}${(++this.#lastId).toString(36)}`;
     const parts = Array.from({ length: count }, (_, index) => {
-      const part: Part = [id, index, count, first!.subarray(index * PART_BYTES, (index + 1) * PART_BYTES)];
+      const part: Part = [id, index, count, first.subarray(index * PART_BYTES, (index + 1) * PART_BYTES)];
       return this.#node.publish(this.#channel, pack(part), options);
     });
     await Promise.all(parts);
@@ -280,9 +278,7 @@ export function hasLoneSurrogate(text: string): boolean {
 
 const packrWithoutToJson = new Packr({ useToJSON: false });
 
-/**
- * `pack` calls a value's `toJSON`, and throws if a client sent a `toJSON` that is not a function. Such a field is packed as data.
- */
+/** `pack` throws if a client sent a field `toJSON` that is not a function. Such a field is packed as data. */
 export function encode(value: unknown): Uint8Array {
   try {
     return pack(value);

@@ -13,6 +13,7 @@ export function warn(node: Node, text: string): void {
   if (texts.has(text)) return;
   if (texts.size >= REMEMBERED_MAX) texts.clear();
   texts.add(text);
-  // `false`: not an alarm
-  if (!node.emit('warning', text, false)) process.emitWarning(text, 'HalodWarning');
+  const isAlarm = false;
+  const hasListeners = node.emit('warning', text, isAlarm);
+  if (!hasListeners) process.emitWarning(text, 'HalodWarning');
 }

@@ -38,12 +38,9 @@ export class SharedDocument {
   readonly #channel: ValueChannel<readonly [from: string, DocumentMessage]>;
   readonly #steps = new EventEmitter();
   /** Updates that arrived before the document was loaded; null once it is. The first `#storedCount` of them are in storage. */
-  #early: Uint8Array[] | null = [];
+  #earlyUpdates: Uint8Array[] | null = [];
   #storedCount = 0;
-  /**
-   * The servers that are storing the document or waiting to, in order. `earlyCount`: the length of `#early` at their
-   * announcement.
-   */
+  /** The servers that store the document or wait to, in order, each with the number of early updates at its announcement. */
   readonly #storing = new Map<string, { readonly since: number; readonly earlyCount: number }>();
   #hasFailedToSend = false;
 
@@ -58,17 +55,16 @@ export class SharedDocument {
   }
 
   async beforeLoad(): Promise<void> {
-    const onGap = (): void => void this.#requestMissingUpdates();
     await this.#channel.listen(([from, message], _, time) => this.#onMessage(from, message, time), {
       after: 'start',
-      onGap,
+      onGap: () => void this.#requestMissingUpdates(),
     });
     await this.#announce('loading');
   }
 
   async afterLoad(): Promise<void> {
-    const early = this.#early!;
-    this.#early = null;
+    const early = this.#earlyUpdates!;
+    this.#earlyUpdates = null;
     for (const update of early) applyUpdate(this.#document, update, RECOVERED);
     await this.#requestMissingUpdates();
   }
@@ -115,15 +111,17 @@ export class SharedDocument {
 
   /** Announces a step and waits until this server receives it too, which means that all earlier messages have arrived. */
   async #announce(step: 'loading' | 'storing'): Promise<void> {
-    const isReceived = once(this.#steps, step, { signal: AbortSignal.timeout(WAIT_MS_MAX) });
-    await Promise.all([isReceived, this.#channel.send([this.#id, { step }])]);
+    const received = once(this.#steps, step, { signal: AbortSignal.timeout(WAIT_MS_MAX) });
+    await Promise.all([received, this.#channel.send([this.#id, { step }])]);
   }
 
   #onMessage(from: string, { step, update, cursors, stateless, stateVector }: DocumentMessage, time: number): void {
     if (step !== undefined) this.#onStep(from, step, time);
     if (from === this.#id) return;
-    if (update !== undefined && this.#early !== null) this.#early.push(update);
-    if (this.#early !== null) return;
+    if (this.#earlyUpdates !== null) {
+      if (update !== undefined) this.#earlyUpdates.push(update);
+      return;
+    }
     if (update !== undefined) applyUpdate(this.#document, update, FROM_OTHERS);
     if (cursors !== undefined) applyAwarenessUpdate(this.#document.awareness, cursors, FROM_OTHERS);
     if (stateless !== undefined) for (const client of this.#document.getConnections()) client.sendStateless(stateless);
@@ -134,16 +132,17 @@ export class SharedDocument {
 
   #onStep(from: string, step: DocumentMessage['step'], time: number): void {
     if (step === 'storing') {
+      // a server that announces again goes to the end of the order
       this.#storing.delete(from);
       // `time` comes from the cluster's clock; if that is ahead of this server's, the wait must not get longer
-      this.#storing.set(from, { since: Math.min(time, Date.now()), earlyCount: this.#early?.length ?? 0 });
+      this.#storing.set(from, { since: Math.min(time, Date.now()), earlyCount: this.#earlyUpdates?.length ?? 0 });
     }
     if (step === 'stored') {
       this.#storedCount = Math.max(this.#storedCount, this.#storing.get(from)?.earlyCount ?? 0);
       this.#storing.delete(from);
     }
     // the document is read from storage next, and already contains the first `#storedCount` updates
-    if (step === 'loading' && from === this.#id) this.#early = this.#early!.slice(this.#storedCount);
+    if (step === 'loading' && from === this.#id) this.#earlyUpdates = this.#earlyUpdates!.slice(this.#storedCount);
     // `beforeStore` waits for any server's `stored`, and `#announce` for this server's own steps
     if (step === 'stored' || from === this.#id) this.#steps.emit(step!);
   }

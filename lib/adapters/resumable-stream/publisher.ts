@@ -60,7 +60,8 @@ export class NodePublisher implements StreamPublisher {
   async incr(key: string): Promise<number> {
     // throws for a finished stream, whose value is not a number; without this early check, repeated calls would fill its history
     numberOf(await this.#valueAt(key));
-    return numberOf(await this.#valueAt(key, await this.#change(key, { add: 1 })));
+    const changeId = await this.#change(key, { add: 1 });
+    return numberOf(await this.#valueAt(key, changeId));
   }
 
   async #change(key: string, change: Change): Promise<string> {

@@ -28,12 +28,12 @@ export class NodeSubscriber implements StreamSubscriber {
     // the package passes asynchronous functions, which reject if they cannot parse a message
     const callAsync = async (message: string): Promise<void> => callback(message);
     const deliver = (message: string): void => void callAsync(message).catch((error) => channel.warn(String(error)));
-    let exact: string | undefined;
+    let exactText: string | undefined;
     const onValue = (value: unknown): void => {
       // if UTF-8 would change a text, the publisher sends its JSON just before it
       const { json } = Object(value) as { json?: unknown };
-      if (typeof value === 'string') deliver(exact ?? value);
-      exact = typeof json === 'string' ? String(JSON.parse(json)) : undefined;
+      if (typeof value === 'string') deliver(exactText ?? value);
+      exactText = typeof json === 'string' ? String(JSON.parse(json)) : undefined;
     };
     const onGap = (): void => {
       channel.warn(GAP);

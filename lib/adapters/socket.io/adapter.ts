@@ -56,9 +56,7 @@ interface RoomsMessage {
   readonly note: RoomNote;
 }
 
-/**
- * A heartbeat that a new server sends straight to all nodes. The servers on those nodes answer with one that has `isNew: false`.
- */
+/** A heartbeat that a new server sends straight to all nodes. Their servers answer with `isNew: false`. */
 interface Introduction {
   readonly uid: string;
   readonly nsp: string;
@@ -86,21 +84,21 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   readonly #servers: Servers;
   readonly #admission: Admission;
   /** Sends that wait until this server has its id and receives messages; null from then on. */
-  #waiting: (() => void)[] | null = [];
+  #waitingSends: (() => void)[] | null = [];
   #closing: Promise<void> | null = null;
   /** Settles once this server's `ADAPTER_CLOSE` message is stored. */
   #closeSent: Promise<unknown> = Promise.resolve();
   readonly #clientCounts = new ClientCounts();
-  /** Tracks which servers have no client in a room. Only used without connection state recovery. */
+  /** Only used without connection state recovery. */
   readonly #emptyRooms = new EmptyRooms((server, note) => {
     this.#channel.sendToNodes({ uid: this.uid, type: 'rooms', note: portable(note) }, [nodeOf(server)]);
   });
   /** Stores the sessions of clients for connection state recovery; null without it. */
   readonly #sessions: SavedSessions | null;
   /** The pending save for each socket whose rooms changed in this turn of the event loop, so that each is saved only once. */
-  readonly #unsaved = new Map<string, Promise<void>>();
-  /** The events that arrive while a client reconnects, by socket id. */
-  readonly #buffers = new Map<string, ReconnectBuffer<Received<Broadcast>>>();
+  readonly #pendingSaves = new Map<string, Promise<void>>();
+  /** By socket id. */
+  readonly #reconnectBuffers = new Map<string, ReconnectBuffer<Received<Broadcast>>>();
 
   constructor(namespace: object, node: Node, { name = 'socket.io', ...options }: AdapterOptions) {
     super(namespace, options);
@@ -111,7 +109,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#admission = new Admission(namespace as MiddlewareRunner);
     this.on('create-room', (room: string) => this.#emptyRooms.onFirstClient(room));
     this.#servers = new Servers(node, channel, {
-      listed: () => this.#listed.keys(),
+      listed: () => this.#otherServers.keys(),
       remove: (server) => this.#remove(server),
       greet: () => super.init(),
       onStopped: () => void this.close(),
@@ -123,9 +121,9 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   #start(): void {
-    const waiting = this.#waiting;
+    const waiting = this.#waitingSends;
     if (waiting === null) return;
-    this.#waiting = null;
+    this.#waitingSends = null;
     this.uid = this.#servers.idWith(this.uid);
     if (this.#closing === null) {
       this.#introduce(this.#servers.start(), { isNew: true });
@@ -153,7 +151,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#servers.close();
     this.#admission.open();
     await Promise.race([this.#closeSent.catch(() => undefined), delay(CLOSE_MS_MAX, null, { ref: false })]);
-    if (this.#waiting !== null) this.#channel.warn('closed before the node served, so no event reached other servers');
+    if (this.#waitingSends !== null)
+      this.#channel.warn('closed before the node served, so no event reached other servers');
     this.#channel.close();
   }
 
@@ -202,7 +201,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   /** Returns an empty offset, because the real one is only known when the message arrives. */
   override doPublish(message: ClusterMessage): Promise<string> {
     if (message.type === MessageType.BROADCAST && message.data.requestId !== undefined) {
-      const servers = this.#servers.known.then(() => this.#listed.keys());
+      const servers = this.#servers.known.then(() => this.#otherServers.keys());
       this.#clientCounts.expect(message.data.requestId, servers, message.data.opts.flags?.timeout);
     }
     const sent = this.#send(message);
@@ -228,8 +227,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     // Socket.IO closes an empty namespace before its last `disconnect` event, whose listeners may still emit
     const isServer = this.#closing === null;
     try {
-      const message = this.#prepared(given);
-      const waiting = this.#waiting;
+      const message = this.#toPortable(given);
+      const waiting = this.#waitingSends;
       if (waiting === null) await this.#route(message, isServer);
       else {
         // a copy, because the app may change its values meanwhile
@@ -251,7 +250,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#channel.sendToNodes(message, this.#nodesFor(message));
   }
 
-  #prepared(message: ClusterMessage): ClusterMessage {
+  #toPortable(message: ClusterMessage): ClusterMessage {
     if (!('data' in message)) return message;
     const isJson = message.type === MessageType.BROADCAST && this.nsp.server.opts?.parser === undefined;
     const data = portable(message.data, isJson);
@@ -264,15 +263,16 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       this.#channel.warn(`${name} is left out of fetchSockets and recovered sessions, because it cannot be serialized`);
     });
   }
+
   // a session is saved whenever its rooms change, because a server that is killed cannot save it at the end
 
   override addAll(id: string, rooms: Set<string>): void {
     super.addAll(id, rooms);
     void this.#saveSession(id);
     const socket = this.nsp.sockets.get(id);
-    const buffer = this.#buffers.get(id);
+    const buffer = this.#reconnectBuffers.get(id);
     if (socket === undefined || buffer === undefined) return;
-    this.#buffers.delete(id);
+    this.#reconnectBuffers.delete(id);
     // the client has reconnected, so send what arrived meanwhile
     for (const event of this.#eventsFor([...this.socketRooms(id)!], buffer.events))
       socket.packet({ type: EVENT, data: event });
@@ -280,7 +280,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
 
   override delAll(id: string): void {
     super.delAll(id);
-    this.#buffers.delete(id);
+    this.#reconnectBuffers.delete(id);
   }
 
   /** With state recovery, `await socket.leave(room)` resolves once a recovered session can no longer contain the room. */
@@ -305,10 +305,10 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       return NO_SESSION;
     }
     const buffer = new ReconnectBuffer<Received<Broadcast>>();
-    this.#buffers.set(session.sid, buffer);
+    this.#reconnectBuffers.set(session.sid, buffer);
     const missed = (await this.#channel.valuesAfter(offset).catch(() => null)) as Received<Broadcast>[] | null;
     if (missed === null) {
-      this.#buffers.delete(session.sid);
+      this.#reconnectBuffers.delete(session.sid);
       return NO_SESSION;
     }
     buffer.exclude(missed);
@@ -326,14 +326,14 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
 
   #saveSession(id: string): Promise<void> | undefined {
     if (this.#sessions === null) return undefined;
-    if (!this.#unsaved.has(id)) this.#unsaved.set(id, this.#saveAtEndOfTurn(id));
-    return this.#unsaved.get(id);
+    if (!this.#pendingSaves.has(id)) this.#pendingSaves.set(id, this.#saveAtEndOfTurn(id));
+    return this.#pendingSaves.get(id);
   }
 
   async #saveAtEndOfTurn(id: string): Promise<void> {
     // the namespace does not have the socket and its data any earlier
     await new Promise(setImmediate);
-    this.#unsaved.delete(id);
+    this.#pendingSaves.delete(id);
     const socket = this.nsp.sockets.get(id);
     const rooms = this.socketRooms(id);
     if (socket === undefined || rooms === undefined) return;
@@ -341,8 +341,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     await this.#sessions!.save({ sid: id, pid: socket.pid, rooms: [...rooms], data, isConnected: true });
   }
 
-  /** The other servers by id. `socket.io-adapter` has this property, but not in its types. */
-  get #listed(): ReadonlyMap<string, unknown> {
+  /** `socket.io-adapter` has this property, but not in its types. */
+  get #otherServers(): ReadonlyMap<string, unknown> {
     return (this as unknown as { readonly nodesMap: ReadonlyMap<string, unknown> }).nodesMap;
   }
 
@@ -358,7 +358,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   #nodesFor(message: ClusterMessage): Set<string> {
     const rooms = isPlainBroadcast(message) ? message.data.opts.rooms : [];
     const nodes = this.#servers.nodesOfUnlisted();
-    for (const server of this.#listed.keys()) {
+    for (const server of this.#otherServers.keys()) {
       if (!this.#emptyRooms.areEmptyAt(server, rooms)) nodes.add(nodeOf(server));
     }
     return nodes;
@@ -389,17 +389,18 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
 
   #onBroadcast(request: Broadcast, offset: string, id: string): void {
     const { uid: sender } = request;
-    const { packet, opts } = request.data;
-    if (this.#buffers.size > 0 && isRecoverable(request)) {
+    const { opts } = request.data;
+    const packet = request.data.packet as { data: unknown[] };
+    if (this.#reconnectBuffers.size > 0 && isRecoverable(request)) {
       // keep a copy, because the offset is added to the packet itself below
-      const event = { ...(packet as { data: unknown[] }), data: [...(packet as { data: unknown[] }).data] };
+      const event = { ...packet, data: [...packet.data] };
       const value: Broadcast = { ...request, data: { packet: event, opts } };
-      for (const buffer of this.#buffers.values()) buffer.add({ value, position: offset, id });
+      for (const buffer of this.#reconnectBuffers.values()) buffer.add({ value, position: offset, id });
     }
     // a message from another server also shows that the server is alive
     this.onMessage({ uid: sender, nsp: request.nsp, type: MessageType.HEARTBEAT });
     if (this.#hasClientIn(opts.rooms)) {
-      if (this.#sessions !== null && isRecoverable(request)) (packet as { data: unknown[] }).data.push(offset);
+      if (this.#sessions !== null && isRecoverable(request)) packet.data.push(offset);
       this.#deliverHere(packet, opts);
     } else if (this.#sessions === null && sender !== NOT_A_SERVER) this.#emptyRooms.onUnneededEvent(sender, opts.rooms);
   }
@@ -443,9 +444,7 @@ function mustBeKept(message: ClusterMessage): boolean {
   return message.type !== MessageType.BROADCAST || message.data.opts.flags?.volatile !== true;
 }
 
-/**
- * A broadcast that asks for no acknowledgements. Other broadcasts need an answer from every server, even one without recipients.
- */
+/** A broadcast without acknowledgements. Others need an answer from every server, even one without recipients. */
 function isPlainBroadcast(message: ClusterMessage): message is Broadcast {
   return message.type === MessageType.BROADCAST && message.data.requestId === undefined;
 }

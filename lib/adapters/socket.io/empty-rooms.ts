@@ -5,7 +5,6 @@
  */
 import { RecentNames } from './recent-names.js';
 
-/** What one server tells another about its own rooms. */
 export interface RoomNote {
   /** Rooms in which the server that sends the note has no client. */
   readonly empty?: readonly string[];
@@ -22,7 +21,7 @@ const NOTE_BATCH_MS = 50;
 
 export class EmptyRooms {
   readonly #send: (server: string, note: RoomNote) => void;
-  /** Empty rooms on other servers, by server. */
+  /** By server. */
   readonly #emptyElsewhere = new Map<string, RecentNames>();
   /** Empty rooms on this server that are in notes it has sent, by the server that got the note. */
   readonly #reported = new Map<string, RecentNames>();
@@ -58,7 +57,10 @@ export class EmptyRooms {
   /** The first client on this server joins the room. */
   onFirstClient(room: string): void {
     for (const unreported of this.#unreported.values()) unreported.delete(room);
-    for (const [server, reported] of this.#reported) if (reported.delete(room)) this.#send(server, { joined: [room] });
+    for (const [server, reported] of this.#reported) {
+      const wasReported = reported.delete(room);
+      if (wasReported) this.#send(server, { joined: [room] });
+    }
   }
 
   #reportEmpty(): void {
@@ -66,6 +68,7 @@ export class EmptyRooms {
     for (const [server, rooms] of this.#unreported) {
       const reported = this.#reported.get(server) ?? new RecentNames(SENT_NOTE_MEMORY_MS);
       this.#reported.set(server, reported);
+      // a room that does not fit into `reported` is left out, because its first client would cause no note
       const empty = [...rooms].filter((room) => reported.add(room));
       if (empty.length > 0) this.#send(server, { empty });
     }

@@ -45,7 +45,7 @@ interface Emitter {
   listenerCount(event: string): number;
 }
 
-/** Connections that write at the end of this turn. */
+/** Connections that are flushed at the end of this turn. */
 const corked: TcpSocket[] = [];
 
 /** Returns false if Socket.IO must send the event itself, because a private method is missing. */
@@ -61,13 +61,13 @@ export function broadcastLocally(adapter: object, packet: object, opts: Broadcas
     // early versions have no `writeToEngine`, or one with other arguments
     if (!socket.notifyOutgoingListeners) return socket.packet(encoded, { ...packetOptions });
     socket.notifyOutgoingListeners(packet);
-    if (!frame || !write(socket.conn, frame, packetOptions)) socket.client.writeToEngine(encoded, packetOptions);
+    if (!frame || !tryWrite(socket.conn, frame, packetOptions)) socket.client.writeToEngine(encoded, packetOptions);
   });
   return true;
 }
 
 /** Returns false if Engine.IO must send the event itself, because it has to buffer or compress it, or to notify the app. */
-function write(connection: Connection, frame: Uint8Array, options: PacketOptions): boolean {
+function tryWrite(connection: Connection, frame: Uint8Array, options: PacketOptions): boolean {
   const { readyState, server, transport, writeBuffer } = connection;
   if (readyState !== 'open' || !transport.writable || writeBuffer.length > 0) return false;
   if (!transport._canSendPreEncodedFrame?.({ options }) || isWatched(connection) || isWatched(server)) return false;

@@ -12,9 +12,7 @@ export interface SavedSession {
   readonly pid: string;
   readonly rooms: string[];
   readonly data: unknown;
-  /**
-   * The client was connected when the session was saved. If its server was killed later, the time of the disconnect is unknown.
-   */
+  /** The client was still connected when this was saved, so the time of its disconnect is unknown. */
   readonly isConnected?: true;
 }
 

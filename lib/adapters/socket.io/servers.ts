@@ -6,7 +6,6 @@ import type { Node } from '../../index.js';
 import { ClusterNodes, type NodeWatcher } from './cluster-nodes.js';
 import { RecentNames } from './recent-names.js';
 
-/** What `Servers` needs from its adapter. */
 export interface ServersPorts {
   /** The ids of the servers that `socket.io-adapter` lists. */
   listed(): Iterable<string>;
@@ -39,9 +38,9 @@ export class Servers implements NodeWatcher {
   readonly #nodes: ClusterNodes;
   readonly #ports: ServersPorts;
   readonly #closed = new RecentNames(CLOSED_MEMORY_MS);
-  #endWait!: () => void;
-  /** A timer that is set while answers to a greeting are expected. */
-  #greeting: NodeJS.Timeout | null = null;
+  #resolveKnown!: () => void;
+  /** Set while answers to a greeting are expected. */
+  #greetingTimer: NodeJS.Timeout | null = null;
   #hasStarted = false;
   #isClosed = false;
   /** Whether this node had another server for the same namespace when the greeting was sent. */
@@ -54,9 +53,9 @@ export class Servers implements NodeWatcher {
     this.#ports = ports;
     this.#nodes.watchers.add(this);
     this.known = new Promise((resolve) => {
-      this.#endWait = resolve;
+      this.#resolveKnown = resolve;
     });
-    setTimeout(() => this.#endWait(), FIRST_REQUEST_WAIT_MS).unref();
+    setTimeout(() => this.#resolveKnown(), FIRST_REQUEST_WAIT_MS).unref();
   }
 
   /** The id for this server. The node only has an id once it has started. */
@@ -74,15 +73,13 @@ export class Servers implements NodeWatcher {
   close(): void {
     this.#isClosed = true;
     this.#nodes.watchers.delete(this);
-    this.#endWait();
+    this.#resolveKnown();
   }
 
-  /**
-   * The nodes that may have an unlisted server: those that have not answered the greeting yet, or all once this server is closed.
-   */
+  /** The nodes that have not answered the greeting yet, or all nodes once this server is closed. */
   nodesOfUnlisted(): Set<string> {
     if (this.#isClosed) return new Set(this.#nodes.alive);
-    if (this.#greeting === null) return new Set();
+    if (this.#greetingTimer === null) return new Set();
     const nodes = new Set(this.#nodes.alive);
     if (!this.#hasSibling) nodes.delete(this.#node.id);
     for (const server of this.#ports.listed()) nodes.delete(nodeOf(server));
@@ -122,9 +119,9 @@ export class Servers implements NodeWatcher {
   }
 
   #greet(): void {
-    clearTimeout(this.#greeting ?? undefined);
-    this.#greeting = setTimeout(() => {
-      this.#greeting = null;
+    clearTimeout(this.#greetingTimer ?? undefined);
+    this.#greetingTimer = setTimeout(() => {
+      this.#greetingTimer = null;
     }, ANSWER_MS_MAX).unref();
     this.#hasSibling = [...this.#nodes.watchers].some((other) => other !== this && other.channel === this.channel);
     this.#ports.greet();
@@ -132,9 +129,9 @@ export class Servers implements NodeWatcher {
   }
 
   #endWaitIfComplete(): void {
-    if (this.#greeting === null || this.nodesOfUnlisted().size > 0) return;
-    clearTimeout(this.#greeting);
-    this.#greeting = null;
-    this.#endWait();
+    if (this.#greetingTimer === null || this.nodesOfUnlisted().size > 0) return;
+    clearTimeout(this.#greetingTimer);
+    this.#greetingTimer = null;
+    this.#resolveKnown();
   }
 }

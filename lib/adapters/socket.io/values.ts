@@ -62,7 +62,7 @@ export function original<T extends object>(message: T): T {
   }
 }
 
-/** Leaves out each property that cannot be sent, such as a timer. A primitive or an iterable is sent whole or not at all. */
+/** Leaves out each property that cannot be sent, such as a timer. A primitive or an iterable is left out whole (key ''). */
 export function sendablePart(data: unknown, onLeftOut: (key: string) => void): unknown {
   if (canSend(data)) return data;
   if (typeof data !== 'object' || Symbol.iterator in data!) return void onLeftOut('');
