@@ -14,8 +14,8 @@ const READERS_AT_ONCE = 64;
 const STEP_MAX = { readers: 40, messages: 128, bytes: 256 * 1024 } as const;
 /** Above this backlog, `send` does two messages' worth of delivery work itself, so the backlog shrinks. One full batch fits. */
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
-/** A generous estimate of the overhead of a waiting message. */
-const MESSAGE_BYTES = 1024;
+/** A generous estimate. */
+const MESSAGE_OVERHEAD_BYTES = 1024;
 
 /** Gives one message to one reader. It may run much later, so it must not read state that changes, or call `send`. */
 type Message<R> = (reader: R) => void;
@@ -67,16 +67,15 @@ export class Audience<R extends object> {
     if (this.#later?.delete(reader)) return;
     const i = this.#first.indexOf(reader);
     if (i < 0) return;
-    // the order of readers does not matter, so the last one takes the free place
+    // the order of readers does not matter, so the last one fills the hole
     this.#first[i] = this.#first.at(-1)!;
     this.#first.pop();
   }
 
-  /** `bytes`: about the size of the message. */
-  send(message: Message<R>, bytes = 0): void {
+  send(message: Message<R>, approximateBytes = 0): void {
     const first = this.#first;
     for (let i = 0; i < first.length; i++) message(first[i]!);
-    this.#later?.send(message, bytes);
+    this.#later?.send(message, approximateBytes);
   }
 
   /** Removes each reader after its waiting messages, and passes it to `onRemoved`. */
@@ -94,6 +93,7 @@ export class Audience<R extends object> {
   }
 }
 
+/** Where a reader is in the queue of waiting messages. */
 interface Place<R> {
   readonly reader: R;
   /** The index of the reader's next message, or `GONE`. Invariant: otherwise `waiting.first <= next <= waiting.end`. */
@@ -106,12 +106,13 @@ const GONE = -1;
 class LaterReaders<R> {
   readonly #fanOut: FanOut;
   readonly #places = new Map<R, Place<R>>();
+  /** A message keeps its index, between `first` and `end`, when earlier ones are removed. */
   readonly #waiting = new Deque<{ readonly message: Message<R>; readonly bytes: number }>();
-  readonly #run: (budget: number) => void;
+  readonly #runDelivery: (budget: number) => void;
 
   constructor(fanOut: FanOut) {
     this.#fanOut = fanOut;
-    this.#run = fanOut.slices.job(() => this.#deliverAll());
+    this.#runDelivery = fanOut.slices.job(() => this.#deliverAll());
   }
 
   get size(): number {
@@ -135,10 +136,12 @@ class LaterReaders<R> {
   send(message: Message<R>, bytes: number): void {
     if (this.size === 0) return;
     this.#waiting.push({ message, bytes });
-    this.#fanOut.waitingBytes += MESSAGE_BYTES + bytes;
+    this.#fanOut.waitingBytes += MESSAGE_OVERHEAD_BYTES + bytes;
     const mustKeepUp = this.#fanOut.waitingBytes > WAITING_BYTES_MAX;
+    // the messages of a step share one write to each reader
     const shareOfWrite = Math.max(1 / STEP_MAX.messages, bytes / STEP_MAX.bytes);
-    this.#run(mustKeepUp ? 2 * this.size * (COST.glance + shareOfWrite * COST.send) : 0);
+    const costPerReader = COST.glance + shareOfWrite * COST.send;
+    this.#runDelivery(mustKeepUp ? 2 * this.size * costPerReader : 0);
   }
 
   deliverWaiting(reader: R, messagesMax: number): void {
@@ -154,16 +157,19 @@ class LaterReaders<R> {
   /** Visits the readers in rounds. After each round it deletes the messages that all of them have. */
   *#deliverAll(): Generator<number, void> {
     while (this.#waiting.length > 0) {
-      let allHave = this.#waiting.end;
+      let slowestNext = this.#waiting.end;
       const unvisited = this.#places.values();
       // readers that are added meanwhile start after these messages, so the round need not visit them
       for (let left = this.size; left > 0; left -= STEP_MAX.readers) {
         const places = take(unvisited, STEP_MAX.readers);
         const cost = this.#deliver(places.filter((place) => this.#isBehind(place)));
-        for (const { next } of places) if (next !== GONE) allHave = Math.min(allHave, next);
+        for (const { next } of places) if (next !== GONE) slowestNext = Math.min(slowestNext, next);
         yield cost + places.length * COST.glance;
       }
-      while (this.#waiting.first < allHave) this.#fanOut.waitingBytes -= MESSAGE_BYTES + this.#waiting.shift()!.bytes;
+      while (this.#waiting.first < slowestNext) {
+        const { bytes } = this.#waiting.shift()!;
+        this.#fanOut.waitingBytes -= MESSAGE_OVERHEAD_BYTES + bytes;
+      }
     }
   }
 

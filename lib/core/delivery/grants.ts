@@ -29,7 +29,7 @@ export type Action = 'subscribe' | 'publish';
 export interface Decisions {
   /** When the node asked and the app allowed this, in milliseconds since 1970; undefined if it has not allowed it. */
   allowedAt(action: Action, channel: string): number | undefined;
-  /** The earliest of these times; Infinity if there is none. */
+  /** The earliest `allowedAt` of all channels; Infinity if there is none. */
   readonly firstAskedAt: number;
 }
 
@@ -37,9 +37,8 @@ export const ALL_GRANTS: Grants = { subscribe: 'all', publish: 'all', expiresAt:
 
 export const APP_GRANTS: Grants = { ...ALL_GRANTS, isApp: true };
 
-/** A user may always read its own channel. */
 export function maySubscribe(grants: Grants, user: string, channel: string): boolean {
-  return isOwn(user, channel) || allows(grants.subscribe, user, channel);
+  return isOwnChannel(user, channel) || allows(grants.subscribe, user, channel);
 }
 
 export function mayPublish(grants: Grants, user: string, channel: string): boolean {
@@ -53,7 +52,7 @@ export function mayPublish(grants: Grants, user: string, channel: string): boole
 function allows(patterns: readonly string[] | 'all', user: string, channel: string): boolean {
   if (isOfSource(channel)) return false;
   if (patterns === 'all') return true;
-  const isPrivate = isForApps(channel) || (channel.startsWith('@') && !isOwn(user, channel));
+  const isPrivate = isForApps(channel) || (channel.startsWith('@') && !isOwnChannel(user, channel));
   return patterns.some((pattern) => (!isPrivate || pattern[0] === channel[0]) && matches(pattern, channel));
 }
 
@@ -62,14 +61,14 @@ export function isForApps(channel: string): boolean {
   return channel.startsWith('#');
 }
 
-/** The prefix of the channels in which nodes keep the positions of sources. No client and no app may read them or publish to them. */
+/** In these channels, nodes record how far they have read a source such as Kafka. Clients and apps have no access. */
 export const SOURCE_PREFIX = '#source:';
 
 export function isOfSource(channel: string): boolean {
   return channel.startsWith(SOURCE_PREFIX);
 }
 
-function isOwn(user: string, channel: string): boolean {
+function isOwnChannel(user: string, channel: string): boolean {
   return user !== '' && channel === `@${user}`;
 }
 

@@ -23,14 +23,14 @@ export interface FeedControl {
 export class ReaderCatchUp {
   readonly #parts: FeedParts;
   readonly #feeds: FeedControl;
-  // few feeds ever need the next three, so as fields of `Feed` they would waste memory
+  // few feeds ever have an entry in these collections, so fields of `Feed` would waste memory
   /** Since when a reader has waited for the owner to get entries that the feed has already delivered. */
   readonly #ownerBehindSince = new WeakMap<Feed, number>();
   /** Feeds with a pass over their lagging readers under way. Invariant: a feed has at most one pass at a time. */
   readonly #inPass = new Set<Feed>();
   /**
-   * A feed's cursor when it got its upstream, if more readers were waiting than one slice can start. If the feed began
-   * at entry 7 and delivers 8 before a reader from `now` has its turn, that reader must still start after 7.
+   * The head (the position after the newest message) when the feed got its upstream, if not all readers could start at once.
+   * If the feed began at entry 7 and delivers 8 before a reader from `now` has its turn, that reader must still start after 7.
    */
   readonly #initialHeads = new WeakMap<Feed, Position | 'unknown'>();
   /** The reads from owners that are in flight, each as the function that cancels it. */
@@ -43,6 +43,7 @@ export class ReaderCatchUp {
     this.#feeds = feeds;
   }
 
+  /** The feed has got its upstream: this node, or the owner that streams to it. */
   onEstablished(feed: Feed): void {
     this.#initialHeads.delete(feed);
     this.continueAll(feed);
@@ -81,12 +82,13 @@ export class ReaderCatchUp {
   continue(feed: Feed, reader: FeedReader): void {
     if (!feed.isEstablished || reader.state === 'live' || reader.state === 'gone') return;
     if (this.#mayStartAtHead(feed, reader)) {
-      reader.confirmStart(feed.cursor, true, feed.hasEnded);
+      const recovered = true;
+      reader.confirmStart(feed.cursor, recovered, feed.hasEnded);
       return feed.addLive(reader, feed.cursor);
     }
     reader.catchUpFrom(reader.after);
     if (feed.state.kind === 'remote') return this.#readFromOwner(feed, reader, feed.state.epoch.owner);
-    // a late answer from the former owner would move the reader back
+    // this node is the owner now, and a late answer from the former owner would move the reader back
     this.cancelRead(reader);
     const { self, localReads, slices } = this.#parts;
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
@@ -102,7 +104,7 @@ export class ReaderCatchUp {
     return this.#remoteReads.delete(reader);
   }
 
-  /** Not if the feed was interrupted while the reader waited: the head may then be past messages published since it subscribed. */
+  /** False if the feed was interrupted while the reader waited, because the head may be past messages that the reader needs. */
   #mayStartAtHead(feed: Feed, reader: FeedReader): boolean {
     const isNewFromNow = reader.after === 'now' && reader.state === 'waiting';
     return isNewFromNow && reader.attachedAt > feed.interruptedAt && this.#knowsHead(feed);
@@ -143,7 +145,8 @@ export class ReaderCatchUp {
     const endsAtCursor = feed.isEstablished && feed.upstream?.epoch.owner === answeredBy;
     if (complete && endsAtCursor && notYet === null) this.#goLiveIfCaughtUp(feed, reader, reader.after as Position);
     else this.#feeds.revisit(feed);
-    return reader.state === 'catching' && !(complete && notYet !== null) ? 'read-on' : 'stop';
+    const mustAwaitSearch = complete && notYet === 'searching';
+    return reader.state === 'catching' && !mustAwaitSearch ? 'read-on' : 'stop';
   }
 
   /**

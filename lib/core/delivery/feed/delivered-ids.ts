@@ -16,7 +16,7 @@ export class DeliveredIds {
     timers.every(PERIOD_MS, () => this.#hashes.forgetEarlier());
   }
 
-  /** `time`: when the message was stored, which may be long before its delivery. */
+  /** `time`: when the message was stored. Its period is added to the hash, so that an id which is reused much later does not match. */
   add(hash: number, time: number): void {
     this.#hashes.add(hash + Math.floor(time / PERIOD_MS));
   }

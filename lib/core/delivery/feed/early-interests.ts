@@ -11,7 +11,7 @@ import { COST } from '../../runtime/slices.js';
 import type { Interest, PeerReaders } from './peer-readers.js';
 
 const WAITING_MAX = 100_000;
-/** A takeover has its own timeout. A request that waits for a planned table or for missing entries is refused after this time. */
+/** The longest wait for a planned table or for missing entries. It does not apply during a takeover, which has its own timeout. */
 const WAIT_MS = 500;
 const RECHECK_MS = 100;
 /** Up to this many streams start at once when their channels become readable. The others follow in slices. */
@@ -40,7 +40,7 @@ export class EarlyInterests {
   #size = 0;
   #needsPass = false;
   readonly #releaseAll: (budget: number) => void;
-  readonly #releaseUrgent: (budget: number) => void;
+  readonly #releaseUrgent: (budget?: number) => void;
 
   constructor(parts: EarlyInterestsParts) {
     this.#parts = parts;
@@ -53,7 +53,7 @@ export class EarlyInterests {
   onInterest(from: NodeId, interest: Interest, now: number): void {
     this.onDrop(from, interest.channel);
     const slot = this.#parts.placement.slotOf(interest.channel);
-    if (!this.#isEarly(slot, interest, 0) || this.#size >= WAITING_MAX) return this.#handle(from, interest, now);
+    if (!this.#isEarly(slot, interest) || this.#size >= WAITING_MAX) return this.#startOrRefuse(from, interest, now);
     const ofSlot = this.#waiting.get(slot) ?? new Map();
     this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest, since: now }));
     this.#size++;
@@ -63,15 +63,16 @@ export class EarlyInterests {
 
   /** The peer no longer wants the stream. Links keep the order, so this also cancels a request that still waits. */
   onDrop(from: NodeId, channel: string): void {
-    if (this.#size > 0 && this.#waiting.get(this.#parts.placement.slotOf(channel))?.delete(keyOf(from, channel)))
-      this.#size--;
+    if (this.#size === 0) return;
+    const wasWaiting = this.#waiting.get(this.#parts.placement.slotOf(channel))?.delete(keyOf(from, channel));
+    if (wasWaiting) this.#size--;
   }
 
   onPublish(slot: Slot): void {
     if (this.#size === 0 || !this.#mayHaveWaiting(slot)) return;
     this.#urgentSlots.add(slot);
     // in a slice, because a stream must not start while entries are being stored
-    if (!this.#isTakingOver(slot)) this.#releaseUrgent(0);
+    if (!this.#isTakingOver(slot)) this.#releaseUrgent();
   }
 
   onPeerReset(peer: NodeId): void {
@@ -113,22 +114,20 @@ export class EarlyInterests {
   }
 
   *#releaseSlot(slot: Slot): Generator<number, void> {
-    for (const waiting of this.#waiting.get(slot)?.values() ?? []) {
+    for (const { from, interest, since } of this.#waiting.get(slot)?.values() ?? []) {
       if (this.#isTakingOver(slot)) break;
-      yield this.#releaseIfDue(slot, waiting, this.#parts.slices.now);
+      const { now } = this.#parts.slices;
+      if (this.#isEarly(slot, interest, now - since)) yield COST.glance;
+      else {
+        this.onDrop(from, interest.channel);
+        this.#startOrRefuse(from, interest, now);
+        yield COST.send;
+      }
     }
     yield COST.glance;
   }
 
-  /** Returns the cost. */
-  #releaseIfDue(slot: Slot, { from, interest, since }: Waiting, now: number): number {
-    if (this.#isEarly(slot, interest, now - since)) return COST.glance;
-    this.onDrop(from, interest.channel);
-    this.#handle(from, interest, now);
-    return COST.send;
-  }
-
-  #isEarly(slot: Slot, { channel }: Interest, waitedMs: number): boolean {
+  #isEarly(slot: Slot, { channel }: Interest, waitedMs = 0): boolean {
     if (this.#isTakingOver(slot)) return true;
     const { channels, placement, self } = this.#parts;
     const isOwnerNowOrNext = channels.owns(slot) || placement.nextTable?.ownerOf(slot) === self;
@@ -139,8 +138,7 @@ export class EarlyInterests {
     return this.#parts.channels.owns(slot) && !this.#parts.channels.serves(slot);
   }
 
-  /** Starts the stream, or refuses it. */
-  #handle(from: NodeId, interest: Interest, now: number): void {
+  #startOrRefuse(from: NodeId, interest: Interest, now: number): void {
     this.#parts.peerReaders.onInterest(from, interest, now);
     this.#parts.presence.onInterest(from, interest.channel, interest.after !== 'now', now);
   }

@@ -7,7 +7,7 @@ import { assert } from '../../runtime/errors.js';
 import type { Feed } from './feed.js';
 import { FEED_TIMES } from './times.js';
 
-/** Feeds ask as fast as the answers come. While this many requests are unanswered, a feed only asks if it would otherwise be late. */
+/** While this many requests are unanswered, the next feed waits for an answer, or until it is due (see `PacedFeeds`). */
 const UNANSWERED_MAX = 32;
 /** An owner that leaves a request unanswered for longer counts as busy. An answer may take two round trips, also between regions. */
 const BUSY_AFTER_MS = 200;
@@ -18,17 +18,18 @@ const SILENCE_MAX_MS = 250;
 class PacedFeeds {
   readonly waiting = new Set<Feed>();
   /** The iterator is reused, because a new one would have to skip every deleted entry. */
-  readonly #next = this.waiting.values();
+  readonly #iterator = this.waiting.values();
+  /** When a feed was last added to the empty queue. The next two fields count from then. */
   #beganAt = 0;
-  /** Feeds that were added since `#beganAt`. */
-  #added = 0;
+  #addedCount = 0;
   #pausedMs = 0;
-  #takenAt = 0;
+  #lastTakenAt = 0;
 
   add(feed: Feed, now: number): void {
-    if (this.waiting.size === 0) [this.#beganAt, this.#takenAt, this.#added, this.#pausedMs] = [now, now, 0, 0];
+    if (this.waiting.size === 0)
+      [this.#beganAt, this.#lastTakenAt, this.#addedCount, this.#pausedMs] = [now, now, 0, 0];
     this.waiting.add(feed);
-    this.#added++;
+    this.#addedCount++;
   }
 
   /** Stops the queue's clock from `from` to `to`, but for no more than `queuePauseMs` in all. */
@@ -39,13 +40,13 @@ class PacedFeeds {
 
   take(now: number, onlyIfDue: boolean): Feed | undefined {
     // the queue must shrink at least evenly, to be empty after `queueMs`
-    const targetSize = this.#added * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
-    const isDue = this.waiting.size >= targetSize + 1 || now >= this.#takenAt + SILENCE_MAX_MS;
+    const targetSize = this.#addedCount * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
+    const isDue = this.waiting.size >= targetSize + 1 || now >= this.#lastTakenAt + SILENCE_MAX_MS;
     if (this.waiting.size === 0 || (onlyIfDue && !isDue)) return undefined;
-    const feed = this.#next.next().value;
+    const feed = this.#iterator.next().value;
     assert(feed?.state.kind === 'queued', 'the iterator has a next feed, which is still queued');
     this.waiting.delete(feed);
-    this.#takenAt = now;
+    this.#lastTakenAt = now;
     return feed;
   }
 }
@@ -75,8 +76,8 @@ export class FeedQueue {
     const [oldest] = this.#unanswered;
     const request = oldest?.state;
     if (request?.kind === 'requested' && request.epoch.owner === this.#pausableOwner) {
-      const busySince = request.answerDueAt - FEED_TIMES.answerMs + BUSY_AFTER_MS;
-      this.#pausable.pause(Math.max(this.#checkedAt, busySince), now);
+      const askedAt = request.answerDueAt - FEED_TIMES.answerMs;
+      this.#pausable.pause(Math.max(this.#checkedAt, askedAt + BUSY_AFTER_MS), now);
     }
     this.#checkedAt = now;
     const onlyIfDue = this.#unanswered.size >= UNANSWERED_MAX;

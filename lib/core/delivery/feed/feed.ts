@@ -1,7 +1,7 @@
 /**
  * One channel's stream of committed messages on this node: its upstream (this node, or the owner that streams it here), its
- * position, and its readers. A feed exists while it has readers, and keeps no history. Most feeds are of users' own channels,
- * with one reader and no messages yet. They create no map and no set, which saves half a kilobyte for each idle user.
+ * position, and its readers. A feed exists while it has readers, and keeps no history. Most feeds have one reader and no
+ * messages yet, so maps and sets are only created when needed. That saves half a kilobyte for each idle user.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -42,7 +42,8 @@ const ORPHANED: FeedState = { kind: 'orphaned' };
 /** Must never be changed: all feeds without a position share it. */
 const EMPTY_CURSOR = new Map<LogId, number>();
 const NO_READERS: ReadonlySet<FeedReader> = new Set();
-
+/** Stands for the id of an end that this feed has not delivered itself. */
+const UNKNOWN_END_ID = '';
 const VALUE_CHARS_HASHED = 64;
 
 export class Feed {
@@ -61,10 +62,11 @@ export class Feed {
   /** The owner has changed. The new owner may send messages again that the previous one had in another log. */
   #mayHaveDuplicates = false;
   #hadEphemeral = false;
+  /** Part of each hash in `#deliveredIds`, so a new seed discards all ids of this feed. */
   #idSeed = 0;
   /** Part of the hash of keyed messages. After a gap the owner may reuse their ids, and readers need the new values. */
   #gapCount = 0;
-  /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
+  /** The id of the message that ended the channel; null if the channel has not ended. */
   #endId: string | null = null;
   #cursor = EMPTY_CURSOR;
   /** Invariant: each reader is either here or in `liveReaders`, and this is null instead of empty. */
@@ -126,8 +128,8 @@ export class Feed {
   }
 
   /**
-   * Whether the feed may put off its request to this owner. Only after a move, and only if all its readers are clients that have
-   * started. Not if the channel has ephemeral messages, because these are lost while there is no stream.
+   * Whether the feed may delay its request to this owner. That requires a new owner, and only live clients as readers. The
+   * channel must have had no ephemeral messages, because these are lost while there is no stream.
    */
   mayWaitFor(owner: NodeId | undefined): boolean {
     if (owner === this.#lastOwner || this.#hadEphemeral) return false;
@@ -140,16 +142,15 @@ export class Feed {
     this.#laggingReaders.add(reader);
   }
 
-  /** `at`: the reader's own position. */
-  addLive(reader: FeedReader, at: Position): void {
+  addLive(reader: FeedReader, readerPosition: Position): void {
     if (!reader.hasReadHistory) this.#newestAttachedAt = Math.max(this.#newestAttachedAt, reader.attachedAt);
-    reader.goLive(at, this.#cursor);
+    reader.goLive(readerPosition, this.#cursor);
     this.#removeLagging(reader);
     // only clients may wait for their turn: a peer or the app must get its entries before the answer to a read or publish
     this.liveReaders.add(reader, reader.isClient);
   }
 
-  /** Makes live readers catch up if they were attached after `at` and have never read history. False if there can be none. */
+  /** Makes live readers catch up if they were attached after the time `at` and have read no history. False if none can exist. */
   demoteAttachedAfter(at: number): boolean {
     if (this.#newestAttachedAt <= at) return false;
     this.#newestAttachedAt = at;
@@ -173,7 +174,7 @@ export class Feed {
       onLagging();
     });
     this.#restartFrom(head);
-    this.#endId = hasEnded ? '' : null;
+    this.#endId = hasEnded ? UNKNOWN_END_ID : null;
   }
 
   /** The owner has begun a stream. A feed with live readers keeps its cursor, and any other starts at `position`. */
@@ -183,8 +184,9 @@ export class Feed {
     else this.#restartFrom(position);
     this.#lastOwner = owner;
     this.#streamedCount = 0;
-    // for live readers, the entries that follow say whether a channel that has ended begins again
-    if (hasEnded || !isContinued) this.#endId = hasEnded ? '' : null;
+    if (hasEnded) this.#endId = UNKNOWN_END_ID;
+    // a continued feed keeps its end until an entry of the stream reopens the channel
+    else if (!isContinued) this.#endId = null;
   }
 
   /** Moves the feed back to an earlier position. Live readers will skip the entries that they already have. */
@@ -218,8 +220,8 @@ export class Feed {
   }
 
   /**
-   * Delivers entries of the owner's stream. `sentBefore`: how many it has sent before these. Returns false if some of those are
-   * missing. Only that count shows it, because a log has entries of many channels, so the numbers of one channel have holes anyway.
+   * Delivers entries of the owner's stream. Returns false unless exactly `sentBefore` entries have arrived before. The numbers of
+   * the entries cannot show a loss: a log has entries of many channels, so the numbers of one channel have holes anyway.
    */
   deliverStreamed(sentBefore: number, entries: readonly Entry[]): boolean {
     if (sentBefore !== this.#streamedCount) return false;
@@ -231,12 +233,13 @@ export class Feed {
 
   #deliverUnlessDuplicate(entry: Entry): void {
     if (entry.kind === 'ephemeral') return this.deliverEphemeral(entry);
-    // an ephemeral message whose data was not valid
+    // `s` is the entry's number in its log. An entry without one was an ephemeral message whose data was not valid
     if (entry.s === 0) return;
     if (this.#mayHaveDuplicates && this.#deliveredIds.has(this.#hashOf(entry), entry.time))
       return this.deliverPosition(parsePosition(positionAfter(entry)));
-    // the channel was cleared, so its ids are free again
-    if (idToDelete(entry) === null) this.#idSeed = this.#deliveredIds.newSeed();
+    const clearsChannel = idToDelete(entry) === null;
+    // after a clearing, publishers may use all ids again
+    if (clearsChannel) this.#idSeed = this.#deliveredIds.newSeed();
     // the message may have been erased by a clearing, which has already freed its id
     if (entry.kind !== 'erased') this.#deliveredIds.add(this.#hashOf(entry), entry.time);
     this.deliver(entry);
@@ -300,6 +303,7 @@ export class Feed {
     if (key === undefined) return hashOfId(channel, user, id, this.#idSeed);
     // an owner that has evicted an id may store another value under it, which the readers' state needs
     const value = `${id}\n${key}\n${data.slice(0, VALUE_CHARS_HASHED)}`;
+    // the shift keeps the two counters from cancelling each other out
     return hashOfId(channel, user, value, ~this.#idSeed ^ (this.#gapCount << 20));
   }
 
@@ -323,7 +327,7 @@ export class Feed {
 /** A feed on a node other than the owner has no `Channel` to ask, so it tracks the end from the entries that it delivers. */
 function endIdAfter(entry: Entry, endId: string | null): string | null {
   if (isEnd(entry.kind)) return entry.id;
-  // the owner removes keys of a channel that has ended too
+  // an entry with a version changes a key, which the owner also does after the end
   if (endId === null || entry.version !== undefined) return endId;
   // the channel is open again if its end is deleted, if it is cleared, or if a new message follows
   const deleted = idToDelete(entry);

@@ -39,13 +39,13 @@ export class Feeds {
   readonly #queue = new FeedQueue();
   readonly #deliveredIds: DeliveredIds;
   /** Owners have changed, or links have broken, since `#findOwners` last began. */
-  #needsOwners = false;
+  #mustFindOwners = false;
   #lastStreamId = 0;
   readonly #fanOut: FanOut;
   readonly #catchUp: ReaderCatchUp;
   readonly #findOwners: (budget: number) => void;
   readonly #revisitAll: (budget: number) => void;
-  readonly #openQueued: (budget: number) => void;
+  readonly #openQueued: (budget?: number) => void;
 
   constructor(parts: FeedParts) {
     this.#parts = parts;
@@ -53,7 +53,7 @@ export class Feeds {
     this.#catchUp = new ReaderCatchUp(parts, {
       revisit: (feed) => void this.#toRevisit.add(feed),
       reopen: (feed) => {
-        this.#interrupt(feed, 0);
+        this.#interrupt(feed);
         this.#open(feed);
       },
     });
@@ -62,7 +62,7 @@ export class Feeds {
     this.#openQueued = parts.slices.job(() => this.#openInSteps());
     this.#deliveredIds = new DeliveredIds(parts.timers);
     const hasWork = (): boolean =>
-      this.#needsOwners || this.#toRevisit.size + this.#requested.size + this.#queue.size > 0;
+      this.#mustFindOwners || this.#toRevisit.size + this.#requested.size + this.#queue.size > 0;
     parts.timers.every(FEED_TIMES.retryMs, (now) => this.recheck(now), hasWork);
   }
 
@@ -118,7 +118,7 @@ export class Feeds {
     return feed === undefined ? 0 : feed.liveReaders.size + feed.laggingReaders.size;
   }
 
-  /** Renews all streams from other nodes. */
+  /** Tells the owners that this node still wants their streams, which would otherwise expire. */
   renewInterests(): Generator<number, void> {
     return renewInSteps<Feed, { channel: string; streamId: number }>(this.#feeds.values(), {
       cost: COST.check,
@@ -142,10 +142,12 @@ export class Feeds {
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
   onEphemeral(message: Entry, isHereOnly = false): void {
-    if (isHereOnly && this.#parts.heavyKeyUsers.intercept(message)) return;
-    if (!isHereOnly) this.ephemeralRates.count(message.channel, message.time);
-    const feed = isHereOnly ? this.#feeds.get(message.channel) : this.#localFeed(message.channel);
-    feed?.deliverEphemeral(message, isHereOnly);
+    if (!isHereOnly) {
+      this.ephemeralRates.count(message.channel, message.time);
+      return this.#localFeed(message.channel)?.deliverEphemeral(message);
+    }
+    const isInternal = this.#parts.heavyKeyUsers.intercept(message);
+    if (!isInternal) this.#feeds.get(message.channel)?.deliverEphemeral(message, isHereOnly);
   }
 
   onGap(channel: string, gap: Gap): void {
@@ -184,12 +186,13 @@ export class Feeds {
     this.#epochs.end('moved', (slot, owner) =>
       owner === self ? !channels.serves(slot) : placement.ownerOf(slot) !== owner,
     );
-    this.#needsOwners = true;
+    this.#mustFindOwners = true;
   }
 
   /** The link to the peer broke or is new, so its streams must be requested again. */
   onPeerReset(peer: NodeId): void {
-    if (this.#epochs.end('broken', (_, owner) => owner === peer)) this.#needsOwners = true;
+    const hadStreams = this.#epochs.end('broken', (_, owner) => owner === peer);
+    if (hadStreams) this.#mustFindOwners = true;
   }
 
   onMessage(from: NodeId, m: FeedMessage): void {
@@ -198,17 +201,16 @@ export class Feeds {
     const { state } = feed;
     if (state.kind !== 'requested' && state.kind !== 'remote') return;
     if (state.epoch.owner !== from || state.streamId !== m.streamId) return;
-    // the answer makes room for the next request
-    if (state.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued(COST_PER_SHARE);
+    const makesRoomInQueue = state.kind === 'requested' && this.#queue.delete(feed);
+    if (makesRoomInQueue) this.#openQueued(COST_PER_SHARE);
     switch (m.type) {
       case 'feed-start':
         this.#enter(feed, { kind: 'remote', epoch: state.epoch, streamId: m.streamId });
         feed.beginStream(from, parsePosition(m.position), m.hasEnded === true);
         return this.#catchUp.onEstablished(feed);
       case 'feed-entries':
-        if (state.kind !== 'remote' || !this.#deliverStreamed(from, feed, m.at, m.entries))
-          this.#interrupt(feed, FEED_TIMES.retryMs);
-        return;
+        if (state.kind !== 'remote') return this.#interrupt(feed, FEED_TIMES.retryMs);
+        return this.#deliverStreamed(from, feed, m.at, m.entries);
       case 'feed-gap':
         return feed.deliverGap({ reason: m.reason, position: parsePosition(m.position) });
       case 'feed-position':
@@ -221,12 +223,14 @@ export class Feeds {
   }
 
   /** An entry that was delayed in the link may have been deleted before a reader subscribed, so that reader asks the owner. */
-  #deliverStreamed(from: NodeId, feed: Feed, sentBefore: number, entries: readonly Entry[]): boolean {
+  #deliverStreamed(from: NodeId, feed: Feed, sentBefore: number, entries: readonly Entry[]): void {
     const { clock, slices } = this.#parts;
     const oldest = entries.find(({ kind }) => kind !== 'ephemeral');
     const ageMs = oldest === undefined ? 0 : clock.atPeer(from, slices.now) - oldest.time;
-    if (feed.demoteAttachedAfter(slices.now - ageMs + FEED_TIMES.lateMs)) this.#toRevisit.add(feed);
-    return feed.deliverStreamed(sentBefore, entries);
+    const storedAt = slices.now - ageMs;
+    if (feed.demoteAttachedAfter(storedAt + FEED_TIMES.lateMs)) this.#toRevisit.add(feed);
+    const isStreamIntact = feed.deliverStreamed(sentBefore, entries);
+    if (!isStreamIntact) this.#interrupt(feed, FEED_TIMES.retryMs);
   }
 
   /** Continues the feeds that wait. A timer calls it, and so does the core when this node has gained or lost slots. */
@@ -237,7 +241,7 @@ export class Feeds {
       this.#requested.delete(feed);
       this.#toRevisit.add(feed);
     }
-    if (this.#needsOwners) this.#findOwners(COST_PER_SHARE);
+    if (this.#mustFindOwners) this.#findOwners(COST_PER_SHARE);
     if (this.#toRevisit.size > 0) this.#revisitAll(COST_PER_SHARE);
     if (this.#queue.size > 0) this.#openQueued(COST_PER_SHARE);
   }
@@ -245,7 +249,7 @@ export class Feeds {
   // finding the upstream
 
   #findOwnersInSteps(): Iterable<number, void> {
-    this.#needsOwners = false;
+    this.#mustFindOwners = false;
     return visitInSteps(this.#feeds, (feed) => {
       if (feed.isEstablished || feed.state.kind === 'requested') return COST.glance;
       const cost = COST.update + costOfVisit(feed);
@@ -255,7 +259,10 @@ export class Feeds {
   }
 
   *#revisitInSteps(): Generator<number, void> {
-    for (const feed of [...this.#toRevisit]) if (this.#toRevisit.delete(feed)) yield this.#revisit(feed);
+    for (const feed of [...this.#toRevisit]) {
+      const isStillListed = this.#toRevisit.delete(feed);
+      if (isStillListed) yield this.#revisit(feed);
+    }
   }
 
   /** Returns the cost. */
@@ -280,16 +287,17 @@ export class Feeds {
 
   #openOrQueue(feed: Feed): void {
     const { placement, presence, slices } = this.#parts;
-    if (feed.state.kind === 'orphaned') this.#interrupt(feed, 0);
+    if (feed.state.kind === 'orphaned') this.#interrupt(feed);
     if (!this.#mayQueue(feed)) this.#open(feed);
     else if (feed.state.kind !== 'queued') {
       this.#enter(feed, { kind: 'queued' });
-      this.#queue.add(feed, placement.ownerOf(feed.slot), !presence.isTracked(feed.channel), slices.now);
-      this.#openQueued(0);
+      const mayPause = !presence.isTracked(feed.channel);
+      this.#queue.add(feed, placement.ownerOf(feed.slot), mayPause, slices.now);
+      this.#openQueued();
     }
   }
 
-  /** Only a quiet feed may queue, and only on a copy of its slot, where `onReceived` notices the next message. */
+  /** A feed may only queue if it has nothing to deliver, and if this node holds a copy, so that `onReceived` notices the next message. */
   #mayQueue(feed: Feed): boolean {
     const { self, placement, localReads } = this.#parts;
     const owner = placement.ownerOf(feed.slot);
@@ -309,7 +317,7 @@ export class Feeds {
   /** Connects the feed to this node's own channel, or asks the owner for a stream. */
   #open(feed: Feed): void {
     const { self, channels, placement, network, slices } = this.#parts;
-    if (feed.state.kind === 'orphaned') this.#interrupt(feed, 0);
+    if (feed.state.kind === 'orphaned') this.#interrupt(feed);
     const { channel, slot, state } = feed;
     if (state.kind === 'requested' || feed.isEmpty) return;
     if (channels.serves(slot)) return this.#openLocal(feed);
@@ -336,16 +344,16 @@ export class Feeds {
   }
 
   /** Gives up the feed's upstream. The feed is opened again after `waitMs`. */
-  #interrupt(feed: Feed, waitMs: number): void {
-    const hadOwnChannel = feed.upstream?.epoch.owner === this.#parts.self;
+  #interrupt(feed: Feed, waitMs = 0): void {
+    const wasLocal = feed.upstream?.epoch.owner === this.#parts.self;
     this.#dropStream(feed);
     this.#retryLater(feed, waitMs);
-    if (!hadOwnChannel || this.#parts.channels.serves(feed.slot)) return;
+    if (!wasLocal || this.#parts.channels.serves(feed.slot)) return;
     // peers have to ask the new owner themselves. If the feed has no other readers, it ends with them
     for (const reader of [...feed.liveReaders.first, ...feed.laggingReaders]) reader.onChannelMoved();
   }
 
-  /** Tells the node that streams to the feed, if any, to stop. If the link has broken, it has stopped already. */
+  /** Tells the owner to stop streaming to the feed. If the link has broken, the stream has stopped already. */
   #dropStream({ channel, upstream }: Feed): void {
     if (upstream === undefined || upstream.kind === 'local' || upstream.epoch.state === 'broken') return;
     const { epoch, streamId } = upstream;

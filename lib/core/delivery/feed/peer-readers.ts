@@ -15,14 +15,10 @@ import type { Feeds } from './feeds.js';
 import type { FeedParts } from './parts.js';
 import { FeedReader } from './reader.js';
 
+/** A peer's request for the stream of a channel. It expires unless the peer renews it. */
 export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
-export const INTEREST_TIMES = {
-  /** How often a peer renews its interests. */
-  renewMs: 10_000,
-  /** An interest that was not renewed for this long ends. */
-  ttlMs: 30_000,
-} as const;
+export const INTEREST_TIMES = { renewMs: 10_000, ttlMs: 30_000 } as const;
 
 export interface PeerReadersParts extends FeedParts {
   readonly feeds: Feeds;

@@ -23,8 +23,8 @@ import type { Gap } from '../../log/append.js';
 import type { ReadResult } from '../history/read-result.js';
 
 /**
- * `waiting`: the feed is not established yet; the reader will start at `after`. `catching`: it reads from its own position
- * towards the head. `live`: it gets every message of the feed. `gone`: it is detached and gets nothing.
+ * `waiting`: the feed has no upstream yet; the reader will start at `after`. `catching`: it catches up by reading history
+ * from its own position. `live`: it gets every message of the feed. `gone`: it is detached and gets nothing.
  */
 export type FeedReaderState = 'waiting' | 'catching' | 'live' | 'gone';
 
@@ -32,18 +32,18 @@ export abstract class FeedReader {
   readonly channel: string;
   readonly attachedAt: number;
   #state: FeedReaderState = 'waiting';
-  /** Where the reader starts, as a word or a position. While it catches up, its current position. Unused while it is live. */
+  /** Where the reader starts, such as `now` or a position. While it catches up, its current position. Unused while it is live. */
   #after: StartWord | Position;
   /**
-   * Whether `onStart` has been called. `provisional`: it has, but the owner lacked entries that the reader has, so it could not say
-   * whether the channel has ended.
+   * Whether `onStart` has been called. A start is `provisional` if the owner lacked entries that the reader has. `onStart` is then
+   * called a second time if the channel turns out to have ended.
    */
-  #start: 'unconfirmed' | 'provisional' | 'confirmed' = 'unconfirmed';
+  #startState: 'unconfirmed' | 'provisional' | 'confirmed' = 'unconfirmed';
   /**
-   * A live reader may have entries that its feed has yet to deliver, for example after a partition. This is the last of them in
-   * each log. The reader skips the entries up to there. Nearly always null, and then it costs nothing on the hot path.
+   * A live reader may have entries that its feed has yet to deliver, for example after a partition, and skips them. This is the
+   * number of the last such entry in each log. Nearly always null, and then it costs nothing on the hot path.
    */
-  #ahead: Map<LogId, number> | null = null;
+  #aheadUpTo: Map<LogId, number> | null = null;
   #hasReadHistory = false;
 
   constructor(channel: string, after: StartWord | Position, now: number) {
@@ -61,7 +61,7 @@ export abstract class FeedReader {
   }
 
   get hasStarted(): boolean {
-    return this.#start !== 'unconfirmed';
+    return this.#startState !== 'unconfirmed';
   }
 
   /** False for a reader that has joined its feed at the head, without a read. */
@@ -70,10 +70,9 @@ export abstract class FeedReader {
   }
 
   get isAhead(): boolean {
-    return this.#ahead !== null;
+    return this.#aheadUpTo !== null;
   }
 
-  /** True if the reader is another node. */
   get isPeer(): boolean {
     return false;
   }
@@ -101,13 +100,12 @@ export abstract class FeedReader {
     this.#state = 'catching';
     this.#hasReadHistory = true;
     this.#after = after;
-    this.#ahead = null;
+    this.#aheadUpTo = null;
   }
 
-  /** Calls `onStart`, unless that has been done. */
   confirmStart(position: Position, recovered: boolean, hasEnded: boolean): void {
     if (this.hasStarted) return;
-    this.#start = 'confirmed';
+    this.#startState = 'confirmed';
     this.onStart(formatPosition(position), recovered, hasEnded);
   }
 
@@ -131,37 +129,37 @@ export abstract class FeedReader {
     const from = typeof this.#after === 'string' ? position : this.#after;
     const hasAll = complete && entries.length === 0 && notYet === null;
     const isOwnerUnsure = notYet !== null && entries.length === 0;
-    if (this.#start === 'provisional' && !isOwnerUnsure) {
-      this.#start = 'confirmed';
-      if (hasAll && hasEnded) this.onStart(formatPosition(from), gap === null, true);
+    const hasNoGap = gap === null;
+    if (this.#startState === 'provisional' && !isOwnerUnsure) {
+      this.#startState = 'confirmed';
+      if (hasAll && hasEnded) this.onStart(formatPosition(from), hasNoGap, hasEnded);
     }
-    const isUndecided = isOwnerUnsure && gap === null;
+    const isUndecided = isOwnerUnsure && hasNoGap;
     if (this.hasStarted || (isUndecided && mayWait)) return;
-    this.confirmStart(from, gap === null && notYet === null, hasAll && hasEnded);
+    this.confirmStart(from, hasNoGap && notYet === null, hasAll && hasEnded);
     // a peer gets no second `feed-start`, because that would reset its count of entries
-    if (isUndecided && !this.isPeer) this.#start = 'provisional';
+    if (isUndecided && !this.isPeer) this.#startState = 'provisional';
   }
 
   /** The position of this live reader when its feed is at `position`. */
   positionAt(position: Position): Position {
-    return this.#ahead === null ? position : mergePositions(position, this.#ahead);
+    return this.#aheadUpTo === null ? position : mergePositions(position, this.#aheadUpTo);
   }
 
-  /** Whether the entry has a key or is a deletion, and the reader skips it because it had it before its log was lost. */
+  /** Whether the entry changes a key or is a deletion, and the reader already got it before its log was lost (history/lost-logs.ts). */
   skipsLostChange({ key, kind, logId, s }: Entry): boolean {
-    return (key !== undefined || kind === 'deletion') && s <= (this.#ahead?.get(lostName(logId)) ?? 0);
+    return (key !== undefined || kind === 'deletion') && s <= (this.#aheadUpTo?.get(lostName(logId)) ?? 0);
   }
 
-  /** An entry for a live reader that is ahead of its feed in some log. */
   onEntryWhileAhead(entry: Entry): void {
-    const ahead = this.#ahead!;
+    const ahead = this.#aheadUpTo!;
     const hadUpTo = lastEntryOf(ahead, entry.logId);
     if (hadUpTo <= entry.s) {
       ahead.delete(entry.logId);
       ahead.delete(lostName(entry.logId));
     }
     if (hadUpTo < entry.s) this.#onEntryAfter(ahead, entry);
-    if (ahead.size === 0) this.#ahead = null;
+    if (ahead.size === 0) this.#aheadUpTo = null;
   }
 
   /**
@@ -172,20 +170,19 @@ export abstract class FeedReader {
     if (had.size === 0 || (had.size === 1 && had.has(entry.logId))) return this.onEntry(entry);
     const position = new Map(mergePositions(parsePosition(positionAfter(entry)), had));
     position.delete(entry.logId);
-    // `others` begins with `~`, a position with `1~`
-    this.onEntry({ ...entry, others: `~${formatPosition(position).slice(2)}` });
+    // `others` is the text of the entry's position in the other logs, without the version `1` of the format
+    this.onEntry({ ...entry, others: `~${formatPosition(position).slice('1~'.length)}` });
   }
 
-  /** Makes the reader live. `at` is its own position, `feedAt` that of its feed. */
-  goLive(at: Position, feedAt: Position): void {
+  goLive(ownPosition: Position, feedPosition: Position): void {
     let ahead: Map<LogId, number> | null = null;
-    for (const [name, s] of at) {
-      if (s <= readUpTo(feedAt, originalName(name))) continue;
+    for (const [name, s] of ownPosition) {
+      if (s <= readUpTo(feedPosition, originalName(name))) continue;
       ahead ??= new Map();
       // a log that was reported as lost keeps its `lostName`, or the next position would cause the same gap again
       ahead.set(name, s);
     }
-    this.#ahead = ahead;
+    this.#aheadUpTo = ahead;
     this.#after = 'now';
     this.#state = 'live';
   }

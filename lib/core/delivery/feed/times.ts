@@ -7,7 +7,7 @@ export const FEED_TIMES = {
   answerMs: 2_000,
   /** How long a reader waits for the owner to get entries that the feed's live readers already have. */
   ownerBehindMs: 2_000,
-  /** If a streamed entry was stored this long before a reader subscribed, that reader gets it from the owner instead. */
+  /** If a streamed entry was stored this long before a reader subscribed, that reader reads history instead, which shows deletions. */
   lateMs: 250,
   /** How long a reader's start is delayed while the owner lacks entries that the reader has. Less than `answerMs`. */
   startWaitMs: 1_500,

@@ -23,7 +23,7 @@ export interface GapEvidence {
   readonly interruption?: GapReason | null;
 }
 
-/** Null if the reader misses nothing. Of several reasons, the first in this function counts. */
+/** Null if the reader misses nothing. */
 export function gapReasonOf(evidence: GapEvidence): GapReason | null {
   const { unavailable, removed, hasNothing, hasFirstMessage } = evidence;
   if (unavailable) return unavailable;

@@ -9,6 +9,7 @@ type Answer<Message> = Omit<History, 'messages' | 'edited'> & { messages: Messag
 /** `render` gives a message the form that the transport needs. Lists other than `messages` are left out if they are empty. */
 export function historyAnswer<Message>(result: HistoryResult, render: (entry: Entry) => Message): Answer<Message> {
   const { entries, position, gap, isState, hasMore } = result;
+  // in a state, an erased value stays, because it removes its key
   const shown = entries.filter(({ kind }) => kind !== 'deletion' && (kind !== 'erased' || isState));
   const edited = shown.filter(({ replaces }) => replaces !== undefined).map(render);
   const deleted = entries

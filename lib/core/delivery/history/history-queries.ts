@@ -39,12 +39,14 @@ const TOO_FEW_NODES = failure(
   ),
 );
 
+/** As `after`: the newest messages of the channel. */
+const LATEST = '';
 /** After answers with this many bytes, other reads wait for the next turn, to avoid blocking the node. */
 const ANSWER_BATCH_BYTES = 256 * 1024;
 
 interface HistoryQuery extends Required<QueryOptions> {
   readonly channel: string;
-  /** Where the next read begins, as in wire/position/after.ts; '' for the latest messages. After the first read it is a position. */
+  /** Where the next read begins: at first the query's `after`, then a position. */
   cursor: string;
   readonly limit: number;
   /** Entries so far, because one answer may need several reads. */
@@ -56,15 +58,15 @@ interface HistoryQuery extends Required<QueryOptions> {
   searchingSince: number | null;
   readonly deadline: Timer;
   readonly retry: Timer;
-  pauseMs: number;
+  retryPauseMs: number;
 }
 
 /** A read that waits until subscribers have the messages published before it. */
 interface DelayedRead {
   readonly isDelivered: () => boolean;
   readonly deadlineAt: number;
-  /** `isBehind`: the wait has ended without the delivery. Returns the number of bytes read. */
-  readonly answer: (now: number, isBehind: boolean) => number;
+  /** `hasTimedOut`: the wait has ended without the delivery. Returns the number of bytes read. */
+  readonly answer: (now: number, hasTimedOut: boolean) => number;
 }
 
 type Read = Extract<RoutingMessage, { type: 'read' }>;
@@ -97,7 +99,7 @@ export class HistoryQueries {
     // throws here if `after` is malformed, because the owner would close the link over which such a read came
     const before = parseBefore(after);
     if (before !== null) parsePosition(before);
-    else if (after !== '' && parseState(after) === null) parseAfter(after);
+    else if (after !== LATEST && parseState(after) === null) parseAfter(after);
     const query: HistoryQuery = {
       channel,
       cursor: after,
@@ -111,20 +113,18 @@ export class HistoryQueries {
       searchingSince: null,
       deadline: this.#parts.timers.deadline(TIMEOUTS.readMs, () => this.#end(query, NO_ANSWER)),
       retry: this.#parts.timers.create((retryAt) => this.#readNext(query, retryAt)),
-      pauseMs: 1,
+      retryPauseMs: 1,
     };
     this.#queries.add(query);
     this.#readNext(query, now);
   }
 
-  // another node asks this one
-
   onRead(from: NodeId, m: Read, now: number): void {
     const { channels, placement, network, requests } = this.#parts;
     channels.prioritize(placement.slotOf(m.channel), now);
     const reply = requests.replyTo(from, (result: ReadResult) => network.sendRouting(from, answerTo(m, result)));
-    this.#whenDelivered(m.channel, now, (readAt, isBehind) => {
-      const result = this.#read(m.channel, m, readAt, isBehind);
+    this.#whenDelivered(m.channel, now, (readAt, hasTimedOut) => {
+      const result = this.#read(m.channel, m, readAt, hasTimedOut);
       reply(result);
       return result.entries.reduce((bytes, { data }) => bytes + data.length, 0);
     });
@@ -139,7 +139,7 @@ export class HistoryQueries {
     this.#delayedTimer.setAtLatest(deadlineAt);
   }
 
-  /** Call it after a delivery. Answers the reads that waited for that. */
+  /** Answers the delayed reads whose messages have been delivered, or whose wait is over. */
   onDelivered(now: number): void {
     if (this.#delayed.length === 0) return;
     const delayed = this.#delayed;
@@ -154,15 +154,14 @@ export class HistoryQueries {
       this.#delayedTimer.setAtLatest(bytes > ANSWER_BATCH_BYTES ? now : deadlineAt);
   }
 
-  /** Does the next read, here or at the owner. */
   #readNext(query: HistoryQuery, now: number): void {
     assert(!query.retry.isSet, 'a history query does one read at a time');
     if (!query.mayContinue()) return this.#end(query, TOO_MANY);
     const slot = this.#parts.placement.slotOf(query.channel);
     if (this.#parts.channels.serves(slot)) {
-      return this.#whenDelivered(query.channel, now, (readAt, isBehind) => {
+      return this.#whenDelivered(query.channel, now, (readAt, hasTimedOut) => {
         const bytesBefore = query.bytes;
-        if (this.#queries.has(query)) this.#readHere(query, readAt, isBehind);
+        if (this.#queries.has(query)) this.#readHere(query, readAt, hasTimedOut);
         return query.bytes - bytesBefore;
       });
     }
@@ -178,10 +177,10 @@ export class HistoryQueries {
     });
   }
 
-  #readHere(query: HistoryQuery, now: number, isBehind: boolean): void {
+  #readHere(query: HistoryQuery, now: number, hasTimedOut: boolean): void {
     if (!query.mayContinue()) return this.#end(query, TOO_MANY);
     while (this.#mayReadOn(query)) {
-      const result = this.#read(query.channel, nextRead(query), now, isBehind);
+      const result = this.#read(query.channel, nextRead(query), now, hasTimedOut);
       if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
         return this.#end(query, TOO_FEW_NODES);
       this.#addResult(query, result, now);
@@ -207,7 +206,7 @@ export class HistoryQueries {
     if (read.notYet === 'unreadable') return retryLater(query, now);
     const mayLackEntries = read.notYet === 'searching' && !query.isCatchingUp;
     if (mayLackEntries) {
-      query.pauseMs = QUERY_TIMES.retryMs;
+      query.retryPauseMs = QUERY_TIMES.retryMs;
       query.searchingSince ??= now;
       if (now - query.searchingSince < QUERY_TIMES.searchWaitMs) return retryLater(query, now);
     }
@@ -232,15 +231,16 @@ export class HistoryQueries {
     this.#end(query, { ok: true, value });
   }
 
-  /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
-  #read(channel: string, read: WireRequest, now: number, isBehind: boolean): ReadResult {
+  /** For `LATEST`, and for `now`, which reads no messages, the result's position is the head of the channel. */
+  #read(channel: string, read: WireRequest, now: number, hasTimedOut: boolean): ReadResult {
     const { after, limit, waitedMs, isEdited } = read;
     const { localReads, channels } = this.#parts;
-    // only history (`isEdited`) must be complete; a subscriber gets the rest later. With too few nodes, waiting is useless
-    const mayLackAcknowledged = isBehind && isEdited && !channels.copies.refusesPublishes;
+    // a subscriber gets the rest later, but an answer for history must be complete. With too few nodes, waiting is useless
+    const isForHistory = Boolean(isEdited);
+    const mayLackAcknowledged = hasTimedOut && isForHistory && !channels.copies.refusesPublishes;
     if (!localReads.hasLease(now) || mayLackAcknowledged) return UNREADABLE;
     const messagesMax = Math.min(limit, LIMITS.historyMessagesMax);
-    if (after === '') return localReads.latest(channel, messagesMax);
+    if (after === LATEST) return localReads.latest(channel, messagesMax);
     const version = parseState(after);
     if (version !== null) return localReads.state(channel, version);
     const before = parseBefore(after);
@@ -258,8 +258,8 @@ export class HistoryQueries {
 }
 
 function retryLater(query: HistoryQuery, now: number): void {
-  query.pauseMs = Math.min(2 * query.pauseMs, QUERY_TIMES.retryMs);
-  query.retry.setAt(now + query.pauseMs);
+  query.retryPauseMs = Math.min(2 * query.retryPauseMs, QUERY_TIMES.retryMs);
+  query.retry.setAt(now + query.retryPauseMs);
 }
 
 function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): WireRequest {

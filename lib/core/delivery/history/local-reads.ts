@@ -2,9 +2,10 @@
  * Reads a channel that this node serves: what follows a position, or the newest messages. If the reader has missed messages that are
  * gone, it gets a gap notice first (gaps.ts).
  *
- * A channel's entries may come from several logs, one for each owner; a `part` is what it has of one log. A position names the last
- * entry, by its number `s`, that a reader has of each log. An `index` counts a channel's entries in their order, by `stamp`, over all
- * logs. An `address` is an entry's place in this node's memory.
+ * - A `part` holds a channel's entries of one log, and `s` is an entry's number in its log.
+ * - An `index` counts a channel's entries over all logs, in the order of their stamps.
+ * - An `address` says where an entry is in this node's memory.
+ * - An entry is `delivered` once it is committed and has been passed to the feed. Reads return only such entries.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -80,7 +81,7 @@ export class LocalReads {
     return this.#store.channel(name)?.parts.some(({ log, last }) => last > lastEntryOf(after, log.id)) ?? false;
   }
 
-  /** False if other nodes may have replaced this one, which it may not have noticed yet after a stall. */
+  /** False if other nodes may have replaced this node without its knowledge, for example during a stall. */
   hasLease(now: number): boolean {
     return this.#channels.health.lease.isValid(now);
   }
@@ -103,22 +104,22 @@ export class LocalReads {
     let start = 0;
     if (channel !== undefined) {
       const end = before === undefined ? channel.length : this.#indexOf(channel, before);
-      start = this.#startOfLast(channel, end, limit);
-      const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), { isEdited: true });
-      for (let i = start; i < end; i++) reading.add(i);
+      start = this.#startOfPage(channel, end, limit);
+      const collector = new Collector(this.#store, channel, this.#positionBefore(channel, start), { isEdited: true });
+      for (let i = start; i < end; i++) collector.add(i);
       // an edit is shown as part of the message it changes, and a republished value is not a new message
-      entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
+      entries = collector.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
     }
     const wantsBeginning = start === 0 && entries.length < limit;
     const wasEvicted = wantsBeginning && this.#wasEvicted(name);
-    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, channel && this.#positionBefore(channel, start));
+    const from = channel && this.#positionBefore(channel, start);
+    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, from);
     const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted, wasDamaged });
     return { gap, entries, position, complete: true, notYet: null };
   }
 
-  /** The page of the channel's state after this version. */
-  state(name: string, after: string): ReadResult {
-    const page = this.#channels.isReadable(name) ? statePage(this.#store, name, after) : null;
+  state(name: string, afterVersion: string): ReadResult {
+    const page = this.#channels.isReadable(name) ? statePage(this.#store, name, afterVersion) : null;
     if (page === null) return UNREADABLE;
     const position = new Map(this.head(name));
     const wasDamaged = this.#skipDamage(this.#slotOf(name), position, EMPTY_POSITION);
@@ -128,7 +129,7 @@ export class LocalReads {
   /** Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. */
   read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult {
     if (!this.#channels.isReadable(name) || !this.hasLease(now)) return UNREADABLE;
-    if (typeof after === 'string' && after !== 'start') return this.#readStart(name, after, waitedMs, now);
+    if (typeof after === 'string' && after !== 'start') return this.#resolveStartWord(name, after, waitedMs, now);
     const [channel, slot] = [this.#store.channel(name), this.#slotOf(name)];
     const from = after === 'start' ? EMPTY_POSITION : after;
     const { position, unavailable, search } = this.#lostLogs.check(name, slot, from, now);
@@ -138,23 +139,23 @@ export class LocalReads {
     const removed = this.#skipRemoved(channel, slot, position);
     const hasKeys = this.#store.keys.of(name) !== undefined;
     // an evicted channel may have set or removed keys, and a reader that missed those changes has to load the state again
-    const mayMissKeys = (hasKeys || channel === undefined || this.#store.valuesGoneAt.has(channel)) && from.size > 0;
-    const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
+    const mayHaveHadKeys = hasKeys || channel === undefined || this.#store.valuesGoneAt.has(channel);
+    const mustCheckEviction = (mayHaveHadKeys && from.size > 0) || this.#wasEvicted(name);
+    const wasEvicted = mustCheckEviction && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
     const wasDamaged = this.#skipDamage(slot, position);
-    const reading = channel && new Reading(this.#store, channel, position, { isEdited });
-    const added = reading?.addFrom(this.#startAfter(channel!, position), limit);
+    const collector = channel && new Collector(this.#store, channel, position, { isEdited });
+    const added = collector?.addFrom(this.#startAfter(channel!, position), limit);
     const interruption = added?.interruption ?? null;
     const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning, wasDamaged, interruption };
     const gap = this.#gapAt(name, added?.afterGap ?? position, evidence);
-    // after a gap the reader loads the state, which would lack what is still being searched for, and no later gap would tell it
+    // the gap waits for the search, because the reader then loads the state, and would never learn that values were missing
     if (gap !== null && hasKeys && notYet !== null) return nothingYet;
     const complete = added?.complete ?? true;
-    return { gap, entries: reading?.entries ?? [], position: shortened(position), complete, notYet };
+    return { gap, entries: collector?.entries ?? [], position: shortened(position), complete, notYet };
   }
 
-  /** Finds the position that `now` or `last-50` stands for. */
-  #readStart(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
+  #resolveStartWord(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
     const channel = this.#store.channel(name);
     const startOf = (channel: Channel): number =>
       after === 'now' ? this.#indexSince(channel, waitedMs, now) : this.#indexOfLast(channel, countOfLast(after));
@@ -240,7 +241,7 @@ export class LocalReads {
     // the channel still has a part of a log that the reader names, so it was not evicted after the reader's last read
     const wasKept = channel !== undefined && !this.#store.valuesGoneAt.has(channel);
     if (wasKept && named.some((log) => channel.findPart(log) !== undefined)) return false;
-    const { size } = position;
+    const sizeBefore = position.size;
     // logs that had ended before the reader's newest one began cannot hold anything new for it
     const since = Math.max(0, ...named.map(({ firstStamp }) => firstStamp));
     for (const { id, forgottenUpTo, lastStamp } of logs) {
@@ -249,7 +250,7 @@ export class LocalReads {
       if (forgottenUpTo > 0 && mayBeNewer && readUpTo(position, id) === 0) position.set(id, forgottenUpTo);
     }
     if (position.size === 0) position.set(EVICTED_LOG, 1);
-    return position.size > size;
+    return position.size > sizeBefore;
   }
 
   /**
@@ -257,24 +258,25 @@ export class LocalReads {
    * `position` is changed so that it does not cause the same gap again.
    */
   #skipDamage(slot: Slot, position: Map<LogId, number>, from: Position = position): boolean {
-    const lost = lostUpTo(this.#store);
-    const second = Math.ceil(lost / STAMPS_PER_MS / 1_000);
-    if (second <= (from.get(DAMAGED_LOG) ?? 0)) return false;
+    const lostStamp = lostUpTo(this.#store);
+    const lostSecond = Math.ceil(lostStamp / STAMPS_PER_MS / 1_000);
+    if (lostSecond <= (from.get(DAMAGED_LOG) ?? 0)) return false;
     const logs = [...from.keys()].flatMap((id) => this.#store.log(slot, id) ?? []);
-    if (logs.some(({ firstStamp, lastStamp }) => lastStamp > 0 && firstStamp > lost)) return false;
-    position.set(DAMAGED_LOG, second);
+    const isPastDamage = logs.some(({ firstStamp, lastStamp }) => lastStamp > 0 && firstStamp > lostStamp);
+    if (isPastDamage) return false;
+    position.set(DAMAGED_LOG, lostSecond);
     return true;
   }
 
   // where a read begins
 
   /** The index of the first of the newest `limit` messages before `end`, or of fewer if they would not fit into an answer. */
-  #startOfLast(channel: Channel, end: number, limit: number): number {
+  #startOfPage(channel: Channel, end: number, limit: number): number {
     const oldest = this.#indexOfClearing(channel);
     let start = end;
     for (let bytes = 0, count = 0; start > oldest && count < limit; start--) {
       const address = channel.at(start - 1)!;
-      if (!this.#isVisible(channel, address)) continue;
+      if (!this.#isShownInHistory(channel, address)) continue;
       bytes += this.#lengthInHistory(channel, address);
       if (bytes > LIMITS.historyAnswerBytes) break;
       count++;
@@ -317,21 +319,21 @@ export class LocalReads {
       const isAfterEnd = channel.hasEnded && stamp > channel.endStamp;
       if (!isMessage || isEndWithoutContent || isAfterEnd) continue;
       // messages that are about to be delivered count too, since their publishers may have been answered
-      if (!entries.isDelivered(channel, address) || this.#isVisible(channel, address)) left--;
+      if (!entries.isDelivered(channel, address) || this.#isShownInHistory(channel, address)) left--;
     }
     return index;
   }
 
   /** The index of the first entry that this process appended in the last `waitedMs`. Only its own log has times by its own clock. */
   #indexSince(channel: Channel, waitedMs: number, now: number): number {
-    const { own, lastStamp } = this.#store.slot(channel.slot.number);
+    const { own: ownLog, lastStamp } = this.#store.slot(channel.slot.number);
     const time = this.#clock.at(now);
     let index = channel.length;
     const areStampsAhead = lastStamp > (time + CLOCK_SPREAD_MS) * STAMPS_PER_MS;
-    if (own === null || waitedMs === 0 || areStampsAhead) return index;
+    if (ownLog === null || waitedMs === 0 || areStampsAhead) return index;
     for (; index > 0; index--) {
       const entry = this.#store.entries.at(channel.at(index - 1)!);
-      if (!entry.isOfLog(own.id) || entry.time < Math.floor(time - waitedMs)) break;
+      if (!entry.isOfLog(ownLog.id) || entry.time < Math.floor(time - waitedMs)) break;
     }
     return index;
   }
@@ -341,12 +343,12 @@ export class LocalReads {
    * after the last entry that the position covers.
    */
   #indexOf(channel: Channel, position: Position): number {
-    const [message] = position;
+    const [firstNamed] = position;
     const { entries } = this.#store;
     let covered = 0;
     for (const { log } of channel.parts) {
-      const isNamedFirst = log.id === message?.[0];
-      const s = isNamedFirst ? message[1] : lastEntryOf(position, log.id);
+      const isNamedFirst = log.id === firstNamed?.[0];
+      const s = isNamedFirst ? firstNamed[1] : lastEntryOf(position, log.id);
       const { upTo } = entries.around(channel, log, s);
       if (isNamedFirst && upTo >= 0 && entries.sOf(channel.at(upTo)!) === s) return upTo;
       covered = Math.max(covered, upTo + 1);
@@ -366,8 +368,7 @@ export class LocalReads {
     return position;
   }
 
-  /** Whether history shows this entry. */
-  #isVisible(channel: Channel, address: number): boolean {
+  #isShownInHistory(channel: Channel, address: number): boolean {
     const { entries } = this.#store;
     const { isDuplicate, isMessage } = entries.at(address);
     if (!isMessage || !entries.isDelivered(channel, address)) return false;
@@ -380,16 +381,16 @@ export class LocalReads {
 }
 
 /** Collects the entries for one reader. It advances the `position` that it is given. */
-class Reading {
+class Collector {
   readonly entries: Entry[] = [];
   #bytes = 0;
-  #skipped = 0;
+  #skippedCount = 0;
   readonly #store: ChannelStore;
   readonly #channel: Channel;
   readonly #position: Map<LogId, number>;
   readonly #isEdited: boolean;
-  #othersOf: LogId | null = null;
-  /** The position without the log `#othersOf`, as text. It only changes when an entry of another log follows. */
+  #lastLog: LogId | null = null;
+  /** The position without the log `#lastLog`, as text. It only changes when an entry of another log follows. */
   #others = '';
 
   constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>, { isEdited = false }) {
@@ -423,7 +424,7 @@ class Reading {
   }
 
   get #isFull(): boolean {
-    return this.#bytes >= LIMITS.catchUpReadBytes || this.#skipped >= SKIPPED_ENTRIES_MAX;
+    return this.#bytes >= LIMITS.catchUpReadBytes || this.#skippedCount >= SKIPPED_ENTRIES_MAX;
   }
 
   /** Entries between the last one that the reader has and the one at this index were removed. */
@@ -438,12 +439,11 @@ class Reading {
   #isLateDeletion(index: number): boolean {
     const [channel, { entries, deletions }] = [this.#channel, this.#store];
     const address = channel.at(index)!;
-    if (!channel.hasDeletions || this.#has(address)) return false;
-    return entries.isDelivered(channel, address) && deletions.isLate(channel, index, (one) => this.#has(one));
+    if (!channel.hasDeletions || this.#readerHas(address)) return false;
+    return entries.isDelivered(channel, address) && deletions.isLate(channel, index, (one) => this.#readerHas(one));
   }
 
-  /** Whether the reader's position covers this entry. */
-  #has(address: number): boolean {
+  #readerHas(address: number): boolean {
     const { entries } = this.#store;
     return entries.sOf(address) <= lastEntryOf(this.#position, entries.partAt(this.#channel, address).log.id);
   }
@@ -454,11 +454,11 @@ class Reading {
     const { log, deliveredUpTo } = this.#partOf(index);
     const { s, isVoid } = this.#store.entryAt(this.#channel, address);
     if (s > deliveredUpTo || s <= lastEntryOf(this.#position, log.id)) return;
-    const isDuplicate = this.#channel.hasDuplicates && this.#hasOtherCopyOf(address);
+    const isDuplicate = this.#channel.hasDuplicates && this.#readerHasDuplicateOf(address);
     this.#position.set(log.id, s);
-    if (isDuplicate || isVoid) return void this.#skipped++;
-    if (this.#othersOf !== log.id) this.#others = othersIn(this.#position, log.id);
-    this.#othersOf = log.id;
+    if (isDuplicate || isVoid) return void this.#skippedCount++;
+    if (this.#lastLog !== log.id) this.#others = othersIn(this.#position, log.id);
+    this.#lastLog = log.id;
     const stored = this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others);
     const entry = this.#isEdited ? withNewestEdit(this.#store, this.#channel, stored) : stored;
     this.#bytes += lengthOf(entry);
@@ -472,9 +472,8 @@ class Reading {
     }
   }
 
-  /** Whether the reader has the same message from another log. */
-  #hasOtherCopyOf(address: number): boolean {
-    return this.#store.deduplicator.isRepeat(this.#channel, address, (other) => this.#has(other));
+  #readerHasDuplicateOf(address: number): boolean {
+    return this.#store.deduplicator.isRepeat(this.#channel, address, (other) => this.#readerHas(other));
   }
 
   #partOf(index: number): ChannelPart {

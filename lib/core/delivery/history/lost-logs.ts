@@ -1,8 +1,8 @@
 /**
  * Finds out whether a reader's position names entries that are lost. If this node does not know a log, or has less of
  * it than the reader, it first asks every live node and gives them time to send it. A log that was reported as lost stays in the
- * reader's position, under another name. So if it turns up again, the reader does not get its messages twice. In a channel
- * with keys or deletions it gets another gap then, because what it loaded after the first one lacks those in that log.
+ * reader's position, under its `lostName`. So if the log returns, the reader does not get its messages twice. In a channel with keys
+ * or deletions the reader then gets a second gap, because the state that it loaded after the first gap lacks that log's changes.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -17,8 +17,8 @@ import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 
 /**
- * After a change of members, this node may still lack entries that the reader has. Without them it does not recognise duplicates
- * in other logs, so the reader gets nothing for this long. Then it gets the entries that are here.
+ * After a change of members, this node may still lack entries that the reader has, and so cannot recognise their duplicates in
+ * other logs. The reader gets nothing for this long, and then the entries that are here.
  */
 const MEMBER_CHANGE_WAIT_MS = 1_000;
 /** The result of a search is valid for this many times `lostLogSearchMs`. */
@@ -53,17 +53,17 @@ export class LostLogs {
   readonly #health: ClusterHealth;
   /** By log. A client can make up any number of logs, so beyond `logSearchesMax` the logs of a slot share one search. */
   readonly #searches = new Map<LogId | Slot, Search>();
-  /** This node was started without seeds or stored members. */
-  readonly #isFounder: boolean;
+  /** This node has started the cluster, without seeds or stored members. */
+  readonly #isFirstNode: boolean;
 
-  constructor({ store, copies, health }: Channels, isFounder: boolean) {
+  constructor({ store, copies, health }: Channels, isFirstNode: boolean) {
     this.#store = store;
     this.#copies = copies;
     this.#health = health;
-    this.#isFounder = isFounder;
+    this.#isFirstNode = isFirstNode;
   }
 
-  /** `from`: the reader's position. */
+  /** `from`: the reader's position. `s` is the number of its last entry in a log, and `part` what the channel has of that log. */
   check(name: string, slot: Slot, from: Position, now: number): PositionCheck {
     const channel = this.#store.channel(name);
     const hasKeysOrDeletions = this.#store.keys.of(name) !== undefined || channel?.hasDeletions === true;
@@ -88,15 +88,15 @@ export class LostLogs {
       if (part !== undefined && s <= part.deliveredUpTo) continue;
       // not lost: this node has evicted the empty channel
       if (log !== undefined && part === undefined && s <= log.forgottenUpTo) continue;
-      const end = this.#store.findSlot(slot)?.seenUpTo(id);
-      if (end !== undefined && s <= end) {
+      const receivedUpTo = this.#store.findSlot(slot)?.seenUpTo(id);
+      if (receivedUpTo !== undefined && s <= receivedUpTo) {
         if (part !== undefined && s <= part.last) {
           // the entry is held here, but not committed
           isSearching = true;
           isBlocked ||= now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS;
           continue;
         }
-        // `#addReturned` has named the log again, with a gap
+        // the reader has already had a gap for this log, when `#addReturned` put it back into the position
         if (hasKeysOrDeletions && part === undefined && from.has(lostName(id))) continue;
         // the log reaches this far, so retention has removed the entry
         reason = 'age';
@@ -110,18 +110,19 @@ export class LostLogs {
           isBlocked ||= (isRecent || mayBeDeleted) && !this.#health.hasLostOnlyHolder(slot);
           continue;
         }
-        reason = end === undefined ? 'unknown' : 'lost';
+        reason = receivedUpTo === undefined ? 'unknown' : 'lost';
       }
       position.delete(id);
       position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
     }
     if (hasKeysOrDeletions && this.#addReturned(channel, slot, position)) reason ??= 'lost';
-    return { position, unavailable: reason, search: isBlocked ? 'blocking' : isSearching ? 'running' : 'over' };
+    if (isBlocked) return { position, unavailable: reason, search: 'blocking' };
+    return { position, unavailable: reason, search: isSearching ? 'running' : 'over' };
   }
 
   /**
-   * Adds to the position, under its original name, as much of each lost log as has returned. That may be only a part, for example from a
-   * backup. Returns whether it is more than the position named.
+   * Adds to the position, under its original name, as much of each lost log as has returned. A backup, for example, may have only
+   * the beginning. Returns whether the position has changed.
    */
   #addReturned(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
     let hasAdded = false;
@@ -129,9 +130,9 @@ export class LostLogs {
       const log = isLostName(id) ? this.#store.log(slot, originalName(id)) : undefined;
       if (log === undefined) continue;
       // if the channel has no entries in the log any more, only kept values remain of it
-      const backUpTo = Math.min(s, channel?.findPart(log)?.deliveredUpTo ?? log.end);
-      if (backUpTo <= readUpTo(position, log.id)) continue;
-      position.set(log.id, backUpTo);
+      const returnedUpTo = Math.min(s, channel?.findPart(log)?.deliveredUpTo ?? log.end);
+      if (returnedUpTo <= readUpTo(position, log.id)) continue;
+      position.set(log.id, returnedUpTo);
       hasAdded = true;
     }
     return hasAdded;
@@ -141,7 +142,7 @@ export class LostLogs {
   #isSearchOver(id: LogId, slot: Slot, now: number): boolean {
     const { lostLogSearchMs } = this.#store.options;
     const others = this.#copies.livePeers();
-    if (others.length === 0 && this.#isAlone()) return true;
+    if (others.length === 0 && this.#wasAlwaysAlone()) return true;
     const key = this.#keyOf(id, slot);
     let search = this.#searches.get(key);
     if (search === undefined || now - search.since > SEARCH_VALID_FACTOR * lostLogSearchMs) {
@@ -167,10 +168,10 @@ export class LostLogs {
     return this.#searches.has(id) || this.#searches.size < LIMITS.logSearchesMax ? id : slot;
   }
 
-  /** Whether this node seems to have always been alone, so that no other can hold anything. */
-  #isAlone(): boolean {
+  /** As far as this node can tell. If so, no other node can hold anything. */
+  #wasAlwaysAlone(): boolean {
     const { self, table } = this.#copies;
-    if (!this.#isFounder || (table?.members.length ?? 0) > 1) return false;
+    if (!this.#isFirstNode || (table?.members.length ?? 0) > 1) return false;
     return [...this.#store.logs()].every(({ writer }) => writer?.node === self.id);
   }
 

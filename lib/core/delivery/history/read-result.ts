@@ -5,10 +5,10 @@ import type { StartWord } from '../../../wire/position/after.js';
 import { EMPTY_POSITION, type Position } from '../../../wire/position/position.js';
 import type { Gap } from '../../log/append.js';
 
-/** What a reader asks for. With `now`, `waitedMs` is how long ago it asked: it gets what was published since. */
 export interface ReadRequest {
   readonly after: StartWord | Position;
   readonly limit: number;
+  /** With `after: 'now'`: how long ago the reader asked. It gets what was published since. */
   readonly waitedMs?: number | undefined;
   /** For history: each message has the data of its newest edit. */
   readonly isEdited?: boolean | undefined;

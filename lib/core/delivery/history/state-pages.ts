@@ -25,17 +25,19 @@ export function statePage(
   let bytes = 0;
   for (const newest of keys.newerThan(after)) {
     // a removal only matters to a reader that may still get an older value from the channel
-    if (!isShown(newest) && (newest.stamp <= (channel?.removedStamp ?? Infinity) || isKeptDeletion(newest))) continue;
+    const isOutOfHistory = newest.stamp <= (channel?.removedStamp ?? Infinity);
+    if (!isShown(newest) && (isOutOfHistory || isKeptDeletion(newest))) continue;
     if (entries.length >= LIMITS.statePageKeys || bytes >= LIMITS.statePageBytes) return { entries, complete: false };
     const entry = committedEntry(store, keys, channel, newest);
     if (entry === null) uncommitted.add(newest.key);
+    // the page ends before an uncommitted value, or the reader would continue after its version and miss it
     else if (uncommitted.size > 0) return entries.length > 0 ? { entries, complete: false } : null;
     else {
       entries.push(entry);
       bytes += newest.length;
     }
   }
-  // keys with an uncommitted value show their previous one. That breaks the order of versions, so it must be on the last page
+  // keys with an uncommitted value show their previous value. That breaks the order of versions, so only the last page may do it
   const earlier = findValues(store, name, uncommitted, (address) => store.entries.isDelivered(channel!, address));
   const fits = earlier.reduce((sum, entry) => sum + lengthOf(entry), 0) <= LIMITS.statePageBytes;
   if (fits) return { entries: [...earlier, ...entries], complete: true };

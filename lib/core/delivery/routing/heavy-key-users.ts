@@ -51,10 +51,10 @@ export class HeavyKeyUsers {
       budget.setRefused(user, false);
     }
     for (const user of budget.heavyUsers())
-      for (const peer of this.#parts.directory.livePeers()) this.#send(user, peer, now);
+      for (const peer of this.#parts.directory.livePeers()) this.#report(user, peer, now);
   }
 
-  #send(user: string, toNode: NodeId, now: number): void {
+  #report(user: string, toNode: NodeId, now: number): void {
     const message = { channel: HEAVY_USERS_CHANNEL, data: JSON.stringify(user), kind: 'ephemeral', toNode } as const;
     const sender = { user: '', explicitId: 'heavy', publisher: '', seq: 0 };
     this.#parts.publishRouter.publish({ ...message, ...sender, firstTriedAt: now, done: () => undefined }, now);

@@ -53,7 +53,9 @@ export const ROUTING_LIMITS = {
   hopsMax: 2,
 } as const;
 
-const OUT_OF_TOUCH = refusal(
+/** The request number of a forwarded publish that gets no answer. Other numbers begin at 1. */
+const NO_REQUEST = 0;
+const LEASE_LOST = refusal(
   'copies',
   'this node was stalled, or reaches fewer than `acks` nodes; the message was rejected',
 );
@@ -75,17 +77,14 @@ export interface RouterParts extends Pick<BaseParts, 'self' | 'slices' | 'timers
   readonly earlyInterests: Pick<EarlyInterests, 'onPublish'>;
 }
 
-/**
- * Where the answer goes: a client or app of this node, or the peer that forwarded the publish. A peer's request number is
- * only valid on the link over which it came, because a restarted peer counts from 1 again. It would match an old answer
- * to a new publish, and wrongly consider that publish stored.
- */
+/** Where the answer goes: the callback of a client or app of this node, or the peer that forwarded the publish. */
 type Origin = AppendRequest['done'] | PeerOrigin;
 
 interface PeerOrigin {
   readonly from: NodeId;
   readonly req: number;
   readonly hops: number;
+  /** `req` is only valid on this link. A restarted peer counts from 1 again, and would match an old answer to a new publish. */
   readonly linkNumber: number;
 }
 
@@ -97,8 +96,8 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   readonly start: number;
   readonly firstTriedAt: number;
   readonly slot: Slot;
-  /** Number of nodes that have forwarded it, plus one if the next node must not forward it again. */
-  hops: number;
+  /** Number of nodes that have forwarded it before this one. */
+  readonly hops: number;
   readonly deadlineAt: number;
   /** The node to which it was last sent. */
   sentTo: NodeId | null = null;
@@ -160,7 +159,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     const origin = this.#origin;
     if (this.#isAnswered || typeof origin === 'function') return;
     this.#isDelegated = true;
-    this.#router.answer(origin, result, true);
+    this.#router.answer(origin, result, this.#isDelegated);
   }
 
   revoke(): void {
@@ -173,7 +172,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     if (this.#isAnswered) return;
     // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it rejected
     const mayBeStored = !result.ok && result.code === 'overloaded' && this.attempts > 1;
-    const isRetryable = mayBeStored || (!result.ok && mayRetry(result.code));
+    const isRetryable = mayBeStored || (!result.ok && isFromNonOwner(result.code));
     this.#router.onAttemptEnded(this, !isRetryable);
     if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
     this.finish(result);
@@ -189,12 +188,11 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     this.#isAnswered = true;
     const origin = this.#origin;
     if (typeof origin === 'function') origin(result);
-    else this.#router.answer(origin, result, false);
+    else this.#router.answer(origin, result);
   }
 }
 
-/** Whether the node refused the publish only because it does not own the slot, or does not own it yet. */
-function mayRetry(code: string): boolean {
+function isFromNonOwner(code: string): boolean {
   return code === 'moved' || code === 'draining' || code === 'starting';
 }
 
@@ -207,20 +205,20 @@ export class PublishRouter {
   /** Publishes that wait for a retry, or for the answer to an earlier publish to the same channel. */
   #waiting: RoutedPublish[] = [];
   /** Invariant: it is set while any publish waits. */
-  readonly #retry: Timer;
+  readonly #retryTimer: Timer;
   #tableChangedAt = Number.NEGATIVE_INFINITY;
   /** By channel, how many publishes later ones must wait for. Invariant: those in `#waiting`, plus those with an uncertain owner. */
-  readonly #blocked = new Map<string, number>();
+  readonly #blockerCounts = new Map<string, number>();
   /** By slot, the node that last answered a publish as its owner, until the owner or the link to it changes. */
   readonly #confirmedOwners = new Map<Slot, NodeId>();
   /** For each recent peer, a number that identifies its current link. It changes when the link breaks or a new one opens. */
   readonly #linkNumbers = new Map<NodeId, number>();
-  #linkCount = 0;
-  readonly #shares = new QueueShares(LIMITS.publishesInFlightMax);
+  #lastLinkNumber = 0;
+  readonly #userShares = new QueueShares(LIMITS.publishesInFlightMax);
 
   constructor(parts: RouterParts) {
     this.#parts = parts;
-    this.#retry = parts.timers.create((now) => this.#retryWaiting(now));
+    this.#retryTimer = parts.timers.create((now) => this.#retryWaiting(now));
     parts.timers.whenDue(
       () => this.#nextDeadlineAt,
       (now) => this.#expireForwarded(now),
@@ -234,11 +232,11 @@ export class PublishRouter {
   /** A publish from a client or app of this node. */
   publish(request: AppendRequest, now: number): void {
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
-    if (this.#parts.health.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
-    if (!this.#shares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
+    if (this.#parts.health.lease.isLost(now)) return request.done(LEASE_LOST);
+    if (!this.#userShares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
     const slot = this.#parts.placement.slotOf(request.channel);
     const publish = new RoutedPublish(this, newEntry(request), request.done, slot, request.firstTriedAt, now);
-    if (this.#blocked.size > 0 && this.#blocked.has(request.channel)) this.retryLater(publish);
+    if (this.#blockerCounts.size > 0 && this.#blockerCounts.has(request.channel)) this.retryLater(publish);
     else this.#route(publish, now);
   }
 
@@ -260,7 +258,7 @@ export class PublishRouter {
     const to = toNode ?? this.#parts.placement.ownerOf(slot);
     if (to === undefined || to === this.#parts.self || hops >= ROUTING_LIMITS.hopsMax) return;
     const nextHop = hops === 0 ? this.#parts.network.nextHopTo(to) : to;
-    this.#parts.network.forward(nextHop, { req: 0, hops: hops + 1, ageMs: 0, toNode, entry });
+    this.#parts.network.forward(nextHop, { req: NO_REQUEST, hops: hops + 1, ageMs: 0, toNode, entry });
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */
@@ -275,7 +273,8 @@ export class PublishRouter {
     const entry = readForwarded(forward.entry);
     // a stale publish may have been stored elsewhere meanwhile; if its sender is still waiting, `moved` makes it retry
     if (entry === null || isStale) {
-      if (req > 0) this.#parts.network.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
+      const result = entry === null ? INVALID_DATA : SLOT_MOVED;
+      if (req > NO_REQUEST) this.#parts.network.answer(from, req, result, false);
       return;
     }
     if (entry.kind === 'ephemeral') return this.#routeEphemeral(entry, toNode, hops, now);
@@ -290,7 +289,7 @@ export class PublishRouter {
     while (answers.next()) {
       const publish = this.#forwarded.get(answers.req);
       if (publish?.sentTo !== from) continue;
-      // the acknowledgement was delegated to this node, but it has refused its copy of the entry, so the owner will answer again
+      // a delegated answer only counts if this node has stored its copy of the entry. If not, the owner will answer again
       if (answers.isDelegated && !this.#isStored(publish.slot, answers.position)) continue;
       this.#forwarded.delete(answers.req);
       publish.done(answers.resultFor(publish.id));
@@ -300,7 +299,7 @@ export class PublishRouter {
   /** The table changed, so waiting publishes are sent now. */
   onTable(now: number): void {
     this.#tableChangedAt = now;
-    if (this.#waiting.length > 0) this.#retry.setAtLatest(now);
+    if (this.#waiting.length > 0) this.#retryTimer.setAtLatest(now);
     for (const [slot, owner] of this.#confirmedOwners)
       if (this.#parts.placement.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
     for (const [, publish] of this.#forwarded)
@@ -310,7 +309,7 @@ export class PublishRouter {
   #markUncertain(publish: RoutedPublish): void {
     if (!publish.isFromHere || publish.isOwnerUncertain) return;
     publish.isOwnerUncertain = true;
-    this.#block(publish.channel, 1);
+    this.#addBlockers(publish.channel, 1);
   }
 
   /** An attempt has ended, with or without an answer. `isByOwner`: the answer came from the slot's owner. */
@@ -320,23 +319,23 @@ export class PublishRouter {
     publish.isOwnerUncertain = false;
     const owner = this.#parts.placement.ownerOf(publish.slot);
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
-    this.#block(publish.channel, -1);
+    this.#addBlockers(publish.channel, -1);
     const shouldRetryNow = isByOwner ? this.#waiting.length > 0 : owner !== publish.owner;
-    if (shouldRetryNow) this.#retry.setAtLatest(this.#parts.slices.now);
+    if (shouldRetryNow) this.#retryTimer.setAtLatest(this.#parts.slices.now);
   }
 
-  /** Adds `change` to the number of publishes that later ones to the channel have to wait for. */
-  #block(channel: string, change: number): void {
-    const count = (this.#blocked.get(channel) ?? 0) + change;
+  #addBlockers(channel: string, change: number): void {
+    const count = (this.#blockerCounts.get(channel) ?? 0) + change;
     assert(count >= 0, 'a publish only unblocks a channel that it has blocked');
-    if (count > 0) this.#blocked.set(channel, count);
-    else this.#blocked.delete(channel);
+    if (count > 0) this.#blockerCounts.set(channel, count);
+    else this.#blockerCounts.delete(channel);
   }
 
   /** The link broke, or a new one opened. The peer has given up the publishes that it sent over the old one. */
   onPeerReset(peer: NodeId): void {
+    // the peer moves to the end of the map, so that the one with the oldest link is evicted
     this.#linkNumbers.delete(peer);
-    this.#linkNumbers.set(peer, ++this.#linkCount);
+    this.#linkNumbers.set(peer, ++this.#lastLinkNumber);
     if (this.#linkNumbers.size > LIMITS.membersMax) this.#linkNumbers.delete(this.#linkNumbers.keys().next().value!);
     this.onPeerGone(peer);
   }
@@ -356,11 +355,11 @@ export class PublishRouter {
   }
 
   /** Sends nothing if the link has changed, because the peer has given up the request. */
-  answer(to: PeerOrigin, result: AppendResult, isDelegated: boolean): void {
+  answer(to: PeerOrigin, result: AppendResult, isDelegated = false): void {
     if (to.linkNumber === this.#linkNumberOf(to.from)) this.#parts.network.answer(to.from, to.req, result, isDelegated);
   }
 
-  /** Times out all publishes that are waiting or in flight, because the node has stopped. */
+  /** Times out all publishes that are waiting or in flight, by using a time after all deadlines. */
   expireAll(): void {
     this.#expireForwarded(NEVER);
     this.#retryWaiting(NEVER);
@@ -368,15 +367,15 @@ export class PublishRouter {
 
   /** For a node that has never known an owner, and so has sent none of these publishes anywhere. */
   refuseWaiting(result: AppendResult): void {
-    for (const { channel } of this.#waiting) this.#block(channel, -1);
+    for (const { channel } of this.#waiting) this.#addBlockers(channel, -1);
     for (const publish of this.#waiting.splice(0)) publish.finish(result);
   }
 
   retryLater(publish: RoutedPublish): void {
     this.#waiting.push(publish);
-    this.#block(publish.channel, 1);
+    this.#addBlockers(publish.channel, 1);
     const { now } = this.#parts.slices;
-    this.#retry.setAtLatest(now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableChangedAt));
+    this.#retryTimer.setAtLatest(now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableChangedAt));
   }
 
   get #nextDeadlineAt(): number {
@@ -392,7 +391,7 @@ export class PublishRouter {
     for (const [, { isOwnerUncertain, channel }] of this.#forwarded)
       if (isOwnerUncertain) uncertainChannels.add(channel);
     for (const publish of waiting) {
-      this.#block(publish.channel, -1);
+      this.#addBlockers(publish.channel, -1);
       if (publish.deadlineAt <= now) publish.finish(TIMED_OUT);
       else if (uncertainChannels.has(publish.channel)) this.retryLater(publish);
       else {
@@ -438,12 +437,12 @@ export class PublishRouter {
       return publish.done(SLOT_MOVED);
     const to = publish.isFromHere ? this.#parts.network.nextHopTo(owner) : owner;
     // a direct send counts as both hops, so that a former owner answers `moved` instead of forwarding the publish
-    if (publish.isFromHere) publish.hops = to === owner ? 1 : 0;
+    const hops = publish.isFromHere && to === owner ? ROUTING_LIMITS.hopsMax : publish.hops + 1;
     publish.onForwarded(to, owner);
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
     const req = this.#forwarded.add(publish);
     // the age comes from the publisher and may be any number, but the peer closes the link unless it is a safe integer
     const ageMs = Math.min(Math.max(0, Math.round(now - publish.firstTriedAt)), Number.MAX_SAFE_INTEGER);
-    this.#parts.network.forward(to, { req, hops: publish.hops + 1, ageMs, toNode: null, entry: publish });
+    this.#parts.network.forward(to, { req, hops, ageMs, toNode: null, entry: publish });
   }
 }
