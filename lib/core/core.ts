@@ -64,14 +64,15 @@ export class Core {
   readonly #parts: Parts;
   readonly #inbox: PeerInbox;
   /** Members that had not failed or left when the table was last adopted. */
-  #live: readonly NodeId[] = [];
+  #liveMembers: readonly NodeId[] = [];
   #startedAt = 0;
+  // the parts only record these changes, and the core acts on them at the end of the input
+  /** The list of members has changed. */
   #viewChanged = true;
   /** `Placement.nextTable` or `Placement.homeTable` has changed. */
   #planChanged = false;
   #tableChanged = false;
-  /** Newly served slots, until `#onOwnershipChange` notifies the other parts. */
-  #served: Slot[] = [];
+  #newlyServed: Slot[] = [];
   /** Channels have become readable, which is the last step of taking them over. */
   #becameReadable = false;
   #flushRequested = false;
@@ -95,7 +96,7 @@ export class Core {
       planChanged: () => {
         this.#planChanged = true;
       },
-      onServed: (slot) => void this.#served.push(slot),
+      onServed: (slot) => void this.#newlyServed.push(slot),
       onReadable: () => {
         this.#becameReadable = true;
       },
@@ -296,10 +297,7 @@ export class Core {
     return session;
   }
 
-  /**
-   * Publishes to the owner, over at most two hops. `request.done` is called once `acks` nodes hold the message, or with an
-   * error.
-   */
+  /** `request.done` is called once `acks` nodes hold the message, or with an error. */
   publish(request: AppendRequest, now: number): void {
     this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
@@ -331,47 +329,47 @@ export class Core {
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
     if (this.channels.lease.isStale(now, now))
       throw new HalodError('unavailable', 'this node was stalled, so the request may be outdated; send it again');
-    this.#call(now, () => this.#parts.revocationSpread.revoke(request, answer));
+    this.#runAppCall(now, () => this.#parts.revocationSpread.revoke(request, answer));
   }
 
   history(...query: Parameters<HistoryQueries['history']>): void {
     const now = query[4];
-    this.#call(now, () => this.#parts.queries.history(...query));
+    this.#runAppCall(now, () => this.#parts.queries.history(...query));
   }
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   readPattern(query: PatternQuery, answer: ResultCallback<PatternPage>, now: number): () => void {
-    return this.#call(now, () => this.#parts.patterns.reads.read(query, answer));
+    return this.#runAppCall(now, () => this.#parts.patterns.reads.read(query, answer));
   }
 
-  /** A page of the keys of all chosen channels. `cursor` is '' for the first. @throws HalodError `bad-position` */
+  /** A page of the keys of all channels that match `choice`. `cursor` is '' for the first. @throws HalodError `bad-position` */
   readPatternState(choice: ChannelChoice, cursor: string, answer: ResultCallback<PatternStatePage>, now: number): void {
-    this.#call(now, () => this.#parts.patterns.questions.state(choice, cursor, answer));
+    this.#runAppCall(now, () => this.#parts.patterns.questions.state(choice, cursor, answer));
   }
 
   /** `GroupCalls` describes this call and the other calls about groups. */
   putGroup(group: string, settings: GroupSettings, answer: ResultCallback<void>, now: number): void {
-    this.#call(now, () => this.#parts.groupCalls.put(group, settings, answer));
+    this.#runAppCall(now, () => this.#parts.groupCalls.put(group, settings, answer));
   }
 
   deleteGroup(group: string, answer: ResultCallback<void>, now: number): void {
-    this.#call(now, () => this.#parts.groupCalls.delete(group, answer));
+    this.#runAppCall(now, () => this.#parts.groupCalls.delete(group, answer));
   }
 
   nextBatch(group: string, limit: number, waitMs: number, answer: ResultCallback<WorkBatch>, now: number): () => void {
-    return this.#call(now, () => this.#parts.groupCalls.next(group, limit, waitMs, answer));
+    return this.#runAppCall(now, () => this.#parts.groupCalls.next(group, limit, waitMs, answer));
   }
 
   acknowledgeBatch(group: string, acknowledgement: Acknowledgement, answer: ResultCallback<void>, now: number): void {
-    this.#call(now, () => this.#parts.groupCalls.acknowledge(group, acknowledgement, answer));
+    this.#runAppCall(now, () => this.#parts.groupCalls.acknowledge(group, acknowledgement, answer));
   }
 
   groupStatus(group: string, answer: ResultCallback<GroupStatus>, now: number): void {
-    this.#call(now, () => this.#parts.groupCalls.status(group, answer));
+    this.#runAppCall(now, () => this.#parts.groupCalls.status(group, answer));
   }
 
   groupNames(answer: ResultCallback<string[]>, now: number): void {
-    this.#call(now, () => this.#parts.groupCalls.names(answer));
+    this.#runAppCall(now, () => this.#parts.groupCalls.names(answer));
   }
 
   /** The streams that this node serves for readers of patterns, on any node. */
@@ -382,7 +380,7 @@ export class Core {
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
   observePresence(...args: Parameters<Parts['presence']['observe']>): void {
     const [, now] = args;
-    this.#call(now, () => this.#parts.presence.observe(...args));
+    this.#runAppCall(now, () => this.#parts.presence.observe(...args));
   }
 
   /**
@@ -390,26 +388,26 @@ export class Core {
    * may be ready; take it only after the core has returned.
    */
   openEventFeed(onWaiting: () => void, now: number): EventQueue {
-    return this.#call(now, () => this.#parts.presence.openFeed(onWaiting, now));
+    return this.#runAppCall(now, () => this.#parts.presence.openFeed(onWaiting, now));
   }
 
   /** Reports how the receiver has answered the batch that it took from `feed`. */
   settleEvents(feed: EventQueue, outcome: BatchOutcome, now: number): void {
-    this.#call(now, () => feed.settle(outcome, now));
+    this.#runAppCall(now, () => feed.settle(outcome, now));
   }
 
   presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
-    this.#call(now, () => this.#parts.presence.ask(channel, answer, now));
+    this.#runAppCall(now, () => this.#parts.presence.ask(channel, answer, now));
   }
 
   /** Asks all nodes. `answer` is called when all have answered, or with an error. */
   survey(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
-    this.#call(now, () => this.#parts.surveys.ask(question, answer));
+    this.#runAppCall(now, () => this.#parts.surveys.ask(question, answer));
   }
 
   /** Passes a question to the port `inspect` of all nodes but `skipped`. The result lists silent nodes. */
   inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
-    this.#call(now, () => this.#parts.surveys.inspect(question, skipped, answer));
+    this.#runAppCall(now, () => this.#parts.surveys.inspect(question, skipped, answer));
   }
 
   /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
@@ -459,11 +457,10 @@ export class Core {
     this.#requestFlush();
   }
 
-  /** Runs a call of an app, and requests the flush that it needs. */
-  #call<T>(now: number, start: () => T): T {
+  #runAppCall<T>(now: number, start: () => T): T {
     this.slices.setTime(now);
     const result = start();
-    // a node that has stopped gets no more answers from its peers, so a call must not wait for them
+    // a stopped node gets no more answers from its peers, so stopping again ends this call at once
     if (this.#isStopped) this.stop();
     else this.#requestFlush();
     return result;
@@ -482,7 +479,7 @@ export class Core {
     this.#planChanged = false;
     this.channels.setNextTable(this.placement.nextTable, now);
     this.#parts.sessionMoves.rescan();
-    this.sessions.onTable(now);
+    this.sessions.updateFallbacks(now);
   }
 
   #adoptTable(now: number): void {
@@ -498,9 +495,9 @@ export class Core {
     this.channels.setTable(table, live, now, machines);
     this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered
-    for (const id of this.#live.filter((id) => !live.some((m) => m.id === id)))
-      this.#inbox.onPeerEvent(id, 'gone', now);
-    this.#live = members.map((m) => m.id);
+    const gone = this.#liveMembers.filter((id) => !live.some((m) => m.id === id));
+    for (const id of gone) this.#inbox.onPeerEvent(id, 'gone', now);
+    this.#liveMembers = members.map((m) => m.id);
     this.#storeMembers(this.#parts.lifecycle.state);
     if (table.iteration === previousIteration) return;
     this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
@@ -510,7 +507,7 @@ export class Core {
     this.#parts.patterns.onTable();
     this.#parts.groups.dropOutdated();
     this.#parts.sessionMoves.rescan();
-    this.sessions.onTable(now);
+    this.sessions.updateFallbacks(now);
   }
 
   #storeMembers(state: NodeState): void {
@@ -520,12 +517,12 @@ export class Core {
   }
 
   get #ownershipChanged(): boolean {
-    return this.#tableChanged || this.#served.length > 0 || this.#becameReadable;
+    return this.#tableChanged || this.#newlyServed.length > 0 || this.#becameReadable;
   }
 
   #onOwnershipChange(now: number): void {
-    const [tableChanged, served] = [this.#tableChanged, this.#served];
-    [this.#tableChanged, this.#served, this.#becameReadable] = [false, [], false];
+    const [tableChanged, served] = [this.#tableChanged, this.#newlyServed];
+    [this.#tableChanged, this.#newlyServed, this.#becameReadable] = [false, [], false];
     if (tableChanged) this.#parts.presence.onTable(now);
     else if (served.length > 0) this.#parts.presence.onServed(served, now);
     this.#parts.feeds.recheck(now);

@@ -20,9 +20,7 @@ export const LIFECYCLE_TIMES = {
   prepareMs: 15_000,
   /** How long a joiner waits, at most, for another node to adopt a table that includes it. */
   adoptionMs: 1_000,
-  /** How often a joiner checks whether it can go on. */
   joinStepMs: 20,
-  /** How often the progress of a drain is checked. */
   drainStepMs: 100,
   /** Entries younger than this need not be copied before a node leaves, because the node still sends them while it lingers. */
   recentMs: 1_000,
@@ -55,14 +53,13 @@ export class Lifecycle {
   /** The iteration of the table for which this node last began to fetch data. */
   #preparedFor = '';
   #prepareDeadline: number | null = null;
-  /** This node has announced that it is alive. */
-  #isAlive = false;
+  #hasAnnouncedAlive = false;
   #adoptionDeadline = 0;
   #drainBeganAt = 0;
   #drainDeadline = 0;
   #hasWarnedOfWaiting = false;
-  /** The drain waits for presence events up to the time `upTo`. `takenAt`: when the `oldest` pending one changed. */
-  #pendingEvents: { readonly upTo: number; oldest: number; takenAt: number } | undefined;
+  /** The drain waits for presence events from before `upTo`. `progressAt`: when the `oldest` pending one last changed. */
+  #pendingEvents: { readonly upTo: number; oldest: number; progressAt: number } | undefined;
   /** When this node announced that it has left. It then lingers in the state `draining`, to finish copying. */
   #leftAt: number | null = null;
   readonly #nextStep: Timer;
@@ -80,7 +77,7 @@ export class Lifecycle {
 
   drain(now: number): void {
     if (this.state === 'draining' || this.state === 'left') return;
-    const isNewcomer = this.state === 'joining' && !this.#isAlive;
+    const isNewcomer = this.state === 'joining' && !this.#hasAnnouncedAlive;
     this.#drainBeganAt = now;
     this.#drainDeadline = now + (this.#others().some(isLive) ? this.#parts.options.drainTimeoutMs : 0);
     this.#nextStep.setAt(now + LIFECYCLE_TIMES.drainStepMs);
@@ -92,7 +89,7 @@ export class Lifecycle {
 
   #step(now: number): void {
     if (this.state === 'joining') {
-      if (this.#isAlive) this.#awaitAdoption(now);
+      if (this.#hasAnnouncedAlive) this.#awaitAdoption(now);
       else this.#join(now);
     } else if (this.state === 'draining') this.#continueDrain(now);
   }
@@ -118,7 +115,7 @@ export class Lifecycle {
 
   #becomeAlive(now: number): void {
     this.#parts.membership.setState('alive', now);
-    this.#isAlive = true;
+    this.#hasAnnouncedAlive = true;
     this.#adoptionDeadline = now + LIFECYCLE_TIMES.adoptionMs;
     this.#awaitAdoption(now);
   }
@@ -139,11 +136,12 @@ export class Lifecycle {
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
     const unconfirmed = this.#parts.handover.offerUnconfirmed(now);
     const mayBeCutOff = this.#mayBeCutOff();
-    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !(this.#hasSuccessor() || mayBeCutOff);
+    const mayHaveSuccessor = this.#hasSuccessor() || mayBeCutOff;
+    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !mayHaveSuccessor;
     if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
     const areMovesDone = !this.#parts.sessionMoves.isUnderWay(now) || this.#parts.sessions.admitted.size === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
-    // the next owners need the rosters, or the app would get a second join event for each user
+    // the next owners need to know who is present, or the app would get a second join event for each user
     const isReady = isCopied && areMovesDone && !this.#parts.presence.isPreparingNextOwners;
     if (!isReady && now < this.#drainDeadline) return;
     if (this.#awaitsPresenceEvents(now)) return;
@@ -153,11 +151,12 @@ export class Lifecycle {
 
   /** Whether the app is still accepting the events that were pending when this node first became ready to leave. */
   #awaitsPresenceEvents(now: number): boolean {
-    // if the app is down, the next owners of the slots send it these events, so wait only if there are none
-    const oldest = this.#parts.presence.oldestEventTime(!this.#hasSuccessor());
-    this.#pendingEvents ??= { upTo: this.#parts.ports.wallNow(), oldest, takenAt: now };
-    if (oldest !== this.#pendingEvents.oldest) Object.assign(this.#pendingEvents, { oldest, takenAt: now });
-    const isAppAnswering = now < this.#pendingEvents.takenAt + TIMEOUTS.appAnswerMs;
+    // if the app is down, the next owners of the slots send it these events later
+    const waitsIfAppIsDown = !this.#hasSuccessor();
+    const oldest = this.#parts.presence.oldestEventTime(waitsIfAppIsDown);
+    this.#pendingEvents ??= { upTo: this.#parts.ports.wallNow(), oldest, progressAt: now };
+    if (oldest !== this.#pendingEvents.oldest) Object.assign(this.#pendingEvents, { oldest, progressAt: now });
+    const isAppAnswering = now < this.#pendingEvents.progressAt + TIMEOUTS.appAnswerMs;
     const hasTimeLeft = now < this.#drainBeganAt + this.#parts.options.drainTimeoutMs;
     return oldest <= this.#pendingEvents.upTo && isAppAnswering && hasTimeLeft;
   }

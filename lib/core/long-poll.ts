@@ -37,11 +37,6 @@ export interface LongPollRequest extends ClientAccess {
   readonly presence?: ReadonlyMap<string, PresenceRequest>;
 }
 
-export interface LongPollGap {
-  readonly channel: string;
-  readonly reason: GapReason;
-}
-
 /** `M`: the type of messages in the answer. */
 export interface LongPollPorts<M> {
   readonly core: Pick<Core, 'history' | 'openSession' | 'permissions'>;
@@ -63,7 +58,7 @@ const DISCARDING_SINK: SessionSink = { entry() {}, send() {}, close() {} };
 
 export class LongPoll<M> implements SessionSink {
   readonly messages: M[] = [];
-  readonly gaps: LongPollGap[] = [];
+  readonly gaps: { readonly channel: string; readonly reason: GapReason }[] = [];
   /** Channels that have ended, if the reader has all their messages. */
   readonly #ended: string[] = [];
   /** Messages about the members of the channels. */
@@ -82,7 +77,7 @@ export class LongPoll<M> implements SessionSink {
   /** The wait is over, and the timer now limits the wait for missing positions. */
   #isLate = false;
   #isCatchingUp = false;
-  #isFinishing = false;
+  #isFinishScheduled = false;
   #isFinished = false;
 
   constructor(request: LongPollRequest, ports: LongPollPorts<M>) {
@@ -93,7 +88,7 @@ export class LongPoll<M> implements SessionSink {
   start(): void {
     const { positions, after, starts, hasMismatchedPosition } = this.#request;
     if (hasMismatchedPosition) for (const channel of positions.channels) this.gaps.push({ channel, reason: 'unknown' });
-    if ((after === 'now' && starts === undefined) || hasMismatchedPosition) this.#open();
+    if ((after === 'now' && starts === undefined) || hasMismatchedPosition) this.#waitForMessages();
     else this.#catchUp();
   }
 
@@ -116,7 +111,7 @@ export class LongPoll<M> implements SessionSink {
 
   // missed messages
 
-  get #hasMissed(): boolean {
+  get #hasMessagesOrGaps(): boolean {
     return this.messages.length > 0 || this.gaps.length > 0;
   }
 
@@ -132,13 +127,15 @@ export class LongPoll<M> implements SessionSink {
     const limit = channels.length === 1 ? LIMITS.pollMessagesMax : few;
     this.#isCatchingUp = true;
     this.#read(channels, limit, results, () => {
-      const busy = channels.filter((channel) => results.get(channel)!.entries.length >= limit);
+      const withMore = channels.filter((channel) => results.get(channel)!.entries.length >= limit);
       const entries = [...results.values()].flatMap((result) => result.entries);
-      const more = Math.floor((LIMITS.pollMessagesMax - entries.length) / busy.length);
-      const hasRoom = more > 0 && entries.reduce((bytes, { data }) => bytes + data.length, 0) < LIMITS.pollBytesMax;
-      if (busy.length > 0 && hasRoom) this.#read(busy, limit + more, results, addAll);
+      const extraEach = Math.floor((LIMITS.pollMessagesMax - entries.length) / withMore.length);
+      const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
+      const hasRoom = extraEach > 0 && bytes < LIMITS.pollBytesMax;
+      if (withMore.length > 0 && hasRoom) this.#read(withMore, limit + extraEach, results, addAll);
       else addAll();
     });
+    // if the reads take this long, `onTimer` opens a session, so that the user stays present
     if (this.#isCatchingUp && !this.#isFinished && !this.#isHidden) this.#ports.setTimer(TIMEOUTS.pollAbsenceMs);
   }
 
@@ -167,9 +164,10 @@ export class LongPoll<M> implements SessionSink {
     this.#isCatchingUp = false;
     if (waitMs === 0) return this.finish(null);
     // members and the addresses of other nodes only come through a session
-    if (this.#hasMissed && !presence?.size && directUrlOf === undefined) this.finish(null);
+    const needsSession = Boolean(presence?.size) || directUrlOf !== undefined;
+    if (this.#hasMessagesOrGaps && !needsSession) this.finish(null);
     // even a finished poll has a session until `release`, or a user whose polls never wait would drop out of presence
-    this.#open();
+    this.#waitForMessages();
   }
 
   #addMissed(channel: string, { entries, position, gapReason }: HistoryResult): void {
@@ -192,18 +190,18 @@ export class LongPoll<M> implements SessionSink {
     return this.#request.waitMs === 0 && !this.#request.presence?.size;
   }
 
-  #open(): void {
-    this.#isDue = this.#hasMissed;
+  #waitForMessages(): void {
+    this.#isDue = this.#hasMessagesOrGaps;
     if (!this.#isFinished) this.#ports.setTimer(this.#request.waitMs);
     this.#openSession(this);
   }
 
   #openSession(sink: SessionSink): void {
-    const onlyForPresence = sink === DISCARDING_SINK || this.#isFinished;
+    const isOnlyForPresence = sink === DISCARDING_SINK || this.#isFinished;
     const { user, address = '', grants, firstConnectedAt, info = '', positions } = this.#request;
     const { core, now } = this.#ports;
     const startOf = (channel: string): After =>
-      onlyForPresence ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
+      isOnlyForPresence ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
     const sessionRequest: SessionRequest = {
       user,
       address,
@@ -211,8 +209,8 @@ export class LongPoll<M> implements SessionSink {
       firstConnectedAt,
       info,
       relay: true,
-      isAnswered: onlyForPresence,
-      // a session that must be relayed never moves, but only movable sessions get new fallback URLs
+      isOnlyForPresence,
+      // `relay` prevents moves anyway, and only movable sessions get new fallback URLs
       movable: this.#request.directUrlOf !== undefined,
       directUrlOf: this.#request.directUrlOf,
       hidden: this.#isHidden,
@@ -314,10 +312,8 @@ export class LongPoll<M> implements SessionSink {
 
   // the answer
 
-  /** The time given to `setTimer` is over. */
   onTimer(): void {
     if (this.#isFinished) return;
-    // the reads are slow, so a session has to keep the user present meanwhile
     if (this.#isCatchingUp) return this.#openSession(DISCARDING_SINK);
     if (this.#request.positions.isComplete) return this.finish(null);
     if (this.#isLate) return this.finish(plainError('timeout').toBody());
@@ -343,8 +339,8 @@ export class LongPoll<M> implements SessionSink {
 
   #finishSoon(): void {
     this.#isDue = true;
-    if (this.#isFinishing || !this.#request.positions.isComplete) return;
-    this.#isFinishing = true;
+    if (this.#isFinishScheduled || !this.#request.positions.isComplete) return;
+    this.#isFinishScheduled = true;
     this.#ports.finishSoon();
   }
 }

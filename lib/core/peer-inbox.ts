@@ -20,13 +20,13 @@ export class PeerInbox {
 
   onMessage(from: NodeId, message: EncodedMessage, hasSameTable: boolean, now: number): void {
     // each family of messages has its own range of type numbers
-    const number = message[0] as number;
-    if (number < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
-    if (number < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
-    if (number >= PATTERNS_FROM) return this.#parts.patterns.onMessage(from, decodePattern(message));
-    if (number >= SURVEYS_FROM) return this.#parts.surveys.onMessage(from, decodeSurvey(message));
-    if (number >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message));
-    if (number >= REVOCATIONS_FROM) return this.#parts.revocationSpread.onMessage(from, decodeRevocations(message));
+    const type = message[0] as number;
+    if (type < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
+    if (type < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
+    if (type >= PATTERNS_FROM) return this.#parts.patterns.onMessage(from, decodePattern(message));
+    if (type >= SURVEYS_FROM) return this.#parts.surveys.onMessage(from, decodeSurvey(message));
+    if (type >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message));
+    if (type >= REVOCATIONS_FROM) return this.#parts.revocationSpread.onMessage(from, decodeRevocations(message));
     this.#onRouting(from, decodeRouting(message), now);
   }
 
@@ -34,9 +34,9 @@ export class PeerInbox {
     const { membership, presence } = this.#parts;
     if (m.type === 'ask') {
       const member = membership.get(from);
-      // the answer would renew the lease of a node that has been replaced
+      // an `ask` without slots only renews the sender's lease, which a node that has been replaced must not do
       if (member === undefined || (member.state === 'failed' && m.slots.length === 0)) return;
-      // A joining node must have its rosters before it takes slots over. Until then its request is dropped, and it asks again.
+      // A joining node must know who is present before it takes slots over. Until then its request is dropped, and it asks again.
       if (member.record.state === 'joining' && !presence.hasPrepared(from)) return;
     }
     this.#parts.channels.onMessage(from, m, hasSameTable, now);

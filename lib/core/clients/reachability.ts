@@ -14,7 +14,7 @@ import { NOT_URGENT } from '../runtime/timers.js';
 import { type Session, SessionReader } from './session/session.js';
 
 const CHECK_INTERVAL_MS = 500;
-/** How long each of these conditions must last. By then an unreachable member that has died would be suspected. */
+/** How long a problem must last before clients get the error. By then an unreachable member that has died would be suspected. */
 const GRACE_MS = 3_000;
 /** A client that is still not served this long after it got the error is disconnected, so that it can try another node. */
 const DISCONNECT_AFTER_MS = 5_000;
@@ -76,12 +76,13 @@ export class Reachability {
       for (const reader of feeds.readersOf(channel)) {
         yield COST.check;
         // a subscription of the app has no other node to try, and the app gets the node's warning
-        if (!(reader instanceof SessionReader) || reader.session.isHidden || !isUnserved(reader)) continue;
+        if (!(reader instanceof SessionReader) || !reader.isClient || !isUnserved(reader)) continue;
         this.#notifiedAt.set(reader.session, previous.get(reader.session) ?? now);
       }
     }
     for (const [session, notifiedAt] of this.#notifiedAt) {
-      if (notifiedAt === now) session.send({ type: 'error', error: error.toBody() });
+      const isNewlyUnserved = notifiedAt === now;
+      if (isNewlyUnserved) session.send({ type: 'error', error: error.toBody() });
       else if (now - notifiedAt >= DISCONNECT_AFTER_MS) session.closeAfterAnswers(CLOSE.draining, error.message, now);
       yield COST.send;
     }

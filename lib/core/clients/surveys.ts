@@ -20,7 +20,6 @@ import type { DeliveryParts } from '../delivery/parts.js';
 import { findSilent, type PeerRequest } from '../runtime/peer-requests.js';
 import { failure, type ResultCallback } from '../runtime/result.js';
 import { COST, type Work } from '../runtime/slices.js';
-import { SessionReader } from './session/session.js';
 import type { Sessions } from './session/sessions.js';
 
 /** By channel, the subscriptions on all nodes. Empty unless the question was `list-channels`. */
@@ -38,6 +37,8 @@ export interface SurveyReports {
 
 /** An operator would rather have most of an answer than wait for a node that hangs. */
 const INSPECTION_MS = 2_000;
+/** The report of a node that has no port `inspect`. */
+const NO_REPORT = '';
 const TOO_MANY_CHANNELS = new HalodError(
   'too-large',
   `more than ${SURVEY_CHANNELS_MAX} channels match; use a narrower pattern`,
@@ -78,9 +79,9 @@ export class Surveys {
     const missing = new Map<NodeId, 'silent' | 'not-upgraded'>();
     const peers = directory.livePeers().filter((peer) => !skipped.includes(peer));
     for (const peer of peers) {
-      const wire = network.wireOf(peer);
-      if (wire === undefined || wire < WIRE_WITH_SURVEYS)
-        missing.set(peer, wire === undefined ? 'silent' : 'not-upgraded');
+      const version = network.wireOf(peer);
+      if (version === undefined) missing.set(peer, 'silent');
+      else if (version < WIRE_WITH_SURVEYS) missing.set(peer, 'not-upgraded');
     }
     const asked = peers.filter((peer) => !missing.has(peer));
     const request: PeerRequest<Report> = {
@@ -91,7 +92,7 @@ export class Surveys {
     requests.askAll([...asked, self], request, (answers, silent) => {
       for (const node of silent.keys()) missing.set(node, 'silent');
       for (const [node, { report }] of answers) {
-        if (report === '') missing.set(node, 'not-upgraded');
+        if (report === NO_REPORT) missing.set(node, 'not-upgraded');
         else reports.push(report);
       }
       answer({ ok: true, value: { reports, missing } });
@@ -125,7 +126,8 @@ export class Surveys {
     const { req } = question;
     if (question.type === 'inspect') {
       const { inspect } = this.#parts.ports;
-      return reply({ type: 'report', req, report: inspect === undefined ? '' : yield* inspect(question.question) });
+      const report = inspect === undefined ? NO_REPORT : yield* inspect(question.question);
+      return reply({ type: 'report', req, report });
     }
     if (question.type === 'list-channels')
       return reply({ type: 'survey-answer', req, channels: yield* this.#countReaders(question.match) });
@@ -139,11 +141,12 @@ export class Surveys {
 
   *#countReaders(match: string): Generator<number, ReadChannel[]> {
     const { feeds } = this.#parts;
+    // the pattern matches as in the token of an anonymous client, so `*` leaves out private channels
     const grants = { ...ALL_GRANTS, subscribe: [match] };
     const found = new Map<string, number>();
     for (const channel of feeds.channels()) {
       const readers = maySubscribe(grants, '', channel) ? feeds.readersOf(channel) : [];
-      const clients = readers.filter((reader) => reader instanceof SessionReader && !reader.session.isHidden);
+      const clients = readers.filter((reader) => reader.isClient);
       if (clients.length > 0) found.set(channel, clients.length);
       if (found.size > SURVEY_CHANNELS_MAX) break;
       yield COST.check + readers.length * COST.glance;

@@ -37,6 +37,7 @@ export interface PeerRequest<A extends Answer> {
 interface OpenRequest {
   readonly to: NodeId;
   readonly request: PeerRequest<Answer>;
+  /** Takes `never` because each request has its own type of answer, which `onAnswer` checks. */
   readonly done: (outcome: never) => void;
   readonly deadline: Timer | null;
   readonly resend: Timer | null;

@@ -1,4 +1,4 @@
-/** Soft state is renewed every few seconds, with one item for each channel. A node may have 100,000 of them, so that is done in steps. */
+/** State that expires on other nodes is renewed every few seconds. A node may have it for 100,000 channels, so that is done in steps. */
 import type { NodeId } from '../../wire/ids.js';
 
 const SOURCES_PER_STEP = 100;
@@ -16,7 +16,10 @@ export function* renewInSteps<Source, Item>(
   { cost, visit, send }: Renewal<Source, Item>,
 ): Generator<number, void> {
   const byNode = new Map<NodeId, Item[]>();
-  const add = (to: NodeId, item: Item): void => void (byNode.get(to) ?? byNode.set(to, []).get(to)!).push(item);
+  const add = (to: NodeId, item: Item): void => {
+    if (!byNode.has(to)) byNode.set(to, []);
+    byNode.get(to)!.push(item);
+  };
   const sendAll = (): void => {
     for (const [to, items] of byNode) send(to, items);
     byNode.clear();
@@ -24,7 +27,8 @@ export function* renewInSteps<Source, Item>(
   let count = 0;
   for (const source of sources) {
     visit(source, add);
-    if (++count % SOURCES_PER_STEP > 0) continue;
+    count++;
+    if (count % SOURCES_PER_STEP > 0) continue;
     sendAll();
     yield SOURCES_PER_STEP * cost;
   }

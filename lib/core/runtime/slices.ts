@@ -1,14 +1,14 @@
 /**
  * Runs long work in slices, so that no turn of the event loop grows with the size of a room, a channel or the history.
  * The budget counts work instead of time, so a simulated run repeats exactly, and tests can assert it. A real node also ends a slice
- * by the clock, because code that is not compiled yet, or has to wait for a core, takes many times as long.
+ * by the clock, because code that is not compiled yet, or has to wait for a processor, takes many times as long.
  */
 
 import { Deque } from './memory/deque.js';
 import { NEVER } from './timers.js';
 
 /**
- * A generator that yields after each step what the step has cost: about the microseconds that it takes on a slow core.
+ * A generator that yields after each step what the step has cost: about the microseconds that it takes on a slow processor.
  * Anything may have changed when it continues. To cancel itself, it returns.
  */
 export type Work = Iterator<number, void>;
@@ -33,7 +33,6 @@ export const COST = {
 export const COST_PER_TURN = 2_000;
 /** With a clock, a slice also ends after this time. */
 export const SLICE_MS = 1;
-/** A slice is at most this many times as long while work has fallen behind. */
 export const STRETCH_MAX = 32;
 /**
  * Work goes to the end of the queue after this share of a turn, so that short work does not wait for long work to end. It is also
@@ -57,8 +56,7 @@ export class Slices {
   readonly #realNow: () => number;
   #now = 0;
   #isStopped = false;
-  /** The next slice is this many times as long as usual. */
-  #stretch = 1;
+  #nextStretch = 1;
 
   constructor(requestFlush: () => void, realNow = (): number => 0) {
     this.#requestFlush = requestFlush;
@@ -79,7 +77,6 @@ export class Slices {
     return this.#queue.length > 0 || this.#backgroundQueue.length > 0;
   }
 
-  /** When background work wants its next slice. */
   get backgroundDueAt(): number {
     return this.#backgroundQueue.length > 0 ? this.#restEndsAt : NEVER;
   }
@@ -118,23 +115,23 @@ export class Slices {
     };
   }
 
-  /** A job for which no client ever waits. */
   backgroundJob(begin: () => Iterable<number, void>): (budget?: number) => void {
     return this.job(begin, () => true);
   }
 
   /** For work that has fallen behind: makes the next slice this many times as long, up to `STRETCH_MAX`. */
   stretchNext(factor: number): void {
-    this.#stretch = Math.max(this.#stretch, Math.min(factor, STRETCH_MAX));
+    this.#nextStretch = Math.max(this.#nextStretch, Math.min(factor, STRETCH_MAX));
   }
 
   /** Runs one slice. Call it once per turn, after the messages of that turn have been sent. */
   run(now: number): void {
     this.setTime(now);
-    const stretch = this.#stretch;
-    this.#stretch = 1;
+    const stretch = this.#nextStretch;
+    this.#nextStretch = 1;
     if (!this.hasWork) return;
     const hasRested = now >= this.#restEndsAt && this.#backgroundQueue.length > 0;
+    // if both queues run, each gets half of the slice
     const share = hasRested && this.#queue.length > 0 ? 1 / 2 : 1;
     if (hasRested) {
       const tookMs = this.#runSlice(this.#backgroundQueue, share);

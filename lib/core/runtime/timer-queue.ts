@@ -1,9 +1,9 @@
-/** The single timers of timers.ts, in a binary heap, so that setting and cancelling one stay cheap with thousands of open calls. */
+/** The one-shot timers of timers.ts, in a binary heap, so that setting and cancelling one stay cheap with thousands of open calls. */
 import { assert } from './errors.js';
 
 export class Timer {
   readonly kind: 'plain' | 'deadline';
-  /** Only the queue writes these three. While the timer is set, it is at `index` in the heap. */
+  /** Only the queue writes these three. `order` breaks ties of `at`. While the timer is set, it is at `index` in the heap. */
   at = 0;
   order = 0;
   index: number | null = null;
@@ -45,15 +45,14 @@ export class TimerQueue {
   /** Invariant: no timer fires before its parent, which is at `(index - 1) >> 1`. */
   readonly #heap: Timer[] = [];
   readonly #clock: { readonly now: number };
-  #setCount = 0;
+  #lastOrder = 0;
 
   constructor(clock: { readonly now: number }) {
     this.#clock = clock;
   }
 
-  /** How often a timer has been set, which is the highest `order` so far. */
-  get setCount(): number {
-    return this.#setCount;
+  get lastOrder(): number {
+    return this.#lastOrder;
   }
 
   get first(): Timer | undefined {
@@ -67,7 +66,7 @@ export class TimerQueue {
   add(timer: Timer, at: number): void {
     // a time in the past would overtake the timers that are already due
     timer.at = Math.max(at, this.#clock.now);
-    timer.order = ++this.#setCount;
+    timer.order = ++this.#lastOrder;
     this.#sift(timer, this.#heap.length);
   }
 

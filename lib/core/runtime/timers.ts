@@ -1,6 +1,6 @@
 /**
  * The timers of the core. The host has one real timer, which it sets to `nextAt` after each turn, and which calls `run`. Recurring
- * tasks run first, in the order in which they were added. Single timers follow by time, and then in the order in which they were set.
+ * tasks run first, in the order in which they were added. One-shot timers follow by time, and then in the order in which they were set.
  */
 import { Timer, TimerQueue } from './timer-queue.js';
 
@@ -72,12 +72,12 @@ export class Timers {
     return nextAt;
   }
 
-  /** Runs what is due. A timer that another single timer sets waits for the next call, even if it is due at once. */
+  /** Runs what is due. A timer that a one-shot timer sets waits for the next call, even if it is due at once. */
   run(): void {
     const { now } = this.#clock;
     for (const { dueAt, run } of this.#recurring) if (dueAt() <= now) run?.(now);
-    const { setCount } = this.#queue;
-    for (let timer = this.#queue.first; timer && timer.at <= now && timer.order <= setCount; timer = this.#queue.first)
+    const { lastOrder } = this.#queue;
+    for (let timer = this.#queue.first; timer && timer.at <= now && timer.order <= lastOrder; timer = this.#queue.first)
       timer.fire(now);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Ends the connections and subscriptions that new revocations forbid. A revocation for one user applies at once. For others, all
- * sessions and sockets are checked in slices, and one pass serves all revocations that came before it began.
+ * Ends the connections and subscriptions that new revocations forbid. A revocation for one user applies at once. The other kinds
+ * need a pass, in slices, over all sessions. Each pass also checks the sockets, which are connections without a session.
  */
 import { CLOSE, HalodError } from '../../../base/errors.js';
 import type { Revocation } from '../../../wire/peer/revocations.js';
@@ -39,9 +39,9 @@ export class Enforcement {
     const next: Pass = this.#next ?? { effects: new Set(), onDone: [] };
     for (const { kind, subject } of revocations) {
       const effect = kind === 'refresh' ? 'refresh' : 'check';
-      if (kind !== 'token' && subject !== '') {
-        for (const session of this.#parts.sessions.ofUser(subject)) this.#apply(effect, session);
-      } else next.effects.add(effect);
+      const isForOneUser = kind !== 'token' && subject !== '';
+      if (isForOneUser) for (const session of this.#parts.sessions.ofUser(subject)) this.#apply(effect, session);
+      else next.effects.add(effect);
     }
     this.#next = next;
     this.#run(COST_PER_SHARE);
@@ -75,12 +75,13 @@ export class Enforcement {
   /** Returns the cost. */
   #apply(effect: Effect, session: Session): number {
     if (session.state === 'closed') return COST.item;
-    if (effect === 'refresh') session.sink.refresh?.();
-    else if (!closeIfRevoked(session, this.#parts.permissions, this.#parts.slices.now)) {
-      session.endForbidden();
-      return COST.item;
+    if (effect === 'refresh') {
+      session.sink.refresh?.();
+      return COST.send;
     }
-    return COST.send;
+    if (closeIfRevoked(session, this.#parts.permissions, this.#parts.slices.now)) return COST.send;
+    session.endForbidden();
+    return COST.item;
   }
 }
 

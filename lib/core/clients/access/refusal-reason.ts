@@ -27,13 +27,14 @@ export function whyRefused({ user, grants }: Client, action: Action, channel: st
   const hasToken = grants.issuedAt !== undefined;
   const isOthers = channel.startsWith('@') && channel !== `@${user}`;
   const isGranted = (action === 'subscribe' ? maySubscribe : mayPublish)(grants, user, channel);
-  const isUndecided = grants.decisions !== undefined && grants.decisions.allowedAt(action, channel) === undefined;
-  if (isGranted && !isUndecided) return KICKED;
+  const isRefusedByApp = grants.decisions !== undefined && grants.decisions.allowedAt(action, channel) === undefined;
+  if (isGranted && !isRefusedByApp) return KICKED;
   if ((hasToken || grants.isApp) && !isGranted && patterns !== 'all') {
     const more = patterns.length > PATTERNS_SHOWN ? ` and ${patterns.length - PATTERNS_SHOWN} more` : '';
     const shown = patterns.slice(0, PATTERNS_SHOWN).map((pattern) => JSON.stringify(pattern));
     const hint = isOthers || isForApps(channel) ? `; this channel needs a pattern that begins with ${channel[0]}` : '';
-    return `its ${hasToken ? 'token' : 'key'} allows ${patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`}${hint}`;
+    const allowed = patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`;
+    return `its ${hasToken ? 'token' : 'key'} allows ${allowed}${hint}`;
   }
   if (isForApps(channel)) return 'it is for apps';
   if (isOthers && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";

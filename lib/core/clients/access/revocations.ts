@@ -9,7 +9,6 @@ import type { Revocation, RevocationKind } from '../../../wire/peer/revocations.
 import { hash32, mix32 } from '../../../wire/slot.js';
 import type { Grants } from '../../delivery/grants.js';
 
-/** The client whose access is checked. */
 export interface ClientAccess {
   readonly user: string;
   readonly grants: Grants;
@@ -17,7 +16,6 @@ export interface ClientAccess {
   readonly firstConnectedAt: number;
 }
 
-/** The arguments of a call that revokes access. */
 export interface RevocationRequest {
   readonly kind: RevocationKind;
   /** The user, or the id of the token; '' for the tokens of all users. */
@@ -39,8 +37,11 @@ const DIGEST_ROUNDING_MS = 60_000;
 const DAY_MS = 86_400_000;
 const YEAR_MS = 365 * DAY_MS;
 const KEPT_LONG_MAX = 1_000;
-/** In place of the id of a token. No call can name it, because it is a control character. */
+/** The subject of an entry that limits all earlier tokens to a day: see `#keptMs`. No real token id has a control character. */
 const OLD_TOKENS = '\0';
+const ALL_USERS = '';
+/** A time before all others, so that no token or connection is older. */
+const NOT_REVOKED = -1;
 
 export class Revocations {
   readonly #entries = new Map<string, Revocation>();
@@ -96,17 +97,17 @@ export class Revocations {
   }
 
   /**
-   * Where tokens may last a year, keeping every entry that long would fill the set. So beyond `KEPT_LONG_MAX` entries, new ones are
-   * kept for a day, and one entry for `OLD_TOKENS` ends the tokens that would outlast them. It reaches other nodes by the digest.
+   * If tokens may last a year, keeping every entry that long would fill the set. So beyond `KEPT_LONG_MAX` entries, new ones are
+   * kept for a day, and this method adds the entry `OLD_TOKENS`. Other nodes get that entry when they compare digests.
    */
   #keptMs(kind: RevocationKind, subject: string, before: number): number {
     if (!endsTokens(kind)) return DISCONNECT_KEPT_MS;
-    if (!this.#isCrowded || subject === OLD_TOKENS) return this.#tokenLifetimeMs;
+    if (!this.#hasTooManyLongLived || subject === OLD_TOKENS) return this.#tokenLifetimeMs;
     this.add({ kind: 'token', subject: OLD_TOKENS, before });
     return DAY_MS;
   }
 
-  get #isCrowded(): boolean {
+  get #hasTooManyLongLived(): boolean {
     return this.#tokenLifetimeMs >= YEAR_MS && this.all.filter(({ kind }) => endsTokens(kind)).length >= KEPT_LONG_MAX;
   }
 
@@ -120,16 +121,17 @@ export class Revocations {
   /** Adds entries from another node, and returns those that are new here. */
   merge(entries: readonly Revocation[]): Revocation[] {
     const now = this.#wallNow();
-    const isCrowded = this.#isCrowded || entries.some(({ subject }) => subject === OLD_TOKENS);
-    const prolonged = entries.map((entry) => prolong(entry, isCrowded ? DAY_MS : this.#tokenLifetimeMs));
-    const added = prolonged.filter((entry) => {
+    const keepsOnlyADay = this.#hasTooManyLongLived || entries.some(({ subject }) => subject === OLD_TOKENS);
+    const prolonged = entries.map((entry) => prolong(entry, keepsOnlyADay ? DAY_MS : this.#tokenLifetimeMs));
+    const added: Revocation[] = [];
+    for (const entry of prolonged) {
       const key = keyOf(entry.kind, entry.subject, entry.channel);
       const known = this.#entries.get(key);
       const isPlausible = entry.expiresAt > now && entry.expiresAt <= now + KEPT_MS_MAX;
-      if (!isPlausible || (known !== undefined && !isNewer(entry, known))) return false;
+      if (!isPlausible || (known !== undefined && !isNewer(entry, known))) continue;
       this.#entries.set(key, entry);
-      return true;
-    });
+      added.push(entry);
+    }
     if (this.#entries.size > LIMITS.revocationsMax) this.#removeExpired(now);
     if (this.#entries.size > LIMITS.revocationsMax) this.#removeFirstToExpire();
     return added;
@@ -142,7 +144,7 @@ export class Revocations {
     const isRevoked =
       issuedAt !== undefined &&
       (issuedAt <= this.#appliesUpTo('user', user) ||
-        issuedAt <= this.#appliesUpTo('user', '') ||
+        issuedAt <= this.#appliesUpTo('user', ALL_USERS) ||
         (tokenId !== undefined && this.#appliesUpTo('token', tokenId) >= 0));
     if (isRevoked) return new HalodError('unauthorized', 'the token was revoked');
     if (this.#isTooOld(grants)) return new HalodError('unauthorized', 'after many revocations, tokens last only a day');
@@ -164,14 +166,14 @@ export class Revocations {
     return entry !== undefined && (allowedAt <= entry.before || this.#wallNow() < entry.until);
   }
 
-  /** When the last `refresh` of the user was; -1 if there was none lately. */
+  /** When the last `refresh` of the user was, or `NOT_REVOKED`. */
   refreshedAt(user: string): number {
     return this.#appliesUpTo('refresh', user);
   }
 
-  /** The time up to which tokens, connections and decisions are revoked; -1 if none are. */
+  /** The time up to which tokens, connections and decisions are revoked. */
   #appliesUpTo(kind: RevocationKind, subject: string): number {
-    return this.#entries.get(keyOf(kind, subject, ''))?.before ?? -1;
+    return this.#entries.get(keyOf(kind, subject))?.before ?? NOT_REVOKED;
   }
 
   #removeExpired(now: number): void {
@@ -190,7 +192,7 @@ function endsTokens(kind: RevocationKind): boolean {
   return kind !== 'disconnect' && kind !== 'refresh';
 }
 
-/** The node that created the entry may have a shorter token lifetime than this one. The longest holds, and spreads by the digest. */
+/** Extends the entry to this node's token lifetime, because the node that created it may have a shorter one. */
 function prolong(entry: Revocation, keptMs: number): Revocation {
   const expiresAt = entry.before + keptMs;
   return endsTokens(entry.kind) && expiresAt > entry.expiresAt ? { ...entry, expiresAt } : entry;
@@ -201,6 +203,6 @@ function isNewer(a: Revocation, b: Revocation): boolean {
 }
 
 /** A control character separates the parts, because users and channels never contain one. */
-function keyOf(kind: RevocationKind, subject: string, channel: string): string {
+function keyOf(kind: RevocationKind, subject: string, channel = ''): string {
   return `${kind}\n${subject}\n${channel}`;
 }

@@ -13,8 +13,9 @@ import type { RevocationRequest, Revocations } from './revocations.js';
 
 /** A call to `revoke` is answered after at most `answerMs`. Nodes compare digests every `digestMs`. */
 export const REVOKE_TIMES = { answerMs: 1_000, digestMs: 2_000 } as const;
+/** As `req`: the sender waits for no confirmation. */
+const NO_REQUEST = 0;
 
-/** How many nodes have applied a revocation. */
 export interface RevocationResult {
   /** Nodes that have applied it, including this one. */
   readonly nodes: number;
@@ -75,7 +76,8 @@ export class RevocationSpread {
         const added = this.#parts.revocations.merge(m.items);
         if (added.length > 0) this.#apply(added);
         const reply = this.#parts.requests.replyTo(from, (merged: Merged) => this.#send(from, merged));
-        if (m.req > 0) this.#parts.enforcement.whenDone(() => reply({ type: 'revocations-merged', req: m.req }));
+        const { req } = m;
+        if (req > NO_REQUEST) this.#parts.enforcement.whenDone(() => reply({ type: 'revocations-merged', req }));
         if (m.wantsYours) this.#sendAll(from, { wantsYours: false });
         return;
       }
@@ -100,8 +102,7 @@ export class RevocationSpread {
     this.#parts.network.sendToAnyNode(to, '', encodeRevocations(message));
   }
 
-  /** Waits for no confirmation, so `req` is 0. */
   #sendAll(to: NodeId, { wantsYours }: { wantsYours: boolean }): void {
-    this.#send(to, { type: 'revocations', req: 0, wantsYours, items: this.#parts.revocations.all });
+    this.#send(to, { type: 'revocations', req: NO_REQUEST, wantsYours, items: this.#parts.revocations.all });
   }
 }

@@ -19,7 +19,7 @@ import { type NodeLoad, Shares } from './shares.js';
 /** A channel is a crowd once it has this many readers on one node, and they are this share of the node's clients. */
 const CROWD_MIN = { readers: 100, share: 0.05 } as const;
 /** A crowd remains one down to this fraction of `CROWD_MIN`, because spreading it lowers its readers on each node. */
-const CROWD_KEPT_AT = 1 / 4;
+const CROWD_KEPT_FRACTION = 1 / 4;
 /** Below that, it remains a crowd for this long, because all long-polls end together when a message comes. */
 const CROWD_LINGER_MS = 30_000;
 /** Other nodes stop sending readers to a home with room for fewer clients than this, because their figure may be a moment old. */
@@ -39,14 +39,13 @@ export interface NewReader {
   readonly channel: string;
   /** The reader already counts among this node's clients. */
   readonly hasSession?: boolean;
-  /** When the reader may be redirected. `if-busy` is for a reader that would then always depend on the other node. */
+  /** When the reader may be redirected. `if-busy` is for an EventSource, which would keep the other node's URL forever. */
   readonly leaves: 'never' | 'if-busy' | 'freely';
 }
 
 interface PeerClients {
   readonly report: ClientsReport;
-  /** Readers that this node has sent there since the report. */
-  sent: number;
+  redirectsSinceReport: number;
 }
 
 export class ClientBalance {
@@ -57,9 +56,8 @@ export class ClientBalance {
   readonly #peers = new Map<NodeId, PeerClients>();
   /** The crowds that this node has found, and until when each counts as one. */
   readonly #crowds = new Map<string, number>();
-  /** The crowds that peers report. */
   #peersCrowds: ReadonlySet<string> = new Set();
-  #withoutSession = 0;
+  #clientsWithoutSession = 0;
   #reportedClients = 0;
   #hasNewCrowd = false;
   #nextReportAt = 0;
@@ -75,17 +73,17 @@ export class ClientBalance {
 
   /** Counts a client that takes a file descriptor but has no session, until the returned function is called. */
   addClientWithoutSession(): () => void {
-    this.#withoutSession++;
-    return () => void this.#withoutSession--;
+    this.#clientsWithoutSession++;
+    return () => void this.#clientsWithoutSession--;
   }
 
-  get #clients(): number {
+  get #clientCount(): number {
     const { sessions } = this.#parts;
-    return sessions.admitted.size + sessions.admissionQueueLength + this.#withoutSession;
+    return sessions.admitted.size + sessions.admissionQueueLength + this.#clientsWithoutSession;
   }
 
   get isFull(): boolean {
-    return this.#clients >= this.#clientsMax;
+    return this.#clientCount >= this.#clientsMax;
   }
 
   /** Nodes of earlier releases do not say whether they have room, so they are assumed to. */
@@ -101,7 +99,6 @@ export class ClientBalance {
     return this.#crowds.has(channel) || this.#peersCrowds.has(channel);
   }
 
-  /** Whether readers may be sent to this home. */
   hasRoom(home: NodeId): boolean {
     return (this.#peers.get(home)?.report.room ?? HOME_ROOM_MIN) >= HOME_ROOM_MIN;
   }
@@ -115,11 +112,11 @@ export class ClientBalance {
   /** Where a new reader is served. `nowhere`: this node is full, and no other can take the reader. */
   place({ user, channel, hasSession = false, leaves }: NewReader): Home | 'here' | 'nowhere' {
     const { directory, options, ports, lifecycle } = this.#parts;
-    const others = this.#clients - (hasSession ? 1 : 0);
-    const isFull = others >= this.#clientsMax;
-    const stay = isFull ? 'nowhere' : 'here';
-    const isBusy = isFull || others >= options.scaling.targets.clients;
-    if (leaves === 'never' || (leaves === 'if-busy' && !isBusy)) return stay;
+    const otherClients = this.#clientCount - (hasSession ? 1 : 0);
+    const isFull = otherClients >= this.#clientsMax;
+    const ifNotRedirected = isFull ? 'nowhere' : 'here';
+    const isBusy = isFull || otherClients >= options.scaling.targets.clients;
+    if (leaves === 'never' || (leaves === 'if-busy' && !isBusy)) return ifNotRedirected;
     const isCrowd = user === '' && this.isCrowd(channel);
     const home = directory.homeOf(user === '' ? channel : `@${user}`);
     const hasOtherHome = !home.self && this.hasRoom(home.id);
@@ -128,8 +125,8 @@ export class ClientBalance {
     if (!isCrowd && !mustLeave) return 'here';
     const shares = this.shares({ withoutSelf: mustLeave });
     const peer = mustLeave || shares.isAboveShare ? shares.draw(ports.random) : undefined;
-    if (peer === undefined) return mustLeave && hasOtherHome ? home : stay;
-    this.#peers.get(peer.id)!.sent++;
+    if (peer === undefined) return mustLeave && hasOtherHome ? home : ifNotRedirected;
+    this.#peers.get(peer.id)!.redirectsSinceReport++;
     return { self: false, id: peer.id, url: peer.url };
   }
 
@@ -139,10 +136,11 @@ export class ClientBalance {
     for (const { id, record } of this.#parts.directory.reachablePeers()) {
       const peer = this.#peers.get(id);
       if (peer === undefined || peer.report.room === 0) continue;
-      peers.push({ id, url: record.url, weight: record.weight, clients: peer.report.clients + peer.sent });
+      const clients = peer.report.clients + peer.redirectsSinceReport;
+      peers.push({ id, url: record.url, weight: record.weight, clients });
     }
     const weight = withoutSelf ? 0 : this.#parts.options.membership.weight;
-    return new Shares({ clients: this.#clients, weight }, peers);
+    return new Shares({ clients: this.#clientCount, weight }, peers);
   }
 
   /** An anonymous reader has subscribed to its first channel here. */
@@ -154,7 +152,7 @@ export class ClientBalance {
 
   /** 1 at the size from which a channel is a crowd. */
   #crowdedness(channel: string): number {
-    const min = Math.max(CROWD_MIN.readers, CROWD_MIN.share * this.#clients);
+    const min = Math.max(CROWD_MIN.readers, CROWD_MIN.share * this.#clientCount);
     return this.#parts.feeds.readerCount(channel) / min;
   }
 
@@ -164,18 +162,19 @@ export class ClientBalance {
   onReport(from: NodeId, report: ClientsReport | undefined): void {
     const previous = this.#peers.get(from)?.report;
     if (report === undefined) this.#peers.delete(from);
-    else this.#peers.set(from, { report, sent: 0 });
-    if (String(previous?.crowds ?? []) === String(report?.crowds ?? [])) return;
+    else this.#peers.set(from, { report, redirectsSinceReport: 0 });
+    const hasSameCrowds = String(previous?.crowds ?? []) === String(report?.crowds ?? []);
+    if (hasSameCrowds) return;
     this.#peersCrowds = new Set([...this.#peers.values()].flatMap((peer) => peer.report.crowds));
   }
 
-  /** The figures of this node. The caller sends them to all peers. */
+  /** Ends crowds that have dispersed, and returns the figures of this node. The caller must send them to all peers. */
   report(now: number): ClientsReport {
     for (const [channel, until] of this.#crowds) {
-      if (this.#crowdedness(channel) >= CROWD_KEPT_AT) this.#crowds.set(channel, now + CROWD_LINGER_MS);
+      if (this.#crowdedness(channel) >= CROWD_KEPT_FRACTION) this.#crowds.set(channel, now + CROWD_LINGER_MS);
       else if (now >= until) this.#crowds.delete(channel);
     }
-    const clients = this.#clients;
+    const clients = this.#clientCount;
     this.#reportedClients = clients;
     this.#hasNewCrowd = false;
     return { clients, room: Math.max(0, this.#clientsMax - clients), crowds: [...this.#crowds.keys()] };
@@ -190,11 +189,11 @@ export class ClientBalance {
   }
 
   get #isReportDue(): boolean {
-    const clients = this.#clients;
+    const clients = this.#clientCount;
     const change = Math.abs(clients - this.#reportedClients);
     // the less room there is, the smaller the change that matters
     const room = this.#clientsMax - Math.max(clients, this.#reportedClients);
-    const isNearlyFull = change > Math.max(0, (room - HOME_ROOM_MIN) / 2);
-    return this.#hasNewCrowd || isNearlyFull || (this.hasCrowds && change >= Shares.toleranceAt(clients) / 2);
+    const mattersForRoom = change > Math.max(0, (room - HOME_ROOM_MIN) / 2);
+    return this.#hasNewCrowd || mattersForRoom || (this.hasCrowds && change >= Shares.toleranceAt(clients) / 2);
   }
 }

@@ -5,17 +5,12 @@
  */
 import { assert } from '../../runtime/errors.js';
 
-interface QueuedSession<M> {
-  readonly round: number;
-  readonly messages: M[];
-}
-
 /** Users and addresses without a waiting session are only deleted once there are about this many. */
 const SERVED_KEYS_MAX = 1_024;
 
 /** `S`: a session. `M`: a message that it sends while it waits. */
 export class FairQueue<S, M> {
-  readonly #queued = new Map<S, QueuedSession<M>>();
+  readonly #queued = new Map<S, { readonly round: number; readonly messages: M[] }>();
   /** Invariant: each queued session is in exactly one round, and no round is empty or before `#currentRound`. */
   readonly #rounds = new Map<number, Set<S>>();
   /** By user and address: the round of its session that was added last. */
@@ -63,10 +58,10 @@ export class FairQueue<S, M> {
     if (this.size === 0) return undefined;
     assert(this.#rounds.size > 0, 'each queued session is in a round');
     while (!this.#rounds.has(this.#currentRound)) this.#currentRound++;
-    const [session] = this.#rounds.get(this.#currentRound)! as Iterable<S>;
-    const messages = this.messagesOf(session!)!;
-    this.delete(session!);
-    return { session: session!, messages };
+    const session = this.#rounds.get(this.#currentRound)!.values().next().value!;
+    const messages = this.messagesOf(session)!;
+    this.delete(session);
+    return { session, messages };
   }
 
   #deleteServed(): void {

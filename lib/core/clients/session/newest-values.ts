@@ -8,8 +8,7 @@ import { copyOf, type Entry, ephemeralEntry, positionAfter } from '../../../wire
 import type { ServerMessage } from '../../../wire/messages.js';
 import { parsePosition } from '../../../wire/position/position.js';
 
-/** Memory of a message besides its data. */
-const FIELDS_BYTES = 500;
+const MESSAGE_OVERHEAD_BYTES = 500;
 const NO_BYTES = Buffer.alloc(0);
 /** All slow readers of a message share one copy of it. */
 const copies = new WeakMap<Entry, Entry>();
@@ -17,7 +16,7 @@ const copies = new WeakMap<Entry, Entry>();
 export class NewestValues {
   /** By channel and key, the oldest first. Invariant: the channel of each is in `#positions`. */
   readonly #values = new Map<string, Entry>();
-  /** The reader's position by channel. Buffered messages are sent with it, because their own would move the reader back. */
+  /** The reader's position by channel. Buffered messages are sent with it, because their original positions would move the reader back. */
   readonly #positions = new Map<string, string>();
   #bytes = 0;
 
@@ -29,7 +28,7 @@ export class NewestValues {
     if (!this.#positions.has(entry.channel)) this.#positions.set(entry.channel, positionAfter(entry));
     this.#delete(nameOf(entry));
     this.#values.set(nameOf(entry), sharedCopyOf(entry));
-    this.#bytes += entry.data.length + FIELDS_BYTES;
+    this.#bytes += entry.data.length + MESSAGE_OVERHEAD_BYTES;
     while (this.#bytes > LIMITS.newestValuesBytesMax) this.#delete(this.#values.keys().next().value!);
   }
 
@@ -44,8 +43,9 @@ export class NewestValues {
   onMessage(message: ServerMessage): void {
     if (!('channel' in message) || !this.#positions.has(message.channel!)) return;
     if (message.type === 'gap' || message.type === 'position') this.#positions.set(message.channel, message.position);
-    const isOver = message.type === 'subscribed' || message.type === 'unsubscribed';
-    if (!isOver && (message.type !== 'error' || message.ref !== undefined)) return;
+    const hasFailed = message.type === 'error' && message.ref === undefined;
+    const isSubscriptionOver = hasFailed || message.type === 'subscribed' || message.type === 'unsubscribed';
+    if (!isSubscriptionOver) return;
     for (const [name, { channel }] of this.#values) if (channel === message.channel) this.#delete(name);
     this.#positions.delete(message.channel!);
   }
@@ -59,7 +59,7 @@ export class NewestValues {
     const entry = this.#values.get(name);
     if (entry === undefined) return;
     this.#values.delete(name);
-    this.#bytes -= entry.data.length + FIELDS_BYTES;
+    this.#bytes -= entry.data.length + MESSAGE_OVERHEAD_BYTES;
   }
 }
 

@@ -32,10 +32,13 @@ export const MOVE_TIMES = {
   overloadMs: 1_000,
 } as const;
 
+/** New sessions are admitted evenly at this share of the limit (sessions.ts), and sessions that move here must be admitted too. */
+const STEADY_SHARE = 0.9;
+
 /**
  * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
- * hardly ever idle since its last grants, it grants half as many moves. Otherwise it doubles them. The lowest pace is below the 50
- * connections a second that a new node was seen to accept while it had to wait for a core.
+ * hardly ever idle since its last grants, it halves its pace of moves, and otherwise doubles it. The lowest pace is below the 50
+ * connections a second that a new node was seen to accept while it had to wait for a processor core.
  */
 const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
 
@@ -54,13 +57,13 @@ export class SessionMoves {
   /** The limit on moves per second in the last round. */
   #pace = 0;
   /** The fraction of a move left over from the last round. Without it, low rates would round down to zero. */
-  #fraction = 0;
+  #leftoverMove = 0;
   /** Set while this node is far above its share and no move is under way. `total`: the clients of all nodes at `since`. */
   #overload: { readonly since: number; readonly total: number } | null = null;
   /** Sessions to move, by their destination, which is checked again before each move. Invariant: no list is empty. */
   readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
-  #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
-  /** When a client last moved or tried to, or is next due to. */
+  readonly #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
+  /** The latest time at which a client has moved or is due to move. It may be in the future. */
   #movedAt = Number.NEGATIVE_INFINITY;
   /** Requests from other nodes that want to move sessions here. */
   readonly #requests = new Map<NodeId, { waiting: number; at: number }>();
@@ -183,8 +186,8 @@ export class SessionMoves {
         // a client that has ignored a move is left alone while others can go in its place
         const isSurplus = surplus > 0 && session.ignoredMoves === 0 && this.#isInCrowd(session);
         if (isSurplus) surplus--;
-        const goes = isLeaving ? session.ignoredMoves < MOVE_TIMES.attemptsMax : isSurplus;
-        const peer = goes ? shares.draw(ports.random) : undefined;
+        const shouldMove = isLeaving ? session.ignoredMoves < MOVE_TIMES.attemptsMax : isSurplus;
+        const peer = shouldMove ? shares.draw(ports.random) : undefined;
         if (peer !== undefined) this.#enqueue(session, peer);
         continue;
       }
@@ -205,18 +208,17 @@ export class SessionMoves {
 
   /** Sessions that have not moved by their deadline stay here, and the next scan may ask them again. */
   #expire(now: number): void {
-    this.#moving = this.#moving.filter(({ session, home, deadlineAt }) => {
-      if (session.state !== 'moving') {
-        this.#movedAt = Math.max(this.#movedAt, now);
-        return false;
+    for (const move of this.#moving.splice(0)) {
+      const { session, home, deadlineAt } = move;
+      if (session.state !== 'moving') this.#movedAt = Math.max(this.#movedAt, now);
+      else if (now < deadlineAt) this.#moving.push(move);
+      else {
+        session.state = 'open';
+        session.ignoredHomeNode = home;
+        session.ignoredMoves++;
+        this.#needsScan = true;
       }
-      if (now < deadlineAt) return true;
-      session.state = 'open';
-      session.ignoredHomeNode = home;
-      session.ignoredMoves++;
-      this.#needsScan = true;
-      return false;
-    });
+    }
   }
 
   #requestGrants(): void {
@@ -232,9 +234,8 @@ export class SessionMoves {
       else total += waiting;
     }
     if (total === 0) return;
-    // nine tenths, as for the admission in sessions.ts, which sessions that move here must pass too
-    const moves = this.#fraction + (this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
-    this.#fraction = moves % 1;
+    const moves = this.#leftoverMove + (this.#adjustPace() * STEADY_SHARE * MOVE_TIMES.roundMs) / 1_000;
+    this.#leftoverMove = moves % 1;
     // new sessions that already wait come first
     const budget = Math.max(0, Math.floor(moves) - this.#parts.sessions.admissionQueueLength);
     for (const [from, { waiting }] of this.#requests) {
@@ -247,7 +248,7 @@ export class SessionMoves {
 
   #adjustPace(): number {
     const busy = this.#parts.ports.busyShare?.();
-    // the clients that a leaving node has not moved by its deadline would all come at once
+    // a leaving node gets the full rate, because the clients that it has not moved by its deadline would all come at once
     const isLeaving = (id: NodeId): boolean => this.#parts.membership.get(id)?.record.state === 'draining';
     if (busy === undefined || [...this.#requests.keys()].some(isLeaving)) return this.perSecond;
     const pace = busy > PACE.busyAbove ? this.#pace / 2 : this.#pace * 2;

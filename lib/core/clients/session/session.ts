@@ -29,13 +29,12 @@ import { type BatchPorts, publishBatch } from './publish-batch.js';
 import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
 import type { SessionRequest, SessionSink } from './types.js';
 
-/** Messages ahead of a reader's turn are encoded for it alone, which would take long if all readers published at once. */
+/** `#deliverOwn` encodes messages for one reader alone, which would take long if all readers published at once. */
 const EARLY_MESSAGES_MAX = 8;
 
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
 export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
 
-/** What a session calls in the rest of the core. */
 export interface SessionParts extends DeliveryParts {
   readonly permissions: Permissions;
   readonly presence: ChannelPresence;
@@ -85,6 +84,7 @@ export class SessionReader extends FeedReader {
   }
 }
 
+/** `SessionRequest` describes the fields that are copied from it. */
 export class Session {
   readonly user: string;
   readonly sink: SessionSink;
@@ -93,12 +93,10 @@ export class Session {
   readonly #isPlaced: boolean;
   readonly movable: SessionRequest['movable'];
   readonly directUrlOf: SessionRequest['directUrlOf'];
-  /** When the client first connected, perhaps to another node, in milliseconds since 1970. */
   readonly firstConnectedAt: number;
-  /** The application's `info` about the user, as JSON, or ''. */
   readonly info: string;
   readonly isHidden: boolean;
-  readonly isAnswered: boolean;
+  readonly isOnlyForPresence: boolean;
   grants: Grants;
   /** Invariant: `closed` is final, and only a session that is `open` or `moving` has readers. */
   state: SessionState = 'waiting';
@@ -111,10 +109,10 @@ export class Session {
   /** The client has answered a `move` with a ping, so it is not frozen. */
   hasBegunMove = false;
   /** Number of the client's publishes and queries without an answer. */
-  #unanswered = 0;
-  /** The queries among them. Invariant: at most `LIMITS.queriesPerSession`. */
+  #unansweredCount = 0;
+  /** Invariant: at most `LIMITS.queriesPerSession`. */
   #openQueries = 0;
-  /** Set once the session only waits for these answers. */
+  /** Set by `closeAfterAnswers`. */
   #closeWhenAnswered: (() => void) | null = null;
   readonly #sessions: SessionHost;
   /** Where to start in the user's own channel. */
@@ -136,7 +134,7 @@ export class Session {
     this.firstConnectedAt = request.firstConnectedAt;
     this.info = request.info ?? '';
     this.isHidden = request.hidden ?? false;
-    this.isAnswered = request.isAnswered ?? false;
+    this.isOnlyForPresence = request.isOnlyForPresence ?? false;
     this.#ownAfter = request.after ?? 'now';
     parseAfter(this.#ownAfter);
   }
@@ -174,19 +172,20 @@ export class Session {
 
   /** Answers the publishes and queries that have arrived, and then closes the session. Refuses further messages meanwhile. */
   closeAfterAnswers(code: number, reason: string, now: number): void {
-    if (this.#unanswered === 0) this.close(code, reason, now);
+    if (this.#unansweredCount === 0) this.close(code, reason, now);
     else this.#closeWhenAnswered = () => this.close(code, reason, now);
   }
 
   #onAnswered(): void {
-    if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
+    if (--this.#unansweredCount === 0) this.#closeWhenAnswered?.();
   }
 
   /** `pollsAgain`: the session belongs to a long-poll that was answered, so its client will be back. */
   onClosed(now: number, pollsAgain = false): void {
     if (this.state === 'closed') return;
     this.#parts.slices.setTime(now);
-    const ending = pollsAgain ? 'answered' : this.state === 'moving' ? 'moved' : 'closed';
+    const ifNotPolling = this.state === 'moving' ? 'moved' : 'closed';
+    const ending = pollsAgain ? 'answered' : ifNotPolling;
     this.state = 'closed';
     for (const reader of this.readers()) {
       this.#parts.presence.onDisconnect(reader, now, ending);
@@ -288,7 +287,6 @@ export class Session {
     if (!permissions.maySubscribe(this, channel)) throw permissions.refuseReading(this, channel);
   }
 
-  /** Answers the message with an error. */
   refuse(message: ClientMessage, error: HalodError): void {
     const ref = 'ref' in message ? { ref: message.ref } : {};
     const channel = 'channel' in message && typeof message.channel === 'string' ? { channel: message.channel } : {};
@@ -297,8 +295,9 @@ export class Session {
 
   #subscribe(channel: string, after: After, now: number): void {
     const start = parseAfter(after);
-    const isFirst = this.homeChannel === '';
-    if (isFirst && !this.#sessions.place(this, channel)) return;
+    // an anonymous client has no home until its first subscription, which may therefore redirect it
+    const decidesHome = this.homeChannel === '';
+    if (decidesHome && !this.#sessions.place(this, channel)) return;
     this.#endSubscription(channel);
     const reader = new SessionReader(this, channel, start, now);
     if (this.user !== '' && channel === `@${this.user}`) {
@@ -314,7 +313,7 @@ export class Session {
     }
     this.#parts.feeds.attach(reader);
     this.#parts.presence.attach(reader);
-    if (isFirst) this.#parts.balance.onAnonymousReader(channel, now);
+    if (decidesHome) this.#parts.balance.onAnonymousReader(channel, now);
   }
 
   #onSubscribe({ channel, after, presence }: Extract<ClientMessage, { type: 'subscribe' }>, now: number): void {
@@ -352,8 +351,8 @@ export class Session {
     // the client counts on an answer to each `subscribe`, even if its subscription never started
     reader.confirmStart(EMPTY_POSITION, false, false);
     this.#parts.presence.detach(reader);
-    const wasReading = this.#parts.feeds.detach(reader);
-    if (wasReading) this.sink.charge?.(ABANDONED_READ_COST);
+    const hadReadInFlight = this.#parts.feeds.detach(reader);
+    if (hadReadInFlight) this.sink.charge?.(ABANDONED_READ_COST);
     if (reader === this.#ownReader) this.#ownReader = null;
     else this.#readers?.delete(channel);
   }
@@ -397,7 +396,7 @@ export class Session {
       throw new HalodError('too-many', `a connection may have ${limit}`);
     }
     this.#openQueries++;
-    this.#unanswered++;
+    this.#unansweredCount++;
     const onDone = (): void => {
       this.#openQueries--;
       this.#onAnswered();
@@ -432,7 +431,7 @@ export class Session {
       },
     };
     this.hasPublished = true;
-    this.#unanswered++;
+    this.#unansweredCount++;
     publishBatch(items, ports, now);
   }
 }

@@ -20,7 +20,7 @@ const ADMIT_INTERVAL_MS = 20;
 const NOTIFY = { checkedMax: 500, sentMax: 100, pauseMs: 25 } as const;
 /** Number of messages that a client may send before its session is admitted. */
 const WAITING_MESSAGES_MAX = 256;
-/** Smaller changes of `spreadMs` are not worth a message. */
+/** Smaller changes of `Sessions.spreadMs` are not worth a message. */
 const SPREAD_SLACK_MS = 50;
 
 export class Sessions implements SessionHost {
@@ -54,10 +54,11 @@ export class Sessions implements SessionHost {
     if (closeIfRevoked(session, this.parts.permissions, now)) return session;
     // this session missed a `refresh` that came after the app's decisions
     if (this.parts.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
-    // an anonymous client is placed when it subscribes, or at once if the node is full. An app is exempt: it may never read
+    // an anonymous client gets its node when it subscribes, or at once if this one is full. An app is exempt: it may never read
     const isPlacedNow = request.user !== '' || (this.parts.balance.isFull && request.grants.isApp !== true);
     if (isPlacedNow && !this.place(session)) return session;
-    if (session.isAnswered || (this.#waiting.size === 0 && this.#admission.take(now))) this.#admit(session, now);
+    const mayEnter = session.isOnlyForPresence || (this.#waiting.size === 0 && this.#admission.take(now));
+    if (mayEnter) this.#admit(session, now);
     else this.#waiting.add(session, request.user, request.address ?? '');
     return session;
   }
@@ -85,8 +86,8 @@ export class Sessions implements SessionHost {
 
   /** Returns whether this node serves the client. If not, redirects or refuses it. `channel`: the first that it reads, if known. */
   place(session: Session, channel = ''): boolean {
-    // the app on an embedded node needs no descriptor, and a poll that does not wait, or has its answer, ends at once
-    if (session.isHidden || session.isAnswered) return true;
+    // the app on an embedded node needs no file descriptor, and a poll that does not wait, or has its answer, ends at once
+    if (session.isHidden || session.isOnlyForPresence) return true;
     const leaves = session.mayRedirect && !this.parts.options.relay ? 'freely' : 'never';
     const hasSession = this.admitted.has(session);
     const place = this.parts.balance.place({ user: session.user, channel, hasSession, leaves });
@@ -94,8 +95,8 @@ export class Sessions implements SessionHost {
     if (place === 'nowhere') {
       session.close(CLOSE.tooMany, this.parts.balance.refusal().message);
     } else {
-      const reason = `${place.id} serves ${session.user === '' ? channel || 'this client' : `@${session.user}`}`;
-      session.send({ type: 'redirect', url: place.url, reason });
+      const served = session.user === '' ? channel || 'this client' : `@${session.user}`;
+      session.send({ type: 'redirect', url: place.url, reason: `${place.id} serves ${served}` });
       session.close(CLOSE.redirect, 'served by another node');
     }
     return false;
@@ -123,7 +124,6 @@ export class Sessions implements SessionHost {
     return Math.ceil((this.admitted.size / successors / this.parts.options.sessionsPerSecond) * 1_000);
   }
 
-  /** Admitted and waiting sessions. */
   all(): Session[] {
     return [...this.admitted].concat([...this.#waiting]);
   }
@@ -135,11 +135,6 @@ export class Sessions implements SessionHost {
       if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
     }
     return sessions;
-  }
-
-  /** The table changed, so clients may need new URLs to connect to if this node dies. */
-  onTable(now: number): void {
-    this.#notifyAll(now);
   }
 
   #admitWaiting(now: number): void {
@@ -175,10 +170,11 @@ export class Sessions implements SessionHost {
     this.admitted.add(session);
     session.open(now);
     // earlier clients got a shorter `spreadMs`; notify them once it has doubled
-    if (this.spreadMs() > 2 * this.#announcedSpreadMs + SPREAD_SLACK_MS) this.#notifyAll(now);
+    if (this.spreadMs() > 2 * this.#announcedSpreadMs + SPREAD_SLACK_MS) this.updateFallbacks(now);
   }
 
-  #notifyAll(now: number): void {
+  /** Sends clients the URLs to connect to if this node dies, unless they have them already. */
+  updateFallbacks(now: number): void {
     this.#announcedSpreadMs = this.spreadMs();
     this.#toNotify = [...this.admitted];
     this.#notifyTimer.setAtLatest(now + NOTIFY.pauseMs);
@@ -192,7 +188,7 @@ export class Sessions implements SessionHost {
   }
 }
 
-/** The hash changes with the URLs, and when `spreadMs` doubles. It is a small integer, which V8 keeps in the session itself. */
+/** The hash changes with the URLs, and when `spreadMs` doubles (`clz32`). It has 31 bits, so that V8 stores it without an allocation. */
 function hashOfFallbacks(next: readonly string[], spreadMs: number): number {
   let hash = Math.clz32(spreadMs + SPREAD_SLACK_MS);
   for (const url of next) hash = hash32(url, hash);

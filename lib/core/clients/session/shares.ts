@@ -13,30 +13,29 @@ export interface NodeLoad {
 }
 
 export class Shares {
-  /** The clients of all these nodes. */
   readonly total: number;
   /** Clients that this node has beyond its share. */
   readonly surplus: number;
   /** This node's lead in clients over the emptiest peer, adjusted for weight, as a multiple of the tolerance. */
   readonly #lead: number;
-  /** The peers below their share. `upTo`: the running total of the clients that they lack. */
-  readonly #lighter: { readonly peer: NodeLoad; readonly upTo: number }[] = [];
-  #lacking = 0;
+  /** `upTo`: the running total of the clients that these peers lack. */
+  readonly #peersBelowShare: { readonly peer: NodeLoad; readonly upTo: number }[] = [];
+  #totalLacking = 0;
 
   /** If this node's weight is 0, the peers share all clients. */
   constructor(own: Pick<NodeLoad, 'clients' | 'weight'>, peers: readonly NodeLoad[]) {
     const sumOf = (key: 'clients' | 'weight'): number => peers.reduce((sum, peer) => sum + peer[key], own[key]);
     this.total = sumOf('clients');
-    const perWeight = this.total / sumOf('weight');
+    const clientsPerWeight = this.total / sumOf('weight');
     let emptiest = Number.POSITIVE_INFINITY;
     for (const peer of peers) {
       emptiest = Math.min(emptiest, peer.clients / peer.weight);
-      const lacks = perWeight * peer.weight - peer.clients;
+      const lacks = clientsPerWeight * peer.weight - peer.clients;
       if (lacks <= 0) continue;
-      this.#lacking += lacks;
-      this.#lighter.push({ peer, upTo: this.#lacking });
+      this.#totalLacking += lacks;
+      this.#peersBelowShare.push({ peer, upTo: this.#totalLacking });
     }
-    this.surplus = peers.length === 0 ? 0 : Math.floor(own.clients - perWeight * own.weight);
+    this.surplus = peers.length === 0 ? 0 : Math.floor(own.clients - clientsPerWeight * own.weight);
     this.#lead = (own.clients - emptiest * own.weight) / Shares.toleranceAt(own.clients);
   }
 
@@ -56,7 +55,7 @@ export class Shares {
 
   /** Picks a random peer below its share, weighted by the number of clients that it lacks. */
   draw(random: Random): NodeLoad | undefined {
-    const at = random.next() * this.#lacking;
-    return this.#lighter.find(({ upTo }) => at <= upTo)?.peer;
+    const at = random.next() * this.#totalLacking;
+    return this.#peersBelowShare.find(({ upTo }) => at <= upTo)?.peer;
   }
 }

@@ -28,7 +28,6 @@ export class StreamPositions {
     return true;
   }
 
-  /** Sets all positions to the one before the oldest message. */
   startFromOldest(): void {
     for (const channel of this.channels) this.set(channel, formatPosition(EMPTY_POSITION));
   }
@@ -37,14 +36,13 @@ export class StreamPositions {
     const at = this.channels.length === 1 ? 0 : this.channels.indexOf(channel);
     if (at < 0) return;
     if (this.#vectors[at] === undefined) this.#unknownCount--;
-    this.#vectors[at] = position.slice(2);
+    this.#vectors[at] = position.slice('1~'.length);
   }
 
   advance(entry: Entry): void {
     this.set(entry.channel, positionAfter(entry));
   }
 
-  /** The position in one channel; undefined until known. */
   positionOf(channel: string): string | undefined {
     const vector = this.#vectors[this.channels.indexOf(channel)];
     return vector === undefined ? undefined : `1~${vector}`;

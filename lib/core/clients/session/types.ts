@@ -47,7 +47,7 @@ export interface SessionRequest {
   /** The reader does not appear in presence: it is the app itself on an embedded node, or a poll that does not wait. */
   readonly hidden?: boolean;
   /** The session only keeps the user of a long-poll present. It is never queued or refused, because it soon ends. */
-  readonly isAnswered?: boolean;
+  readonly isOnlyForPresence?: boolean;
   /** This node must serve the client, whatever the table says. */
   readonly relay: boolean;
   /** The transport has already decided that the client is not redirected. It may still be moved later. */
@@ -57,7 +57,7 @@ export interface SessionRequest {
    * cannot choose a node, but reconnects on request, so it only gets a `move` if this node leaves.
    */
   readonly movable: boolean | 'when-leaving';
-  /** Present if the nodes relay, but this client can reach other nodes than this one. */
+  /** Present if all nodes share one public address (the option `relay`), but this client can also reach them directly. */
   readonly directUrlOf?: DirectUrlOf | undefined;
   /** When the client first connected, in milliseconds since 1970. */
   readonly firstConnectedAt: number;
