@@ -11,3 +11,8 @@ export function backoffMs(options: ConnectionOptions, tries: number, random: num
   const { backoffBaseMs = CLIENT_LIMITS.backoffBaseMs, backoffCapMs = CLIENT_LIMITS.backoffCapMs } = options;
   return random * ceilingMs(backoffBaseMs, backoffCapMs, tries);
 }
+
+/** The wait before a publish is sent again: between half and all of the exponential backoff. */
+export function retryDelayMs(tries: number, random: number): number {
+  return ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, tries) * (0.5 + random / 2);
+}

@@ -24,7 +24,7 @@ export abstract class BaseCore {
   /** The error that every call throws once the core is closed. */
   #closedError: HalodError | undefined;
 
-  /** `name` is for error messages. */
+  /** `name` is "client" or "publisher", for error messages. */
   constructor(name: string, options: ConnectionOptions, ports: ConnectionPorts, limits: PublishLimits) {
     this.#name = name;
     this.#ports = ports;
@@ -33,7 +33,7 @@ export abstract class BaseCore {
   }
 
   abstract start(now: number): void;
-  /** Sends the publishes of this turn, and earlier ones that had to wait. */
+  /** Sends the publishes of this turn of the event loop, and earlier ones that had to wait. */
   abstract flush(now: number): void;
   abstract tokenFailed(reason: string, now: number): void;
   /** The fields of `connect` other than the token and `relay`. */
@@ -48,7 +48,6 @@ export abstract class BaseCore {
     return this.#closedError !== undefined;
   }
 
-  /** Number of publishes without an answer, except ephemeral ones. */
   get pending(): number {
     return this.sender.pending;
   }
@@ -119,7 +118,9 @@ export abstract class BaseCore {
   tick(now: number): void {
     if (now >= this.token.requestAt) this.token.request();
     for (const c of this.connections.values()) {
-      if (now >= c.dueAt(this.sender.unansweredSince(c.id)) && !c.ping(now)) this.expire(c, now);
+      if (now < c.dueAt(this.sender.unansweredSince(c.id))) continue;
+      const hasPinged = c.ping(now);
+      if (!hasPinged) this.expire(c, now);
     }
     this.sender.tick(now);
   }
@@ -145,10 +146,7 @@ export abstract class BaseCore {
     this.onLost(c, c.phase === 'ready' ? CLOSE.timeout : CLOSED_ABNORMALLY, 'no answer in time', now);
   }
 
-  /**
-   * Handles a close code that rules out simply reconnecting: requests a new token, or else closes the core. Returns
-   * true if it did.
-   */
+  /** If the close code rules out simply reconnecting, requests a new token or closes the core, and returns true. */
   handleRefusal(code: number, reason: string, now: number): boolean {
     const reaction = reactionToClose(code);
     if (reaction !== 'token' && reaction !== 'stop') return false;

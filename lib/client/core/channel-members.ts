@@ -1,10 +1,6 @@
-/**
- * The members of one channel. The list outlives each connection, so that the application only gets real changes.
- */
+/** The members of one channel. The list outlives each connection, so that the application only gets real changes. */
 import type { PresenceRequest, PresentMember, ServerMessageOf } from '../../wire/messages.js';
 import type { Presence } from '../../wire/queries.js';
-
-type MembersMessage = ServerMessageOf<'members' | 'members-changed'>;
 
 export interface MembersChange {
   readonly joined: readonly PresentMember[];
@@ -19,6 +15,7 @@ export class ChannelMembers {
   /** By user; null before the first list, and if there are too many members to list. */
   #members: Map<string, PresentMember> | null = null;
   #counts = { count: 0, anonymous: 0 };
+  /** The version of the list (see `isLater`); '' before the first list. */
   #version = '';
 
   constructor(state: unknown, now: number) {
@@ -46,22 +43,24 @@ export class ChannelMembers {
   }
 
   /** Returns null if the client already has this version: while two connections overlap, both deliver it. */
-  onMessage(m: MembersMessage): MembersChange | null {
+  onMessage(m: ServerMessageOf<'members' | 'members-changed'>): MembersChange | null {
     const isList = m.type === 'members';
     // a change that arrives before the first list was meant for an earlier subscription, which the application has closed
     if (!isLater(m.version, this.#version) || (!isList && this.#version === '')) return null;
     this.#version = m.version;
     const members = this.#members;
     // ignore an incomplete count for a channel that was too large to list: its new owner is still waiting for reports
-    if (!members && m.version.endsWith('?') && m.count < this.#counts.count) return null;
+    const isIncomplete = m.version.endsWith('?');
+    if (!members && isIncomplete && m.count < this.#counts.count) return null;
     const present = isList ? m.members : [...m.joined, ...m.updated];
     const joined: PresentMember[] = [];
     const updated: PresentMember[] = [];
     const left: PresentMember[] = [];
     let { count } = m;
     if (members && present) {
-      // `complete`: all nodes with readers have reported to the channel's owner
-      const gone = new Set(isList ? (m.complete ? members.keys() : []) : m.left);
+      // a list only shows who has left if it is `complete`: all nodes with readers have reported to the channel's owner
+      const gone = new Set(isList ? [] : m.left);
+      if (isList && m.complete) for (const user of members.keys()) gone.add(user);
       for (const member of present) {
         const previous = members.get(member.user);
         if (!previous) joined.push(member);

@@ -20,9 +20,10 @@ export class ChannelReaders {
   readonly #ports: ClientPorts;
   readonly #core: BaseCore;
   readonly #manager: ConnectionManager;
+  /** By channel: the progress that an earlier process has exported. */
   readonly #restored: ReadonlyMap<string, ExportedChannel>;
   /** The channels in `#restored` that this client has not read yet. */
-  readonly #untouched: Map<string, ExportedChannel>;
+  readonly #notResumed: Map<string, ExportedChannel>;
   /** Where to start reading the user's own channel; undefined for the default. */
   #ownAfter: After | undefined;
   readonly #channelsMax: number;
@@ -40,7 +41,7 @@ export class ChannelReaders {
     this.#manager = manager;
     this.#channelsMax = options.clientChannels ?? PUBLIC_LIMITS.channelsPerSession;
     this.#restored = new Map(Object.entries(restored?.channels ?? {}));
-    this.#untouched = new Map(this.#restored);
+    this.#notResumed = new Map(this.#restored);
     // `now` is the default, so a position in the restored state takes precedence
     this.#ownAfter = options.after === 'now' ? undefined : options.after;
     if (options.user) this.#openOwnReader(options.user);
@@ -65,6 +66,7 @@ export class ChannelReaders {
       throw new HalodError('too-many', `a client reads at most ${this.#channelsMax} channels (clientChannels)`);
     }
     const reader = this.#newReader(channel, after);
+    // a subscription to the user's own channel with a start of its own replaces that channel's reader
     reader.isOwn = existing !== undefined;
     reader.isWanted = true;
     reader.members = members;
@@ -108,7 +110,7 @@ export class ChannelReaders {
   /** The state with which a client in another process can continue from here, without repeated messages. */
   export(): ExportedState {
     const current = [...this.#readers].map(([channel, reader]) => [channel, reader.export()] as const);
-    return { version: 1, channels: Object.fromEntries([...this.#untouched, ...current]) };
+    return { version: 1, channels: Object.fromEntries([...this.#notResumed, ...current]) };
   }
 
   // connections and tokens
@@ -118,7 +120,6 @@ export class ChannelReaders {
     return [...this.#readers.values()].find((reader) => reader.isOwn);
   }
 
-  /** Subscribes to all channels on a connection that is ready. */
   resumeOn(c: Connection, user: string): void {
     const previous = this.own;
     // after a login or logout, the previous user's channel becomes an ordinary channel
@@ -200,7 +201,7 @@ export class ChannelReaders {
     const reader = c.onAnswer(m.channel);
     if (reader) {
       reader.onSubscribed(m.position);
-      this.#untouched.delete(m.channel);
+      this.#notResumed.delete(m.channel);
       c.channels.get(m.channel)!.lagsBehind = c === this.#manager.next && reader.position !== m.position;
       this.#ports.onSubscribed(m.channel, reader.position, m.recovered);
     }
@@ -227,18 +228,17 @@ export class ChannelReaders {
     if (!reader) return;
     const before = reader.resumeAfter;
     const { lagsBehind } = c.channels.get(m.channel)!;
-    // on the main connection, a gap that skips no message says that the state has changed
-    const isCovered =
-      (c !== this.#manager.main || lagsBehind) &&
-      (m.reason === 'size' || m.reason === 'age') &&
-      reader.covers(m.position);
-    // if two connections overlap, the other one may have reported this gap, and the reader is past it
+    // during a move both connections deliver the channel, and afterwards the new one may still lag behind the reader
     const overlaps = this.#manager.next !== null || lagsBehind;
-    if (overlaps && reader.lastGap === m.reason + m.position) return;
+    // a main connection that does not lag reports even a gap that skips no message, because keys may have changed
+    const mayLag = c !== this.#manager.main || lagsBehind;
+    const isTrimmed = m.reason === 'size' || m.reason === 'age';
+    const isDeliveredByOther = mayLag && isTrimmed && reader.covers(m.position);
+    const isReportedByOther = overlaps && reader.lastGap === m.reason + m.position;
+    if (isReportedByOther) return;
     reader.lastGap = m.reason + m.position;
     reader.onGap(m.position, m.reason);
-    // the other connection may also have delivered the messages that are missing here
-    if (overlaps && isCovered) return;
+    if (overlaps && isDeliveredByOther) return;
     this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position }, before);
   }
 
@@ -248,9 +248,11 @@ export class ChannelReaders {
     const { reader } = subscription;
     // the client has unsubscribed meanwhile
     if (!reader) return void c.onAnswer(channel);
-    if (!error.retry && !this.#requestToken(reader, error)) return this.#endSubscription(channel, error, now);
+    const willRetry = error.retry || this.#requestToken(reader, error);
+    if (!willRetry) return this.#endSubscription(channel, error, now);
     // the subscription counts as unanswered until it is active, so that a move waits for it
     if (subscription.unanswered === 0) c.expectAnswer(channel, reader);
+    // `onToken` retries a subscription that waits for a token
     if (!error.retry) return;
     reader.retryAt = now + CLIENT_LIMITS.resubscribeMs * (0.5 + this.#ports.random.next());
     this.nextWakeAt = Math.min(this.nextWakeAt, reader.retryAt);

@@ -63,8 +63,9 @@ export class ConnectionManager {
 
   start(now: number): void {
     this.#setState({ state: 'connecting', reason: 'starting' });
-    // if a token must be fetched first, `onToken` connects
-    if (!this.#core.token.request()) this.#connect(now);
+    // if the application must be asked for a token first, `onToken` connects
+    const awaitsToken = this.#core.token.request();
+    if (!awaitsToken) this.#connect(now);
   }
 
   // inputs
@@ -145,9 +146,10 @@ export class ConnectionManager {
     this.hasFailed = true;
     this.#previous = c;
     const isSilent = code === CLOSE.timeout && c.isPingPending;
-    if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent)
-      // avoid both URLs, because over HTTP the node that served the client may not be the one that it asked
-      this.#nodeSelector.avoid(c.url, now).avoid(c.nodeUrl, now);
+    if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent) {
+      // over HTTP, the node that served the client may not be the one that the client asked
+      for (const url of [c.url, c.nodeUrl]) this.#nodeSelector.avoid(url, now);
+    }
     const reaction = reactionToClose(code);
     if (c === this.next) {
       this.next = null;
@@ -162,12 +164,11 @@ export class ConnectionManager {
     if (this.#core.handleRefusal(code, reason, now))
       return this.#setState({ state: 'connecting', reason: 'the token was refused' });
     if (token.shouldRenewAfter(c, code)) token.set(undefined);
-    const readyMs = c.phase === 'ready' ? now - c.phaseAt : undefined;
-    const waitMs =
-      readyMs === undefined
-        ? this.#nodeSelector.backoffAfterFailure()
-        : this.#nodeSelector.backoffAfterLoss(readyMs, c.spreadMs);
-    const wasStable = readyMs !== undefined && readyMs >= CLIENT_LIMITS.stableMs;
+    const wasReady = c.phase === 'ready';
+    const wasStable = wasReady && now - c.phaseAt >= CLIENT_LIMITS.stableMs;
+    const waitMs = wasReady
+      ? this.#nodeSelector.backoffAfterLoss(wasStable, c.spreadMs)
+      : this.#nodeSelector.backoffAfterFailure();
     this.#connectAt = now + (reaction === 'elsewhere' && wasStable ? 0 : waitMs);
     this.#plannedMove = null;
     const what = c.phase === 'opening' ? 'no connection' : 'the connection was lost';
@@ -188,7 +189,7 @@ export class ConnectionManager {
     const main = this.readyMain;
     if (!main || this.next) return;
     main.suspectedAt ??= now;
-    if (hasNetworkChanged) this.#replace(main, now);
+    if (hasNetworkChanged) this.#planReplacement(main, now);
     else main.send({ type: 'ping' });
   }
 
@@ -215,7 +216,7 @@ export class ConnectionManager {
   nextWakeAt(): number {
     if (this.next) return this.#plannedMove?.deadlineAt ?? NEVER;
     const main = this.readyMain;
-    return !main ? this.#connectAt : Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main));
+    return main ? Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main)) : this.#connectAt;
   }
 
   tick(now: number): void {
@@ -237,7 +238,7 @@ export class ConnectionManager {
     if (main?.phase !== 'ready') return;
     if (now >= this.#replaceAt(main)) {
       if (main.heardAt > main.suspectedAt!) main.suspectedAt = undefined;
-      else this.#replace(main, now);
+      else this.#planReplacement(main, now);
     }
     if (!this.#plannedMove || now < this.#plannedMove.at) return;
     const { reason, url, relay } = this.#plannedMove;
@@ -245,20 +246,16 @@ export class ConnectionManager {
     this.#setState({ state: 'moving', reason, url, silent: false });
   }
 
+  /** When a suspected connection is replaced, unless it has answered by then. */
   #replaceAt({ suspectedAt = NEVER }: Connection): number {
     return suspectedAt + CLIENT_LIMITS.probeMs;
   }
 
   /** Plans an immediate move: to where the node has asked the client to go, or else to the same address. */
-  #replace(c: Connection, now: number): void {
+  #planReplacement(c: Connection, now: number): void {
     const { url, relay } = this.#plannedMove ?? c;
-    this.#plannedMove = {
-      reason: 'checking the connection',
-      url,
-      relay,
-      at: now,
-      deadlineAt: now + TIMEOUTS.connectMs,
-    };
+    const deadlineAt = now + TIMEOUTS.connectMs;
+    this.#plannedMove = { reason: 'checking the connection', url, relay, at: now, deadlineAt };
   }
 
   /** Closes a connection, and reacts as if the node had closed it with `goingAway`. */
@@ -271,8 +268,7 @@ export class ConnectionManager {
 
   #connect(now: number): void {
     if (this.#core.isClosed) return;
-    const url = this.#nodeSelector.pick(now);
-    this.main = this.#open({ url, relay: this.#relay }, now);
+    this.main = this.#open({ url: this.#nodeSelector.pick(now), relay: this.#relay }, now);
   }
 
   #open(target: Pick<ConnectionTarget, 'url' | 'relay' | 'redirects'>, now: number): Connection {
@@ -311,6 +307,7 @@ export class ConnectionManager {
     if (this.state.state === 'closed') return;
     const isSame = this.state.state === state.state && this.state.reason === state.reason;
     this.state = state;
+    // `connected` is reported even for the same reason, because the node may be a different one
     if (!isSame || state.state === 'connected') this.#ports.onState(state);
   }
 }

@@ -7,17 +7,11 @@ import { CLIENT_LIMITS } from './limits.js';
 import type { ConnectionPorts } from './ports.js';
 import type { ChannelReader } from './reader.js';
 
-/** `opening`: no socket yet. `greeting`: the client has sent `connect` and waits for `connected`. `ready`: in use. */
-export type ConnectionPhase = 'opening' | 'greeting' | 'ready';
-
 /** The subscription to a channel on one connection. */
 export interface ConnectionChannel {
   /** null once the client has sent `unsubscribe`. */
   reader: ChannelReader | null;
-  /**
-   * The number of unanswered `subscribe` and `unsubscribe` requests. Until it is 0, the channel's messages are dropped
-   * as outdated.
-   */
+  /** The number of unanswered `subscribe` and `unsubscribe` requests. Until it is 0, messages are dropped as outdated. */
   unanswered: number;
   /** The subscription began during a move, at a position that the old connection has already passed. */
   lagsBehind?: boolean;
@@ -40,11 +34,11 @@ export class Connection {
   readonly url: string;
   readonly relay: boolean;
   readonly redirects: number;
-  /** As in `ConnectionTarget`, but including this attempt. The next connection inherits it. */
+  /** These two begin as in `ConnectionTarget`, and adapt to the network's speed. The next connection inherits them. */
   timeouts: number;
-  /** As in `ConnectionTarget`. The next connection inherits it. */
   pingsMax: number;
-  phase: ConnectionPhase = 'opening';
+  /** `opening`: no socket yet. `greeting`: the client has sent `connect` and waits for `connected`. `ready`: in use. */
+  phase: 'opening' | 'greeting' | 'ready' = 'opening';
   /** When the current phase began. */
   phaseAt: number;
   /** When the last message from the node arrived. */
@@ -70,8 +64,7 @@ export class Connection {
   /** How long to wait for the answer to a ping. It is longer if opening the socket showed that the network is slow. */
   #graceMs = 0;
   #pingedAt = 0;
-  /** Pings since the last message from the node. */
-  #pings = 0;
+  #unansweredPings = 0;
   /** When more than one ping was last needed, or else when the connection began. */
   #slowAt: number;
 
@@ -88,9 +81,8 @@ export class Connection {
     this.heardAt = now;
   }
 
-  /** Nothing has arrived since the last ping. */
   get isPingPending(): boolean {
-    return this.#pings > 0;
+    return this.#unansweredPings > 0;
   }
 
   send(message: ClientMessage): void {
@@ -98,7 +90,8 @@ export class Connection {
   }
 
   onOpen(now: number): void {
-    if (now - this.phaseAt < TIMEOUTS.openMs / 2) this.timeouts = 0;
+    const isNetworkFast = now - this.phaseAt < TIMEOUTS.openMs / 2;
+    if (isNetworkFast) this.timeouts = 0;
     this.#graceMs = Math.max(TIMEOUTS.suspectGraceMs, now - this.phaseAt);
     this.phase = 'greeting';
     this.phaseAt = now;
@@ -117,9 +110,9 @@ export class Connection {
   }
 
   onHeard(now: number): void {
-    if (this.#pings > 1) this.#slowAt = now;
+    if (this.#unansweredPings > 1) this.#slowAt = now;
     if (now > this.#slowAt + TIMEOUTS.slowLinkMs) this.pingsMax = 1;
-    this.#pings = 0;
+    this.#unansweredPings = 0;
     this.heardAt = now;
   }
 
@@ -134,7 +127,7 @@ export class Connection {
 
   /**
    * When to ping a silent connection, or to close it if the handshake or too many pings are unanswered. Pings are due
-   * sooner while a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
+   * sooner while a publish is unanswered. `waitingSince`: when the oldest such publish was sent, or NEVER.
    */
   dueAt(waitingSince: number): number {
     if (this.phase === 'greeting') return this.phaseAt + TIMEOUTS.connectMs;
@@ -150,8 +143,8 @@ export class Connection {
    * the client is alive while the node's own ping is stuck behind a large frame.
    */
   ping(now: number): boolean {
-    if (this.phase !== 'ready' || this.#pings >= this.pingsMax) return false;
-    this.#pings++;
+    if (this.phase !== 'ready' || this.#unansweredPings >= this.pingsMax) return false;
+    this.#unansweredPings++;
     this.#pingedAt = now;
     this.send({ type: 'ping' });
     return true;
@@ -164,7 +157,7 @@ export class Connection {
 
   /** Counts one more expected answer: to `subscribe` for `reader`, or to `unsubscribe` if `reader` is null. */
   expectAnswer(channel: string, reader: ChannelReader | null): void {
-    const { unanswered } = this.channels.get(channel) ?? { unanswered: 0 };
+    const unanswered = this.channels.get(channel)?.unanswered ?? 0;
     this.channels.set(channel, { reader, unanswered: unanswered + 1 });
   }
 
@@ -172,7 +165,8 @@ export class Connection {
   onAnswer(channel: string): ChannelReader | null {
     const subscription = this.channels.get(channel);
     if (!subscription || subscription.unanswered === 0) return null;
-    if (--subscription.unanswered > 0) return null;
+    subscription.unanswered--;
+    if (subscription.unanswered > 0) return null;
     if (!subscription.reader) this.channels.delete(channel);
     return subscription.reader;
   }
@@ -188,12 +182,11 @@ export class Connection {
  * What the client does after a connection was closed. `elsewhere`: connects to another node, without backoff if the connection
  * was stable. `later`: connects after the backoff. `token`: first asks for a new token. `stop`: closes itself.
  */
-export type CloseReaction = 'elsewhere' | 'later' | 'token' | 'stop';
-
-export function reactionToClose(code: number): CloseReaction {
+export function reactionToClose(code: number): 'elsewhere' | 'later' | 'token' | 'stop' {
   if (code === CLOSE.unauthorized) return 'token';
   // unlike after other 44xx codes, the client can succeed from its latest position or at another node
   if (code === CLOSE.slow || code === CLOSE.tooMany) return 'later';
+  // a node's close code is 4,000 + an HTTP status: 3xx is a redirect, and 4xx is the client's fault
   if (code >= 4300 && code < 4400) return 'elsewhere';
   if (code >= 4400 && code < 4500) return 'stop';
   return 'later';

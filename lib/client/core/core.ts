@@ -4,7 +4,7 @@
  */
 
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../base/errors.js';
-import type { After, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
+import type { After, ServerMessage } from '../../wire/messages.js';
 import { BaseCore } from './base-core.js';
 import type { ChannelMembers } from './channel-members.js';
 import { ChannelReaders } from './channel-readers.js';
@@ -65,7 +65,6 @@ export class ClientCore extends BaseCore implements ManagedCore {
 
   // calls of the application
 
-  /** The default of `after` is the position in `restored`, or `now`. */
   subscribe(channel: string, after?: After, members: ChannelMembers | null = null): void {
     this.assertOpen();
     this.readers.subscribe(channel, after, members);
@@ -124,6 +123,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
       // the node and this client may now disagree about the state of subscriptions, so connect again
       this.#ports.onProblem(error.toBody());
       this.#ports.close(c.id, CLOSE.badFrame, error.message);
+      // `badFrame` would end the client, but after this code it reconnects
       this.onClose(c.id, CLOSED_ABNORMALLY, error.message, now);
     }
   }
@@ -152,19 +152,15 @@ export class ClientCore extends BaseCore implements ManagedCore {
       case 'presence':
         return this.#queries.onAnswer(m);
       case 'error':
-        return this.#onError(c, m, now);
+        if (m.ref !== undefined) return this.#queries.onError(m.ref, m.error, now);
+        if (m.channel !== undefined) return this.readers.onRefused(c, m.channel, m.error, now);
+        return this.#ports.onProblem(m.error);
       case 'members':
       case 'members-changed':
         return this.readers.onMembers(m);
       default:
         m.type satisfies 'published' | 'pong';
     }
-  }
-
-  #onError(c: Connection, { ref, channel, error }: ServerMessageOf<'error'>, now: number): void {
-    if (ref !== undefined) this.#queries.onError(ref, error, now);
-    else if (channel !== undefined) this.readers.onRefused(c, channel, error, now);
-    else this.#ports.onProblem(error);
   }
 
   get #mainId(): number | null {

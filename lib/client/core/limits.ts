@@ -1,6 +1,4 @@
-/**
- * The limits of the client library, and its own timeouts (shared ones are in base/timeouts.ts). docs/client-rules.md quotes them.
- */
+/** The client's limits and timeouts, which docs/client-rules.md quotes. Shared timeouts are in base/timeouts.ts. */
 
 /** The time of an event that is not scheduled. */
 export const NEVER = Number.POSITIVE_INFINITY;
@@ -10,7 +8,7 @@ export interface PublishLimits {
   readonly windowMax: number;
   /** Maximum number of publishes queued behind those in flight. */
   readonly queueMax: number;
-  /** If more channels than this have a publisher session, those of idle channels are deleted. */
+  /** Maximum number of channels with a `PublishQueue`. Above it, idle queues are deleted. */
   readonly queuesMax: number;
 }
 
@@ -25,19 +23,12 @@ export const CLIENT_LIMITS = {
   stableMs: 5_000,
   /** Each time that opening a socket times out, the next timeout is 1.5 times as long, up to this. */
   openMsMax: 60_000,
-  /**
-   * After a connection was closed for silence, the number of pings that may go unanswered is multiplied by this, up to
-   * `pingsMax`.
-   */
+  /** After a connection was closed for silence, this many times more pings may go unanswered, up to `pingsMax`. */
   pingsFactor: 6,
   pingsMax: 36,
-  /**
-   * If the platform reports that a connection may be dead, and a ping is not answered within this time, a second connection is opened.
-   */
+  /** If the platform suspects a connection, and a ping is not answered within this time, a second one is opened. */
   probeMs: 400,
-  /**
-   * A client that is relayed because the owner of its channel was unreachable tries the owner again after one to two times this.
-   */
+  /** A client that is relayed because its home node was unreachable tries that node again after 1 to 2 times this. */
   retryHomeMs: 10_000,
   /** Attempts with a new token before giving up. */
   tokenTriesMax: 3,

@@ -4,7 +4,6 @@
  */
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { backoffMs } from './backoff.js';
-import { CLIENT_LIMITS } from './limits.js';
 import type { ClientRandom, ConnectionOptions } from './ports.js';
 
 /** In case a faulty node sends a long list. */
@@ -36,7 +35,6 @@ export class NodeSelector {
     this.#fallbacks = next.slice(0, FALLBACKS_MAX);
   }
 
-  /** The address to try now. */
   pick(now: number): string {
     // if all addresses are avoided, the loop ends at the one where it began
     for (let i = 0; i < this.#urls.length && this.avoids(this.#urls[this.#index]!, now); i++) this.#selectNext();
@@ -53,13 +51,13 @@ export class NodeSelector {
   }
 
   /**
-   * A connection that had been ready for `readyMs` was lost. Starts over with the recommended nodes, and returns how long to wait
+   * A connection that had been ready was lost. Starts over with the recommended nodes, and returns how long to wait
    * before the next attempt. `spreadMs`: the node's clients spread their reconnects over this time.
    */
-  backoffAfterLoss(readyMs: number, spreadMs: number): number {
-    const wasStable = readyMs >= CLIENT_LIMITS.stableMs;
+  backoffAfterLoss(wasStable: boolean, spreadMs: number): number {
     if (wasStable) this.#tries = 0;
-    this.#startOver();
+    this.#urls = [...new Set([...this.#fallbacks, ...this.#configured])];
+    this.#index = 0;
     // if the connection was stable and other nodes are known, spreading is enough
     const minMs = wasStable && this.#fallbacks.length > 0 ? 0 : this.#backoff();
     return Math.max(this.#random.next() * spreadMs, minMs);
@@ -71,10 +69,9 @@ export class NodeSelector {
     return this.#backoff();
   }
 
-  avoid(url: string, now: number): this {
+  avoid(url: string, now: number): void {
     for (const [other, until] of this.#avoidedUntil) if (until <= now) this.#avoidedUntil.delete(other);
     this.#avoidedUntil.set(url, now + TIMEOUTS.avoidNodeMs);
-    return this;
   }
 
   /** Failures in the previous network say nothing about this one. */
@@ -89,11 +86,6 @@ export class NodeSelector {
 
   #selectNext(): void {
     this.#index = (this.#index + 1) % this.#urls.length;
-  }
-
-  #startOver(): void {
-    this.#urls = [...new Set([...this.#fallbacks, ...this.#configured])];
-    this.#index = 0;
   }
 
   #backoff(): number {

@@ -1,19 +1,18 @@
 /**
- * Sends the saved messages of the connection's user. Tabs need no lock: each sends only the oldest message of a channel, and
- * the nodes store its id once. It does not use `PublishSender`, which would retry under any login and after any pause, while
- * here the storage is read again before each attempt.
+ * Sends the messages that this user has saved in a storage which all tabs share. Tabs need no lock: each sends only the oldest
+ * message of a channel, and nodes deduplicate by id. The outbox reads the storage again before each attempt. It does not use
+ * `PublishSender`, which would retry under any login and after any pause.
  */
 
 import { type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js';
-import { ceilingMs } from '../../base/retry.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { decodeBase64 } from '../../wire/base64.js';
 import type { PublishOutcome, ServerMessage } from '../../wire/messages.js';
+import { retryDelayMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import type { ClientCore } from './core.js';
-import { CLIENT_LIMITS } from './limits.js';
 import type { PublishDone } from './ports.js';
-import { notUpgraded } from './publish-sender.js';
+import { needsKeySupport, notUpgraded } from './publish-sender.js';
 import {
   type Author,
   authorOf,
@@ -46,10 +45,11 @@ interface Attempt {
   retryAt: number;
 }
 
+/** A message's key in the storage is `halod:<number>:<id>`, and the numbers give the order. */
 const MESSAGE_KEY = /^halod:(\d+):/;
 /** How often the storage is scanned for the changes of other tabs. A tab also waits this long before it repeats another tab's first attempt. */
 const SCAN_MS = 1_000;
-/** A retry must reach the channel's owner while that still remembers the message's id from the first attempt. */
+/** A retry must reach the channel's owner while the owner still remembers the message's id from the first attempt. */
 const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
 export const OUTCOME_KEPT_MS = 3_600_000;
 const IN_FLIGHT_MAX = 32;
@@ -70,8 +70,10 @@ export class Outbox {
   /** By channel. */
   readonly #attempts = new Map<string, Attempt>();
   #scanAt = AT_ONCE;
+  /** The keys of the messages that `onPending` got last, joined. */
   #reportedKeys: string | undefined;
-  #knownConnection: Connection | undefined;
+  /** The connection whose user was last saved under `LAST_USER_KEY`. */
+  #recordedConnection: Connection | undefined;
   #isStorageFailing = false;
 
   constructor(core: ClientCore, options: OutboxOptions, ports: OutboxPorts) {
@@ -110,7 +112,7 @@ export class Outbox {
   /** The messages stay saved. */
   close(): void {
     const outcome = failure('unknown', 'the client is closed; the message stays in the outbox');
-    for (const key of this.#waiting.keys()) this.#answer(key, outcome);
+    for (const key of this.#waiting.keys()) this.#settlePublish(key, outcome);
   }
 
   #tryStorage(act: () => void): boolean {
@@ -127,7 +129,7 @@ export class Outbox {
   #scan(now: number): void {
     const storage = this.#storage;
     this.#scanAt = now + SCAN_MS;
-    // otherwise saved messages would never be found, or be taken for damaged
+    // in any other kind of storage, saved messages would never be found, or would seem damaged
     if (typeof storage.length !== 'number' || typeof (storage.getItem(LAST_USER_KEY) ?? '') !== 'string')
       throw new TypeError('an outbox needs a number `length` and synchronous methods, like localStorage');
     const keys = Array.from({ length: storage.length }, (_, i) => storage.key(i) ?? '')
@@ -136,11 +138,11 @@ export class Outbox {
     this.#messages = new Map();
     for (const key of new Set([...keys, ...this.#waiting.keys()])) {
       const saved = this.#read(key);
-      if (saved !== undefined && userOf(saved) === undefined) this.#findAuthor(key, saved);
+      if (saved !== undefined && userOf(saved) === undefined) this.#assignAuthor(key, saved);
     }
     const c = this.#core.manager.readyMain;
-    if (c === null || c === this.#knownConnection) return;
-    this.#knownConnection = c;
+    if (c === null || c === this.#recordedConnection) return;
+    this.#recordedConnection = c;
     if (storage.getItem(LAST_USER_KEY) === c.user) return;
     // removed first, so that a full storage does not go on naming the previous user
     storage.removeItem(LAST_USER_KEY);
@@ -157,7 +159,8 @@ export class Outbox {
       return saved;
     }
     this.#messages.delete(key);
-    const isAwaited = this.#answer(key, saved?.outcome ?? failure('unknown', 'the message has left the storage'));
+    const outcome = saved?.outcome ?? failure('unknown', 'the message has left the storage');
+    const isAwaited = this.#settlePublish(key, outcome);
     if (isAwaited || !saved || this.#ports.time() > saved.time + OUTCOME_KEPT_MS) storage.removeItem(key);
     if (text !== null && !saved) this.#ports.onStorageError(new Error(`${key} was damaged, and is removed`));
     return undefined;
@@ -173,7 +176,7 @@ export class Outbox {
    * if the login cannot have changed since: either no earlier attempt to connect has failed, or the last connection before the
    * message had the same user.
    */
-  #findAuthor(key: string, saved: SavedMessage): void {
+  #assignAuthor(key: string, saved: SavedMessage): void {
     const { manager } = this.#core;
     const c = manager.readyMain;
     const user = c?.user ?? userOf(authorOf(this.#core, {}));
@@ -188,13 +191,15 @@ export class Outbox {
     for (const [channel, { key, conn }] of this.#attempts) {
       if (conn !== c || !this.#messages.has(key)) this.#attempts.delete(channel);
     }
-    const busy = new Set<string>();
+    const busyChannels = new Set<string>();
     for (const [key, saved] of this.#messages) {
       const { channel } = saved.message;
-      if (busy.has(channel) || userOf(saved) !== c.user) continue;
+      if (busyChannels.has(channel) || userOf(saved) !== c.user) continue;
       const attempt = this.#attempts.get(channel);
-      if (attempt === undefined ? this.#attempts.size < IN_FLIGHT_MAX : now >= attempt.retryAt) this.#send(key, c, now);
-      if (this.#messages.has(key)) busy.add(channel);
+      const isDue = attempt === undefined ? this.#attempts.size < IN_FLIGHT_MAX : now >= attempt.retryAt;
+      if (isDue) this.#send(key, c, now);
+      // if `#send` has ended the message, the channel's next one is now the oldest
+      if (this.#messages.has(key)) busyChannels.add(channel);
     }
     for (const { retryAt } of this.#attempts.values()) if (retryAt > now) this.stepAt = Math.min(this.stepAt, retryAt);
   }
@@ -205,14 +210,15 @@ export class Outbox {
     const time = this.#ports.time();
     const { message, attempts = 0, since = time } = saved;
     const last = this.#attempts.get(message.channel);
+    // the wall clock may have been set back
     const ageMs = Math.abs(time - since);
     if (ageMs > RETRY_WITHIN_MS) {
       const why = 'it may or may not be stored, and the nodes may have forgotten its id by now';
       return this.#end(key, saved, failure('unknown', why));
     }
-    if (!c.knowsKeys && (message.key ?? message.replaces) !== undefined)
-      return this.#end(key, saved, { error: notUpgraded().toBody() });
-    if (attempts > 0 && last?.key !== key && ageMs < SCAN_MS) return;
+    if (!c.knowsKeys && needsKeySupport(message)) return this.#end(key, saved, { error: notUpgraded().toBody() });
+    const isOtherTabSending = attempts > 0 && last?.key !== key && ageMs < SCAN_MS;
+    if (isOtherTabSending) return;
     // recorded first, because the page may be gone before the answer
     this.#write(key, { ...saved, attempts: attempts + 1, since });
     const ref = this.#core.sender.nextRef();
@@ -226,17 +232,17 @@ export class Outbox {
     const { key, conn, tries } = attempt;
     attempt.ref = null;
     this.stepAt = AT_ONCE;
-    attempt.retryAt =
-      now + ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, tries) * (0.5 + this.#ports.random() / 2);
+    attempt.retryAt = now + retryDelayMs(tries, this.#ports.random());
     const saved = this.#read(key);
     if (saved === undefined) return;
     if (!('error' in outcome)) return this.#end(key, saved, outcome);
     const { code, message, retry } = outcome.error;
     const otherAttempts = (saved.attempts ?? 1) - 1;
-    // over HTTP each request carries the current cookie or token, and a new connection finds out whose it is;
-    // but no login helps where only apps may publish
+    // over HTTP each request carries the current cookie or token, so the user may have changed, which a new connection
+    // will show; but reconnecting does not help if the node demands the API key
     const isOtherLogin = code === 'unauthorized' && !/API key/.test(message);
     if (!retry && !isOtherLogin) {
+      // with these codes, the owner has found that no other attempt has stored the message
       const isCertain = otherAttempts === 0 || code === 'refused' || code === 'exists' || code === 'deleted';
       return this.#end(key, saved, isCertain ? outcome : failure('unknown', `${message}; it may or may not be stored`));
     }
@@ -251,13 +257,13 @@ export class Outbox {
     // removed first, which also works if the storage is full
     storage.removeItem(key);
     this.#messages.delete(key);
-    const isAwaited = this.#answer(key, outcome);
+    const isAwaited = this.#settlePublish(key, outcome);
     if ('error' in outcome) this.#ports.onUnsent(saved, outcome.error, isAwaited);
     if (!isAwaited) storage.setItem(key, JSON.stringify({ outcome, time: this.#ports.time() } satisfies SavedOutcome));
   }
 
   /** Returns whether a `publish` of this client was waiting for the outcome. */
-  #answer(key: string, outcome: PublishOutcome): boolean {
+  #settlePublish(key: string, outcome: PublishOutcome): boolean {
     this.#waiting.get(key)?.(outcome);
     return this.#waiting.delete(key);
   }
@@ -296,9 +302,11 @@ export function dataOf({ message: { data } }: SavedMessage): unknown {
   return typeof data === 'string' ? JSON.parse(data) : decodeBase64(data[0]);
 }
 
+/** Returns undefined if the text is missing or damaged. */
 function parse(text: string | null): SavedMessage | SavedOutcome | undefined {
   try {
     const saved = JSON.parse(text ?? '');
+    // `dataOf` throws if the message's data is damaged
     if (!saved.outcome) dataOf(saved);
     return saved;
   } catch {

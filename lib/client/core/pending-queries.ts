@@ -1,7 +1,4 @@
-/**
- * Unanswered queries for history and presence. If the connection is lost, they are sent again on the next one, until their
- * deadline.
- */
+/** Unanswered queries for history and presence. Until its deadline, a query is sent again on each new connection. */
 
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
@@ -15,7 +12,7 @@ export type Query = ClientMessageOf<'history' | 'presence'>;
 export type QueryRequest =
   | ({ readonly type: 'history'; readonly channel: string } & HistoryOptions)
   | { readonly type: 'presence'; readonly channel: string };
-export type QueryAnswer = ServerMessageOf<'history' | 'presence'>;
+type QueryAnswer = ServerMessageOf<'history' | 'presence'>;
 export type QueryDone = (answer: QueryAnswer | { readonly error: ErrorBody }) => void;
 
 interface PendingQuery {
@@ -30,7 +27,6 @@ interface PendingQuery {
   retryAt: number;
 }
 
-/** The wait after an error that allows another attempt. */
 const RETRY_DELAY_MS = 250;
 
 export class PendingQueries {
@@ -42,11 +38,8 @@ export class PendingQueries {
   }
 
   send(query: Query, done: QueryDone, conn: ConnectionId | null, now: number): void {
-    if (this.#queries.size >= CLIENT_LIMITS.queriesMax) {
-      return done({
-        error: new HalodError('overloaded', 'too many unanswered queries').toBody(),
-      });
-    }
+    if (this.#queries.size >= CLIENT_LIMITS.queriesMax)
+      return done({ error: new HalodError('overloaded', 'too many unanswered queries').toBody() });
     const deadlineAt = now + TIMEOUTS.queryMs;
     const pending = { query, done, deadlineAt, failsAt: deadlineAt, conn, retryAt: NEVER };
     this.#queries.set(query.ref, pending);
@@ -55,9 +48,8 @@ export class PendingQueries {
 
   onAnswer(answer: QueryAnswer): void {
     const pending = this.#queries.get(answer.ref);
-    if (!pending) return;
     this.#queries.delete(answer.ref);
-    pending.done(answer);
+    pending?.done(answer);
   }
 
   onError(ref: number, error: ErrorBody, now: number): void {
@@ -72,7 +64,7 @@ export class PendingQueries {
     }
   }
 
-  /** Sends unanswered queries on the new main connection. After a failed move that is the old one, which already has them. */
+  /** Sends unanswered queries on the main connection, unless it already has them, as it does after a failed move. */
   resend(conn: ConnectionId): void {
     for (const pending of this.#queries.values()) {
       if (pending.conn !== conn) this.#sendOn(pending, conn);
@@ -87,8 +79,8 @@ export class PendingQueries {
 
   tick(conn: ConnectionId | null, now: number): void {
     for (const [ref, pending] of this.#queries) {
-      const isAwaited = conn !== null && pending.conn === conn;
-      if (isAwaited && now >= pending.deadlineAt) pending.failsAt = pending.deadlineAt + TIMEOUTS.slowAnswerMs;
+      const isInFlight = conn !== null && pending.conn === conn;
+      if (isInFlight && now >= pending.deadlineAt) pending.failsAt = pending.deadlineAt + TIMEOUTS.slowAnswerMs;
       if (now >= pending.failsAt) {
         this.#queries.delete(ref);
         pending.done({ error: new HalodError('timeout', 'no answer in time').toBody() });
@@ -98,7 +90,7 @@ export class PendingQueries {
     }
   }
 
-  /** Without a connection, `resend` sends it on the next one. */
+  /** If `conn` is null, the query waits for `resend`. */
   #sendOn(pending: PendingQuery, conn: ConnectionId | null): void {
     pending.conn = conn;
     pending.retryAt = NEVER;

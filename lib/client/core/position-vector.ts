@@ -10,9 +10,9 @@ import { formatPosition, isLostName, lostName, NEWEST_LOGS, parsePosition } from
 export class PositionVector {
   readonly #entries = new Map<LogId, number>();
   /** The part of the last message's position that names other logs; undefined if the next position must be parsed as a whole. */
-  #others: string | undefined;
-  /** Whether `#others` is exactly what `#entries` has of the other logs. If so, a message's position is the reader's too. */
-  #othersMatch = false;
+  #otherLogs: string | undefined;
+  /** Whether `#otherLogs` is exactly what `#entries` has of the other logs. If so, a message's position is the reader's too. */
+  #otherLogsMatch = false;
   #hasLostLogs = false;
 
   constructor(position?: string) {
@@ -42,35 +42,35 @@ export class PositionVector {
     this.#raise(log, s);
     const ownEnd = position.indexOf('~', '1~'.length);
     const others = ownEnd < 0 ? '' : position.slice(ownEnd);
-    if (others !== this.#others) {
+    if (others !== this.#otherLogs) {
       this.merge(position);
-      this.#others = others;
-      this.#othersMatch = this.#equals(position);
+      this.#otherLogs = others;
+      this.#otherLogsMatch = this.#equals(position);
     }
     // the message came again, and the reader already has later ones of this log
     if (this.lastEntryOf(log) !== s) return this.format();
-    return this.#othersMatch ? position : this.#formatWithFirst(log);
+    if (this.#otherLogsMatch) return position;
+    // this log comes first, as in the position of a message
+    return formatPosition(new Map([[log, s], ...this.#entries]));
   }
 
   /** Adds a position from a node. With `unnamedAreLost`, logs that it does not name are removed. */
   merge(position: string, unnamedAreLost = false): void {
     const named = parsePosition(position);
-    // a position with many logs omits the oldest, so remove the logs in `#entries` before the first one that it names
-    if (unnamedAreLost || named.size >= NEWEST_LOGS)
-      for (const log of [...this.#entries.keys()])
+    // a position with many logs omits the oldest, which in `#entries` come before the first log that it names
+    const omitsOldest = named.size >= NEWEST_LOGS;
+    if (unnamedAreLost || omitsOldest) {
+      for (const log of [...this.#entries.keys()]) {
         if (!named.has(log)) this.#entries.delete(log);
         else if (!unnamedAreLost) break;
+      }
+    }
     for (const [log, s] of named) this.#raise(log, s);
-    this.#others = undefined;
+    this.#otherLogs = undefined;
   }
 
   format(): string {
     return formatPosition(this.#entries);
-  }
-
-  /** Formats the position with this log first, as in messages. */
-  #formatWithFirst(log: LogId): string {
-    return formatPosition(new Map([[log, this.lastEntryOf(log)], ...this.#entries]));
   }
 
   #equals(position: string): boolean {
@@ -89,7 +89,7 @@ export class PositionVector {
     this.#hasLostLogs ||= isLostName(log);
     if (this.#entries.size > PUBLIC_LIMITS.positionLogsMax) {
       this.#entries.delete(this.#entries.keys().next().value!);
-      this.#others = undefined;
+      this.#otherLogs = undefined;
     }
   }
 }

@@ -1,16 +1,13 @@
 /**
- * The unanswered publishes to one channel. The client numbers them 1, 2, 3 … without holes, within a publisher session. The
- * first ones, the window, may be in flight, and the rest is queued. Once sent, a number belongs to its message forever. Only a
- * message that no node can have stored gets a new number, in a new session.
+ * The unanswered publishes to one channel. A publisher session is a random name under which the client numbers them 1, 2, 3 …
+ * without holes, like a producer id in Kafka. The first publishes, the window, may be in flight, and the rest is queued. Once sent,
+ * a number belongs to its message forever. Only a message that no node can have stored gets a new number, in a new session.
  */
 
 import type { ErrorBody } from '../../base/errors.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
-
-/** `queued`: behind the window. `waiting`: in the window, to be sent or resent. `sent`: in the window, awaiting an answer. */
-export type PublishState = 'queued' | 'waiting' | 'sent' | 'done';
 
 export class PendingPublish {
   readonly item: PublishItem;
@@ -20,7 +17,8 @@ export class PendingPublish {
   readonly hasExplicitId: boolean;
   readonly deadlineAt: number;
   readonly #done: PublishDone;
-  state: PublishState = 'queued';
+  /** `queued`: behind the window. `waiting`: in the window, to be sent or resent. `sent`: in the window, awaiting an answer. */
+  state: 'queued' | 'waiting' | 'sent' | 'done' = 'queued';
   /** The name of the publisher session that numbers it. */
   publisher = '';
   /** Its number in that session; 0 while it is queued, and always if it has an explicit id. */
@@ -75,7 +73,7 @@ export class PublishQueue {
   publisher: string;
   /** The publishes that are `sent` or `waiting`, in the order of their numbers. */
   readonly window: PendingPublish[] = [];
-  /** Nothing is sent before this time. */
+  /** Nothing is sent before this time; 0 if this session has had no delay. */
   retryAt = 0;
   /** The deadlines of all publishes in this queue are extended to at least this time. */
   extendedTo = 0;
@@ -118,14 +116,16 @@ export class PublishQueue {
     const { length } = this.window;
     if (this.isBroken || length >= CLIENT_LIMITS.windowPerChannel || this.queuedCount === 0) return false;
     const last = this.window[length - 1];
-    return !last || !(this.#queued[this.#queuedFrom]!.hasExplicitId || last.hasExplicitId || last.item.ifAbsent);
+    if (!last) return true;
+    const next = this.#queued[this.#queuedFrom]!;
+    return !next.hasExplicitId && !last.hasExplicitId && !last.item.ifAbsent;
   }
 
   /** Moves the next queued publish into the window, with the next number unless it has an explicit id. */
   takeNext(): PendingPublish | undefined {
     if (!this.hasNext) return undefined;
     const publish = this.#queued[this.#queuedFrom++]!;
-    // shorten only long arrays, and only now and then
+    // compact a long array once more than half of it has been taken
     if (this.#queuedFrom > 64 && this.#queuedFrom * 2 > this.#queued.length) this.#queued = this.#takeQueued();
     if (!publish.hasExplicitId) {
       publish.publisher = this.publisher;
@@ -141,7 +141,6 @@ export class PublishQueue {
     if (i >= 0) this.window.splice(i, 1);
   }
 
-  /** Removes and returns queued publishes whose deadline has passed. */
   takeOverdue(now: number): PendingPublish[] {
     const overdue: PendingPublish[] = [];
     while (this.queuedCount > 0 && this.#queued[this.#queuedFrom]!.deadlineAt <= now)
@@ -176,7 +175,6 @@ export class PublishQueue {
     return queued.filter((publish) => !publish.hasExplicitId);
   }
 
-  /** Removes and returns all publishes, in order. */
   takeAll(): PendingPublish[] {
     return [...this.window.splice(0), ...this.#takeQueued()];
   }

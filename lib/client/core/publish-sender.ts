@@ -6,9 +6,9 @@
 
 import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { remember } from '../../base/remember.js';
-import { ceilingMs } from '../../base/retry.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
+import { retryDelayMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
@@ -22,7 +22,6 @@ interface SentFrame {
   readonly publishes: readonly PendingPublish[];
 }
 
-/** A frame that is being filled. */
 interface FrameDraft {
   readonly publishes: PendingPublish[];
   chars: number;
@@ -36,9 +35,7 @@ const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
   readonly #ports: ConnectionPorts;
-  /**
-   * The application's deadline, which is strict. If undefined, the default applies, and is extended while a backlog is stored.
-   */
+  /** The application's deadline, which is strict. The default one is extended while earlier publishes succeed. */
   readonly #deadlineMs: number | undefined;
   readonly #limits: PublishLimits;
   readonly #queues = new Map<string, PublishQueue>();
@@ -47,7 +44,7 @@ export class PublishSender {
   /** Unanswered frames by `ref`, the oldest first. */
   readonly #frames = new Map<number, SentFrame>();
   /** The latest frames whose publishes were resent for lack of an answer. The answer may still come, if a slow app delayed it. */
-  readonly #overdue = new Map<number, SentFrame>();
+  readonly #overdueFrames = new Map<number, SentFrame>();
   /** Publishes with `keep: false` that are not sent yet. */
   #ephemerals: PendingPublish[] = [];
   #lastRef = 0;
@@ -79,9 +76,7 @@ export class PublishSender {
     return ++this.#lastRef;
   }
 
-  /**
-   * `ownId`: an id that is known to be unique. Unlike with `item.id`, the message still gets a number, so it can be pipelined.
-   */
+  /** `ownId` is known to be unique. Unlike with `item.id`, the message still gets a number, so it can be pipelined. */
   publish(item: PublishItem, done: PublishDone, now: number, ownId?: string): void {
     if (this.#sweepAt === NEVER) this.#sweepAt = now + CLIENT_LIMITS.sweepMs;
     if (item.kind === 'ephemeral') {
@@ -108,6 +103,7 @@ export class PublishSender {
     this.#flushRequested = false;
     // ephemeral messages have frames of their own, whose answers need not wait until others are stored
     const ephemerals = new Map<ConnectionId, FrameDraft>();
+    // those without a connection stay in the list
     this.#ephemerals = this.#ephemerals.filter((publish) => {
       const conn = route(publish.item.channel);
       if (conn) this.#addToFrame(ephemerals, conn, publish, now);
@@ -137,10 +133,10 @@ export class PublishSender {
     now: number,
     error: ErrorBody = { code: 'timeout', message: 'no answer in time', retry: true },
   ): boolean {
-    const frame = this.#frames.get(ref) ?? this.#overdue.get(ref);
+    const frame = this.#frames.get(ref) ?? this.#overdueFrames.get(ref);
     if (!frame) return false;
     this.#frames.delete(ref);
-    const isOverdue = this.#overdue.delete(ref);
+    const isOverdue = this.#overdueFrames.delete(ref);
     for (const [i, publish] of frame.publishes.entries()) {
       const outcome = results[i] ?? { error };
       // an error in an overdue answer says nothing about the later attempt
@@ -179,7 +175,7 @@ export class PublishSender {
     this.#frames.clear();
     this.#dueQueues.clear();
     for (const queue of this.#queues.values()) {
-      for (const publish of queue.takeAll()) publish.end(uncertainOutcome(publish, 'the client is closed', error));
+      for (const publish of queue.takeAll()) publish.end(failureOf(publish, 'the client is closed', error));
     }
     this.#queues.clear();
     this.#windowCount = this.#queuedCount = 0;
@@ -207,8 +203,7 @@ export class PublishSender {
   }
 
   #addToFrame(drafts: Map<ConnectionId, FrameDraft>, c: Connection, publish: PendingPublish, now: number): void {
-    const { key, replaces } = publish.item;
-    const conn = c.knowsKeys || (key ?? replaces) === undefined ? c.id : NOWHERE;
+    const conn = !c.knowsKeys && needsKeySupport(publish.item) ? NOWHERE : c.id;
     let draft = drafts.get(conn);
     const isFull = draft?.publishes.length === CLIENT_LIMITS.frameMessagesMax;
     if (draft && (isFull || draft.chars + publish.chars > CLIENT_LIMITS.frameCharsMax)) {
@@ -233,13 +228,14 @@ export class PublishSender {
   }
 
   #onOutcome(publish: PendingPublish, outcome: PublishOutcome, now: number): void {
+    // a late answer: the publish has ended, or waits for a number in a new session
     if (publish.state === 'done' || publish.state === 'queued') return;
     if (publish.item.kind === 'ephemeral') return publish.end(outcome);
     const queue = this.#queues.get(publish.item.channel)!;
     if (!('error' in outcome)) {
       queue.tries = 0;
       if (!this.#deadlineMs) queue.extendedTo = this.#extendedTo = now + TIMEOUTS.publishDeadlineMs;
-      return this.#finish(queue, publish, outcome);
+      return this.#removeAndEnd(queue, publish, outcome);
     }
     const { error } = outcome;
     publish.lastError = error;
@@ -256,24 +252,22 @@ export class PublishSender {
       else if (error.code !== 'order' && error.code !== 'draining') publish.isNotStored = false;
       this.#delay(queue, now);
     } else {
-      // a node says `refused` only if the owner lacks the message, and then it lacks the later ones too
-      for (const other of queue.window)
-        if (error.code === 'refused' && other.seq >= publish.seq) other.isNotStored = true;
+      // `refused` means that the owner has not stored this message, and so none of the later ones either
+      if (error.code === 'refused')
+        for (const other of queue.window) if (other.seq >= publish.seq) other.isNotStored = true;
       // with these errors, the owner has found no earlier attempt, and one that arrives later has no effect
       if (error.code === 'exists' || error.code === 'deleted') publish.isNotStored = true;
       if (!publish.hasExplicitId) {
         queue.isBroken = true;
         queue.firstRefused ??= publish;
       }
-      // if an earlier attempt may have stored it, its outcome is uncertain
-      this.#finish(queue, publish, publish.isNotStored ? outcome : uncertainOutcome(publish, error.message));
+      this.#removeAndEnd(queue, publish, publish.isNotStored ? outcome : failureOf(publish, error.message));
     }
   }
 
   #delay(queue: PublishQueue, now: number): void {
     if (queue.retryAt > now) return;
-    const longestMs = ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, queue.tries++);
-    queue.retryAt = now + longestMs * (0.5 + this.#ports.random.next() / 2);
+    queue.retryAt = now + retryDelayMs(queue.tries++, this.#ports.random.next());
     this.#retryAt = Math.min(this.#retryAt, queue.retryAt);
   }
 
@@ -296,19 +290,20 @@ export class PublishSender {
     if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
     const refused = queue.firstRefused;
     for (const publish of queue.window.filter((publish) => !publish.isNotStored))
-      this.#finish(queue, publish, uncertainOutcome(publish, 'an earlier publish to the channel failed'));
+      this.#removeAndEnd(queue, publish, failureOf(publish, 'an earlier publish to the channel failed'));
     this.#windowCount -= queue.window.length;
     this.#queuedCount += queue.window.length;
     queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
-    // once the channel has ended, only a message with an explicit id can succeed, because it may already be stored;
-    // or one that was published after the refused one was sent, because the channel may have been cleared since
+    // once the channel has ended, queued publishes fail, except those with an explicit id, which may already be stored;
+    // but if the application has published since the refused message was sent, the channel may have been cleared meanwhile
     const hasEnded = refused?.lastError?.code === 'ended' && queue.usedAt <= refused.firstSentAt;
     for (const publish of hasEnded ? queue.takeNumbered() : []) {
       this.#queuedCount--;
       publish.end({ error: refused!.lastError! });
     }
     // each refusal ends a publish, but other causes could break one session after another forever, so back off if they repeat
-    if (!refused && ++queue.tries > 1) this.#delay(queue, now);
+    if (!refused) queue.tries++;
+    if (!refused && queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }
 
@@ -350,30 +345,34 @@ export class PublishSender {
     while (this.#ephemerals[0] && this.#ephemerals[0].deadlineAt <= now) this.#ephemerals.shift()!.drop();
     for (const frame of this.#frames.values()) {
       if (now < frame.sentAt + TIMEOUTS.answerMs) break;
-      remember(this.#overdue, frame.ref, frame, OVERDUE_FRAMES_MAX);
+      remember(this.#overdueFrames, frame.ref, frame, OVERDUE_FRAMES_MAX);
       this.#abandon(frame, now);
     }
     for (const queue of this.#queues.values()) {
       if (queue.isIdle || now < queue.extendedTo) continue;
       for (const publish of queue.takeOverdue(now)) {
         this.#queuedCount--;
-        publish.end(uncertainOutcome(publish, 'it was not sent in time'));
+        publish.end(failureOf(publish, 'it was not sent in time'));
       }
       for (const publish of [...queue.window]) {
         if (publish.deadlineAt > now) break;
         queue.isBroken ||= !publish.hasExplicitId;
-        this.#finish(queue, publish, uncertainOutcome(publish, 'no answer in time'));
+        this.#removeAndEnd(queue, publish, failureOf(publish, 'no answer in time'));
       }
       this.#repairQueue(queue, now);
     }
   }
 
-  /** Removes the publish from the window of its queue, and ends it. */
-  #finish(queue: PublishQueue, publish: PendingPublish, outcome: PublishOutcome): void {
+  #removeAndEnd(queue: PublishQueue, publish: PendingPublish, outcome: PublishOutcome): void {
     queue.remove(publish);
     this.#windowCount--;
     publish.end(outcome);
   }
+}
+
+/** Whether the message has a key or is an edit, neither of which an older node supports. */
+export function needsKeySupport({ key, replaces }: Pick<PublishItem, 'key' | 'replaces'>): boolean {
+  return (key ?? replaces) !== undefined;
 }
 
 export function notUpgraded(): HalodError {
@@ -381,11 +380,9 @@ export function notUpgraded(): HalodError {
 }
 
 /** The error for a publish that ends without a clear answer: `unknown`, unless no node can have stored it. */
-function uncertainOutcome(publish: PendingPublish, why: string, refusal?: ErrorBody): PublishOutcome {
-  if (publish.state === 'sent' || !publish.isNotStored) {
-    return { error: new HalodError('unknown', `${why}; the message may or may not be stored`).toBody() };
-  }
-  return {
-    error: refusal ?? publish.lastError ?? new HalodError('timeout', `${why}; the message is not stored`).toBody(),
-  };
+function failureOf(publish: PendingPublish, why: string, refusal?: ErrorBody): PublishOutcome {
+  const mayBeStored = publish.state === 'sent' || !publish.isNotStored;
+  if (mayBeStored) return { error: new HalodError('unknown', `${why}; the message may or may not be stored`).toBody() };
+  const known = refusal ?? publish.lastError;
+  return { error: known ?? new HalodError('timeout', `${why}; the message is not stored`).toBody() };
 }

@@ -43,6 +43,7 @@ interface Address {
   retryAt: number;
   /** Lost connections since the last one that was ready. */
   tries: number;
+  /** See `ConnectionTarget`. */
   timeouts: number;
 }
 
@@ -75,7 +76,6 @@ export class PublisherCore extends BaseCore {
     this.sender.flush((channel) => this.#route(channel, now), now);
   }
 
-  /** The URL of the node that owns the channel, if it is known. */
   ownerOf(channel: string): string | undefined {
     const table = this.#table;
     return table?.nodes[table.owners[slotOf(channel, table.slots)] ?? -1]?.url;
@@ -154,13 +154,14 @@ export class PublisherCore extends BaseCore {
 
   // routing
 
-  /** The connection to the owner, or else any other. Null if none is ready, or if the connection to the owner has only just begun to open. */
+  /** The connection to the owner, or else any other that is ready. Returns null if the publishes must wait. */
   #route(channel: string, now: number): Connection | null {
     const owner = this.ownerOf(channel);
     if (owner !== undefined) {
       const { connection, tries } = this.#connectTo(owner, now);
       if (connection?.phase === 'ready') return connection;
-      if (connection !== undefined && tries === 0 && now < connection.phaseAt + OWNER_CONNECT_MS) return null;
+      const isJustOpening = connection && tries === 0 && now < connection.phaseAt + OWNER_CONNECT_MS;
+      if (isJustOpening) return null;
     }
     for (const c of this.connections.values()) if (c.phase === 'ready') return c;
     for (const url of this.#options.urls) this.#connectTo(url, now);
@@ -177,7 +178,6 @@ export class PublisherCore extends BaseCore {
     return address;
   }
 
-  /** Removes the addresses of nodes that have left the cluster and have no connection, except those at the configured addresses. */
   #removeFormerMembers(table: ClusterTable): void {
     const kept = new Set([...table.nodes.map((node) => node.url), ...this.#options.urls]);
     for (const [url, { connection }] of this.#addresses) if (!connection && !kept.has(url)) this.#addresses.delete(url);

@@ -26,12 +26,15 @@ interface PublisherProgress {
   gapCount: number | undefined;
 }
 
-/** Where and when a message with an id of its own was stored. */
+/** The log and the time of a message whose id is not the default one. */
 interface KnownId {
-  /** Null for a deletion, whose id stays taken even if the history is deleted. '' if the log is unknown. */
+  /** Null for a deletion, whose id stays taken even if the history is deleted. */
   readonly log: string | null;
   readonly time?: number;
 }
+
+/** The `log` of an id from a restored state, which does not name the logs. */
+const UNKNOWN_LOG = '';
 
 export class ChannelReader {
   readonly channel: string;
@@ -56,7 +59,7 @@ export class ChannelReader {
   /** Where to subscribe again after `check` has found a hole. */
   rewindTo = '';
   /** Where the application wants to start: `now`, `start` or `last-50`; '' if it gave a position. */
-  #after: After = '';
+  #startWord: After = '';
   #vector = new PositionVector();
   /** Needed because an empty channel has a position too, although its vector is empty. */
   #isPositionKnown = false;
@@ -73,46 +76,46 @@ export class ChannelReader {
     this.channel = channel;
     this.startAt(after);
     for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: '' });
+    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: UNKNOWN_LOG });
   }
 
   /** Sets the start, and discards any earlier progress. */
   startAt(after: After): void {
-    this.#after = isStartWord(after) ? after : '';
-    this.#vector = new PositionVector(this.#after === '' ? after : undefined);
-    this.#isPositionKnown = this.#after === '';
+    const isPosition = !isStartWord(after);
+    this.#startWord = isPosition ? '' : after;
+    this.#vector = new PositionVector(isPosition ? after : undefined);
+    this.#isPositionKnown = isPosition;
     this.#publishers.clear();
     this.#ids.clear();
   }
 
   get startsNow(): boolean {
-    return this.#after === 'now';
+    return this.#startWord === 'now';
   }
 
   get position(): string {
     return this.#vector.format();
   }
 
-  /** undefined before the first position is known. */
   get knownPosition(): string | undefined {
     return this.#isPositionKnown || this.#vector.hasEntries ? this.position : undefined;
   }
 
   /** Where to subscribe again from, on any node. For an empty channel, it is a position without entries. */
   get resumeAfter(): After {
-    return this.knownPosition ?? this.#after;
+    return this.knownPosition ?? this.#startWord;
   }
 
   /** Sets the first position of a subscription from `now` or `last-50`. Not from `start`, where earlier messages will follow. */
   onSubscribed(position: string): void {
     this.started = true;
     this.awaitsToken = false;
-    if (this.knownPosition !== undefined || this.#after === 'start') return;
+    if (this.knownPosition !== undefined || this.#startWord === 'start') return;
     this.#vector.merge(position);
     this.#isPositionKnown = true;
   }
 
-  /** If the result is `new`, call `accept` next. For a duplicate, this method has already called it. */
+  /** If the result is `new`, call `accept` next. A duplicate is accepted here. */
   check(m: WireMessage): MessageCheck {
     // it is not stored, so there is no entry to recognise it by
     if (m.keep === false) return 'new';
@@ -135,13 +138,15 @@ export class ChannelReader {
       this.accept(m);
       return 'duplicate';
     }
-    if (m.delete && m.data === null) this.freeIds();
+    const deletesHistory = m.delete && m.data === null;
+    if (deletesHistory) this.freeIds();
     return 'new';
   }
 
   /** The history was deleted, so new messages may have the ids of earlier ones. `keepsKnownLogs`: free only the ids from a restored state. */
   freeIds({ keepsKnownLogs = false } = {}): void {
-    for (const [id, { log }] of this.#ids) if (log === '' || (log && !keepsKnownLogs)) this.#ids.delete(id);
+    for (const [id, { log }] of this.#ids)
+      if (log === UNKNOWN_LOG || (log !== null && !keepsKnownLogs)) this.#ids.delete(id);
   }
 
   /** Records that the reader has the message. Returns the position after it. */
@@ -152,13 +157,9 @@ export class ChannelReader {
     if (m.publisher !== undefined && m.seq !== undefined)
       this.#noteProgress(identityOf(m.user, m.publisher), m.seq, position);
     // skip an erased message, because the deletion of the history that erased it may already have freed its id
-    if (!hasDerivedId(m) && !m.erased)
-      remember(
-        this.#ids,
-        identityOf(m.user, m.id),
-        { log: m.delete ? null : log, time: m.time },
-        CLIENT_LIMITS.idsPerChannel,
-      );
+    if (hasDerivedId(m) || m.erased) return position;
+    const known = { log: m.delete ? null : log, time: m.time };
+    remember(this.#ids, identityOf(m.user, m.id), known, CLIENT_LIMITS.idsPerChannel);
     return position;
   }
 
@@ -217,18 +218,16 @@ export class ChannelReader {
     return 'hole';
   }
 
-  /**
-   * Whether the reader has a message with this id. An id `<publisher>.<seq>` of another session is checked by that
-   * session's progress.
-   */
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
     if (known) {
-      // the same id twice in one log is a new message: an owner only reuses an id that became free after its message was removed
-      const isNear = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
-      return isNear && (m.seq !== undefined || known.log !== log);
+      const isWithinTtl = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
+      // an owner only stores an id twice in one log after the first message was removed, so the second message is new
+      const isReused = m.seq === undefined && known.log === log;
+      return isWithinTtl && !isReused;
     }
     if (hasDerivedId(m)) return false;
+    // a renumbered message keeps the id `<publisher>.<seq>` from its first session, so check the progress of that session
     const dot = m.id.lastIndexOf('.');
     const progress = dot < 0 ? undefined : this.#publishers.get(identityOf(m.user, m.id.slice(0, dot)));
     return progress !== undefined && Number(m.id.slice(dot + 1)) <= progress.seq;
@@ -253,13 +252,14 @@ function hasDerivedId(m: WireMessage): boolean {
 /** The position of a reader that does not have these messages yet; undefined if there are none. */
 export function positionBefore(messages: readonly WireMessage[]): string | undefined {
   const next = messages.find(({ keep }) => keep !== false);
-  // a message's position names its own entry first, so lower that entry by one
+  // a message's position begins with its own entry, `<log>.<number in base 36>`, so lower that number by one
   return next?.position.replace(/\.\w+/, (s) => `.${(Number.parseInt(s.slice(1), 36) - 1).toString(36)}`);
 }
 
 /** The message as the application gets it; undefined if it has no content, and changes neither the history nor the state. */
 export function forApplication(message: WireMessage, position: string): WireMessage | undefined {
   if (!message.delete && message.key === undefined && !hasContent(message)) return;
+  // the message may be a whole frame, whose `type` is not for the application
   const { type: _, ...fields } = message as WireMessage & { readonly type?: string };
   return { ...fields, position };
 }

@@ -1,6 +1,6 @@
 /**
- * How an outbox saves a message. Unlike the rest of the outbox, this file is loaded with the page, because a page that is offline cannot fetch the rest. Later
- * releases must read what this release has saved.
+ * How an outbox saves a message. Unlike the rest of the outbox, this file is loaded with the page, because a page that
+ * is offline cannot fetch the rest. Later releases must read what this release has saved.
  */
 import { encodeBase64 } from '../../wire/base64.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
@@ -54,7 +54,9 @@ export interface OutboxOptions {
 }
 
 export function authorOf({ manager: { user }, token }: ClientCore, options: OutboxOptions): Author {
-  return user === undefined ? { user: options.user, claims: token.value?.match(/\.(ey.*)\./)?.[1] } : { user };
+  if (user !== undefined) return { user };
+  // the payload is the middle part of a JWT, and begins with `ey`, as a JSON object does in base64
+  return { user: options.user, claims: token.value?.match(/\.(ey.*)\./)?.[1] };
 }
 
 /** Returns the key. `id` is random, and becomes the id of a message that has none. @throws what the storage throws */
@@ -66,6 +68,7 @@ export function saveMessage(
   time: number,
 ): string {
   const storage = options.outbox!;
+  // a damaged counter is NaN, and begins again at 1
   const count = Number(storage.getItem(COUNT_KEY)) + 1 || 1;
   // each message has a key of its own, so that tabs cannot overwrite each other's messages
   const key = `halod:${count}:${id}`;

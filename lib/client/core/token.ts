@@ -44,7 +44,7 @@ export class Token {
     if (this.#isRenewable) this.value = value;
   }
 
-  /** The application has answered. It is asked again at `retryAt`. */
+  /** Ends the wait for the application's answer. With `retryAt`, the application is asked again at that time. */
   onAnswer(retryAt = NEVER): void {
     this.isAwaited = false;
     this.requestAt = retryAt;
@@ -59,8 +59,11 @@ export class Token {
   onRefused(now: number): boolean {
     // another connection was refused with this token before, so a new one has been or will be requested
     if (this.isMissing) return true;
-    if (!this.#isRenewable || this.#refusedTokens++ >= CLIENT_LIMITS.tokenTriesMax) return false;
+    if (!this.#isRenewable) return false;
+    this.#refusedTokens++;
+    if (this.#refusedTokens > CLIENT_LIMITS.tokenTriesMax) return false;
     this.value = undefined;
+    // the backoff begins with the second refusal
     if (this.#refusedTokens === 1) return this.request();
     const waitMs = backoffMs(this.#options, this.#refusedTokens - 2, this.#ports.random.next());
     this.requestAt = now + CLIENT_LIMITS.tokenRetryMs + waitMs;
