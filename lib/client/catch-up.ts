@@ -40,9 +40,7 @@ export class CatchUp {
     void this.#readHistory(after);
   }
 
-  /**
-   * The subscription's iterators have too many unread messages. Later ones are read from the history once there is room again.
-   */
+  /** The subscription's iterators are full. Later messages are read from the history once there is room again. */
   fallBehind(): void {
     if (this.#deferred === undefined) void this.#readHistory(this.#reader.resumeAfter);
   }
@@ -51,6 +49,7 @@ export class CatchUp {
     // a deletion is not deferred, because its message may be on the screen or among the unread ones
     if (message.delete && this.#deferred !== undefined && this.isActive && !this.#reader.covers(message.position)) {
       const deletion = { id: message.data as string | null, position: message.position };
+      // keep only the newest `deferredMax`
       this.#earlyDeletions = [...this.#earlyDeletions.slice(1 - CLIENT_LIMITS.deferredMax), deletion];
       this.#subscription.onDeleted(deletion.id, this.#reader.position);
     }
@@ -88,6 +87,7 @@ export class CatchUp {
   async #readHistory(start: After): Promise<void> {
     const subscription = this.#subscription;
     for (let after = start; !subscription.closed; ) {
+      // from here on, deliveries are deferred
       this.#deferred = [];
       // `now` is requested at once, so that the request precedes the application's next publish
       if (after !== 'now') await subscription.waitForRoom();
@@ -141,10 +141,11 @@ export class CatchUp {
     }
     const deletions = [...(page.deleted ?? [])];
     for (const message of page.messages) {
-      while (deletions.length > 0 && covers(message.position, deletions[0]!.position)) this.#delete(deletions.shift()!);
+      while (deletions.length > 0 && covers(message.position, deletions[0]!.position))
+        this.#applyDeletion(deletions.shift()!);
       this.#deliverIfNew(message);
     }
-    for (const deletion of deletions) this.#delete(deletion);
+    for (const deletion of deletions) this.#applyDeletion(deletion);
     // the subscription uses the versions to skip edits that it already has
     for (const edit of page.edited ?? []) this.#subscription.deliver(edit);
     // after a gap, the page's position no longer names the logs that are lost
@@ -162,13 +163,13 @@ export class CatchUp {
     if (result !== 'new') return;
     const accepted = forApplication(message, this.#reader.accept(message));
     if (accepted === undefined) return;
-    if (message.delete) return this.#delete({ id: message.data as string | null, position: message.position });
+    if (message.delete) return this.#applyDeletion({ id: message.data as string | null, position: message.position });
     const isDeleted = ({ id, position }: ListedDeletion): boolean =>
       (id === null || id === message.id) && covers(position, message.position);
     if (!this.#earlyDeletions.some(isDeleted)) this.#subscription.deliver(accepted);
   }
 
-  #delete({ id, position }: ListedDeletion): void {
+  #applyDeletion({ id, position }: ListedDeletion): void {
     this.#reader.onPosition(position);
     if (id === null) this.#reader.freeIds();
     if (this.#earlyDeletions.some((early) => early.id === id && covers(early.position, position))) return;

@@ -86,7 +86,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * received all their messages.
    */
   readonly #ended = new Map<string, SharedChannel>();
-  /** The id and the channel of each recent message with `echo: false`. */
+  /** A bounded set, with `<id>\n<channel>` of each recent message with `echo: false`. */
   readonly #unechoed = new Map<string, true>();
   /** The number of subscriptions to patterns that are not active yet. */
   #startingPatterns = 0;
@@ -217,6 +217,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     checkOptions(options, ['after', 'last', 'presence', 'state']);
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
+    // the user's own channel may already be read for the `message` listeners, whose position must not move
     const isIndependent = this.#hasOwnPosition && channel[0] === '@';
     if (!shared) {
       const start = isIndependent ? undefined : after;
@@ -329,23 +330,26 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   #deliver(channel: string, message: WireMessage): void {
     const shared = this.#channels.get(channel);
-    const isOwn = this.#core.readers.get(channel)?.isOwn && !message.delete && this.#isForApplication(message);
-    if (isOwn && message.replaces) {
-      const edit = { ...message, id: message.replaces } as WireMessage<T>;
-      this.#bufferedOwn = this.#bufferedOwn?.map((buffered) => withEdit(buffered, edit));
-      this.emit('edited', edit);
-    } else if (isOwn) {
-      this.#hasOwnPosition = true;
-      this.emit('message', message as WireMessage<T>);
-      // an application that reads the channel through a subscription, or not at all, never adds a listener
-      if (shared) this.#bufferedOwn = undefined;
-      this.#bufferedOwn?.push(message as WireMessage<T>);
-      if (this.#bufferedOwn?.length === CLIENT_LIMITS.deferredMax) {
-        this.#bufferedOwn = undefined;
-        warnUnheard(gapError({ channel, reason: 'overflow', position: message.position }));
-      }
-    }
+    const isOwn = this.#core.readers.get(channel)?.isOwn;
+    if (isOwn && !message.delete && this.#isForApplication(message)) this.#emitOwn(message as WireMessage<T>, shared);
     shared?.deliver(message);
+  }
+
+  /** Passes a message of the user's own channel to the client's listeners, or buffers it for the first one. */
+  #emitOwn(message: WireMessage<T>, shared: SharedChannel | undefined): void {
+    if (message.replaces) {
+      const edit = { ...message, id: message.replaces };
+      this.#bufferedOwn = this.#bufferedOwn?.map((buffered) => withEdit(buffered, edit));
+      return void this.emit('edited', edit);
+    }
+    this.#hasOwnPosition = true;
+    this.emit('message', message);
+    // an application that reads the channel through a subscription, or not at all, never adds a listener
+    if (shared) this.#bufferedOwn = undefined;
+    this.#bufferedOwn?.push(message);
+    if (this.#bufferedOwn?.length !== CLIENT_LIMITS.deferredMax) return;
+    this.#bufferedOwn = undefined;
+    warnUnheard(gapError({ channel: message.channel, reason: 'overflow', position: message.position }));
   }
 
   #isForApplication(message: WireMessage): boolean {
@@ -358,8 +362,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #onGap(gap: ClientGap, before: After): void {
     const shared = this.#channels.get(gap.channel);
     shared?.onGap(gap, before);
+    const isHeard = this.emit('gap', gap);
     // a channel without subscriptions is the user's own
-    if (!this.emit('gap', gap) && !shared && this.hasListener('message')) warnUnheard(gapError(gap));
+    if (!isHeard && !shared && this.hasListener('message')) warnUnheard(gapError(gap));
   }
 
   #checkConnection({ hasNetworkChanged }: { hasNetworkChanged: boolean }): void {
@@ -376,6 +381,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#settleReadyWaiters();
   }
 
+  /** Loads code on demand, and reports only the first failure. */
   #load<P>(importPart: () => Promise<P>, isWanted = () => true): Promise<P> {
     return load(importPart, (failures, error) => {
       if (failures === 0) this.#report(error);
@@ -414,19 +420,16 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#settleReadyWaiters();
   }
 
-  /** Resolves the promises of `ready()` if all subscriptions are active, and rejects them if the client is closed. */
   #settleReadyWaiters(): void {
     const { state } = this;
     if (state.state === 'closed') {
       const error = state.error ? asError(state.error) : new HalodError('bad-request', state.reason);
       for (const { reject } of this.#readyWaiters.splice(0)) reject(error);
-    } else if (
-      this.#startingPatterns === 0 &&
-      this.#core.isFullySubscribed &&
-      [...this.#channels.values()].every(({ isActive }) => isActive)
-    ) {
-      for (const { resolve } of this.#readyWaiters.splice(0)) resolve();
+      return;
     }
+    if (this.#startingPatterns > 0 || !this.#core.isFullySubscribed) return;
+    if ([...this.#channels.values()].some(({ isActive }) => !isActive)) return;
+    for (const { resolve } of this.#readyWaiters.splice(0)) resolve();
   }
 }
 

@@ -15,10 +15,8 @@ export class Emitter<Events> {
   }
 
   off<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
-    this.#listeners.set(
-      event,
-      (this.#listeners.get(event) ?? []).filter((other) => other !== listener && other.once !== listener),
-    );
+    const isOther = (other: Registered): boolean => other !== listener && other.once !== listener;
+    this.#listeners.set(event, this.#listeners.get(event)?.filter(isOther) ?? []);
     return this;
   }
 
@@ -35,10 +33,7 @@ export class Emitter<Events> {
     return !!this.#listeners.get(event)?.length;
   }
 
-  /**
-   * Returns false if there is no listener. If one throws, the others are still called, and the error becomes an uncaught
-   * exception.
-   */
+  /** Returns false if there is no listener. A listener's error becomes an uncaught exception, and the others still run. */
   protected emit<K extends keyof Events>(event: K, value: Events[K]): boolean {
     const listeners = this.#listeners.get(event) as Listener<Events[K]>[] | undefined;
     if (!listeners) return false;

@@ -20,7 +20,7 @@ export const NODE: Platform = {
       closeTimeout: CLOSE_TIMEOUT_MS,
     };
     return (url, protocol, user) => {
-      // a node that gets the API key does not wait for `connect`
+      // a node that gets the API key does not wait for `connect`, so the URL must name the user
       const query = apiKey && user ? `&relay=1&user=${encodeURIComponent(user)}` : '';
       return new ws.WebSocket(url + query, [protocol], options) as PlatformSocket;
     };

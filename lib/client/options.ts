@@ -159,16 +159,15 @@ export function itemOf(channel: string, data: unknown, options: PublishOptions):
   if (id !== undefined) checkId(id);
   if (key !== undefined) checkKey(key);
   const item = { channel, data: encodeData(data), id, kind: kindOf(options) } as PublishItem;
-  return key || replaces !== undefined || ifAbsent || options.while
-    ? { ...item, key, replaces, ifAbsent, while: options.while }
-    : item;
+  const hasKeyFields = key || replaces !== undefined || ifAbsent || options.while;
+  return hasKeyFields ? { ...item, key, replaces, ifAbsent, while: options.while } : item;
 }
 
 /** What the core of a client or publisher needs of its options. @throws HalodError `bad-request` */
 export function connectionOptionsOf(urls: string | readonly string[], options: PublisherOptions): ConnectionOptions {
   const { token, getToken } = options;
-  const source = getToken ? 'callback' : token === undefined ? 'none' : { value: token };
-  return { ...options, urls: checkUrls(urls), token: source };
+  const fixedToken = token === undefined ? 'none' : { value: token };
+  return { ...options, urls: checkUrls(urls), token: getToken ? 'callback' : fixedToken };
 }
 
 /** @throws HalodError `bad-request` */
@@ -184,12 +183,13 @@ export function checkUrls(urls: string | readonly string[]): string[] {
  */
 function checkUrl(text: string): string {
   let url = String(text).trim();
-  if (url.startsWith('/'))
-    url = `${url.startsWith('//') ? globalThis.location?.protocol : globalThis.location?.origin}${url}`;
+  if (url.startsWith('//')) url = `${globalThis.location?.protocol}${url}`;
+  else if (url.startsWith('/')) url = `${globalThis.location?.origin}${url}`;
   else if (!/^[a-z]+:\/\//i.test(url)) url = `http://${url}`;
   const [, secure, host, port = '', path] = NODE_URL.exec(url) ?? [];
   if (typeof text === 'string' && host !== undefined && Number(port) < 65_536) {
-    const portPart = port === '' || port === (secure ? '443' : '80') ? '' : `:${port}`;
+    const defaultPort = secure ? '443' : '80';
+    const portPart = port === '' || port === defaultPort ? '' : `:${port}`;
     return `http${secure}://${host}${portPart}`.toLowerCase() + path!.replace(/\/+$/, '');
   }
   throw new HalodError('bad-request', `${JSON.stringify(text)} is not the http or https address of a node`);

@@ -63,7 +63,7 @@ export function runOutbox(
     timer = setTimeout(step, Math.max(0, outbox.stepAt - performance.now()));
     reportOtherUser();
   };
-  // not with a timer, which a browser delays in a hidden tab
+  // a microtask, because a browser delays the timers of a hidden tab
   const stepSoon = (): void =>
     queueMicrotask(() => {
       if (outbox.stepAt === AT_ONCE || core.isClosed) step();

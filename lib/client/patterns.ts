@@ -17,7 +17,7 @@ import type { ClientState } from './core/ports.js';
 import type { PatternListeners, PatternSubscription } from './pattern-subscription.js';
 
 /** With many patterns a client asks for at most 100 pages a second, a tenth of a user's default `--user-message-rate`. */
-const PACE_MS = 10;
+const PACE_PER_PATTERN_MS = 10;
 const TOKEN_CHECK_MS = 50;
 
 export interface PatternCalls {
@@ -49,7 +49,7 @@ export function runPattern(
     ask: (request) => ask(request, calls, isActive),
     ...listeners,
     isForApplication: calls.isForApplication,
-    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_MS * patternCounts.get(client)!),
+    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_PER_PATTERN_MS * patternCounts.get(client)!),
   });
   const onState = (state: ClientState): void => {
     if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));

@@ -40,7 +40,6 @@ const OPTION_NAMES: readonly (keyof PublisherOptions)[] = [
 const FIELD_NAMES: readonly (keyof OutgoingMessage)[] = ['channel', 'data', 'as', ...MESSAGE_OPTIONS];
 const ID_BYTES = 12;
 
-/** How long to wait for the answer to `GET /v1/cluster`. */
 const TABLE_TIMEOUT_MS = 3_000;
 
 export class Publisher {
@@ -50,7 +49,7 @@ export class Publisher {
   constructor(platform: Platform, urls: string | readonly string[], options: PublisherOptions = {}) {
     checkOptions(options, OPTION_NAMES);
     const { apiKey, getToken, onRefused } = options;
-    // where a WebSocket cannot work at all, it publishes with POST, as the transport `poll` does
+    // where a WebSocket cannot work at all, the publisher uses the transport `poll`, which publishes with POST
     const load = () => loaderOf('websocket', platform, apiKey)().catch(loaderOf('poll', platform, apiKey));
     const context = { apiKey, parseJson: platform.parseJson, clientAgeMs: startAgeClock() };
     this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnUnheard);
@@ -139,7 +138,7 @@ export class Publisher {
       const headers: Record<string, string> = bearer === undefined ? {} : { authorization: `Bearer ${bearer}` };
       const response = await fetch(`${url}/v1/cluster`, { headers, signal: abort.signal });
       if (response.ok) table = (await response.json()) as ClusterTable;
-      // if the token does not allow the publisher to read the table, it sends through any node
+      // a publisher whose token does not allow it to read the table sends through any node
       else await response.body?.cancel();
     } catch {
       // the core tries the next address

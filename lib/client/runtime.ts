@@ -76,7 +76,6 @@ export class Runtime {
     this.#timer = setTimeout(() => afterTurn(() => this.#wake()), delayMs);
   }
 
-  /** Stops the timers, once the core is closed. */
   stop(): void {
     clearTimeout(this.#timer);
     this.#tokens?.stop();

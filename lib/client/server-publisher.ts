@@ -16,6 +16,9 @@ import { checkUrls, type PublisherOptions } from './options.js';
 import { Publisher } from './publisher.js';
 import { decodeData } from './transports/json.js';
 
+/** The path of a group's settings, relative to the group's URL. */
+const GROUP_ITSELF = '';
+
 export class ServerPublisher extends Publisher {
   readonly #urls: readonly string[];
   readonly #headers: Record<string, string>;
@@ -38,7 +41,7 @@ export class ServerPublisher extends Publisher {
     options: ConsumeOptions = {},
   ): Consumer {
     const link: GroupLink = {
-      put: (settings) => this.#call(name, '', settings),
+      put: (settings) => this.#call(name, GROUP_ITSELF, settings),
       ack: (request) => this.#call(name, '/ack', request),
       next: async (request, signal) => {
         const batch = (await this.#call(name, '/next', request, 1_000 * request.wait, signal)) as GroupBatch;
@@ -57,21 +60,20 @@ export class ServerPublisher extends Publisher {
   /** Makes an HTTP call about a group. The group's owner is tried first, which saves a hop. */
   async #call(name: string, path: string, fields: object, waitMs = 0, signal?: AbortSignal): Promise<unknown> {
     const failures = this.#failures;
-    const urls = [this.ownerOf(GROUP_PREFIX + name) ?? [], this.#urls].flat();
+    const owner = this.ownerOf(GROUP_PREFIX + name);
+    const urls = owner === undefined ? this.#urls : [owner, ...this.#urls];
     const url = urls[failures % urls.length]!;
-    const method = path ? 'POST' : 'PUT';
+    const method = path === GROUP_ITSELF ? 'PUT' : 'POST';
     const options = { method, headers: this.#headers, timeout: waitMs + TIMEOUTS.silenceMs, signal };
     try {
-      const { status, text } = await send(
-        `${url}/v1/groups/${encodeURIComponent(name)}${path}`,
-        options,
-        JSON.stringify(fields),
-      );
+      const target = `${url}/v1/groups/${encodeURIComponent(name)}${path}`;
+      const { status, text } = await send(target, options, JSON.stringify(fields));
       const answer = JSON.parse(text) as { error?: ErrorBody };
       if (status === 200) return answer;
       const { code, message } = answer.error ?? {};
       throw code && message ? new HalodError(code, message) : new Error(`status ${status}`);
     } catch (error) {
+      // calls that fail together move on by only one address
       if (!signal?.aborted) this.#failures = failures + 1;
       if (error instanceof HalodError) throw error;
       const { message, code } = error as NodeJS.ErrnoException;

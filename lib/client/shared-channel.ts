@@ -21,7 +21,7 @@ export class SharedChannel implements SubscriptionParent {
   /** The map that subscriptions with the option `state` share. `#state` fills it. */
   readonly #values = new Map<string, unknown>();
   #state: ChannelState | undefined;
-  #importing: Promise<void> | undefined;
+  #stateImport: Promise<void> | undefined;
   #lastSubscribed: Subscribed | undefined;
   /** The client has stopped reading the channel for these subscriptions. Later ones get a new `SharedChannel`. */
   #hasEnded = false;
@@ -34,26 +34,28 @@ export class SharedChannel implements SubscriptionParent {
 
   /** Whether every subscription has a fixed start, and has the state if it asked for it. */
   get isActive(): boolean {
-    if (!this.#state?.isLoaded && this.#withState.length > 0) return false;
-    return [...this.#subscriptions.values()].every((catchUp) => catchUp?.isActive !== false);
+    if (!this.#state?.isLoaded && this.#subscriptionsWithState.length > 0) return false;
+    return [...this.#subscriptions.values()].every((catchUp) => !catchUp || catchUp.isActive);
   }
 
-  /** The first subscription starts where the client's reader does. A later one may start elsewhere. So may one that `isIndependent`: a subscription to the user's own channel, whose reader also serves the client's listeners. */
+  /**
+   * The first subscription starts where the client's reader does. A later one may start elsewhere, and so may one that
+   * `isIndependent`: a subscription to the user's own channel, whose reader also serves the client's listeners.
+   */
   subscribe(
     after: After | undefined,
     { isIndependent, wantsState }: { isIndependent?: boolean; wantsState?: boolean | undefined } = {},
   ): Subscription {
     const values = wantsState ? this.#values : undefined;
     const subscription = new Subscription(this.channel, this, this.#calls, this.#reader, values);
-    const start = this.#subscriptions.size === 0 && !(isIndependent && after) ? undefined : this.#separateStart(after);
-    this.#subscriptions.set(
-      subscription,
-      start === undefined ? undefined : new CatchUp(subscription, this.#calls, start),
-    );
+    const startsWithReader = this.#subscriptions.size === 0 && !(isIndependent && after);
+    const start = startsWithReader ? undefined : this.#separateStart(after);
+    const catchUp = start === undefined ? undefined : new CatchUp(subscription, this.#calls, start);
+    this.#subscriptions.set(subscription, catchUp);
     if (wantsState && this.#reader.started) this.#provideState();
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
-    if (start === undefined && subscribed && this.#calls.core.isFullySubscribed) {
+    if (!catchUp && subscribed && this.#calls.core.isFullySubscribed) {
       const position = subscription.position ?? subscribed.position;
       queueMicrotask(() => subscription.onSubscribed({ ...subscribed, position }));
     }
@@ -62,29 +64,27 @@ export class SharedChannel implements SubscriptionParent {
     return subscription;
   }
 
-  get #withState(): Subscription[] {
+  get #subscriptionsWithState(): Subscription[] {
     return [...this.#subscriptions.keys()].filter(({ state }) => state === this.#values);
   }
 
-  /**
-   * Loads the state, and its code on demand. The reader must already be active, or it would miss messages that follow the state.
-   */
+  /** Loads the state and its code. The reader must already be active, or it would miss messages that follow the state. */
   #provideState(): void {
-    const isWanted = (): boolean => this.#withState.some(({ closed }) => !closed);
+    const isWanted = (): boolean => this.#subscriptionsWithState.some(({ closed }) => !closed);
     const source: StateSource = {
       readPage: (after) => this.#calls.client.history(this.channel, { after }),
       position: () => this.#calls.core.readers.get(this.channel)?.position,
       onLoaded: () => this.#calls.onActive(),
     };
-    this.#importing ??= this.#calls
+    this.#stateImport ??= this.#calls
       .load(() => import('../reader/channel-state.js'), isWanted)
       .then(
         ({ ChannelState }) => {
-          this.#importing = undefined;
+          this.#stateImport = undefined;
           this.#state ??= new ChannelState(source, this.#values);
-          this.#state.setSubscriptions(this.#withState);
+          this.#state.setSubscriptions(this.#subscriptionsWithState);
         },
-        () => (this.#importing = undefined),
+        () => (this.#stateImport = undefined),
       );
   }
 
@@ -94,6 +94,7 @@ export class SharedChannel implements SubscriptionParent {
     if (after !== undefined && after !== 'now') return after;
     // the reader and this subscription both take their start from the client's options
     if (after === undefined && reader.hasDefaultStart && !reader.startsNow) return undefined;
+    // a reader that began in the past, or that will resume after an interruption, brings messages from before `now`
     const isInterrupted = reader.started && !this.#calls.core.isFullySubscribed;
     return reader.startsNow && !isInterrupted ? undefined : 'now';
   }
@@ -112,7 +113,7 @@ export class SharedChannel implements SubscriptionParent {
 
   onSubscribed(event: Subscribed): void {
     this.#lastSubscribed = event;
-    if (this.#withState.length > 0) this.#provideState();
+    if (this.#subscriptionsWithState.length > 0) this.#provideState();
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onSubscribed(event);
   }
 
@@ -131,8 +132,8 @@ export class SharedChannel implements SubscriptionParent {
         else end();
       }
     };
-    if (hasChannelEnded && (this.#importing || this.#state))
-      void Promise.resolve(this.#importing)
+    if (hasChannelEnded && (this.#stateImport || this.#state))
+      void Promise.resolve(this.#stateImport)
         .then(() => this.#state?.loading)
         .then(endAll);
     else endAll();
@@ -157,9 +158,7 @@ export class SharedChannel implements SubscriptionParent {
     subscription.end(error);
   }
 
-  /**
-   * For `exportState`: exports the subscription that is furthest behind. One without a listener or loop only counts if there is no other.
-   */
+  /** Exports the subscription that is furthest behind. One without a listener or loop only counts if there is no other. */
   export(): ExportedChannel {
     return [...this.#subscriptions.keys()].reduce((a, b) => (b.lag > a.lag ? b : a)).export();
   }

@@ -73,6 +73,7 @@ export function overHttp(ports: LinkPorts): Link {
   };
   const requests = new Set<AbortController>();
   let credentials: RequestCredentials = 'same-origin';
+  // true from the start, because `run` sends the first packet
   let isSending = true;
   let isClosed = false;
   const onBreak = (): void => ports.onBreak();
@@ -124,14 +125,11 @@ export function overHttp(ports: LinkPorts): Link {
     close() {
       isClosed = true;
       // the last packet, which confirms the close, needs a moment
-      afterCloseTimeout(() => {
+      const timer = setTimeout(() => {
         for (const abort of requests) abort.abort();
-      });
+      }, CLOSE_TIMEOUT_MS);
+      // in Node, the timer must not keep the process alive
+      (timer as { unref?(): void }).unref?.();
     },
   };
-}
-
-/** In Node, the wait does not keep the process alive. */
-function afterCloseTimeout(act: () => void): void {
-  (setTimeout(act, CLOSE_TIMEOUT_MS) as { unref?(): void }).unref?.();
 }

@@ -1,4 +1,7 @@
-/** The client's end of a resumable socket. It finds a route to a node, notices when that breaks, and continues on another. */
+/**
+ * The client's end of a resumable socket: a byte stream to a service behind the cluster. A route is an address with a
+ * transport, and a link is a connection over a route. When the link breaks, each round tries all routes once.
+ */
 import { CLOSE, CLOSED_ABNORMALLY } from '../base/errors.js';
 import {
   decodePacket,
@@ -51,14 +54,15 @@ export class SocketResumer {
   readonly #stream = new StreamEnd();
   readonly #heartbeat = setInterval(() => this.#beat(), HEARTBEAT_MS);
   readonly #stopWatching: () => void;
-  /** The addresses and transports that this round has not tried yet. */
+  /** The routes that this round has not tried yet. */
   #routes: [url: string, open: typeof overHttp][] = [];
+  /** The number of rounds that have begun since a link last worked. */
   #round = 0;
   #link: Link | undefined;
+  /** The deadline for the first token or for a new link, or the pause before the next link. */
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** The address at which a node answered last. */
-  #url: string | undefined;
-  /** The socket's key and the node that is connected to its service, both from the node's first packet. */
+  #lastWorkingUrl: string | undefined;
+  /** The socket's secret name, and the node that is connected to its service. Undefined until the socket has opened. */
   #key: string | undefined;
   #node: string | undefined;
   /** The token for the next packet. */
@@ -66,7 +70,7 @@ export class SocketResumer {
   #isRenewingToken = false;
   /** When the last working link broke; undefined while one works. */
   #brokenAt: number | undefined = Date.now();
-  #isAnswered = true;
+  #isHeartbeatAnswered = true;
   #owesPacket = false;
   #announcedLimit = 0;
   /** What to send after the last byte, and whether it has been sent on the current link. */
@@ -123,7 +127,7 @@ export class SocketResumer {
       while (this.#brokenAt === undefined && this.#link?.isReady()) {
         const owesEnding = this.#ending && !this.#hasSentEnding && stream.hasSentAll;
         // acknowledgements are batched, because each packet counts towards the user's rate limit
-        const owesLimit = this.#limit - this.#announcedLimit >= WINDOW_BYTES / 4;
+        const owesLimit = this.#receiveLimit - this.#announcedLimit >= WINDOW_BYTES / 4;
         if (!(this.#owesPacket || owesEnding || owesLimit || stream.sendable > 0)) return;
         this.#owesPacket = false;
         const [at, data] = stream.take();
@@ -135,14 +139,15 @@ export class SocketResumer {
   }
 
   /** The offset up to which the node may send: one window beyond what the application has read. */
-  get #limit(): number {
+  get #receiveLimit(): number {
     return Math.max(0, this.#stream.received - this.#ports.unreadBytes() + WINDOW_BYTES);
   }
 
   #packet(fields?: Partial<PacketHead>, data?: Uint8Array): Uint8Array<ArrayBuffer> {
-    const limit = this.#limit;
+    const limit = this.#receiveLimit;
     const head = { at: 0, received: this.#stream.received, limit, key: this.#key, token: this.#token, ...fields };
     this.#announcedLimit = limit;
+    // until the socket has opened, every packet carries the token, because each may go to another node
     if (this.#key) this.#token = undefined;
     return encodePacket(head, data);
   }
@@ -154,16 +159,8 @@ export class SocketResumer {
 
   #connect(): void {
     if (this.#isClosed) return;
-    const { platform, options, urls, client, clientAgeMs } = this.#host;
-    if (this.#routes.length === 0) {
-      const names = options.transports ?? platform.transports;
-      const kinds = [...new Set(names.map((name) => (name === 'websocket' ? overWebSocket : overHttp)))];
-      // a random start spreads the sockets over the nodes; the client's own URL comes last, because it may be an unlisted node
-      const start = Math.floor(Math.random() * urls.length);
-      const known = new Set([this.#url, ...urls.slice(start), ...urls, (client.state as { url?: string }).url]);
-      this.#routes = [...known].flatMap((url) => (url ? kinds.map((kind): [string, typeof kind] => [url, kind]) : []));
-      this.#round++;
-    }
+    const { platform, options, clientAgeMs } = this.#host;
+    if (this.#routes.length === 0) this.#beginRound();
     const [base, open] = this.#routes.shift()!;
     const url = base.replace(/\/+$/, '');
     const path = `/v1/socket/${encodeURIComponent(this.#name)}`;
@@ -187,34 +184,48 @@ export class SocketResumer {
     };
     const link = open(ports);
     this.#link = link;
-    this.#isAnswered = true;
+    this.#isHeartbeatAnswered = true;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#onBreak(), CONNECT_MS * this.#round);
   }
 
-  #onPacket(packet: SocketPacket, base: string, url: string): void {
+  #beginRound(): void {
+    const { platform, options, urls, client } = this.#host;
+    const names = options.transports ?? platform.transports;
+    const kinds = [...new Set(names.map((name) => (name === 'websocket' ? overWebSocket : overHttp)))];
+    // a random start spreads the sockets over the nodes; the client's own URL comes last, because it may be an unlisted node
+    const start = Math.floor(Math.random() * urls.length);
+    const clientUrl = (client.state as { url?: string }).url;
+    const known = new Set([this.#lastWorkingUrl, ...urls.slice(start), ...urls, clientUrl]);
+    for (const url of known) if (url) for (const kind of kinds) this.#routes.push([url, kind]);
+    this.#round++;
+  }
+
+  #onPacket(packet: SocketPacket, nodeUrl: string, socketUrl: string): void {
     const { head } = packet;
     const stream = this.#stream;
     const isNew = !this.#key;
+    // the node has refused to open the socket
     if (isNew && head.close && !head.key) return this.#onBreak(...head.close);
-    const { pending } = stream;
+    const pendingBefore = stream.pending;
     const data = stream.accept(packet);
-    if (stream.pending < pending) this.#stuckBeats = 0;
+    if (stream.pending < pendingBefore) this.#stuckBeats = 0;
     if (this.#brokenAt !== undefined) {
+      // this is the first packet on a new link, so send again what the node has not acknowledged
       clearTimeout(this.#timer);
       stream.rewind();
       this.#brokenAt = undefined;
       this.#hasSentEnding = this.#isRenewingToken = false;
-      this.#url = base;
+      this.#lastWorkingUrl = nodeUrl;
       this.#routes = [];
       this.#round = 0;
     }
-    this.#isAnswered = true;
+    this.#isHeartbeatAnswered = true;
     if (isNew) {
       this.#key = head.key;
       this.#node = head.node;
       this.#token = undefined;
-      this.#ports.onOpen(url.replace(/^http/i, 'ws'));
+      this.#ports.onOpen(socketUrl.replace(/^http/i, 'ws'));
     }
     if (data.length > 0) this.#ports.onData(data);
     if (head.close && stream.hasAllOf(packet)) {
@@ -255,11 +266,14 @@ export class SocketResumer {
 
   /** Counts heartbeats instead of measuring time, because browsers delay the timers of hidden tabs. */
   #beat(): void {
-    if (this.#ending === 'close' && ++this.#stuckBeats > RESUME_MS / HEARTBEAT_MS)
+    if (this.#ending === 'close') this.#stuckBeats++;
+    if (this.#stuckBeats > RESUME_MS / HEARTBEAT_MS)
       return this.#finish(CLOSED_ABNORMALLY, 'the service has not read the last bytes');
     if (!this.#link) return;
-    if (!this.#isAnswered) return this.#onBreak();
-    this.#isAnswered = this.#isRenewingToken = false;
+    if (!this.#isHeartbeatAnswered) return this.#onBreak();
+    this.#isHeartbeatAnswered = false;
+    // a renewal of the token that has failed may be repeated once per heartbeat
+    this.#isRenewingToken = false;
     this.#ping();
   }
 

@@ -5,14 +5,16 @@ import type { ClientState } from './core/ports.js';
 import { type ResumerHost, SocketResumer } from './socket-resumer.js';
 
 export interface SocketHost extends ResumerHost {
-  readonly client: { readonly state: ClientState } & Record<
-    'on' | 'off',
-    (event: 'state', listener: () => void) => unknown
-  >;
+  readonly client: {
+    readonly state: ClientState;
+    on(event: 'state', listener: () => void): unknown;
+    off(event: 'state', listener: () => void): unknown;
+  };
 }
 
 export type Sendable = string | ArrayBufferLike | ArrayBufferView | Blob;
 
+/** What socket.ts has created before this code was loaded. */
 interface SocketShell {
   readonly name: string;
   readonly socket: {
@@ -35,14 +37,14 @@ export class SocketSession {
   readonly #shell: SocketShell;
   readonly #client: SocketHost['client'];
   readonly #resumer: SocketResumer;
-  readonly #writer: WritableStreamDefaultWriter<Uint8Array> | undefined;
-  readonly #reader: ReadableStreamDefaultReader<Sendable> | undefined;
+  readonly #incomingWriter: WritableStreamDefaultWriter<Uint8Array> | undefined;
+  readonly #outgoingReader: ReadableStreamDefaultReader<Sendable> | undefined;
   /** Bytes that wait in `readable`, and a promise that resolves once all of them are read. */
   #unreadBytes = 0;
   #allRead: Promise<unknown> = Promise.resolve();
   /** Data that was sent after a Blob waits here until the Blob has been read. */
   readonly #queue: (Blob | Uint8Array)[] = [];
-  #ownClose: [code: number, reason: string] | undefined;
+  #requestedClose: [code: number, reason: string] | undefined;
   /** The socket has opened, and the application has not closed `writable`. */
   #isWritable = false;
   #onRoom: (() => void) | undefined;
@@ -51,8 +53,8 @@ export class SocketSession {
     const { socket, name } = shell;
     this.#shell = shell;
     this.#client = host.client;
-    this.#writer = shell.incoming.writable?.getWriter();
-    this.#reader = shell.outgoing.readable?.getReader();
+    this.#incomingWriter = shell.incoming.writable?.getWriter();
+    this.#outgoingReader = shell.outgoing.readable?.getReader();
     this.#resumer = new SocketResumer(name, host, {
       onOpen: (url) => this.#onOpen(url),
       onData: (data) => this.#onData(data),
@@ -61,8 +63,9 @@ export class SocketSession {
       unreadBytes: () => (this.#usesReadable ? this.#unreadBytes : 0),
     });
     // the application has cancelled `readable`
-    this.#writer?.closed.catch(() => this.close());
+    this.#incomingWriter?.closed.catch(() => this.close());
     host.client.on('state', this.#onClientState);
+    // the client or the socket may have been closed while this code was loading
     if (socket.readyState === CONNECTING) this.#onClientState();
     else this.#resumer.abort();
   }
@@ -110,7 +113,7 @@ export class SocketSession {
         this.#unreadBytes -= data.length;
         this.#resumer.flush();
       };
-      this.#allRead = this.#writer!.write(data.slice()).then(onRead, onRead);
+      this.#allRead = this.#incomingWriter!.write(data.slice()).then(onRead, onRead);
     }
     if (socket.onmessage || listened.has('message')) {
       const { buffer } = data.slice();
@@ -123,10 +126,12 @@ export class SocketSession {
     const error = Object.assign(new Error(`the socket is closed: ${reason}`), { code });
     this.#shell.socket.readyState = CLOSED;
     this.#client.off('state', this.#onClientState);
-    this.#allRead.then(() => (wasClean ? this.#writer?.close() : this.#writer?.abort(error))).catch(() => {});
-    this.#reader?.cancel(error).catch(() => {});
+    this.#allRead
+      .then(() => (wasClean ? this.#incomingWriter?.close() : this.#incomingWriter?.abort(error)))
+      .catch(() => {});
+    this.#outgoingReader?.cancel(error).catch(() => {});
     if (!wasClean) this.#emit('error', { error, message: error.message });
-    if (wasClean && this.#ownClose) [code, reason] = this.#ownClose;
+    if (wasClean && this.#requestedClose) [code, reason] = this.#requestedClose;
     this.#emit('close', { code, reason, wasClean });
   }
 
@@ -143,12 +148,12 @@ export class SocketSession {
       this.#resumer.write('size' in next ? new Uint8Array(await next.arrayBuffer()) : next);
       this.#queue.shift();
     }
-    if (this.#ownClose) this.#resumer.end('close');
+    if (this.#requestedClose) this.#resumer.end('close');
   }
 
   async #readOutgoing(): Promise<void> {
-    while (this.#reader) {
-      const { done, value } = await this.#reader.read();
+    while (this.#outgoingReader) {
+      const { done, value } = await this.#outgoingReader.read();
       if (!done) this.send(value);
       while (this.#resumer.pending >= WINDOW_BYTES || this.#queue.length > 0)
         await new Promise<void>((resolve) => (this.#onRoom = resolve));
@@ -162,7 +167,7 @@ export class SocketSession {
     const { readyState } = socket;
     if (readyState >= CLOSING) return;
     socket.readyState = CLOSING;
-    this.#ownClose = [code, reason];
+    this.#requestedClose = [code, reason];
     if (readyState === CONNECTING) this.#resumer.abort();
     else if (this.#queue.length === 0) this.#resumer.end('close');
   }
@@ -181,7 +186,7 @@ export class SocketSession {
 
 function bytesOf(data: Sendable): Uint8Array {
   if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-  // not `instanceof`, which fails for the buffers of other frames
+  // not `instanceof`, which fails for a buffer from another iframe
   if (typeof data === 'object' && 'byteLength' in data) return new Uint8Array(data);
   return new TextEncoder().encode(data as string);
 }

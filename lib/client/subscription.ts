@@ -60,7 +60,6 @@ export interface Deleted {
 export interface SubscriptionParent {
   /** Too many messages wait for an iterator of this subscription. */
   onFull(subscription: object): void;
-  /** Ends the subscription, with an error if it has failed. */
   endSubscription(subscription: object, error?: Error): void;
   /** Who reads the channel; undefined before it is known. */
   readonly presence: Presence | undefined;
@@ -74,7 +73,6 @@ export interface ClientCalls {
     presence(channel: string): Promise<Presence>;
   };
   readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
-  /** Changes this client's state in the channel. */
   setPresence(state: object): void;
   /** False for the removal of a key, for a duplicate, and for this client's own message with `echo: false`. */
   isForApplication(message: WireMessage): boolean;

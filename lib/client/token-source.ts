@@ -42,6 +42,7 @@ export class TokenSource {
   }
 
   #endRequest(): void {
+    // no request has the new number, so none can fail any more
     this.#latest++;
     clearTimeout(this.#timer);
   }

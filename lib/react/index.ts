@@ -54,6 +54,7 @@ export function useChannelState<V = unknown>(channel: string): StateView<V>;
 export function useChannelState(channel: string | ChannelPattern): ViewStatus {
   const isPattern = typeof channel === 'object';
   const create = (source: ViewSource): View<ViewStatus> => new (isPattern ? ViewedPatternState : ViewedState)(source);
+  // `isPattern` keeps a pattern and a channel with the same text from sharing a view
   return useView(useChannels().view([isPattern ? channel.match : channel, isPattern], create));
 }
 

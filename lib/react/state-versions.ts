@@ -21,6 +21,7 @@ interface Change {
 export class StateVersions {
   /** The subscription changes this map in place. */
   readonly #current: Values;
+  /** `newest` has the last change of each key. Undefined until `version` makes the next base copy. */
   #shared: { readonly base: Values; readonly changes: Change[]; readonly newest: Map<string, Change> } | undefined;
 
   constructor(current: Values) {
@@ -65,17 +66,15 @@ export class StateVersions {
   }
 }
 
-/**
- * A map that answers `size`, `get` and `has` directly. Its other methods visit every key anyway, so they make the copy
- * on first use.
- */
+/** A map that answers `size`, `get` and `has` directly. Its other methods visit every key anyway, so they make the copy. */
 function lazyMap(quick: Pick<Values, 'size' | 'get' | 'has'>, copy: () => Values): Values {
   let values: Values | undefined;
   return new Proxy(new Map(), {
     get(empty, name) {
       if (name === 'size' || name === 'get' || name === 'has') return quick[name];
       const member: unknown = Reflect.get(empty, name);
-      if (typeof member !== 'function' || member === Map) return member;
+      const isMethod = typeof member === 'function' && name !== 'constructor';
+      if (!isMethod) return member;
       values ??= copy();
       return member.bind(values);
     },

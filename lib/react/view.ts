@@ -16,6 +16,7 @@ interface ViewedSubscription {
 }
 
 export interface ViewSource {
+  /** A channel's name, or a pattern's `match`. */
   readonly channel: string;
   client(): Client;
   onShownChange(isShown: boolean): void;
@@ -38,7 +39,7 @@ export abstract class View<Shown extends ViewStatus> {
 
   /** `after` is undefined the first time. */
   protected abstract subscribe(after: string | undefined): ViewedSubscription;
-  /** Passes what has arrived to `set`. */
+  /** Calls `set` with everything that has arrived. */
   protected abstract render(): void;
 
   readonly snapshot = (): Shown => this.#shown ?? this.initial;

@@ -48,19 +48,12 @@ export class ViewedChannel extends View<ChannelView> {
     },
   };
   readonly #options: ViewOptions;
-  /** The messages that the nodes have stored. */
   readonly #stored = new MessageList();
   /** By id, in the order in which they were published. */
   readonly #pending = new Map<string, ShownMessage>();
-  /**
-   * The identities of this page's messages that were added to `#stored` when their publish resolved. Each moves to its real place
-   * on arrival.
-   */
+  /** The identities of own messages that were appended when their publish resolved. Each moves to its place on arrival. */
   readonly #unplaced = new Set<string>();
-  /**
-   * Where `loadOlder` continues. This may be before the first shown message, because a page can begin with ones that
-   * are not shown.
-   */
+  /** Where `loadOlder` continues. It may be before the first shown message, because messages with a key are not shown. */
   #olderThan: string | undefined;
   /** Edits that have arrived during `loadOlder`, which its page may lack. */
   #recentEdits: Message[] = [];
@@ -117,10 +110,12 @@ export class ViewedChannel extends View<ChannelView> {
 
   #onMessage(message: Message): void {
     const { id, user } = message;
-    const name = identityOf(message);
-    if (message.keep === false || message.key !== undefined || this.#preloaded.delete(name)) return;
+    const identity = identityOf(message);
+    if (message.keep === false || message.key !== undefined) return;
+    const wasPreloaded = this.#preloaded.delete(identity);
+    if (wasPreloaded) return;
     if (user === this.#client!.user) this.#pending.delete(id);
-    if (this.#unplaced.delete(name)) this.#stored.delete(id, (other) => other.user === user);
+    if (this.#unplaced.delete(identity)) this.#stored.delete(id, (other) => other.user === user);
     this.#stored.push(message);
     if (this.#stored.trim(MESSAGES_MAX)) this.#olderThan = undefined;
     this.renderSoon();
@@ -150,8 +145,8 @@ export class ViewedChannel extends View<ChannelView> {
     const shown = new Map<string, ShownMessage>();
     // the outbox comes first, because it also has what earlier pages and other tabs wrote
     for (const { key, replaces, end, ...message } of pending) {
-      if (message.channel !== this.source.channel || key || replaces || end || this.#stored.has({ user, ...message }))
-        continue;
+      const belongsInList = message.channel === this.source.channel && !key && !replaces && !end;
+      if (!belongsInList || this.#stored.has({ user, ...message })) continue;
       shown.set(message.id, { ...message, position: '', pending: true });
     }
     for (const [id, message] of this.#pending) shown.set(id, message);
@@ -162,9 +157,8 @@ export class ViewedChannel extends View<ChannelView> {
     const before = this.#olderThan ?? this.#stored.messages[0]?.position;
     const client = this.source.client();
     const { messages } = await client.history(this.source.channel, { before, limit });
-    const older = messages.filter(
-      (m) => m.key === undefined && !this.#stored.has(m) && !(m.user === client.user && this.#pending.has(m.id)),
-    );
+    const isPending = ({ user, id }: Message): boolean => user === client.user && this.#pending.has(id);
+    const older = messages.filter((m) => m.key === undefined && !this.#stored.has(m) && !isPending(m));
     if (before === undefined) this.#preloaded = new Set(older.map(identityOf));
     this.#olderThan = messages[0]?.position ?? this.#olderThan;
     this.#stored.prepend(older.map((message) => this.#recentEdits.reduce(withEdit, message)));

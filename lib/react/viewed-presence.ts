@@ -51,6 +51,7 @@ export class ViewedPresence {
     const undone = Object.keys(this.#state).map((name) => [name, remaining[name]]);
     this.#subscription?.setPresence({ ...Object.fromEntries(undone), ...state });
     this.#state = state;
+    // move this hook to the end
     mounted.delete(this);
     mounted.add(this);
   }

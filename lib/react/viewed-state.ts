@@ -26,23 +26,21 @@ export class ViewedState extends View<StateView> {
   protected subscribe(): Subscription {
     this.#versions = undefined;
     const subscription = this.source.client().subscribe(this.source.channel, { state: true });
-    return (
-      subscription
-        .on('state', (values) => {
-          if (this.#versions === undefined) {
-            this.#versions = new StateVersions(values);
-            return this.set({ state: this.#versions.version(), status: 'connected' });
-          }
-          this.#versions.onChange(subscription.changedKey);
-          this.renderSoon();
-        })
-        .on('subscribed', () => {
-          if (this.#versions) this.set({ status: 'connected' });
-        })
-        // the state is loaded again after a gap, and messages that no listener takes would pile up
-        .on('gap', ignore)
-        .on('message', ignore)
-    );
+    // a gap needs no handling, because the subscription then loads the state again
+    return subscription
+      .on('state', (values) => {
+        if (this.#versions === undefined) {
+          this.#versions = new StateVersions(values);
+          return this.set({ state: this.#versions.version(), status: 'connected' });
+        }
+        this.#versions.onChange(subscription.changedKey);
+        this.renderSoon();
+      })
+      .on('subscribed', () => {
+        if (this.#versions) this.set({ status: 'connected' });
+      })
+      .on('gap', ignore)
+      .on('message', ignore);
   }
 
   protected render(): void {

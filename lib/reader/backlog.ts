@@ -36,8 +36,7 @@ interface BacklogParent<T> {
 export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
   readonly #parent: BacklogParent<T>;
   #items: Unread<T>[] = [];
-  /** The size of each item. */
-  #sizes: number[] = [];
+  #itemBytes: number[] = [];
   #bytes = 0;
   /** Wakes the calls of `next` that wait for an item or the end. */
   readonly #waiters: (() => void)[] = [];
@@ -66,14 +65,14 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
   push(item: Unread<T>): void {
     const size = MESSAGE_BYTES + (this.#items.length < UNMEASURED_MAX ? 0 : sizeOf(item.message?.data));
     this.#items.push(item);
-    this.#sizes.push(size);
+    this.#itemBytes.push(size);
     this.#bytes += size;
     this.#wake();
   }
 
   shift(): Unread<T> | undefined {
     const item = this.#items.shift();
-    this.#bytes -= this.#sizes.shift() ?? 0;
+    this.#bytes -= this.#itemBytes.shift() ?? 0;
     if (this.hasRoom) this.#parent.onRoom();
     return item;
   }
@@ -82,8 +81,8 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
   delete(id: string | null): void {
     const isKept = this.#items.map(({ message }) => !message || (id !== null && message.id !== id));
     this.#items = this.#items.filter((_, i) => isKept[i]);
-    this.#sizes = this.#sizes.filter((_, i) => isKept[i]);
-    this.#bytes = this.#sizes.reduce((sum, size) => sum + size, 0);
+    this.#itemBytes = this.#itemBytes.filter((_, i) => isKept[i]);
+    this.#bytes = this.#itemBytes.reduce((sum, size) => sum + size, 0);
     if (this.hasRoom) this.#parent.onRoom();
   }
 

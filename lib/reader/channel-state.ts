@@ -44,7 +44,7 @@ export class ChannelState {
   #isOutdated = true;
   /** How many loads in a row were behind the reader. */
   #loadsBehind = 0;
-  #reload: ReturnType<typeof setTimeout> | undefined;
+  #reloadTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(source: StateSource, values: Map<string, unknown>) {
     this.#source = source;
@@ -67,10 +67,13 @@ export class ChannelState {
   }
 
   onMessage(message: WireMessage): void {
-    if (!message.delete && (message.key === undefined || message.keep === false)) return;
-    if (message.delete && message.data === null) return this.load();
+    const changesKey = message.key !== undefined && message.keep !== false;
+    if (!changesKey && !message.delete) return;
+    const deletesHistory = message.delete && message.data === null;
+    if (deletesHistory) return this.load();
     if (this.loading) this.#arrivedWhileLoading.push(message);
-    if (this.isLoaded && this.#values.apply(message)) this.#announce(message.delete ? undefined : message.key);
+    const hasChanged = this.isLoaded && this.#values.apply(message);
+    if (hasChanged) this.#announce(message.delete ? undefined : message.key);
   }
 
   get #isWanted(): boolean {
@@ -91,6 +94,7 @@ export class ChannelState {
   async #readPages(): Promise<void> {
     const pages: History[] = [];
     const readerPosition = this.#source.position();
+    // `state` asks for the first page, and `state-<version>` for the page after that version
     for (let after: string | undefined = 'state'; after; ) {
       const page: History = await this.#source.readPage(after);
       pages.push(page);
@@ -105,12 +109,12 @@ export class ChannelState {
     this.#announce();
     this.#source.onLoaded();
     this.#loadsBehind = isBehind(pages.pop()!.position, readerPosition) ? this.#loadsBehind + 1 : 0;
-    clearTimeout(this.#reload);
+    clearTimeout(this.#reloadTimer);
+    if (this.#loadsBehind === 0 || this.#loadsBehind > RELOAD_WAITS_MS.length) return;
     const waitMs = RELOAD_WAITS_MS[this.#loadsBehind - 1];
-    if (!waitMs) return;
-    this.#reload = setTimeout(() => this.#isWanted && this.load(), waitMs);
+    this.#reloadTimer = setTimeout(() => this.#isWanted && this.load(), waitMs);
     // in Node, the timer must not keep the process alive
-    (this.#reload as { unref?(): void }).unref?.();
+    (this.#reloadTimer as { unref?(): void }).unref?.();
   }
 
   async #onFailure(error: HalodError): Promise<void> {

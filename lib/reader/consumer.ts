@@ -1,4 +1,7 @@
-/** The worker behind `consume`, in the publisher and in the node. It fetches a batch, runs the handler, and acknowledges. */
+/**
+ * The worker behind `consume`, in the publisher and in the node. It fetches a batch, runs the handler, and acknowledges.
+ * The batch is leased: if it is not acknowledged within the lease, other workers of the group get its messages.
+ */
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { HalodError } from '../base/errors.js';
@@ -9,7 +12,7 @@ import { hintAtPatterns } from '../wire/client/pattern-pages.js';
 import type { WireMessage } from '../wire/messages.js';
 
 const OPTIONS = ['lease', 'limit', 'onGap', 'onError'];
-const WAIT_S = 10;
+const BATCH_WAIT_S = 10;
 const RETRY_BASE_MS = 50;
 const RETRY_CAP_MS = 2_000;
 /** Handlers begin only within this fraction of the lease, so that each has most of the lease to finish. */
@@ -90,7 +93,7 @@ export class Consumer {
 
   async #run(create: () => Promise<unknown>): Promise<void> {
     await this.#created;
-    const next = () => this.#link.next({ limit: this.#options.limit, wait: WAIT_S }, this.#abort.signal);
+    const next = () => this.#link.next({ limit: this.#options.limit, wait: BATCH_WAIT_S }, this.#abort.signal);
     while (!this.#isClosing) {
       try {
         const batch = await this.#retry(next);
@@ -115,11 +118,13 @@ export class Consumer {
     for (const [i, { channel }] of messages.entries()) channels.get(channel)!.push(i);
     const handleInOrder = async (indexes: readonly number[]): Promise<void> => {
       for (const i of indexes) {
+        // the first message begins even if it is late, so that every batch makes progress
         const isLate = i > 0 && performance.now() - beganAt > BEGIN_SHARE * leaseMs;
         if (isLate || this.#isClosing) return;
         running.add(i);
         try {
           await this.#handler(messages[i]!);
+          // a handler that was too slow is no longer in `running`, and has already counted as failed
           if (running.delete(i)) done.push(i);
         } catch (error) {
           if (running.delete(i)) failed.push(i);
@@ -128,10 +133,8 @@ export class Consumer {
       }
     };
     for (const gap of gaps) await this.#onGap(gap);
-    await waitAtMost(
-      END_SHARE * leaseMs - (performance.now() - beganAt),
-      Promise.all([...channels.values()].map(handleInOrder)),
-    );
+    const remainingMs = END_SHARE * leaseMs - (performance.now() - beganAt);
+    await waitAtMost(remainingMs, Promise.all([...channels.values()].map(handleInOrder)));
     for (const i of running) {
       failed.push(i);
       this.#report(new HalodError('timeout', `the handler is too slow for a lease of ${lease} s`), messages[i]);
@@ -158,17 +161,16 @@ export class Consumer {
     }
   }
 
-  /** Repeats the call until it succeeds or fails permanently. A worker that is closing only tries again before the time `until`. */
-  async #retry<T>(call: () => Promise<T>, until = 0): Promise<T> {
+  /** Repeats the call until it succeeds or fails permanently. A closing worker only retries before `closingDeadlineAt`. */
+  async #retry<T>(call: () => Promise<T>, closingDeadlineAt = 0): Promise<T> {
     for (let failures = 1; ; failures++) {
       try {
         return await call();
       } catch (error) {
-        if (!(error as HalodError).retry || (this.#isClosing && performance.now() > until)) throw error;
+        if (!(error as HalodError).retry || (this.#isClosing && performance.now() > closingDeadlineAt)) throw error;
         if (failures === FAILURES_TO_REPORT) this.#report(error);
-        await new Promise((resolve) =>
-          setTimeout(resolve, Math.random() * ceilingMs(RETRY_BASE_MS, RETRY_CAP_MS, failures)),
-        );
+        const waitMs = Math.random() * ceilingMs(RETRY_BASE_MS, RETRY_CAP_MS, failures);
+        await new Promise((resolve) => setTimeout(resolve, waitMs));
       }
     }
   }

@@ -2,8 +2,8 @@
  * The core of every subscription: to a channel or a pattern, in the client or on an embedded node. It passes messages, edits, gaps
  * and the end to the application's listeners and `for await` loops, and knows what the application has not read yet.
  *
- * Subscriptions differ in how they wait for a slow application. The client's catches up from the history, the node's pauses its
- * session, and a pattern's passes on an item only while every loop is waiting for one.
+ * Subscriptions differ in how they wait for a slow application. In the client they catch up from the history, and on a node they
+ * pause their session. A subscription to a pattern passes on an item only while every loop is waiting for one.
  */
 import type { After, WireMessage } from '../wire/messages.js';
 import { Backlog, gapError, type MissedMessages, type Unread, warnUnheard } from './backlog.js';
@@ -25,7 +25,6 @@ export interface DispatcherHost {
 
 export class Dispatcher<T> {
   readonly #host: DispatcherHost;
-  /** A backlog for each running loop. */
   readonly #loops = new Set<Backlog<T>>();
   /** For the next listener or loop: what the last loop left unread, and what has arrived without a receiver. */
   #unclaimed: Backlog<T> | undefined;
@@ -79,10 +78,11 @@ export class Dispatcher<T> {
   #dispatch(item: Unread<T>): void {
     const { message, gap } = item;
     if (message?.replaces !== undefined) return this.#edit({ ...message, id: message.replaces });
+    // a gap that a listener has handled does not fail the loops
     if (gap && this.#host.emit('gap', gap)) return;
     this.#oldest ??= message?.position;
     if (!this.hasReceiver) this.#unclaimed ??= this.#newBacklog();
-    // a new listener gets the unclaimed items first, so until then this one queues behind them
+    // a new listener gets the unclaimed items first, so while there are any, this item queues behind them
     const isForListeners = !this.#unclaimed;
     if (gap && isForListeners && this.#loops.size === 0) warnUnheard(this.#errorOf(gap));
     if (message && isForListeners && this.#host.emitsFirst) this.#host.emit('message', message);
@@ -135,7 +135,6 @@ export class Dispatcher<T> {
     this.#checkRoom();
   }
 
-  /** Buffers all items until `resume`. */
   suspend(): void {
     this.#suspended = this.#newBacklog();
   }

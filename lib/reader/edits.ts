@@ -1,15 +1,12 @@
 /** Messages that change earlier ones: edits, and removals of keys. */
 import type { WireMessage } from '../wire/messages.js';
 
-/**
- * Returns the message with the edit applied, as the history would list it; the same object if the edit is outdated or
- * of another message.
- */
+/** The message with the edit applied, as the history would list it; unchanged if the edit is outdated or not for it. */
 export function withEdit<T>(
   message: WireMessage<T>,
   { id, user, data, time, version }: WireMessage<T>,
 ): WireMessage<T> {
-  // ids are unique only for each user
+  // ids are unique only for each user; a message that was never edited may have no version, and then `>=` is false
   if (message.id !== id || message.user !== user || message.version! >= version!) return message;
   return { ...message, data, edited: time, version };
 }

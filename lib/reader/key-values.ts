@@ -32,6 +32,7 @@ export class KeyValues {
     // the loaded state already reflects this message, so applying it again could bring back a key that was removed later
     if (s <= (this.#loadedUpTo.get(log) ?? 0)) return false;
     if (!message.delete) return this.#set(message);
+    // a deletion's data is the id of the deleted message, and a duplicate has the original's id in `repeats`
     const deleted = [...this.#newest.values()].filter(
       (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
     );
@@ -57,5 +58,6 @@ export class KeyValues {
 
 /** Compares by time, because a deletion has no version. A reader with a backlog may get a deletion after it has loaded newer values. */
 function isBefore(value: WireMessage, deletion: WireMessage): boolean {
-  return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
+  if (value.time !== deletion.time) return value.time < deletion.time;
+  return entryOfPosition(value.position).s < entryOfPosition(deletion.position).s;
 }

@@ -17,6 +17,7 @@ export class PatternKeys {
   readonly #ask: (request: PageQuestion) => Promise<PageAnswer>;
   /** By channel and key. Of two messages with the same key the greater version wins, whichever arrives first. */
   readonly #versions = new Map<string, string>();
+  /** The versions of recent removals, because an older value may still arrive. */
   readonly #removals = new Map<string, string>();
   #changed = new Set<string>();
 
@@ -72,6 +73,7 @@ export class PatternKeys {
     for (let after: string | undefined = 'state'; after; ) {
       const { messages, more, position }: PageAnswer = await this.#ask({ ...request, after });
       pages.push(messages);
+      // the next page of a pattern follows a position, and that of one channel follows a version
       after = more && (request.match ? position : `state-${messages[messages.length - 1]!.version}`);
     }
     return pages.flat();

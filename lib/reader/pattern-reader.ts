@@ -104,9 +104,8 @@ export class PatternReader {
   /** Ends only with an error, which `#ask` also throws once the subscription is closed. */
   async #read({ after = 'now', state: wantsState }: PatternOptions): Promise<never> {
     const progress = this.#progress;
-    const state = wantsState
-      ? new PatternKeys(progress.match, progress.state as PatternValues, (r) => this.#ask(r))
-      : undefined;
+    const values = progress.state as PatternValues;
+    const state = wantsState ? new PatternKeys(progress.match, values, (request) => this.#ask(request)) : undefined;
     if (after === 'start') this.#startedAt = (await this.#readPage('now')).position;
     let page = await this.#readPage(after);
     progress.position = after === 'now' ? page.position : after;
@@ -114,7 +113,7 @@ export class PatternReader {
     this.#emitState(state, { isFirst: true });
     if (!progress.closed) this.#host.emit('subscribed', { position: progress.position });
     for (;;) {
-      // an empty page only moves the position, so merge it into the last page, unless that is being delivered
+      // an empty page only moves the position, so merge it into the last page; but page 0 is being delivered
       const last = this.#pages.length - 1;
       if (last > 0 && itemsOf(page).length === 0)
         this.#pages[last] = { ...this.#pages[last]!, position: page.position };
@@ -122,7 +121,8 @@ export class PatternReader {
       this.wake();
       while (this.#pages.length > PAGES_MAX && !progress.closed) {
         // the state stays current while the application takes no messages
-        await (state ? state.follow(await this.#readPage(state.position, { wait: 1 })) : this.#sleep());
+        if (state) await state.follow(await this.#readPage(state.position, { wait: 1 }));
+        else await this.#waitForWake();
         this.#emitState(state);
       }
       page = await this.#readPage(page.position, { wait: PATTERN_WAIT_S });
@@ -164,13 +164,13 @@ export class PatternReader {
     while (!progress.closed) {
       const [page] = this.#pages;
       if (page === undefined) {
-        await this.#sleep();
+        await this.#waitForWake();
         continue;
       }
       for (const item of itemsOf(page)) {
-        const event = this.#classify(item);
+        const event = this.#recordAndClassify(item);
         if (event === 'message' && !this.#dispatcher.hasReceiver) this.#warnIfUnclaimed();
-        while (event && !progress.closed && !this.#isReadyFor(event)) await this.#sleep();
+        while (event && !progress.closed && !this.#isReadyFor(event)) await this.#waitForWake();
         if (progress.closed) return;
         progress.position = item.position;
         if ('reason' in item) this.#emitGap(item);
@@ -183,7 +183,7 @@ export class PatternReader {
   }
 
   /** Records the item as seen. Returns its event, or undefined if the item is a duplicate or not for the application. */
-  #classify(item: WireMessage | PatternGap): ItemEvent | undefined {
+  #recordAndClassify(item: WireMessage | PatternGap): ItemEvent | undefined {
     if ('reason' in item) return 'gap';
     if (item.erased || !this.#host.isForApplication(item)) return undefined;
     // an ordinary message has no version, and any constant makes its second arrival a duplicate
@@ -199,8 +199,8 @@ export class PatternReader {
   /** Messages wait for the first listener or loop, and everything waits for the loops that are busy. */
   #isReadyFor(event: ItemEvent): boolean {
     if (this.#dispatcher.hasBusyLoop) return false;
-    const needsNoReceiver = event !== 'message' && (event !== 'gap' || this.#host.hasListener('gap'));
-    return needsNoReceiver || this.#dispatcher.hasReceiver;
+    const needsReceiver = event === 'message' || (event === 'gap' && !this.#host.hasListener('gap'));
+    return !needsReceiver || this.#dispatcher.hasReceiver;
   }
 
   #warnIfUnclaimed(): void {
@@ -225,8 +225,7 @@ export class PatternReader {
     else this.#dispatcher.push({ gap });
   }
 
-  /** Resolves at the next change that may let the reading or the delivery go on. */
-  #sleep(): Promise<void> {
+  #waitForWake(): Promise<void> {
     return new Promise((resolve) => this.#sleepers.push(resolve));
   }
 }

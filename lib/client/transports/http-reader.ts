@@ -18,10 +18,10 @@ import type { TransportContext } from './transport.js';
 
 export type UrlQuery = readonly (readonly [string, unknown])[];
 
-/** What the reader needs from its transport. */
 export interface ReaderHost {
   /** The user's own channel `@user`, which every stream and poll includes. */
   readonly ownChannel: string | undefined;
+  /** The URL of the request `hello=node`, with which the transport checks that a node answers. */
   readonly helloUrl: string;
   readonly isClosed: boolean;
   urlFor(path: string, query: UrlQuery): string;
@@ -45,6 +45,7 @@ interface HttpSubscription {
   isStreamed?: boolean;
 }
 
+/** The channels of one request. */
 type Batch = readonly (readonly [string, HttpSubscription])[];
 
 /** How long a poll waits if the channels need several polls at once. It is short because they may occupy all connections of a browser. */
@@ -67,7 +68,7 @@ export class HttpReader {
   #usesStreams: boolean;
   #tabs: Tabs | undefined;
   /** Aborted whenever the request must change, such as after a new subscription. */
-  #round = new AbortController();
+  #change = new AbortController();
   /** The open streams: normally one, and two while one replaces the other. */
   readonly #streams = new Set<AbortController>();
   #postsAgainAt = 0;
@@ -91,6 +92,7 @@ export class HttpReader {
     if (this.#subscriptions.size === 0) this.#heardAt = performance.now();
     this.#subscriptions.set(channel, { after, isActive: false });
     this.restart();
+    // only the first subscription starts the loop of requests
     if (this.#tabs !== undefined) return;
     this.#tabs = new Tabs(this.#host.helloUrl, () => this.restart());
     // later, so that the subscriptions of this turn share the first request
@@ -103,7 +105,7 @@ export class HttpReader {
 
   /** Sends a new request, because the token or a presence state has changed. */
   restart(): void {
-    this.#round.abort();
+    this.#change.abort();
   }
 
   close(): void {
@@ -114,8 +116,8 @@ export class HttpReader {
 
   async #run(): Promise<void> {
     for (let wasInterrupted = false; !this.#host.isClosed; ) {
-      this.#round = new AbortController();
-      const { signal } = this.#round;
+      this.#change = new AbortController();
+      const { signal } = this.#change;
       const all = [...this.#subscriptions];
       const batches = this.#split(all);
       const { mayKeepOpen } = this.#tabs!;
@@ -131,17 +133,24 @@ export class HttpReader {
         this.#closeStreams();
         // changes do not interrupt a brief poll, so that messages arrive even if changes are frequent
         const isBrief: boolean = wasInterrupted || !mayKeepOpen;
-        const waitMs = isBrief ? BRIEF_WAIT_MS : batches.length > 1 ? SHARED_WAIT_MS : TIMEOUTS.pollWaitMs;
-        const polls = Promise.all(batches.map((batch) => this.#poll(batch, waitMs, isBrief ? undefined : signal)));
-        const counts = await polls.catch((error) => (signal.aborted && !isBrief ? [] : Promise.reject(error)));
+        const longWaitMs = batches.length > 1 ? SHARED_WAIT_MS : TIMEOUTS.pollWaitMs;
+        const polls = batches.map((batch) =>
+          isBrief ? this.#poll(batch, BRIEF_WAIT_MS) : this.#poll(batch, longWaitMs, signal),
+        );
+        const ignoreAbort = (error: unknown) => (signal.aborted && !isBrief ? [] : Promise.reject(error));
+        const messageCounts = await Promise.all(polls).catch(ignoreAbort);
         wasInterrupted = signal.aborted;
-        if (!mayKeepOpen && !counts.some(Boolean)) await pause(signal, TIMEOUTS.pollPauseMs);
+        if (!mayKeepOpen && !messageCounts.some((count) => count > 0)) await pause(signal, TIMEOUTS.pollPauseMs);
       }
     }
   }
 
   #closeStreams(except?: AbortController): void {
-    for (const stream of this.#streams) if (stream !== except && this.#streams.delete(stream)) stream.abort();
+    for (const stream of this.#streams) {
+      if (stream === except) continue;
+      this.#streams.delete(stream);
+      stream.abort();
+    }
   }
 
   /** Replaces the current stream as soon as the node has accepted the new one. Resolves when another request is needed. */
@@ -169,11 +178,7 @@ export class HttpReader {
     await pause(changed);
   }
 
-  async #readStream(
-    response: Response,
-    asked: ReadonlyMap<string, HttpSubscription>,
-    onBytes: () => void,
-  ): Promise<never> {
+  async #readStream(response: Response, asked: Map<string, HttpSubscription>, onBytes: () => void): Promise<never> {
     const parser = new SseParser();
     const reader = response.body!.getReader();
     for (;;) {
@@ -187,7 +192,9 @@ export class HttpReader {
         const frame = decodeFrame(data, this.#context.parseJson) as ServerMessage & { code: number; reason: string };
         if (event === 'connected') this.#host.onReading(response);
         if (event === 'close') this.#host.fail(frame.code, frame.reason);
-        else this.#deliver(event === '' ? ({ ...frame, type: 'message' } as ServerMessage) : frame, asked, 'stream');
+        // a channel's messages are the events without a name
+        else if (event === '') this.#deliver({ ...frame, type: 'message' } as ServerMessage, asked, 'stream');
+        else this.#deliver(frame, asked, 'stream');
       }
     }
   }
@@ -238,6 +245,7 @@ export class HttpReader {
       after: this.#afterOf(channel),
       presence: this.#presenceOf(channel),
     }));
+    // a URL states the wait in whole seconds, so a brief poll needs POST
     const isPost = this.#mayPost && (waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
     const url = this.#host.urlFor(path, [parameter, ...(isPost ? [] : this.#queryOf(batch))]);
     return this.#host.request(url, isPost ? JSON.stringify({ channels, waitMs }) : undefined, signal, accept);
@@ -251,12 +259,13 @@ export class HttpReader {
       this.#postsAgainAt = performance.now() + POST_RETRY_MS;
       return;
     }
+    // a 400 or a 403 may be caused by a single channel
     const concernsChannel = closeCode === CLOSE.badFrame || closeCode === CLOSE.forbidden;
     if (concernsChannel && this.#host.ownChannel) await this.#host.checkUser();
     if (concernsChannel && batch.length > 1) {
       // bisect to find the refused channels; the pause prevents a busy loop if no single channel is refused
-      for (const part of halves(batch).flatMap((half) => this.#split(half))) await this.#poll(part, 0);
-      await pause(this.#round.signal, TIMEOUTS.pollPauseMs);
+      for (const part of this.#splitHalves(batch)) await this.#poll(part, 0);
+      await pause(this.#change.signal, TIMEOUTS.pollPauseMs);
     } else if (concernsChannel && channel !== this.#host.ownChannel) {
       this.#deliver({ type: 'error', channel, error }, new Map(batch), 'poll');
     } else this.#host.fail(closeCode, error.message);
@@ -292,9 +301,13 @@ export class HttpReader {
 
   /** Splits the channels into as many requests as are needed. */
   #split(batch: Batch): Batch[] {
-    return this.#mayPost || batch.length < 2 || this.#fitsUrl(batch)
-      ? [batch]
-      : halves(batch).flatMap((half) => this.#split(half));
+    const fitsOneRequest = this.#mayPost || batch.length < 2 || this.#fitsUrl(batch);
+    return fitsOneRequest ? [batch] : this.#splitHalves(batch);
+  }
+
+  #splitHalves(batch: Batch): Batch[] {
+    const middle = Math.floor(batch.length / 2);
+    return [...this.#split(batch.slice(0, middle)), ...this.#split(batch.slice(middle))];
   }
 
   #queryOf(batch: Batch): UrlQuery {
@@ -310,14 +323,10 @@ export class HttpReader {
   }
 
   #withOwnChannel(batch: Batch): string[] {
-    const channels = batch.map(([channel]) => channel);
-    return [...new Set([...channels, this.#host.ownChannel ?? channels[0]!])];
+    const channels = new Set(batch.map(([channel]) => channel));
+    if (this.#host.ownChannel) channels.add(this.#host.ownChannel);
+    return [...channels];
   }
-}
-
-function halves(batch: Batch): Batch[] {
-  const middle = Math.floor(batch.length / 2);
-  return [batch.slice(0, middle), batch.slice(middle)];
 }
 
 /** Resolves when the signal is aborted, or after `ms`. Only the latest pause of a signal ends early. */

@@ -1,7 +1,4 @@
-/**
- * SSE and long-poll, which present many HTTP requests as one connection. Each publish, history and presence request is an HTTP
- * call of its own.
- */
+/** SSE and long-poll, which present many HTTP requests as one connection. Each publish or query is its own request. */
 
 import { CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
 import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
@@ -19,7 +16,7 @@ import type {
   TransportName,
 } from './transport.js';
 
-/** The answer to `hello=user`. Earlier releases only name the user. */
+/** The answer to `hello=user`, which asks a node who this client is. Earlier releases only name the user. */
 type Hello = { user: string } & Partial<ServerMessageOf<'connected'>>;
 
 /** @throws HalodError if the transport can never work on this platform */
@@ -45,7 +42,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   #relay: boolean | undefined;
   /** The node is on another origin, and wants the page's cookies. */
   #sendsCookies = false;
-  /** A value that identifies the set of failed nodes, for clusters whose nodes share one address. */
+  /** A digest of the failed nodes, if all nodes share one address. When it changes, this client's node may have died. */
   #failedNodes: string | undefined;
   #connected!: ServerMessageOf<'connected'>;
 
@@ -173,15 +170,12 @@ class HttpTransport implements TransportConnection, ReaderHost {
     call.catch((error: Error) => this.fail(CLOSED_ABNORMALLY, error.message));
   }
 
-  /** Reports the connection as open once a node has answered. */
   async #start(): Promise<void> {
     this.#sendsCookies = await this.#greetNode();
     if (!this.isClosed) this.#events.onOpen();
   }
 
-  /**
-   * Resolves with whether the node wants cookies. Nodes of earlier releases refuse this request, which still shows they are up.
-   */
+  /** Resolves with whether the node wants cookies. An earlier release refuses this request, which still shows it is up. */
   async #greetNode(): Promise<boolean> {
     const response = await this.request(`${this.#url}${this.#path}?hello=node`);
     this.helloUrl = response.url;
@@ -203,7 +197,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.#user = message.user;
     // if a token or a cookie of the app names the user, only the node knows who it is
     let response = await this.#askUser();
-    if (response.status === 400) response = await this.#askEarlierNode();
+    if (response.status === 400) response = await this.#askUserOfEarlierRelease();
     if (!response.ok) {
       const { closeCode, error } = await refusalOf(response);
       return this.fail(closeCode, error.message);
@@ -212,14 +206,8 @@ class HttpTransport implements TransportConnection, ReaderHost {
     const { user } = hello;
     this.#user = user;
     // an SSE stream later sends a `connected` with the name of the node
-    const defaults = { next: [], spreadMs: 0 };
-    this.#connected = {
-      ...defaults,
-      ...hello,
-      type: 'connected',
-      node: '',
-      url: this.#url,
-    } as ServerMessageOf<'connected'>;
+    const connected = { next: [], spreadMs: 0, ...hello, type: 'connected', node: '', url: this.#url };
+    this.#connected = connected as ServerMessageOf<'connected'>;
     this.#deliverLater(this.#connected);
     if (user === '' || this.isClosed) return;
     this.ownChannel = `@${user}`;
@@ -227,7 +215,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   /** Earlier releases name the user at `/v1/user`, which a proxy may block, and in the first line of a stream. */
-  async #askEarlierNode(): Promise<Response> {
+  async #askUserOfEarlierRelease(): Promise<Response> {
     const answer = await this.request(this.urlFor('/v1/user', [])).catch(() => undefined);
     if (answer && answer.status !== 404) return answer;
     const stream = await this.request(this.urlFor('/v1/subscribe', []), undefined, undefined, 'application/x-ndjson');
@@ -257,8 +245,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   async #call(type: ServerMessage['type'], ref: number, url: string, body?: string): Promise<void> {
     const response = await this.request(url, body);
     if (!response.ok) return this.deliver({ type: 'error', ref, error: (await refusalOf(response)).error });
-    this.deliver(
-      decodeAllData({ ...(this.#context.parseJson(await response.text()) as object), type, ref } as ServerMessage),
-    );
+    const fields = this.#context.parseJson(await response.text()) as object;
+    this.deliver(decodeAllData({ ...fields, type, ref } as ServerMessage));
   }
 }

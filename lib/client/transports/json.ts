@@ -20,6 +20,7 @@ export function encodeItems(items: readonly PublishItem[]): string {
 function encodeItem({ data, kind, ...fields }: PublishItem): string {
   const isText = typeof data === 'string';
   const head = JSON.stringify({ ...fields, ...fieldsOfKind(kind), ...(isText ? {} : { encoding: 'base64' }) });
+  // the data goes in before the closing brace
   return `${head.slice(0, -1)},"data":${isText ? data : `"${encodeBase64(data)}"`}}`;
 }
 
@@ -38,18 +39,13 @@ export function decodeFrame(
   throw new HalodError('bad-json', 'the node sent no valid message');
 }
 
-interface Encoded {
-  readonly encoding?: string;
-}
-
 /** Decodes data that was sent as base64. Returns the same object if there is nothing to decode. */
-export function decodeData<T extends WireMessage>(message: T): T {
-  if ((message as Encoded).encoding !== 'base64') return message;
-  const { encoding: _, ...rest } = message as T & Encoded;
+export function decodeData<T extends WireMessage>(message: T & { readonly encoding?: string }): T {
+  if (message.encoding !== 'base64') return message;
+  const { encoding: _, ...rest } = message;
   return { ...rest, data: decodeBase64(message.data as string) } as unknown as T;
 }
 
-/** `decodeData` for all data in any message from a node. */
 export function decodeAllData(message: ServerMessage): ServerMessage {
   if (message.type === 'message') return decodeData(message);
   if (message.type !== 'history') return message;

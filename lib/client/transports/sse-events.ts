@@ -1,6 +1,6 @@
 /** Parses server-sent events from a stream of bytes, however the bytes are split. */
 
-export interface SseEvent {
+interface SseEvent {
   readonly event: string;
   readonly data: string;
 }

@@ -1,19 +1,21 @@
 /**
  * Over HTTP/1.1, a browser allows six connections to a host for all tabs together. So the clients in a site's tabs
  * agree on which of them may keep a request open: visible ones first, then the most recently visible. A tab that
- * crashes keeps its place, which only means that others poll.
+ * crashes still counts as one of them, which only means that others poll.
  */
 
 /** The other three connections remain for pages, publishes and short polls. */
 const OPEN_REQUESTS_MAX = 3;
+/** The rank of a client that is closed or frozen. */
+const ABSENT = 0;
 const EVENTS = ['visibilitychange', 'pagehide', 'pageshow', 'freeze', 'resume'];
 
 export class Tabs {
   /** Whether this client may keep a request open. */
   mayKeepOpen = true;
   readonly #id = Math.random();
-  /** The clients with the highest ranks may keep a request open. The rank is 0 for a client that is gone or frozen. */
-  #rank = 0;
+  /** The clients with the highest ranks may keep a request open. */
+  #rank = ABSENT;
   /** The ranks of the other clients, by their ids. */
   readonly #ranks = new Map<number, number>();
   #isSuspended = false;
@@ -34,8 +36,9 @@ export class Tabs {
       return;
     }
     this.#channel.onmessage = ({ data: [id, rank] }: MessageEvent<[number, number]>) => {
-      if (rank > 0 && !this.#ranks.has(id)) this.#announce(this.#rank);
-      if (rank > 0) this.#ranks.set(id, rank);
+      // a new client does not know this client's rank yet
+      if (rank > ABSENT && !this.#ranks.has(id)) this.#announce(this.#rank);
+      if (rank > ABSENT) this.#ranks.set(id, rank);
       else this.#ranks.delete(id);
       this.#decide();
     };
@@ -47,7 +50,7 @@ export class Tabs {
   close(): void {
     if (!this.#channel) return;
     for (const type of EVENTS) removeEventListener(type, this.#onEvent, { capture: true });
-    this.#announce(0);
+    this.#announce(ABSENT);
     this.#channel.close();
     this.#channel = undefined;
   }
@@ -56,7 +59,7 @@ export class Tabs {
     if (type !== 'visibilitychange') this.#isSuspended = type === 'pagehide' || type === 'freeze';
     // a later event ranks higher, the id breaks ties, and halving puts hidden tabs below all visible ones
     const rank = (Date.now() + this.#id) / (globalThis.document?.hidden ? 2 : 1);
-    this.#announce(this.#isSuspended ? 0 : rank);
+    this.#announce(this.#isSuspended ? ABSENT : rank);
     this.#decide();
   };
 
@@ -66,8 +69,8 @@ export class Tabs {
   }
 
   #decide(): void {
-    const mayKeepOpen =
-      this.#rank > 0 && [...this.#ranks.values()].filter((rank) => rank > this.#rank).length < OPEN_REQUESTS_MAX;
+    const higherRanks = [...this.#ranks.values()].filter((rank) => rank > this.#rank);
+    const mayKeepOpen = this.#rank > ABSENT && higherRanks.length < OPEN_REQUESTS_MAX;
     if (mayKeepOpen === this.mayKeepOpen) return;
     this.mayKeepOpen = mayKeepOpen;
     this.#onChange();

@@ -17,7 +17,6 @@ import type {
 } from './transport.js';
 import { loadWebSocket } from './websocket.js';
 
-/** How long a failed transport is skipped. */
 const FAILED_SKIP_MS = 300_000;
 
 /** A transport is loaded when it is tried, because few pages need more than WebSocket. */
@@ -34,8 +33,7 @@ interface Candidate {
   readonly load: LoadTransport;
   /** It has received data in this client. */
   hasWorked?: boolean;
-  /** It is skipped until then. */
-  failedUntil: number;
+  skippedUntil: number;
   /** Why it can never work on this platform. */
   unsupportedReason?: string;
 }
@@ -45,17 +43,18 @@ export class TransportSelector {
   readonly #context: TransportContext;
 
   constructor(loaders: readonly LoadTransport[], context: TransportContext) {
-    this.#candidates = loaders.map((load) => ({ load, failedUntil: 0 }));
+    this.#candidates = loaders.map((load) => ({ load, skippedUntil: 0 }));
     this.#context = context;
   }
 
   open(url: string, events: TransportEvents): TransportConnection {
     const all = this.#candidates;
-    const isUsable = ({ failedUntil, unsupportedReason }: Candidate): boolean =>
-      !unsupportedReason && failedUntil <= performance.now();
+    const isUsable = ({ skippedUntil, unsupportedReason }: Candidate): boolean =>
+      !unsupportedReason && skippedUntil <= performance.now();
     // if all have failed, the network or the node was down, and no transport is to blame
-    if (!all.some(isUsable)) for (const candidate of all) candidate.failedUntil = 0;
+    if (!all.some(isUsable)) for (const candidate of all) candidate.skippedUntil = 0;
     const usable = all.filter(isUsable);
+    // if the platform supports none, all are tried, so that the connection fails with their reasons
     return new FallbackConnection(url, events, this.#context, all, usable.length === 0 ? [...all] : usable);
   }
 }
@@ -67,7 +66,7 @@ class FallbackConnection implements TransportConnection {
   readonly #context: TransportContext;
   readonly #all: readonly Candidate[];
   readonly #untried: Candidate[];
-  /** The transports that are loading, opening or open. */
+  /** The transports that are opening or open, and with the value undefined those that are still loading. */
   readonly #attempts = new Map<Candidate, TransportConnection | undefined>();
   #opened: TransportConnection | undefined;
   #hasReceived = false;
@@ -104,6 +103,7 @@ class FallbackConnection implements TransportConnection {
     clearTimeout(this.#timer);
     const candidate = this.#untried.shift()!;
     this.#attempts.set(candidate, undefined);
+    // if a transport that has worked fails, the node is to blame, so no other transport is tried
     if (candidate.hasWorked) this.#untried.length = 0;
     if (this.#untried.length > 0) this.#timer = setTimeout(() => void this.#tryNext(), TIMEOUTS.headStartMs);
     try {
@@ -159,5 +159,5 @@ class FallbackConnection implements TransportConnection {
 /** Skips the transport for a while, unless it has worked before in this client, or is being skipped already. */
 function markFailed(candidate: Candidate): void {
   const now = performance.now();
-  if (!candidate.hasWorked && candidate.failedUntil <= now) candidate.failedUntil = now + FAILED_SKIP_MS;
+  if (!candidate.hasWorked && candidate.skippedUntil <= now) candidate.skippedUntil = now + FAILED_SKIP_MS;
 }
