@@ -77,6 +77,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
         for (const subscription of [...this.#subscriptions, ...this.#patterns]) subscription.close();
       });
     });
+    // the rejection must not count as unhandled if no call is waiting
     this.#served.catch(() => undefined);
     // presence costs memory, so it is only tracked if the app listens for its events
     (this as EventEmitter).on('newListener', (event) => {
@@ -130,7 +131,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     if (!Array.isArray(channels)) throw new HalodError('bad-request', 'channels must be a list of names');
     checkMessageCount(channels.length);
     if (channels.length === 0) return [];
-    // each channel is checked by itself, so that a bad name fails alone
+    // `any` stands in for the channels, each of which is checked later, so that a bad name fails alone
     const draft = draftOf('any', data, options);
     const names = [...channels];
     await this.#ready;
@@ -311,7 +312,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 }
 
 /** The core validates the content of a position, but assumes that it is a string. */
-function checkPositionTypes(...places: unknown[]): void {
-  if (places.every((place) => place === undefined || place === null || typeof place === 'string')) return;
+function checkPositionTypes(...positions: unknown[]): void {
+  if (positions.every((position) => position === undefined || position === null || typeof position === 'string'))
+    return;
   throw new HalodError('bad-position', 'a position must be a string');
 }

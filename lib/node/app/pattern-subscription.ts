@@ -13,6 +13,7 @@ import type { NodeContext } from '../node-context.js';
 import { readPageOrState, Waits } from '../patterns/pages.js';
 import { emitIsolated } from './subscription.js';
 
+/** The least time between two requests for a page. */
 const PACE_MS = 2;
 
 type Events<T> = { [Name in keyof PatternEvents<T>]: [event: PatternEvents<T>[Name]] };
@@ -57,6 +58,7 @@ export class AppPatternSubscription<T = unknown>
   }
 
   async #ask({ channel, match, after = 'now', wait = 0 }: PageQuestion, context: NodeContext): Promise<PageAnswer> {
+    // without `match`, the question is for a page of one channel's state, to which the limit of 1 does not apply
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
     const client = { user: '', grants: APP_GRANTS, firstConnectedAt: Date.now() };
     const page = await readPageOrState({ context, client, match, waits: this.#waits }, after, wait * 1_000);

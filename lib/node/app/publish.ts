@@ -40,11 +40,7 @@ const RETRY_DELAY_MAX_MS = 1_000;
 /** A checked message that does not have its random id yet. */
 export type Draft = Omit<AppendRequest, 'done' | 'firstTriedAt'>;
 
-/**
- * Checks and encodes a message. Call it before any `await`, because the app may change `data` once its call has
- * returned.
- * @throws HalodError
- */
+/** Checks and encodes a message. Call it before any `await`, after which the app may change `data`. @throws HalodError */
 export function draftOf(channel: string, data: unknown, options: AppPublishOptions): Draft {
   const { id, as = '', toNode } = options;
   checkChannel(channel);
@@ -56,14 +52,13 @@ export function draftOf(channel: string, data: unknown, options: AppPublishOptio
   if (toNode !== undefined && (kind !== 'ephemeral' || typeof toNode !== 'string' || !PUBLISHER_NAME.test(toNode))) {
     throw new HalodError('bad-request', 'toNode is the id of a node, and goes with keep: false');
   }
-  const encoded = encodeData(data);
   const draft = {
     channel,
     user,
     explicitId: id ?? '',
     publisher: '',
     seq: 0,
-    data: encoded,
+    data: encodeData(data),
     kind,
     toNode: toNode as NodeId,
   };
@@ -102,11 +97,10 @@ async function store(context: NodeContext, message: Draft, connection?: Duplex):
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
-    const mustGiveUp =
-      context.core.state === 'left' || context.now() + waitMs > firstTriedAt + TIMEOUTS.publishDeadlineMs;
     if (!error.retry) throw error;
-    if ((connection !== undefined && error.code === 'copies') || mustGiveUp)
-      throw mayBeStored ? plainError('timeout') : error;
+    const isTooLate = context.now() + waitMs > firstTriedAt + TIMEOUTS.publishDeadlineMs;
+    const failsFast = connection !== undefined && error.code === 'copies';
+    if (isTooLate || failsFast || context.core.state === 'left') throw mayBeStored ? plainError('timeout') : error;
     mayBeStored ||= error.code === 'timeout';
     await delay(waitMs);
     if (connection?.destroyed) throw plainError('timeout');

@@ -35,6 +35,7 @@ export class SubscriptionState {
     this.#context = context;
     this.#parent = parent;
     const source: StateSource = {
+      // the limit of 1 does not apply to a page of the state
       readPage: async (after) => historyAnswer(await readHistory(context(), channel, after, 1), wireMessageOf),
       position: () => this.#position,
       onLoaded: () => {
@@ -86,6 +87,7 @@ export class SubscriptionState {
     if (message.type !== 'subscribed' && message.type !== 'gap') return;
     this.#position = message.position;
     if (message.type === 'subscribed') this.#parent.onStart(message.position);
+    // the first time, `load` finds no subscription, and `setSubscriptions` begins the loading
     this.#state.load();
     this.#state.setSubscriptions([this]);
   }

@@ -181,13 +181,13 @@ export class AppSubscription<T = unknown>
   #onControl(message: ServerMessage): void {
     if (message.type === 'error') return this.#end(new HalodError(message.error.code, message.error.message));
     if (message.type === 'gap') return this.#onGap(message);
-    if (message.type !== 'subscribed' && message.type !== 'position') return;
-    const { position } = message;
-    // after `now` or `last-50`, reading begins at the position in `subscribed`; otherwise, messages before it are still to come
-    const replacesAfter = message.type !== 'subscribed' || this.#hasRelativeStart;
-    if (replacesAfter) this.#after = position;
-    if (message.type === 'subscribed') this.emit('subscribed', { position, recovered: message.recovered });
-    if (message.type === 'subscribed' && message.ended) this.close();
+    if (message.type === 'position') this.#after = message.position;
+    if (message.type !== 'subscribed') return;
+    const { position, recovered, ended } = message;
+    // after `now` or `last-50`, reading begins at this position; after any other start, earlier messages are still to come
+    if (this.#hasRelativeStart) this.#after = position;
+    this.emit('subscribed', { position, recovered });
+    if (ended) this.close();
   }
 
   #onGap(gap: MissedMessages): void {

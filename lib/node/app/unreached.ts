@@ -38,7 +38,7 @@ export class Unreached implements CommitWatcher {
   readonly #awaited = new Map<string, AwaitedMessage>();
   readonly #chars = new FairShares(AWAITED_CHARS_MAX);
   /** Keys of `#awaited` whose senders have exceeded their share. These messages are reported at the next tick. */
-  readonly #early = new Set<string>();
+  readonly #overShare = new Set<string>();
   /** Receipts to send, by the id of the owner. */
   readonly #receipts = new Map<string, string[]>();
   #timer: NodeJS.Timeout | null = null;
@@ -68,7 +68,7 @@ export class Unreached implements CommitWatcher {
       this.#node.emit('warning', `cannot learn whom messages reach: ${message}`, false),
     );
     receipts.on('message', ({ data }) => {
-      if (Array.isArray(data)) for (const name of data) this.#delete(name);
+      if (Array.isArray(data)) for (const receipt of data) this.#stopAwaiting(receipt);
     });
   }
 
@@ -78,18 +78,15 @@ export class Unreached implements CommitWatcher {
 
   onCommitted(entry: Entry): void {
     if (entry.kind === 'deletion') return this.#onDeletion(entry.channel, idToDelete(entry));
-    if (!isReportable(entry) || this.#awaited.has(receiptOf(entry))) return;
+    if (!isReportable(entry)) return;
+    const receipt = receiptOf(entry);
+    if (this.#awaited.has(receipt)) return;
     const json = entryJson(entry);
     // bytes are copied, because they are a view of the node's history
     const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
     const dueAt = this.#context().now() + TIMEOUTS.unreachedAfterMs;
-    this.#awaited.set(receiptOf(entry), {
-      message: wireMessageOf({ ...entry, data }),
-      json,
-      sender: entry.user,
-      dueAt,
-    });
-    if (!this.#chars.admits(entry.user, json.length)) this.#early.add(receiptOf(entry));
+    this.#awaited.set(receipt, { message: wireMessageOf({ ...entry, data }), json, sender: entry.user, dueAt });
+    if (!this.#chars.admits(entry.user, json.length)) this.#overShare.add(receipt);
     this.#chars.add(entry.user, json.length);
     this.#tickSoon();
   }
@@ -97,7 +94,8 @@ export class Unreached implements CommitWatcher {
   /** Call it for each entry that a connection of this user takes. */
   onTaken(user: string, entry: Entry): void {
     if (!this.watches(entry.channel) || entry.channel !== `@${user}` || !isReportable(entry)) return;
-    if (this.#delete(receiptOf(entry))) return;
+    const wasAwaitedHere = this.#stopAwaiting(receiptOf(entry));
+    if (wasAwaitedHere) return;
     const { core } = this.#context();
     const owner = core.placement.table.ownerOf(core.placement.slotOf(entry.channel));
     if (owner === undefined || owner === core.id) return;
@@ -108,15 +106,15 @@ export class Unreached implements CommitWatcher {
   }
 
   #onDeletion(channel: string, id: string | null | undefined): void {
-    for (const [name, { message }] of this.#awaited)
-      if (message.channel === channel && (id === null || id === message.id)) this.#delete(name);
+    for (const [receipt, { message }] of this.#awaited)
+      if (message.channel === channel && (id === null || id === message.id)) this.#stopAwaiting(receipt);
   }
 
-  #delete(name: string): boolean {
-    const awaited = this.#awaited.get(name);
+  #stopAwaiting(receipt: string): boolean {
+    const awaited = this.#awaited.get(receipt);
     if (awaited !== undefined) this.#chars.add(awaited.sender, -awaited.json.length);
-    this.#early.delete(name);
-    return this.#awaited.delete(name);
+    this.#overShare.delete(receipt);
+    return this.#awaited.delete(receipt);
   }
 
   #tickSoon(): void {
@@ -129,9 +127,9 @@ export class Unreached implements CommitWatcher {
   }
 
   #sendReceipts(): void {
-    for (const [toNode, names] of this.#receipts) {
-      for (let i = 0; i < names.length; i += RECEIPTS_PER_MESSAGE) {
-        const part = names.slice(i, i + RECEIPTS_PER_MESSAGE);
+    for (const [toNode, receipts] of this.#receipts) {
+      for (let i = 0; i < receipts.length; i += RECEIPTS_PER_MESSAGE) {
+        const part = receipts.slice(i, i + RECEIPTS_PER_MESSAGE);
         // this only fails if the node has stopped
         this.#node.publish(RECEIPTS_CHANNEL, part, { keep: false, toNode }).catch(() => undefined);
       }
@@ -141,10 +139,10 @@ export class Unreached implements CommitWatcher {
 
   #report(now: number): void {
     const byUser = new Map<string, WireMessage[]>();
-    for (const [name, { message, json, sender, dueAt }] of this.#awaited) {
-      if (dueAt > now && this.#early.size === 0) break;
-      if (dueAt > now && !this.#early.has(name)) continue;
-      this.#delete(name);
+    for (const [receipt, { message, json, sender, dueAt }] of this.#awaited) {
+      if (dueAt > now && this.#overShare.size === 0) break;
+      if (dueAt > now && !this.#overShare.has(receipt)) continue;
+      this.#stopAwaiting(receipt);
       const user = message.channel.slice(1);
       if (!byUser.has(user)) byUser.set(user, []);
       byUser.get(user)!.push(message);

@@ -1,7 +1,7 @@
 /**
  * Sends events about users and channels to apps in other languages: as JSON to one URL, signed as described at
- * https://www.standardwebhooks.com. It sends one request at a time, and one more with unreached messages. The core decides which
- * events are sent, and which are sent again.
+ * https://www.standardwebhooks.com. At most two requests are in flight: one with presence events or snapshots, and one with
+ * messages that reached none of their user's connections (unreached.ts). The core decides which events are sent or resent.
  */
 
 import { createHmac, randomBytes } from 'node:crypto';
@@ -41,18 +41,18 @@ export class Webhooks {
   readonly #node: EventEmitter<NodeEvents>;
   readonly #context: () => NodeContext;
   readonly #url: string;
-  /** Each is a list of keys to sign with. The first is used, and the second if the app does not accept that. */
+  /** One or two lists of signing keys (see `keyListsOf`). The second list is tried if the app refuses the first. */
   #keyLists: readonly (readonly Buffer[])[] = [];
   /** The secrets from which the keys were made. A reload replaces those in the options. */
   #secrets: readonly string[] = [];
   #core: Core | null = null;
-  #feed!: EventQueue;
+  #eventQueue!: EventQueue;
   /** For each kind of request, whether the last one failed. Only the first failure in a row causes a warning. */
   readonly #isFailing = { events: false, snapshots: false, unreached: false };
   /** The oldest first. */
   readonly #unreached: { readonly json: string; readonly sender: string }[] = [];
   readonly #unreachedChars = new FairShares(UNREACHED_CHARS_MAX.waiting);
-  #isSending = false;
+  #isSendingEvents = false;
   #acceptedAt = 0;
   #isClosed = false;
 
@@ -69,9 +69,9 @@ export class Webhooks {
   /** Resolves when all is sent, when the app has accepted nothing for too long, or at `deadline`. Times are `performance.now()`. */
   async finish(deadline: number): Promise<void> {
     this.#acceptedAt = performance.now();
-    while (this.#isSending || this.#unreached.length > 0) {
+    while (this.#isSendingEvents || this.#unreached.length > 0) {
       if (performance.now() > Math.min(deadline, this.#acceptedAt + TIMEOUTS.appAnswerMs)) {
-        const lost = `${this.#unreached.length} unreached messages${this.#isSending ? ', and presence events,' : ''}`;
+        const lost = `${this.#unreached.length} unreached messages${this.#isSendingEvents ? ', and presence events,' : ''}`;
         this.#node.emit('warning', `this node stops with ${lost} not sent to ${this.#url}`, false);
         return;
       }
@@ -84,24 +84,25 @@ export class Webhooks {
     // a node that had to start again has a new core
     if (core === this.#core) return;
     this.#core = core;
-    this.#feed = core.openEventFeed(() => {
-      if (!this.#isSending) void this.#sendAll();
+    this.#eventQueue = core.openEventFeed(() => {
+      if (!this.#isSendingEvents) void this.#sendAllEvents();
     }, now());
   }
 
-  async #sendAll(): Promise<void> {
-    this.#isSending = true;
+  async #sendAllEvents(): Promise<void> {
+    this.#isSendingEvents = true;
     // the core must return first, and events that happen together are sent together
     await nextTurn();
     let request: (Request & { readonly batch: EventBatch }) | undefined;
     for (let failures = 0; ; ) {
       const core = this.#core!;
-      const feed = this.#feed;
-      const batch = feed.next();
+      const queue = this.#eventQueue;
+      const batch = queue.next();
       if (batch === null) break;
+      // a retry of the same batch keeps the request's id
       if (request?.batch !== batch) request = { batch, ...requestOf(bodyOf(batch)) };
       const outcome = await this.#deliver(request, batch.events.length > 0 ? 'events' : 'snapshots');
-      core.settleEvents(feed, outcome, this.#context().now());
+      core.settleEvents(queue, outcome, this.#context().now());
       if (outcome !== 'accepted' && this.#isClosed) break;
       if (outcome === 'failed' && batch.events.length > 0) {
         const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, failures);
@@ -109,10 +110,10 @@ export class Webhooks {
         failures++;
       } else {
         failures = 0;
-        if (batch.events.length > 0 && !feed.hasCompleteBatch && !this.#isClosed) await pause(COLLECT_MS);
+        if (batch.events.length > 0 && !queue.hasCompleteBatch && !this.#isClosed) await pause(COLLECT_MS);
       }
     }
-    this.#isSending = false;
+    this.#isSendingEvents = false;
   }
 
   /** The message is dropped if the queue has no room for its `sender`. */
@@ -129,8 +130,11 @@ export class Webhooks {
     while (this.#unreached.length > 0) {
       let count = 0;
       let chars = 0;
-      do chars += this.#unreached[count++]!.json.length;
-      while (chars + (this.#unreached[count]?.json.length ?? Number.POSITIVE_INFINITY) <= UNREACHED_CHARS_MAX.request);
+      for (const { json } of this.#unreached) {
+        chars += json.length;
+        if (count > 0 && chars > UNREACHED_CHARS_MAX.request) break;
+        count++;
+      }
       const messages = this.#unreached.slice(0, count).map(({ json }) => json);
       const request = requestOf(`{"events":[],"unreached":[${messages.join()}]}`);
       while ((await this.#deliver(request, 'unreached')) === 'failed') {
@@ -142,6 +146,7 @@ export class Webhooks {
   }
 
   async #deliver(request: Request, kind: 'events' | 'snapshots' | 'unreached'): Promise<BatchOutcome> {
+    // an HTTP status, or the reason why there was no answer
     const status = await this.#postSigned(request).catch(({ message, cause }: Error) => {
       return cause instanceof Error ? cause.message : message;
     });
@@ -170,19 +175,21 @@ export class Webhooks {
     if (eventsSecret !== this.#secrets) [this.#secrets, this.#keyLists] = [eventsSecret, keyListsOf(eventsSecret)];
     const [keys, otherKeys] = this.#keyLists as [readonly Buffer[], (readonly Buffer[])?];
     const status = await this.#post(request, keys);
+    // the secrets may be reloaded during a request, and then its answer says nothing about the new keys
     if (otherKeys === undefined || eventsSecret !== this.#secrets) return status;
     // an app that accepts the longer list of signatures never needs the shorter one
     if (isOk(status) && keys.length > otherKeys.length) this.#keyLists = [keys];
-    if (status < 400 || status >= 500 || !isOk(await this.#post(request, otherKeys))) return status;
+    if (status < 400 || status >= 500) return status;
+    const otherStatus = await this.#post(request, otherKeys);
+    if (!isOk(otherStatus)) return status;
     if (eventsSecret === this.#secrets) this.#keyLists = [otherKeys, keys];
     return 200;
   }
 
   async #post({ id, body }: Request, keys: readonly Buffer[]): Promise<number> {
     const timestamp = String(Math.floor(Date.now() / 1_000));
-    const signatures = keys.map((key) => {
-      return `v1,${createHmac('sha256', key).update(`${id}.${timestamp}.${body}`).digest('base64')}`;
-    });
+    const signed = `${id}.${timestamp}.${body}`;
+    const signatures = keys.map((key) => `v1,${createHmac('sha256', key).update(signed).digest('base64')}`);
     const headers = {
       'content-type': 'application/json',
       'webhook-id': id,

@@ -15,8 +15,7 @@ export type WritableOptions = Pick<AppPublishOptions, 'as'>;
 const IN_FLIGHT_MAX = 64;
 /** A reason that is too large for a message would leave the channel open. In JSON a character takes up to six bytes. */
 const REASON_CHARACTERS_MAX = Math.floor(LIMITS.dataBytesMax / 6) - 1;
-/** Number of random bytes in a publisher name. */
-const PUBLISHER_BYTES = 12;
+const PUBLISHER_NAME_BYTES = 12;
 
 export class ChannelWriter {
   readonly #whenReady: () => Promise<NodeContext>;
@@ -28,7 +27,7 @@ export class ChannelWriter {
   #controller!: WritableStreamDefaultController;
   #publisher = '';
   #seq = 0;
-  #writtenAt = Number.NEGATIVE_INFINITY;
+  #writtenAt: number | undefined;
   #hasFailed = false;
 
   /** `whenReady` resolves once the node serves. `as`: the user that readers see as the sender. */
@@ -46,11 +45,10 @@ export class ChannelWriter {
   async write(chunk: unknown): Promise<void> {
     const draft = this.#draftOf(chunk);
     const now = this.#context.now();
-    // the first chunk needs a publisher name, and so does one after a long pause, when the owner may have dropped the
-    // numbering
-    if (now - this.#writtenAt > TIMEOUTS.publisherIdleMs) {
+    // after a long pause the owner may have dropped the numbering, so it begins again under a new publisher name
+    if (this.#writtenAt === undefined || now - this.#writtenAt > TIMEOUTS.publisherIdleMs) {
       await Promise.all(this.#chunks);
-      this.#publisher = this.#context.random.name(PUBLISHER_BYTES);
+      this.#publisher = this.#context.random.name(PUBLISHER_NAME_BYTES);
       this.#seq = 0;
     }
     this.#writtenAt = now;
@@ -62,12 +60,12 @@ export class ChannelWriter {
 
   async close(): Promise<void> {
     await Promise.all(this.#chunks);
-    await this.#end(null, true);
+    await this.#publishLast(null, { end: true });
   }
 
   async abort(reason: unknown): Promise<void> {
     await Promise.allSettled(this.#chunks);
-    await this.#end(reasonOf(reason), 'error');
+    await this.#publishLast(reasonOf(reason), { end: 'error' });
   }
 
   /** Ends the channel with an error, so that readers do not wait for more. If that fails too, they keep waiting. */
@@ -88,7 +86,7 @@ export class ChannelWriter {
     }
   }
 
-  #end(data: unknown, end: true | 'error'): Promise<unknown> {
+  #publishLast(data: unknown, { end }: { end: true | 'error' }): Promise<unknown> {
     return publish(this.#context, draftOf(this.#channel, data, { as: this.#as, end }));
   }
 }
