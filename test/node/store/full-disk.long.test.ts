@@ -89,6 +89,12 @@ async function fillWithReserve(node: Node, data: string, bytes: number): Promise
   await until(() => existsSync(reserve) && statSync(reserve).size >= MEMORY * RESERVE_SHARE, 'the reserve');
 }
 
+function listFiles(data: string): string {
+  return readdirSync(data)
+    .map((name) => `${name}: ${statSync(join(data, name), { throwIfNoEntry: false })?.size}`)
+    .join(', ');
+}
+
 function fillDisk(data: string): void {
   const { bavail, bsize } = statfsSync(data);
   writeFileSync(join(data, 'other'), Buffer.alloc(bavail * bsize));
@@ -100,8 +106,9 @@ testWithMount('a full node whose disk other files have filled makes room itself 
   await fillWithReserve(first.node, data, 2 * MEMORY);
   await first.node.close();
   fillDisk(data);
-  const { node, failures } = await start(t, data);
-  await publish(node, MEMORY);
+  const before = listFiles(data);
+  const { node, warnings, failures } = await start(t, data);
+  await publish(node, MEMORY).catch((error) => t.fail([error, ...warnings, before, listFiles(data)].join('\n')));
   t.deepEqual(failures, []);
 });
 
@@ -117,8 +124,9 @@ testWithMount('a full node goes on with its reserve even if its files had just b
   await until(() => !existsSync(imported), 'a round of snapshots');
   await second.node.close();
   fillDisk(data);
-  const { node, failures } = await start(t, data);
-  await publish(node, MEMORY);
+  const before = listFiles(data);
+  const { node, warnings, failures } = await start(t, data);
+  await publish(node, MEMORY).catch((error) => t.fail([error, ...warnings, before, listFiles(data)].join('\n')));
   t.deepEqual(failures, []);
 });
 
