@@ -35,24 +35,22 @@ export function readChannelPatterns(patterns: ChannelPatterns): ParsedChannelOpt
     throw new OptionError('channels', `channels: more than ${LIMITS.channelRulesMax} patterns`);
   return entries.map(([pattern, options]) => {
     const where = `channels, ${JSON.stringify(pattern.slice(0, 50))}`;
+    const invalid = (problem: string): OptionError => new OptionError('channels', `${where}: ${problem}`);
     if (typeof options !== 'object' || options === null || Array.isArray(options))
-      throw new OptionError('channels', `${where}: must be an object such as {"history": 100}`);
+      throw invalid('must be an object such as {"history": 100}');
     const parsed: Record<string, unknown> = {};
     for (const [name, value] of Object.entries(options)) {
       if (name === 'schema') {
         if (typeof (value as Partial<StandardSchema> | null)?.['~standard']?.validate === 'function') continue;
-        throw new OptionError('channels', `${where}: schema must be a Standard Schema, such as one of zod or valibot`);
+        throw invalid('schema must be a Standard Schema, such as one of zod or valibot');
       }
       // in config files the name is `history-age`, like that of the option for all channels
       const key = name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
       const kind = Object.hasOwn(KINDS, key) ? KINDS[key] : undefined;
       if (kind === undefined)
-        throw new OptionError(
-          'channels',
-          `${where}: unknown option ${name}${suggestion(name, [...Object.keys(KINDS), 'schema'])}`,
-        );
+        throw invalid(`unknown option ${name}${suggestion(name, [...Object.keys(KINDS), 'schema'])}`);
       const field = key === 'historyAgeMs' ? 'historyAge' : key;
-      if (field in parsed) throw new OptionError('channels', `${where}: ${field} is given twice`);
+      if (field in parsed) throw invalid(`${field} is given twice`);
       parsed[field] = readValue({ kind }, value, `${where}, ${name}`);
     }
     return { pattern, ...parsed };

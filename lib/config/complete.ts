@@ -86,24 +86,32 @@ function checkValue(spec: OptionSpec, value: unknown): unknown {
   throw new OptionError(key, `${key}: ${JSON.stringify(value)} is not ${expected}`);
 }
 
+/** The message begins with the option's name on the command line, such as `auth-url: `. */
+function optionError(key: keyof NodeOptions, problem: string): OptionError {
+  const { name } = OPTIONS.find((spec) => spec.key === key)!;
+  return new OptionError(key, `${name}: ${problem}`);
+}
+
 function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean): void {
-  if (options.acks > options.copies) {
-    throw new OptionError('acks', `acks: ${options.acks} must not exceed copies (${options.copies})`);
-  }
-  if (options.cluster === '') throw new OptionError('cluster', 'cluster: the name must not be empty');
-  if (options.host === '') throw new OptionError('host', 'host: the address must not be empty');
+  if (options.acks > options.copies)
+    throw optionError('acks', `${options.acks} must not exceed copies (${options.copies})`);
+  if (options.cluster === '') throw optionError('cluster', 'the name must not be empty');
+  if (options.host === '') throw optionError('host', 'the address must not be empty');
   if (options.fsync === 'always' && options.data === '')
-    throw new OptionError('fsync', 'fsync: always needs --data, because without it nothing is written to disk');
+    throw optionError('fsync', 'always needs --data, because without it nothing is written to disk');
   for (const seed of options.seeds) checkSeed(seed);
   for (const origin of options.origins) checkOrigin(origin);
   checkNetworks(options.trustProxy);
   if (options.tokenJwks !== '') checkKeySet(options);
+  // these two are called only for the errors that they throw
   readChannelPatterns(options.channels);
   readSockets(options.sockets);
   checkSources(options.sources);
+  checkHttpUrl(options, 'eventsUrl');
   checkEvents(options);
   checkTls(options);
-  checkAppUrls(options);
+  checkHttpUrl(options, 'authUrl');
+  checkHttpUrl(options, 'publishUrl');
   checkExposure(options, appIdentifiesClients);
 }
 
@@ -111,67 +119,58 @@ function isHttp(url: string): boolean {
   return URL.canParse(url) && /^https?:$/.test(new URL(url).protocol);
 }
 
-function checkAppUrls({ authUrl, publishUrl }: NodeOptions): void {
-  if (authUrl !== '' && !isHttp(authUrl))
-    throw new OptionError('authUrl', `auth-url: ${authUrl} is not an http or https address`);
-  if (publishUrl !== '' && !isHttp(publishUrl))
-    throw new OptionError('publishUrl', `publish-url: ${publishUrl} is not an http or https address`);
+function checkHttpUrl(options: NodeOptions, key: 'authUrl' | 'publishUrl' | 'eventsUrl'): void {
+  const url = options[key];
+  if (url !== '' && !isHttp(url)) throw optionError(key, `${url} is not an http or https address`);
 }
 
 function checkEvents({ eventsUrl, eventsSecret }: NodeOptions): void {
-  if (eventsUrl === '') return;
-  if (!isHttp(eventsUrl))
-    throw new OptionError('eventsUrl', `events-url: ${eventsUrl} is not an http or https address`);
-  if (eventsSecret.length === 0) {
-    throw new OptionError(
+  if (eventsUrl !== '' && eventsSecret.length === 0) {
+    throw optionError(
       'eventsUrl',
-      'events-url: --events-secret must be set as well; it signs the events, so that the app can verify them',
+      '--events-secret must be set as well; it signs the events, so that the app can verify them',
     );
   }
 }
 
 function checkTls({ tlsCert, tlsKey, tlsCa, mutualTls }: NodeOptions): void {
-  if ((tlsCert === '') !== (tlsKey === '')) {
-    throw new OptionError('tlsCert', 'tls-cert: --tls-cert and --tls-key must be set together');
-  }
-  if (mutualTls && (tlsCert === '' || tlsCa === '')) {
-    throw new OptionError('mutualTls', 'mutual-tls: --tls-cert, --tls-key and --tls-ca must be set as well');
-  }
+  if ((tlsCert === '') !== (tlsKey === ''))
+    throw optionError('tlsCert', '--tls-cert and --tls-key must be set together');
+  if (mutualTls && (tlsCert === '' || tlsCa === ''))
+    throw optionError('mutualTls', '--tls-cert, --tls-key and --tls-ca must be set as well');
 }
 
 /** Requires an audience and an issuer, because anyone can get a token for some other application from a public issuer. */
 function checkKeySet({ tokenAudience, tokenIssuer }: NodeOptions): void {
-  if (tokenAudience.length > 0 && tokenIssuer !== '') return;
-  const missing = [
-    ...(tokenAudience.length === 0 ? ['--token-audience'] : []),
-    ...(tokenIssuer === '' ? ['--token-issuer'] : []),
-  ];
-  throw new OptionError(
+  const missing: string[] = [];
+  if (tokenAudience.length === 0) missing.push('--token-audience');
+  if (tokenIssuer === '') missing.push('--token-issuer');
+  if (missing.length === 0) return;
+  throw optionError(
     'tokenJwks',
-    `token-jwks: ${missing.join(' and ')} must be set as well, or tokens that the issuer made for other applications are accepted`,
+    `${missing.join(' and ')} must be set as well, or tokens that the issuer made for other applications are accepted`,
   );
 }
 
 function checkExposure(options: NodeOptions, appIdentifiesClients: boolean): void {
   const exposingOption = exposedBy(options);
   const bytesMin = exposingOption === null ? LIMITS.secretBytesMin : LIMITS.exposedSecretBytesMin;
-  for (const { key, name, kind } of OPTIONS) {
+  for (const { key, kind } of OPTIONS) {
     if (kind.type !== 'secrets') continue;
     const isShort = (options[key] as readonly string[]).some((secret) => Buffer.byteLength(secret) < bytesMin);
     if (isShort) {
       const condition = exposingOption === null ? '' : ' if other machines can reach the node';
-      throw new OptionError(
+      throw optionError(
         key,
-        `${name}: a secret must have at least ${bytesMin} bytes${condition}; openssl rand -hex 32 makes one`,
+        `a secret must have at least ${bytesMin} bytes${condition}; openssl rand -hex 32 makes one`,
       );
     }
   }
   const missing = missingSecurity(options, appIdentifiesClients);
   if (exposingOption === null || options.insecure || missing.length === 0) return;
-  const { name } = OPTIONS.find(({ key }) => key === exposingOption)!;
-  throw new OptionError(
+  throw optionError(
     exposingOption,
-    `${name}: other machines can reach ${options[exposingOption]}, so you must also set: ${missing.join(', ')}; --insecure starts without them`,
+    `other machines can reach ${options[exposingOption]}, so you must also set: ${missing.join(', ')}; --insecure starts without them`,
   );
 }
 
@@ -179,33 +178,29 @@ function checkSeed(text: string): void {
   try {
     nodeUrlOf(text);
   } catch (error) {
-    throw new OptionError('seeds', `seed: ${(error as Error).message}, such as 10.0.0.5:7400`);
+    throw optionError('seeds', `${(error as Error).message}, such as 10.0.0.5:7400`);
   }
 }
 
 function checkOrigin(text: string): void {
   if (text === '*' || text === 'null' || /^[a-z][a-z0-9+.-]*:\/\/[^/?#\s]+\/?$/i.test(text)) return;
-  throw new OptionError(
-    'origins',
-    `origin: "${text}" is not an origin such as https://example.com or https://*.example.com`,
-  );
+  throw optionError('origins', `"${text}" is not an origin such as https://example.com or https://*.example.com`);
 }
 
 function checkNetworks(networks: readonly string[]): void {
   try {
     new Networks(networks);
   } catch (error) {
-    throw new OptionError('trustProxy', `trust-proxy: ${(error as Error).message}, such as 10.0.0.0/8`);
+    throw optionError('trustProxy', `${(error as Error).message}, such as 10.0.0.0/8`);
   }
 }
 
 /** The URL goes into headers and to other nodes, so one with spaces or characters beyond ASCII is written in its standard form. */
 function readAdvertise(text: string): string {
   const url = isHttp(text) ? new URL(text) : undefined;
-  if (url === undefined || /[?#]/.test(text) || url.username !== '' || url.password !== '') {
-    throw new OptionError('advertise', `advertise: "${text}" is not a URL such as http://10.0.0.5:7400`);
-  }
+  if (url === undefined || /[?#]/.test(text) || url.username !== '' || url.password !== '')
+    throw optionError('advertise', `"${text}" is not a URL such as http://10.0.0.5:7400`);
   const written = /^https?:\/\/[\w.:/[\]%~-]+$/.test(text) ? text : url.href;
   if (written.length <= LIMITS.urlBytesMax) return written;
-  throw new OptionError('advertise', `advertise: the URL must have at most ${LIMITS.urlBytesMax} characters`);
+  throw optionError('advertise', `the URL must have at most ${LIMITS.urlBytesMax} characters`);
 }

@@ -46,10 +46,8 @@ export class Networks {
     const [address = '', prefix, ...rest] = text.split('/');
     const family = isIP(address);
     const prefixLengthMax = family === 6 ? 128 : 32;
-    const prefixLength =
-      prefix === undefined ? prefixLengthMax : /^\d{1,3}$/.test(prefix) ? Number(prefix) : Number.NaN;
-    if (family === 0 || rest.length > 0 || !(prefixLength <= prefixLengthMax))
-      throw new Error(`"${text}" is not an address or a network`);
-    this.#list.addSubnet(address, prefixLength, family === 6 ? 'ipv6' : 'ipv4');
+    const isPrefixValid = prefix === undefined || (/^\d{1,3}$/.test(prefix) && Number(prefix) <= prefixLengthMax);
+    if (family === 0 || rest.length > 0 || !isPrefixValid) throw new Error(`"${text}" is not an address or a network`);
+    this.#list.addSubnet(address, Number(prefix ?? prefixLengthMax), family === 6 ? 'ipv6' : 'ipv4');
   }
 }

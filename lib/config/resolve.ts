@@ -31,11 +31,12 @@ export interface OptionSources {
 
 export interface ResolvedOptions {
   readonly options: NodeOptions;
+  /** `--json`, which is an option of the command and not of the node. */
   readonly json: boolean;
 }
 
-/** The flags, the environment or the config file. Lists of sources begin with the one that wins. */
-interface Source {
+/** The flags, the environment or the config file. Lists of layers begin with the one that wins. */
+interface Layer {
   get(name: string): unknown;
   /** The option's name as the user wrote it there, for errors. */
   label(name: string): string;
@@ -43,9 +44,11 @@ interface Source {
 
 /** @throws OptionError */
 export async function resolveOptions(given: OptionSources): Promise<ResolvedOptions> {
-  const sources = await sourcesOf(given);
+  const layers = await layersOf(given);
   try {
-    return { options: completeOptions(await valuesOf(sources)), json: readJsonFlag(sources) };
+    const options = completeOptions(await valuesOf(layers));
+    const json = await firstValue({ name: 'json', kind: { type: 'flag' } }, layers);
+    return { options, json: json === true };
   } catch (error) {
     throw error instanceof OptionError ? withFlagName(error) : error;
   }
@@ -53,7 +56,7 @@ export async function resolveOptions(given: OptionSources): Promise<ResolvedOpti
 
 /** The options in HALOD_… variables, and in the files that these name. @throws OptionError */
 export async function readEnvironment(environment: OptionSources['environment']): Promise<GivenOptions> {
-  return valuesOf(await sourcesOf({ flags: new Map(), environment }));
+  return valuesOf(await layersOf({ flags: new Map(), environment }));
 }
 
 /** Warns about a variable such as `HALOD_API_KEY=first,second`, which looks like a list but counts as one secret. */
@@ -70,40 +73,40 @@ export function joinedSecrets(environment: OptionSources['environment']): string
     );
 }
 
-async function sourcesOf({ flags, environment, configFile }: OptionSources): Promise<Source[]> {
+async function layersOf({ flags, environment, configFile }: OptionSources): Promise<Layer[]> {
   checkEnvironment(environment);
-  const sources: Source[] = [
+  const layers: Layer[] = [
     { get: (name) => flagValue(flags, name), label: (name) => `--${name}` },
     { get: (name) => environmentValue(environment, name), label: environmentName },
   ];
   const path = configFile ?? readTyped(environment['HALOD_CONFIG'] ?? '', 'HALOD_CONFIG');
   if (path) {
     const entries = await readConfigFile(path);
-    sources.push({ get: (name) => entries.get(name), label: (name) => `${name} in ${path}` });
+    layers.push({ get: (name) => entries.get(name), label: (name) => `${name} in ${path}` });
   }
-  return sources;
+  return layers;
 }
 
-async function valuesOf(sources: readonly Source[]): Promise<GivenOptions> {
+async function valuesOf(layers: readonly Layer[]): Promise<GivenOptions> {
   const given: Record<string, unknown> = {};
   for (const spec of OPTIONS) {
-    const value = await firstValue(spec, sources);
+    const value = await firstValue(spec, layers);
     if (value !== undefined) given[spec.key] = value;
   }
   return given;
 }
 
-async function firstValue(spec: OptionSpec, sources: readonly Source[]): Promise<unknown> {
-  for (const source of sources) {
-    const value = source.get(spec.name);
-    const file = spec.kind.type === 'secrets' ? source.get(`${spec.name}-file`) : undefined;
+async function firstValue(spec: Pick<OptionSpec, 'name' | 'kind'>, layers: readonly Layer[]): Promise<unknown> {
+  for (const layer of layers) {
+    const value = layer.get(spec.name);
+    const file = spec.kind.type === 'secrets' ? layer.get(`${spec.name}-file`) : undefined;
     if (value !== undefined && file !== undefined) {
-      const label = source.label(spec.name);
+      const label = layer.label(spec.name);
       throw new OptionError(label, `${label}: given twice, by value and by file`);
     }
-    if (value !== undefined) return readValue(spec, value, source.label(spec.name));
+    if (value !== undefined) return readValue(spec, value, layer.label(spec.name));
     if (file === undefined) continue;
-    const label = source.label(`${spec.name}-file`);
+    const label = layer.label(`${spec.name}-file`);
     if (typeof file !== 'string' || file === '')
       throw new OptionError(label, `${label}: the name of a file is missing`);
     return readValue(spec, await readSecretsFile(file, label), label);
@@ -165,14 +168,6 @@ function environmentValue(environment: Readonly<Record<string, string | undefine
     (spec) => spec.kind.type === 'secrets' && [spec.name, `${spec.name}-file`].includes(name),
   );
   return (value === '' && !isSecret) || isFromKubernetes(variable, value) ? undefined : value;
-}
-
-function readJsonFlag(sources: readonly Source[]): boolean {
-  for (const source of sources) {
-    const value = source.get('json');
-    if (value !== undefined) return readValue({ kind: { type: 'flag' } }, value, source.label('json')) as boolean;
-  }
-  return false;
 }
 
 export function optionNames(): string[] {

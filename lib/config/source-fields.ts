@@ -74,7 +74,7 @@ function fieldOf(name: string, { fields }: SourceEntry, json: string): string {
 function fieldOfJson(name: string, json: string): unknown {
   const value = ownValue(JSON.parse(json), name);
   if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
-  // a rounded number would name the channel of another customer
+  // a rounded number could name another channel, so parse again with all numbers in quotes
   return ownValue(JSON.parse(replaceTokens(json, (token) => (token[0] === '"' ? token : `"${token}"`))), name);
 }
 

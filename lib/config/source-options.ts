@@ -13,15 +13,13 @@ export function checkSources(sources: readonly SourceOptions[]): void {
   for (const [index, source] of sources.entries()) {
     const given = (source ?? {}) as unknown as Readonly<Record<string, unknown>>;
     const { name } = given;
-    const hasName = typeof name === 'string' && NAME.test(name);
-    const problem = !hasName
-      ? 'name must have 1 to 48 letters, digits, dots, dashes or underscores'
-      : names.has(name)
-        ? 'another source has the same name'
-        : problemOf(given);
-    if (problem !== null)
-      throw new OptionError('sources', `sources: ${hasName ? name : `no. ${index + 1}`}: ${problem}`);
-    names.add(name as string);
+    if (typeof name !== 'string' || !NAME.test(name)) {
+      const rule = 'name must have 1 to 48 letters, digits, dots, dashes or underscores';
+      throw new OptionError('sources', `sources: no. ${index + 1}: ${rule}`);
+    }
+    const problem = names.has(name) ? 'another source has the same name' : problemOf(given);
+    if (problem !== null) throw new OptionError('sources', `sources: ${name}: ${problem}`);
+    names.add(name);
   }
 }
 

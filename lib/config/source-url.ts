@@ -28,6 +28,7 @@ const SCHEMES: readonly (readonly [scheme: RegExp, key: SourceUrl['key']])[] = [
   [/^kafkas?$/, 'topic'],
 ];
 const SECURE_SCHEMES = ['rediss', 'valkeys', 'kafkas'];
+/** `scheme://login@hosts/path?query` */
 const PARTS = /^((?:jdbc:)?[\w+]+):(?:\/\/(?:([^/?#]*)@)?([^/?#]*))?([^?#]*)(?:\?([^#]*))?/i;
 const ADDRESS = /^(?:\[([\da-f:.]+)\]|([^:[\]\s]*))(?::(\d*))?$/i;
 const PORT_MAX = 65_535;
@@ -47,15 +48,15 @@ export function parseSourceUrl(url: unknown): SourceUrl {
         : `url must have its host as NAME, NAME:PORT or [IPv6]:PORT, with a port up to ${PORT_MAX}, and commas between several`,
     );
   const [user = '', ...password] = login.split(':');
-  const isSocket = key === 'stream' && /unix|socket/.test(scheme);
+  const isUnixSocket = key === 'stream' && /unix|socket/.test(scheme);
   const parameters = new Map(new URLSearchParams(query));
   const parsed = {
     key,
     isSecure: SECURE_SCHEMES.includes(scheme),
     user: decoded(user),
     password: decoded(password.join(':')),
-    addresses: isSocket ? [{ host: decoded(path), port: undefined }] : addresses,
-    path: isSocket ? '' : decoded(path.replace(/^\//, '')),
+    addresses: isUnixSocket ? [{ host: decoded(path), port: undefined }] : addresses,
+    path: isUnixSocket ? '' : decoded(path.replace(/^\//, '')),
     parameters,
   };
   if (key === 'stream' && !/^\d*$/.test(parsed.path || (parameters.get('db') ?? '')))
@@ -66,9 +67,9 @@ export function parseSourceUrl(url: unknown): SourceUrl {
 }
 
 export function addressOf(text: string): QueueAddress | null {
-  const match = ADDRESS.exec(text.trim());
-  if (match === null || Number(match[3]) > PORT_MAX || (match[2] === '' && match[3])) return null;
-  return { host: match[1] ?? decoded(match[2]!), port: match[3] ? Number(match[3]) : undefined };
+  const [match, ipv6, name, port] = ADDRESS.exec(text.trim()) ?? [];
+  if (match === undefined || Number(port) > PORT_MAX || (name === '' && port)) return null;
+  return { host: ipv6 ?? decoded(name!), port: port ? Number(port) : undefined };
 }
 
 /** Percent-decodes the text. A `%` that does not begin a valid escape is kept. */

@@ -35,18 +35,21 @@ export class LineDecoder {
   #decoder: TextDecoder | null = null;
   /** Buffers a first chunk of one byte, because detecting the encoding takes two. */
   #head: Uint8Array = new Uint8Array(0);
-  #unfinished = '';
+  #unfinishedLine = '';
   #lineNumber = 1;
-  #endedWithReturn = false;
+  #endedWithCarriageReturn = false;
 
   /** Yields the lines that this chunk completes. At an invalid line it throws, after yielding the earlier ones. */
   *push(chunk: Uint8Array): Generator<string> {
     const bytes = this.#head.length === 0 ? chunk : Buffer.concat([this.#head, chunk]);
-    this.#head = this.#decoder === null && bytes.length < 2 ? bytes : new Uint8Array(0);
-    if (this.#decoder === null && bytes.length < 2) return;
+    const isTooShort = this.#decoder === null && bytes.length < 2;
+    this.#head = isTooShort ? bytes : new Uint8Array(0);
+    if (isTooShort) return;
     this.#decoder ??= new TextDecoder(encodingOf(bytes), { fatal: true });
+    // decode line by line, so that an error can name its line
     for (let from = 0; from < bytes.length; ) {
-      const to = bytes.indexOf(LINE_FEED, from) + 1 || bytes.length;
+      const lineFeedAt = bytes.indexOf(LINE_FEED, from);
+      const to = lineFeedAt === -1 ? bytes.length : lineFeedAt + 1;
       yield* this.#split(this.#decode(bytes.subarray(from, to), { stream: true }));
       from = to;
     }
@@ -56,15 +59,15 @@ export class LineDecoder {
   end(): string {
     this.#decoder ??= new TextDecoder('utf-8', { fatal: true });
     const rest = this.#decode(this.#head, { stream: false }).replace(LINE_END, '');
-    return (this.#unfinished + rest).replace(BYTE_ORDER_MARKS, '');
+    return (this.#unfinishedLine + rest).replace(BYTE_ORDER_MARKS, '');
   }
 
   *#split(text: string): Generator<string> {
     if (text === '') return;
-    const parts = (this.#endedWithReturn && text.startsWith('\n') ? text.slice(1) : text).split(LINE_END);
-    this.#endedWithReturn = text.endsWith('\r');
-    parts[0] = this.#unfinished + parts[0];
-    this.#unfinished = parts.pop()!;
+    const parts = (this.#endedWithCarriageReturn && text.startsWith('\n') ? text.slice(1) : text).split(LINE_END);
+    this.#endedWithCarriageReturn = text.endsWith('\r');
+    parts[0] = this.#unfinishedLine + parts[0];
+    this.#unfinishedLine = parts.pop()!;
     for (const line of parts) {
       this.#lineNumber++;
       // files that were joined with `cat` have a mark at the start of each

@@ -6,7 +6,7 @@ import { LIMITS } from '../base/limits.js';
 import type { OptionKind, OptionSpec } from './kinds.js';
 import { OptionError } from './options.js';
 
-/** The factor of each unit, by its spellings. */
+/** The factor of each unit, by its spellings, which `|` separates. The empty spelling is for a number without a unit. */
 function unitsOf(factors: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
   return new Map(Object.entries(factors).flatMap(([names, factor]) => names.split('|').map((name) => [name, factor])));
 }
@@ -41,8 +41,8 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
   const { kind } = spec;
   const fail = (expected = describeKind(kind)): never => {
     const isSecret = kind.type === 'secrets' || kind.type === 'sources';
-    const shown = isSecret ? 'its value' : typeof raw === 'string' ? `"${raw}"` : JSON.stringify(raw);
-    throw new OptionError(source, `${source}: ${shown} is not ${expected}`);
+    const shown = (): string => (typeof raw === 'string' ? `"${raw}"` : JSON.stringify(raw));
+    throw new OptionError(source, `${source}: ${isSecret ? 'its value' : shown()} is not ${expected}`);
   };
   switch (kind.type) {
     case 'flag':
@@ -66,9 +66,7 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
     case 'choice':
       return kind.choices.find((choice) => typeof raw === 'string' && choice === raw.toLowerCase()) ?? fail();
     case 'text':
-      return typeof raw === 'string' && Buffer.byteLength(raw) <= kind.bytesMax && !CONTROL_CHARACTER.test(raw)
-        ? raw
-        : fail();
+      return isText(raw, kind.bytesMax) ? raw : fail();
     case 'list': {
       const items = typeof raw === 'string' ? splitList(raw) : raw;
       if (!Array.isArray(items) || items.length > kind.itemsMax) return fail();
@@ -76,21 +74,21 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
       return texts.every((item) => item !== '' && !CONTROL_CHARACTER.test(item)) ? texts : fail();
     }
     case 'channels': {
-      const value = typeof raw === 'string' ? parseJson(raw) : raw;
+      const value = typeof raw === 'string' ? tryParseJson(raw) : raw;
       return typeof value === 'object' && value !== null && !Array.isArray(value) ? value : fail();
     }
     case 'sources': {
-      const value = typeof raw === 'string' ? parseJson(raw) : raw;
+      const value = typeof raw === 'string' ? tryParseJson(raw) : raw;
       return Array.isArray(value) ? value : fail();
     }
     case 'secrets': {
       const given: unknown = typeof raw === 'string' ? [raw] : raw;
-      const items =
-        Array.isArray(given) && given.flatMap((item) => (typeof item === 'string' ? secretsIn(item) : [item]));
-      if (!items || items.length > LIMITS.secretsMax) return fail();
+      if (!Array.isArray(given)) return fail();
+      const items = given.flatMap((item) => (typeof item === 'string' ? secretsIn(item) : [item]));
+      if (items.length > LIMITS.secretsMax) return fail();
       if (items.includes(''))
         throw new OptionError(source, `${source}: the secret is empty; leave the option out to use none`);
-      return items.every(isValidSecret) ? items : fail();
+      return items.every((item) => isText(item, LIMITS.secretBytesMax)) ? items : fail();
     }
   }
 }
@@ -108,8 +106,7 @@ function splitList(text: string): string[] {
   return items.length === 0 ? [''] : items;
 }
 
-/** undefined if `json` is invalid. */
-function parseJson(json: string): unknown {
+function tryParseJson(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
@@ -117,8 +114,8 @@ function parseJson(json: string): unknown {
   }
 }
 
-function isValidSecret(item: unknown): boolean {
-  return typeof item === 'string' && Buffer.byteLength(item) <= LIMITS.secretBytesMax && !CONTROL_CHARACTER.test(item);
+function isText(item: unknown, bytesMax: number): boolean {
+  return typeof item === 'string' && Buffer.byteLength(item) <= bytesMax && !CONTROL_CHARACTER.test(item);
 }
 
 /** Describes valid values for error messages, such as "a whole number from 0 to 65535". */
