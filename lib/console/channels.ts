@@ -5,7 +5,18 @@ import type { ChannelInfo, ChannelList } from '../wire/client/inspection.js';
 import type { WireMessage } from '../wire/messages.js';
 import { apiKey, call, get, withQuery } from './api.js';
 import { countOf } from './cluster.js';
-import { byId, type Content, element, formatClock, formatNumber, jsonElement, link, show, table } from './text.js';
+import {
+  byId,
+  type Content,
+  element,
+  formatClock,
+  formatNumber,
+  jsonElement,
+  link,
+  numeric,
+  show,
+  table,
+} from './text.js';
 import { ago, bindAction, bindList, channelLink, joined, type OpenView, showMissing, userLink } from './view.js';
 
 type ClientModule = typeof import('../client/index.js');
@@ -25,7 +36,7 @@ export const openChannels: OpenView = (query) => {
       return [channelLink(channel), ...counts, formatSize(bytes), formatNumber(keys)];
     });
     return () => {
-      const titles = ['channel', '>readers', '>per second', '>messages', '>bytes', '>keys'];
+      const titles = ['channel', ...numeric('readers', 'per second', 'messages', 'bytes', 'keys')];
       show('list', table(titles, rows, 'No channel matches.'));
       show('count', `${formatNumber(rows.length)} of ${countOf(list.total, 'channel')} `, nextLink(list.next));
       showMissing(list);
@@ -42,7 +53,7 @@ export const openChannel: OpenView = (query, signal) => {
   return async () => {
     const info = await get<ChannelInfo>('channels/', { channel });
     if (!signal.aborted) showFacts(info);
-    // a large state is only read if the user opens it
+    // the section appears closed if there are many keys, which are then only read if the user opens it
     if (stateDetails.hidden) stateDetails.open = info.keys <= KEYS_SHOWN;
     const [history, { state }] = await Promise.all([
       live.checked ? null : get<{ messages: WireMessage[] }>('history', { channel, last: String(MESSAGES_SHOWN) }),

@@ -27,7 +27,7 @@ const CHARTS: readonly ChartSpec[] = [
   { id: 'delay', series: { delayMs: 'longest' }, format: (ms) => `${formatNumber(ms)} ms` },
   { id: 'memory', series: { memory: 'in all', history: 'history' }, format: formatSize },
 ];
-/** Steps of an axis. */
+/** Steps of an axis: 1, 2, 5, 10, 20, 50 … for counts, and powers of two for bytes. */
 const COUNT_STEPS = Array.from({ length: 30 }, (_, i) => [1, 2, 5][i % 3]! * 10 ** Math.floor(i / 3));
 const BYTE_STEPS = Array.from({ length: 40 }, (_, i) => 2 ** i);
 
@@ -52,7 +52,7 @@ export function openCharts(signal: AbortSignal): (trends: Trends) => void {
     for (const plot of plots) plot.destroy();
   });
   return (trends) => {
-    add(trends);
+    storeTrends(trends);
     const times = [...samples.keys()].sort((a, b) => a - b);
     if (Math.abs(Date.now() - times.at(-1)!) < SETTLED_MS) times.pop();
     for (const [i, spec] of CHARTS.entries()) {
@@ -67,7 +67,7 @@ export function openCharts(signal: AbortSignal): (trends: Trends) => void {
   };
 }
 
-function add(trends: Trends): void {
+function storeTrends(trends: Trends): void {
   marks = trends.marks;
   for (const { node, samples: ofNode } of trends.nodes)
     for (const sample of ofNode) samples.set(sample.time, (samples.get(sample.time) ?? new Map()).set(node, sample));

@@ -1,7 +1,7 @@
 /** The list of the groups of workers. */
 import type { GroupInfo } from '../wire/client/groups.js';
 import { get } from './api.js';
-import { element, formatNumber, link, show, table } from './text.js';
+import { element, formatNumber, link, numeric, show, table } from './text.js';
 import { addressOf, channelLink, joined, type OpenView } from './view.js';
 
 export const openGroups: OpenView = () => async () => {
@@ -17,7 +17,7 @@ export const openGroups: OpenView = () => async () => {
     setAside > 0 ? link(addressOf('channel', { name: `#failed:${name}` }), formatNumber(setAside)) : '0',
   ]);
   return () => {
-    const titles = ['group', 'reads', 'node', '>lag', '>leased', '>set aside'];
+    const titles = ['group', 'reads', 'node', ...numeric('lag', 'leased', 'set aside')];
     show('groups', table(titles, rows, 'There are no groups of workers.'));
     show('notice');
   };

@@ -28,14 +28,11 @@ function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<Health
   const failed = nodes.filter(({ state }) => state === 'failed');
   const unowned = slots - live.reduce((sum, node) => sum + node.slots, 0);
   if (failed.length > 0) {
-    const effect =
-      live.length < acks
-        ? `Fewer than ${acks} nodes are left, so a new message has too few copies or is refused.`
-        : unowned > 0
-          ? ''
-          : 'The other nodes have taken over.';
+    let effect = unowned > 0 ? '' : 'The other nodes have taken over.';
+    if (live.length < acks)
+      effect = `Fewer than ${acks} nodes are left, so a new message has too few copies or is refused.`;
     const advice = `Restart or replace ${addressesOf(failed)}. If the process runs, check the network. ${effect}`;
-    // a node that was replaced is still listed for a while
+    // a failed node alone is only a warning, because it is still listed for a while after it was replaced
     const level = live.length < copies || unowned > 0 ? 'bad' : 'warn';
     yield { level, title: `${countOf(failed.length, 'node')} failed`, advice };
   }

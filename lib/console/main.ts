@@ -25,14 +25,14 @@ const VIEWS = new Map<string, OpenView>([
   ['sources', openSources],
 ]);
 
-let current = new AbortController();
+let currentView = new AbortController();
 
 function openView(): void {
-  current.abort();
-  current = new AbortController();
+  currentView.abort();
+  currentView = new AbortController();
   const [, path = '', search] = /^#\/(\w*)(?:\?(.*))?$/.exec(location.hash) ?? [];
   const [name, query] = [VIEWS.has(path) ? path : 'overview', new URLSearchParams(search)];
-  const focused = document.activeElement?.id ?? '';
+  const focusedId = document.activeElement?.id ?? '';
   byId<HTMLDialogElement>('confirm').close('');
   byId('view').replaceChildren(byId<HTMLTemplateElement>(`${name}-view`).content.cloneNode(true));
   show('notice');
@@ -42,8 +42,8 @@ function openView(): void {
     tab.ariaCurrent = tab.hash.startsWith(`#/${name}`) ? 'page' : null;
   // the element that had the focus may be gone, and the keyboard would have to start at the top of the page
   if (document.activeElement === document.body)
-    (document.getElementById(focused) ?? byId('view')).focus({ preventScroll: true });
-  void keepRefreshing(VIEWS.get(name)!(query, current.signal), current.signal);
+    (document.getElementById(focusedId) ?? byId('view')).focus({ preventScroll: true });
+  void keepRefreshing(VIEWS.get(name)!(query, currentView.signal), currentView.signal);
 }
 
 async function keepRefreshing(read: ReturnType<OpenView>, signal: AbortSignal): Promise<void> {

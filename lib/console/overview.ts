@@ -4,7 +4,7 @@ import type { Trends, UserList } from '../wire/client/inspection.js';
 import { get } from './api.js';
 import { openCharts, samplesWantedAfter } from './charts.js';
 import { countOf, isLive } from './cluster.js';
-import { type Content, element, formatNumber, link, show, table } from './text.js';
+import { type Content, element, formatNumber, link, numeric, show, table } from './text.js';
 import { incidentTable, type OpenView, showMissing } from './view.js';
 
 const COLOURS = 8;
@@ -38,17 +38,20 @@ function showNodes({ nodes, slots, copies, iteration, self, wanted }: ClusterInf
   show('table', `${countOf(slots, 'slot')}, each on ${countOf(copies, 'node')} · table ${iteration}`);
   show('wanted', `${countOf(wanted.nodes, 'node')} wanted: ${wanted.why}`);
   show('bar', ...members.map(({ node, colour }) => swatch(colour, percentOf(node.slots, slots))));
-  show('nodes', table(['node', 'state', 'address', '>slots', '>clients', '>weight', '>zone', '>version'], rows));
+  show('nodes', table(['node', 'state', 'address', ...numeric('slots', 'clients', 'weight', 'zone', 'version')], rows));
 }
 
 function rowOf(node: NodeInfo, colour: string, slots: number, isSelf: boolean): Content[] {
+  const level = node.state === 'alive' ? 'good' : 'warn';
+  const hasReported = node.connections >= 0;
+  const clients = hasReported ? formatNumber(node.connections) : '?';
   return [
     element('code.node', swatch(colour), node.id, element('small.quiet', isSelf ? ' this node' : '')),
-    element(`span.${node.state === 'alive' ? 'good' : isLive(node) ? 'warn' : 'bad'}`, node.state),
+    element(`span.${isLive(node) ? level : 'bad'}`, node.state),
     // a node chooses its own URL, which might be `javascript:…`
     /^https?:\/\//.test(node.url) ? link(`${node.url}/console`, node.url) : node.url,
     `${formatNumber(node.slots)} (${percentOf(node.slots, slots)})`,
-    isLive(node) ? (node.connections < 0 ? '?' : formatNumber(node.connections)) : '',
+    isLive(node) ? clients : '',
     String(node.weight),
     node.zone,
     node.version,
@@ -65,8 +68,8 @@ function percentOf(part: number, whole: number): string {
   return `${((100 * part) / whole).toFixed(1)}%`;
 }
 
-export const openSources: OpenView = () => async (state) => () => {
-  const rows = state.sources.map(({ name, node, state, lag, skipped, error }) => [
+export const openSources: OpenView = () => async (read) => () => {
+  const rows = read.sources.map(({ name, node, state, lag, skipped, error }) => [
     name,
     element(`span.${state === 'running' ? 'good' : state === 'starting' ? 'warn' : 'bad'}`, state),
     element('code', node),
@@ -74,6 +77,6 @@ export const openSources: OpenView = () => async (state) => () => {
     lag === null ? '?' : formatNumber(lag),
     formatNumber(skipped),
   ]);
-  const titles = ['source', 'state', 'node', 'last error', '>lag', '>skipped'];
+  const titles = ['source', 'state', 'node', 'last error', ...numeric('lag', 'skipped')];
   show('sources', table(titles, rows, 'This node has no sources.'));
 };

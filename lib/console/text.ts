@@ -6,6 +6,10 @@ const JSON_LENGTH_MAX = 2_000;
 
 export type Content = Node | string;
 
+const NUMERIC_MARK = '>';
+/** Marks titles for `table` as those of numeric columns. */
+export const numeric = (...titles: string[]): string[] => titles.map((title) => NUMERIC_MARK + title);
+
 /** `tag` may be followed by classes, as in `span.quiet`. */
 export function element(tag: string, ...children: Content[]): HTMLElement {
   const [name, ...classes] = tag.split('.');
@@ -27,17 +31,17 @@ export function jsonElement(data: unknown): HTMLElement {
 }
 
 /**
- * A title that begins with `>` marks a numeric column. Narrow screens hide the table's head, and repeat such a title in
- * each cell. Without rows, the result is the text `whenEmpty`.
+ * Narrow screens hide the table's head, and repeat the titles of `numeric` columns in each cell. Without rows, the
+ * result is the text `whenEmpty`.
  */
 export function table(titles: readonly string[], rows: readonly Content[][], whenEmpty = ''): HTMLElement {
   if (rows.length === 0) return element('p.quiet', whenEmpty);
   const cell = (tag: string, title: string, content: Content): HTMLElement => {
     const created = element(tag, content);
-    if (title[0] === '>') created.dataset['label'] = title.slice(1);
+    if (title[0] === NUMERIC_MARK) created.dataset['label'] = title.slice(1);
     return created;
   };
-  const head = element('tr', ...titles.map((title) => cell('th', title, title.replace('>', ''))));
+  const head = element('tr', ...titles.map((title) => cell('th', title, title.replace(NUMERIC_MARK, ''))));
   const body = rows.map((row) => element('tr', ...row.map((content, i) => cell('td', titles[i]!, content))));
   return element('table', element('thead', head), element('tbody', ...body));
 }

@@ -5,7 +5,7 @@ import type { RevocationResult } from '../core/clients/access/spread.js';
 import type { Explanation, UserInfo, UserList } from '../wire/client/inspection.js';
 import { call, get } from './api.js';
 import { countOf } from './cluster.js';
-import { element, formatNumber, show, table } from './text.js';
+import { element, formatNumber, numeric, show, table } from './text.js';
 import {
   bindAction,
   bindList,
@@ -29,7 +29,7 @@ export const openUsers: OpenView = (query) => {
       element(backlog > 0 ? 'span.warn' : 'span', formatSize(backlog)),
     ]);
     return () => {
-      show('list', table(['user', '>connections', '>backlog'], rows, 'No connected user matches.'));
+      show('list', table(['user', ...numeric('connections', 'backlog')], rows, 'No connected user matches.'));
       const counts = `${countOf(rows.length, 'user')} shown · ${countOf(list.anonymous, 'anonymous connection')} `;
       show('count', counts, nextLink(list.next));
       show('problems', incidentTable(list.problems, 'No refusal, gap or unusual disconnect in the last hour.'));
@@ -58,7 +58,8 @@ export const openUser: OpenView = (query) => {
     const incidents = [...info.refusals, ...info.gaps, ...info.disconnects].sort((a, b) => b.time - a.time);
     return () => {
       show('verdict', why === null ? '' : element(`p.${why.reason === 'receiving' ? 'good' : 'warn'}`, why.message));
-      show('connections', table(['transport', 'node', 'channels', '>age', '>backlog'], rows, 'Not connected.'));
+      const titles = ['transport', 'node', 'channels', ...numeric('age', 'backlog')];
+      show('connections', table(titles, rows, 'Not connected.'));
       show('problems', incidentTable(incidents, 'None in the last hour.', { hasUsers: false }));
       showMissing(info);
     };

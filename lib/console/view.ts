@@ -65,8 +65,9 @@ export function incidentTable(
     channelLink(channel),
     `${code}: ${message}`,
   ]);
-  const columns = <T>(row: T[]): T[] => row.filter((_, i) => hasUsers || i !== 1);
-  return table(columns(['when', 'user', 'what', 'channel', 'why']), rows.map(columns), whenEmpty);
+  const titles = ['when', 'user', 'what', 'channel', 'why'];
+  const shownOf = <T>(row: T[]): T[] => row.filter((_, i) => hasUsers || titles[i] !== 'user');
+  return table(shownOf(titles), rows.map(shownOf), whenEmpty);
 }
 
 /** Fills the form from the URL's query. Submitting it navigates to `view`, with the form's fields as the query. */
