@@ -17,10 +17,7 @@ import { Origins } from './origin.js';
 import { PublishHook } from './publish-hook.js';
 import { Revoker, type RevokerPorts } from './revoker.js';
 
-export interface AccessControlPorts extends RevokerPorts {
-  readonly stats: Stats;
-}
-
+type AccessControlPorts = RevokerPorts & { readonly stats: Stats };
 type AccessParts = Pick<
   NodeContext,
   'expiry' | 'authorizer' | 'publishHook' | 'authenticator' | 'quotas' | 'mistakes' | 'userLog'
@@ -32,7 +29,7 @@ export class AccessControl {
   readonly #ports: AccessControlPorts;
   readonly #parts: AccessParts;
 
-  /** `appCallbacks`: `authenticate` and `authorize` of the app in this process. Each is used instead of asking `--auth-url`. */
+  /** `appCallbacks`: those of the app that embeds this node. Each takes precedence over `--auth-url` or `--publish-url`. */
   constructor(options: NodeOptions, appCallbacks: AppCallbacks, ports: AccessControlPorts) {
     const { stats, core, warn } = ports;
     this.#options = options;

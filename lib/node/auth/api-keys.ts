@@ -10,7 +10,7 @@ const CACHE_MAX = 1_000;
 
 export class ApiKeys {
   readonly #keys: readonly { readonly text: string; readonly bytes: Buffer; readonly app: Principal }[];
-  readonly #limited = new Map<string, Principal>();
+  readonly #verifiedLimitedKeys = new Map<string, Principal>();
 
   constructor(keys: readonly string[]) {
     this.#keys = keys.map((text) => ({
@@ -34,18 +34,18 @@ export class ApiKeys {
     if (bearer === '' || this.isEmpty) return undefined;
     const given = Buffer.from(bearer);
     const app = this.#keys.find(({ bytes }) => isSame(given, bytes))?.app;
-    return app ?? this.#limited.get(bearer) ?? this.#verify(bearer, given);
+    return app ?? this.#verifiedLimitedKeys.get(bearer) ?? this.#verifyLimitedKey(bearer, given);
   }
 
-  #verify(bearer: string, given: Buffer): Principal | undefined {
-    const claim = claimOf(bearer);
-    if (claim === undefined) return undefined;
-    const signer = this.#keys.find(({ text }) => isSame(given, Buffer.from(signedKey(text, claim))));
+  #verifyLimitedKey(bearer: string, given: Buffer): Principal | undefined {
+    const encodedRights = claimOf(bearer);
+    if (encodedRights === undefined) return undefined;
+    const signer = this.#keys.find(({ text }) => isSame(given, Buffer.from(signedKey(text, encodedRights))));
     if (signer === undefined) return undefined;
-    const rights = rightsOf(claim);
+    const rights = rightsOf(encodedRights);
     const grants = { ...APP_GRANTS, subscribe: rights.read, publish: rights.publish };
     const principal = { ...signer.app, grants, rights, sockets: [] };
-    remember(this.#limited, bearer, principal, CACHE_MAX);
+    remember(this.#verifiedLimitedKeys, bearer, principal, CACHE_MAX);
     return principal;
   }
 }

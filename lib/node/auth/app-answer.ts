@@ -27,10 +27,10 @@ export function readAnswer(
   } catch {
     if (/json/i.test(headers.get('content-type') ?? '') || !FEW_WORDS.test(text)) throw unreadable('valid JSON', text);
   }
-  if (saysOnlyYes(value)) return {};
+  if (isPlainApproval(value)) return {};
   if (typeof value !== 'object' || Array.isArray(value)) throw unreadable('a JSON object', text);
   const fields = value as Fields;
-  // catches misspelt fields; for example, Go and C# write `Data` by default
+  // catches misspelt fields; for example, Go and C# write `Data` by default. `date` is not a typo for `data`.
   for (const name of Object.keys(fields)) {
     const meant = name === 'date' ? undefined : meantName(name, known);
     if (meant !== undefined && !(meant in fields))
@@ -40,7 +40,7 @@ export function readAnswer(
 }
 
 /** FastAPI writes `null` for a handler that returns nothing, and PHP writes `[]` for an empty object. */
-function saysOnlyYes(value: unknown): boolean {
+function isPlainApproval(value: unknown): boolean {
   if (typeof value === 'string') return FEW_WORDS.test(value) && !/\b(?:false|no|not|error|exception)\b/i.test(value);
   if (typeof value === 'number') return value > 0;
   return value === null || value === true || (Array.isArray(value) && value.length === 0);

@@ -1,5 +1,5 @@
 /**
- * What an app allows one client. The node asks the app once for each channel and action, and again after a kick or a
+ * The answers of an app's `authorize` for one client. The node asks the app once for each channel and action, and again after a kick or a
  * refresh. It does not remember refusals, because the user may become a member of the channel a moment later.
  */
 
@@ -13,7 +13,6 @@ import { PatternDecisions } from './pattern-decisions.js';
 
 export interface DecisionsPorts {
   readonly authorize: Authorize;
-  /** Logs a warning for operators. */
   warn(text: string): void;
 }
 
@@ -34,7 +33,7 @@ export class AppDecisions implements Decisions {
     this.#ports = ports;
   }
 
-  /** Separate decisions for the same client's sockets. In them, subscribing to a name means opening that socket. */
+  /** Separate decisions for the client's byte streams (`--socket`), in which `subscribe` stands for opening one. */
   forSockets(): AppDecisions {
     const { authorize, warn } = this.#ports;
     return new AppDecisions(this.#who, { authorize: (who, _, name) => authorize(who, 'socket', name), warn });
@@ -94,8 +93,8 @@ export class AppDecisions implements Decisions {
 
   async #callAuthorize(action: Action, channel: string, pattern?: AskedPattern): Promise<boolean> {
     try {
-      const more = pattern === undefined ? [] : [pattern];
-      return (await withTimeout(this.#ports.authorize(this.#who, action, channel, ...more))) === true;
+      const patternIfAny = pattern === undefined ? [] : [pattern];
+      return (await withTimeout(this.#ports.authorize(this.#who, action, channel, ...patternIfAny))) === true;
     } catch (error) {
       if (error instanceof HalodError) throw error;
       this.#ports.warn(`authorize failed for ${action} ${JSON.stringify(channel)}: ${(error as Error).message}`);

@@ -25,35 +25,25 @@ import { readAnswer } from './app-answer.js';
 const IDENTITY_CACHE_MS = 5_000;
 const IDENTITIES_MAX = 10_000;
 /** Questions about channels may use only a share of the concurrent calls, so that new clients can still be identified. */
-const OPEN_DECISIONS_MAX = LIMITS.authCallsMax / 4;
-
-interface CachedIdentity {
-  readonly identity: Promise<ClientIdentity | null>;
-  readonly until: number;
-}
+const OPEN_CHANNEL_CALLS_MAX = LIMITS.authCallsMax / 4;
 
 export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'authorize'>> {
-  readonly #url: string;
   /** The API key is read from here at each call, because a reload replaces it. */
-  readonly #options: Pick<NodeOptions, 'apiKey'>;
+  readonly #options: Pick<NodeOptions, 'authUrl' | 'apiKey'>;
   readonly #warn: (text: string) => void;
-  readonly #identities = new Map<string, CachedIdentity>();
+  readonly #identities = new Map<string, { identity: Promise<ClientIdentity | null>; expiresAt: number }>();
   readonly #clientAddresses: ClientAddresses;
-  /** Number of unanswered questions of all kinds. */
   #openCalls = 0;
-  /** Number of unanswered questions about who a client is, by its address. */
-  readonly #openByAddress = new Map<string, number>();
-  /** Number of unanswered questions about channels. */
-  #openDecisions = 0;
+  readonly #openIdentityCallsByAddress = new Map<string, number>();
+  #openChannelCalls = 0;
   /** For each question about a channel that has not been sent yet, the function that sends it. */
-  readonly #waitingDecisions = new FairQueue<() => void, never>();
+  readonly #waitingChannelCalls = new FairQueue<() => void, never>();
+  /** Keeps one user from filling that queue. */
   readonly #waitingShares = new QueueShares(LIMITS.authCallsWaitingMax);
 
-  /** `warn` logs a warning for operators. */
   constructor(options: Pick<NodeOptions, 'authUrl' | 'apiKey' | 'trustProxy'>, warn: (text: string) => void) {
     this.#clientAddresses = new ClientAddresses(options.trustProxy, warn);
     this.#warn = warn;
-    this.#url = options.authUrl;
     this.#options = options;
   }
 
@@ -63,14 +53,14 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     // a hash saves memory, because anyone may send many long cookies
     const key = createHash('sha256').update(`${cookie}\n${authorization}`).digest('base64');
     const known = this.#identities.get(key);
-    if (known !== undefined && performance.now() < known.until) return known.identity;
+    if (known !== undefined && performance.now() < known.expiresAt) return known.identity;
     const identity = this.#identify(this.#clientAddresses.of(request), {
       ...(cookie === '' ? {} : { cookie }),
       ...(authorization === '' ? {} : { authorization }),
       ...(headers['user-agent'] === undefined ? {} : { 'user-agent': headers['user-agent'] }),
     });
     this.#identities.delete(key);
-    remember(this.#identities, key, { identity, until: performance.now() + IDENTITY_CACHE_MS }, IDENTITIES_MAX);
+    remember(this.#identities, key, { identity, expiresAt: performance.now() + IDENTITY_CACHE_MS }, IDENTITIES_MAX);
     // after an error the next request asks again
     identity.catch(() => this.#identities.delete(key));
     return identity;
@@ -94,30 +84,30 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       if (answer?.['allowAll'] === true) pattern?.allowAll();
       return answer !== null;
     } finally {
-      // this queue is made for sessions; here its items are the functions that send the questions
-      const sendNext = this.#waitingDecisions.take()?.session;
-      if (sendNext === undefined) this.#openDecisions--;
+      // the next waiting call takes this one's place; `FairQueue` names its items `session`
+      const sendNext = this.#waitingChannelCalls.take()?.session;
+      if (sendNext === undefined) this.#openChannelCalls--;
       else sendNext();
     }
   };
 
   /** Resolves when the app may get another question. The queue is fair, because one user may cause thousands of questions. */
   async #waitToAsk(user: string): Promise<void> {
-    if (this.#openDecisions < OPEN_DECISIONS_MAX) this.#openDecisions++;
-    else if (!this.#waitingShares.tryAdd({ user: user || ANONYMOUS }, this.#waitingDecisions.size))
+    if (this.#openChannelCalls < OPEN_CHANNEL_CALLS_MAX) this.#openChannelCalls++;
+    else if (!this.#waitingShares.tryAdd({ user: user || ANONYMOUS }, this.#waitingChannelCalls.size))
       throw plainError('overloaded');
-    else await new Promise<void>((resolve) => this.#waitingDecisions.add(resolve, user, ''));
+    else await new Promise<void>((resolve) => this.#waitingChannelCalls.add(resolve, user, ''));
   }
 
   /** `address` is '' if many clients may share it, such as that of a proxy. */
   async #identify(address: string, headers: Record<string, string>): Promise<ClientIdentity | null> {
-    const open = this.#openByAddress.get(address) ?? 0;
+    const open = this.#openIdentityCallsByAddress.get(address) ?? 0;
     if (address !== '' && open >= LIMITS.authCallsPerAddress) throw plainError('overloaded');
-    this.#openByAddress.set(address, open + 1);
+    this.#openIdentityCallsByAddress.set(address, open + 1);
     const answer = await this.#ask({ action: 'connect' }, headers, readIdentity).finally(() => {
-      const left = this.#openByAddress.get(address)! - 1;
-      if (left === 0) this.#openByAddress.delete(address);
-      else this.#openByAddress.set(address, left);
+      const left = this.#openIdentityCallsByAddress.get(address)! - 1;
+      if (left === 0) this.#openIdentityCallsByAddress.delete(address);
+      else this.#openIdentityCallsByAddress.set(address, left);
     });
     if (answer === null) throw new HalodError('unauthorized', 'refused by the application');
     const { user, info } = answer as Partial<ClientIdentity>;
@@ -130,7 +120,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       throw new HalodError('overloaded', 'too many questions to the application');
     this.#openCalls++;
     try {
-      const response = await fetch(this.#url, {
+      const response = await fetch(this.#options.authUrl, {
         method: 'POST',
         headers: { ...headers, 'content-type': 'application/json' },
         body: JSON.stringify(question),
@@ -143,7 +133,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       throw new Error(`it answered ${response.status}`);
     } catch (error) {
       const { message, cause } = error as Error & { cause?: Error };
-      this.#warn(`--auth-url ${this.#url}: ${cause?.message || message}`);
+      this.#warn(`--auth-url ${this.#options.authUrl}: ${cause?.message || message}`);
       throw new HalodError('unavailable', 'the application cannot be asked now; try again');
     } finally {
       this.#openCalls--;

@@ -36,16 +36,16 @@ export interface Access extends Principal {
   readonly firstConnectedAt: number;
 }
 
-/** After this many wrong keys within a minute, operators get a warning. */
-const GUESSES_MAX = 100;
-const GUESSES_WINDOW_MS = 60_000;
+const WRONG_KEYS_TO_WARN = 100;
+const WRONG_KEYS_WINDOW_MS = 60_000;
+
+const looksLikeJwt = (text: string): boolean => text.split('.').length === 3;
 
 export interface AuthenticatorPorts {
   readonly userLog?: Pick<UserLog, 'onUnidentified'>;
   readonly stats: Stats;
   readonly expiry: Pick<TokenExpiry, 'keysRemoved'>;
   permissions(): Pick<Permissions, 'checkNotRevoked'>;
-  /** Logs a warning for operators. */
   warn(text: string): void;
 }
 
@@ -54,9 +54,8 @@ export class Authenticator {
   readonly #tokens: Tokens | null;
   readonly #authorizer: Authorizer;
   readonly #ports: AuthenticatorPorts;
-  /** Wrong API keys since `#guessesSince`. */
-  #guesses = 0;
-  #guessesSince = 0;
+  #wrongKeysInWindow = 0;
+  #windowBeganAt = 0;
 
   constructor(options: TokenOptions & Pick<NodeOptions, 'apiKey'>, authorizer: Authorizer, ports: AuthenticatorPorts) {
     this.#authorizer = authorizer;
@@ -90,7 +89,7 @@ export class Authenticator {
     await this.#tokens?.start();
   }
 
-  /** Connections that depend on a removed secret end, unless they bring a new token. */
+  /** Ends the connections that depend on a removed secret, unless their clients send a new token. */
   replaceSecrets({ apiKey, tokenSecret }: Pick<NodeOptions, 'apiKey' | 'tokenSecret'>): void {
     const removed = new Set(this.#keys.ids);
     this.#keys = new ApiKeys(apiKey);
@@ -122,9 +121,9 @@ export class Authenticator {
     try {
       const identified = this.#identify(credentials, request);
       if (identified instanceof Promise)
-        return identified.then((client) => this.#checkRevoked({ firstConnectedAt, ...client })).catch(refuse);
+        return identified.then((client) => this.#unlessRevoked({ firstConnectedAt, ...client })).catch(refuse);
       // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
-      return this.#checkRevoked({ firstConnectedAt, ...identified });
+      return this.#unlessRevoked({ firstConnectedAt, ...identified });
     } catch (error) {
       return refuse(error);
     }
@@ -143,7 +142,7 @@ export class Authenticator {
     try {
       const principal = await this.#tokens!.verify(token);
       if (principal.channel === channel && principal.user === user)
-        return this.#checkRevoked({ firstConnectedAt, ...principal });
+        return this.#unlessRevoked({ firstConnectedAt, ...principal });
       throw new HalodError('forbidden', 'the token is for another channel or user');
     } catch (error) {
       this.#ports.stats.refusedTokens++;
@@ -151,7 +150,7 @@ export class Authenticator {
     }
   }
 
-  #checkRevoked(access: Access): Access {
+  #unlessRevoked(access: Access): Access {
     this.#ports.permissions().checkNotRevoked(access);
     return access;
   }
@@ -163,12 +162,11 @@ export class Authenticator {
     // acting as a user would let a limited key read that user's channel, and publish in that user's name
     if (app?.rights !== undefined) throw lacksRight('the API key itself, because it names a user');
     if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
-    // a value with three parts is a JWT, and not a wrong API key
-    if (bearer !== '' && !this.#keys.isEmpty && bearer.split('.').length !== 3) this.#countGuess();
+    if (bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer)) this.#countWrongKey();
     const appIdentifies = this.#authorizer.authenticates && request !== null;
-    if (this.#tokens !== null && !(appIdentifies && token === '' && bearer === '')) {
+    const hasCredential = token !== '' || bearer !== '';
+    if (this.#tokens !== null && (hasCredential || !appIdentifies))
       return this.#authenticateToken(token || bearer, request);
-    }
     if (appIdentifies) {
       // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
       if (token !== '') request.headers.authorization ??= `Bearer ${token}`;
@@ -195,16 +193,16 @@ export class Authenticator {
     throw new HalodError('unauthorized', `this call needs the API key${hint}`);
   }
 
-  #countGuess(): void {
+  #countWrongKey(): void {
     const now = performance.now();
-    if (now - this.#guessesSince > GUESSES_WINDOW_MS) {
-      this.#guesses = 0;
-      this.#guessesSince = now;
+    if (now - this.#windowBeganAt > WRONG_KEYS_WINDOW_MS) {
+      this.#wrongKeysInWindow = 0;
+      this.#windowBeganAt = now;
     }
-    this.#guesses++;
-    if (this.#guesses === GUESSES_MAX) {
+    this.#wrongKeysInWindow++;
+    if (this.#wrongKeysInWindow === WRONG_KEYS_TO_WARN) {
       this.#ports.warn(
-        `${GUESSES_MAX} requests with a wrong API key within a minute: a client may be guessing it, or has an old one`,
+        `${WRONG_KEYS_TO_WARN} requests with a wrong API key within a minute: a client may be guessing it, or has an old one`,
       );
     }
   }
@@ -213,7 +211,7 @@ export class Authenticator {
     try {
       const hasKey = !this.#keys.isEmpty;
       if (token === '') throw new HalodError('unauthorized', `${hasKey ? 'the API key or ' : ''}a token is missing`);
-      if (hasKey && token.split('.').length !== 3)
+      if (hasKey && !looksLikeJwt(token))
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
       const principal = await this.#tokens!.verify(token);
       if (principal.channel === undefined) return this.#authorizer.restrict(principal, request);

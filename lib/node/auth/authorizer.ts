@@ -16,7 +16,6 @@ export type AppCallbacks = Pick<Embedding, 'use' | 'authenticate' | 'authorize' 
 
 export interface AuthorizerPorts {
   permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'hasOutdatedDecisions'>;
-  /** Logs a warning for operators. */
   warn(text: string): void;
 }
 
@@ -28,15 +27,15 @@ const CACHED_GRANTS_MAX = 10_000;
 export class Authorizer {
   readonly #authenticate: Authenticate | undefined;
   readonly #authorize: Authorize | undefined;
-  readonly #use: Middleware | undefined;
+  readonly #middleware: Middleware | undefined;
   readonly #ports: AuthorizerPorts;
   /** By the JSON of user and `info`. */
-  readonly #cachedGrants = new Map<string, { readonly grants: Grants; readonly until: number }>();
+  readonly #cachedGrants = new Map<string, { readonly grants: Grants; readonly expiresAt: number }>();
 
   constructor({ use, authenticate, authorize }: AppCallbacks, ports: AuthorizerPorts) {
     this.#authenticate = authenticate;
     this.#authorize = authorize;
-    this.#use = use;
+    this.#middleware = use;
     this.#ports = ports;
   }
 
@@ -53,7 +52,7 @@ export class Authorizer {
   /** @throws HalodError `unauthorized` if the app refuses the client */
   async identify(request: IncomingMessage): Promise<Principal> {
     try {
-      if (this.#use !== undefined) await withTimeout(runMiddleware(request, this.#use));
+      if (this.#middleware !== undefined) await withTimeout(runMiddleware(request, this.#middleware));
       const identity = await withTimeout(this.#authenticate!(request));
       if (identity instanceof Error) throw identity;
       if (identity && !isIdentity(identity))
@@ -77,20 +76,21 @@ export class Authorizer {
 
   /** The grants of HTTP requests are cached, because a client sends many of them and the app should not be asked for each. */
   #grantsOf(who: Who, request: IncomingMessage | null): Grants {
-    return request?.headers.upgrade === undefined ? this.#cachedGrantsOf(who) : this.createGrants(who);
+    const isWebSocket = request?.headers.upgrade !== undefined;
+    return isWebSocket ? this.createGrants(who) : this.#cachedGrantsOf(who);
   }
 
   #cachedGrantsOf(who: Who): Grants {
     const key = JSON.stringify(who);
     const cached = this.#cachedGrants.get(key);
-    if (cached !== undefined && performance.now() < cached.until) {
+    if (cached !== undefined && performance.now() < cached.expiresAt) {
       // the check ignores `firstConnectedAt`
       const client = { user: who.user, grants: cached.grants, firstConnectedAt: 0 };
       if (!this.#ports.permissions().hasOutdatedDecisions(client)) return cached.grants;
     }
     const grants = this.createGrants(who);
     this.#cachedGrants.delete(key);
-    remember(this.#cachedGrants, key, { grants, until: performance.now() + GRANTS_CACHE_MS }, CACHED_GRANTS_MAX);
+    remember(this.#cachedGrants, key, { grants, expiresAt: performance.now() + GRANTS_CACHE_MS }, CACHED_GRANTS_MAX);
     return grants;
   }
 
@@ -115,13 +115,13 @@ export class Authorizer {
     const { decisions } = grants;
     if (!(decisions instanceof AppDecisions)) return null;
     const permissions = this.#ports.permissions();
-    const [method, tokenAllows] =
-      action === 'subscribe' ? (['maySubscribe', maySubscribe] as const) : (['mayPublish', mayPublish] as const);
+    const method = action === 'subscribe' ? 'maySubscribe' : 'mayPublish';
+    const tokenAllows = action === 'subscribe' ? maySubscribe : mayPublish;
     // channels that the token allows, and that the app has not allowed yet
     const undecided = [...new Set(channels)].filter(
       (channel) => isChannel(channel) && tokenAllows(grants, user, channel) && !permissions[method](client, channel),
     );
-    // no client may read another user's own channel or use the channels of apps, whatever `authorize` says
+    // no client may read another user's own channel (`@…`) or use the channels of apps (`#…`), whatever `authorize` says
     const asked = undecided.filter(
       (channel) => !isForApps(channel) && (action === 'publish' || !channel.startsWith('@')),
     );

@@ -19,7 +19,6 @@ export interface VerificationKey {
 export interface KeySetPorts {
   /** Milliseconds since 1970. */
   now(): number;
-  /** Logs a warning for operators. */
   warn(text: string): void;
   /** Tokens that were signed with these keys are no longer valid. */
   onRemoved(ids: ReadonlySet<string>): void;
@@ -36,16 +35,11 @@ export const KEY_SET_TIMES = {
 
 const SET_CHARACTERS_MAX = 1024 * 1024;
 
-interface Keys {
-  readonly find: ReturnType<typeof createLocalJWKSet>;
-  readonly readAt: number;
-}
-
 export class KeySet {
   readonly #source: string;
   readonly #ports: KeySetPorts;
   readonly #thumbprints = new WeakMap<CryptoKey, string>();
-  #keys: Keys | null = null;
+  #keys: { readonly find: ReturnType<typeof createLocalJWKSet>; readonly readAt: number } | null = null;
   /** Thumbprints of the keys that were read last, even if they are too old to be used. */
   #ids: ReadonlySet<string> = new Set();
   #reading: Promise<void> | null = null;
@@ -119,17 +113,17 @@ export class KeySet {
   }
 
   #onFailure(failure: string): void {
-    const isNew = this.#failure === '';
+    const isFirstFailure = this.#failure === '';
     this.#failure = failure;
-    const until = (this.#keys?.readAt ?? 0) + KEY_SET_TIMES.keepMs;
-    if (this.#keys !== null && until <= this.#ports.now()) {
+    const keysExpireAt = (this.#keys?.readAt ?? 0) + KEY_SET_TIMES.keepMs;
+    if (this.#keys !== null && keysExpireAt <= this.#ports.now()) {
       this.#keys = null;
       this.#ports.warn(`${failure}; the last keys are a day old, so clients with a token must try again later`);
-    } else if (isNew) {
+    } else if (isFirstFailure) {
       const consequence =
         this.#keys === null
           ? 'clients with a token must try again later'
-          : `tokens are checked with the last keys until ${new Date(until).toISOString()}`;
+          : `tokens are checked with the last keys until ${new Date(keysExpireAt).toISOString()}`;
       this.#ports.warn(`${failure}; ${consequence}`);
     }
   }

@@ -30,24 +30,24 @@ export function claimOf(text: string): string | undefined {
   return text.length > LIMITS.tokenBytesMax ? undefined : FORM.exec(text)?.[1];
 }
 
-export function signedKey(apiKey: string, claim: string): string {
+export function signedKey(apiKey: string, encodedRights: string): string {
   // the prefix has a space, so that no signature is valid for a JWT if the API key is also the token secret
-  return `halod_${claim}.${createHmac('sha256', apiKey).update(`halod key ${claim}`).digest('base64url')}`;
+  return `halod_${encodedRights}.${createHmac('sha256', apiKey).update(`halod key ${encodedRights}`).digest('base64url')}`;
 }
 
 /** Skips unknown rights, which a later release may have added. */
-export function rightsOf(claim: string): Rights {
+export function rightsOf(encodedRights: string): Rights {
   const rights: Record<RightKind, string[]> = { metrics: [], inspect: [], publish: [], read: [], group: [] };
-  for (const right of Buffer.from(claim, 'base64url').toString().split('\n')) {
-    const [, plain, kind = plain, subject = ''] = RIGHT.exec(right) ?? [];
+  for (const right of Buffer.from(encodedRights, 'base64url').toString().split('\n')) {
+    const [, kindWithoutSubject, kind = kindWithoutSubject, subject = ''] = RIGHT.exec(right) ?? [];
     if (kind !== undefined) rights[kind as RightKind].push(subject);
   }
   return rights;
 }
 
 function checkRight(right: string): void {
-  const [isKnown, , kind, subject = ''] = RIGHT.exec(right) ?? [];
-  if (isKnown === undefined) {
+  const [match, , kind, subject = ''] = RIGHT.exec(right) ?? [];
+  if (match === undefined) {
     const rights = 'metrics, inspect, publish:PATTERN, read:PATTERN and group:NAME';
     throw new HalodError('bad-request', `${JSON.stringify(right)} is not a right; the rights are ${rights}`);
   }

@@ -32,13 +32,13 @@ export class Origins {
   readonly #signer: Signer;
   readonly #stats: Stats;
   readonly #core: () => Pick<Core, 'cluster' | 'membership'>;
-  readonly #usesTokens: boolean;
+  readonly #requiresTokens: boolean;
   readonly #usesCookies: boolean;
   /** From `--origin`. */
   readonly #patterns: readonly RegExp[];
   /** `#patterns` without those that match every site, such as `*` and `https://*`. */
   readonly #namedPatterns: readonly RegExp[];
-  readonly #ownHosts: ReadonlySet<string>;
+  readonly #configuredHosts: ReadonlySet<string>;
   /** Caches the last `Host` header that is always allowed. Nearly all requests have the same one, and parsing is slow. */
   #allowedHost: string | null = null;
   #nodeHosts: ReadonlySet<string> = new Set();
@@ -57,12 +57,12 @@ export class Origins {
     this.#signer = signer;
     this.#stats = stats;
     this.#core = core;
-    this.#usesTokens = usesTokens(options) && !usesCookies;
+    this.#requiresTokens = usesTokens(options) && !usesCookies;
     this.#usesCookies = usesCookies;
     this.#patterns = options.origins.map(patternOf);
     this.#namedPatterns = this.#patterns.filter((_, i) => !ANY_SITE.test(options.origins[i]!));
     const nodeUrls = [options.advertise, ...options.seeds.map((seed) => nodeUrlOf(seed))].filter(Boolean);
-    this.#ownHosts = new Set([options.host.toLowerCase(), ...nodeUrls.map(hostOf)]);
+    this.#configuredHosts = new Set([options.host.toLowerCase(), ...nodeUrls.map(hostOf)]);
   }
 
   /** @throws HalodError `forbidden` */
@@ -80,8 +80,8 @@ export class Origins {
   }
 
   /**
-   * Stricter than `check`, for sockets that neither tokens nor the app guard: the port must match too, and `--origin` counts only
-   * where it names a site. @throws HalodError `forbidden`
+   * Stricter than `check`, for byte streams (`--socket`) that neither tokens nor the app guard. The port must match too,
+   * and `--origin` counts only where it names a site. @throws HalodError `forbidden`
    */
   checkSameOrigin({ headers }: RequestHead): void {
     const { origin, host, 'x-forwarded-host': publicHost } = headers;
@@ -89,8 +89,8 @@ export class Origins {
     const page = origin.length <= LIMITS.urlBytesMax && URL.canParse(origin) ? new URL(origin) : null;
     if (page !== null) {
       const isPageAt = (url: string): boolean => URL.canParse(url) && new URL(url).origin === page.origin;
-      const asked = [host, publicHost].filter(Boolean).map((name) => `${page.protocol}//${name}`);
-      const isOwn = /^https?:$/.test(page.protocol) && asked.some(isPageAt);
+      const requestedOrigins = [host, publicHost].filter(Boolean).map((name) => `${page.protocol}//${name}`);
+      const isOwn = /^https?:$/.test(page.protocol) && requestedOrigins.some(isPageAt);
       if (isOwn || this.#matchesPattern(origin, this.#namedPatterns)) return;
       if (this.#nodeUrls.some(isPageAt)) return;
     }
@@ -100,12 +100,12 @@ export class Origins {
   }
 
   /**
-   * Whether CORS may allow credentials. That needs a page of the node's own or of a named site, so `--origin '*'` is not
+   * Whether CORS may allow credentials. The page must come from a node or from a named site, so `--origin '*'` is not
    * enough. Nor is the origin `null` with a proof, because any page can obtain a proof elsewhere.
    */
   allowsCookies(request: RequestHead): boolean {
     const { origin } = request.headers;
-    if (origin === undefined || origin === 'null' || !this.#isRestricted) return false;
+    if (origin === undefined || origin === 'null' || !this.#refusesSomeSites) return false;
     return this.#matchesPattern(origin, this.#namedPatterns) || this.#isOwnPage(origin, request);
   }
 
@@ -116,7 +116,7 @@ export class Origins {
 
   /** For the URL of a redirect: proof that this node has accepted the request's origin. Null if none is needed. */
   originProofFor({ headers }: RequestHead): string | null {
-    return headers.origin !== undefined && this.#isRestricted ? createOriginProof(this.#signer, Date.now()) : null;
+    return headers.origin !== undefined && this.#refusesSomeSites ? createOriginProof(this.#signer, Date.now()) : null;
   }
 
   /**
@@ -124,14 +124,14 @@ export class Origins {
    * as the node. But their requests still name the foreign host, and have no token, cookie or API key.
    */
   allowsHost({ url = '/', headers }: RequestHead): boolean {
-    if (this.#usesTokens || this.#usesCookies || headers.host === undefined) return true;
+    if (this.#requiresTokens || this.#usesCookies || headers.host === undefined) return true;
     if (headers.host === this.#allowedHost) return true;
     const host = hostOf(`http://${headers.host}`);
-    if (isIP(host.replace(/^\[|\]$/g, '')) !== 0 || PRIVATE_NAME.test(host) || this.#ownHosts.has(host)) {
+    if (isIP(host.replace(/^\[|\]$/g, '')) !== 0 || PRIVATE_NAME.test(host) || this.#configuredHosts.has(host)) {
       this.#allowedHost = headers.host;
       return true;
     }
-    if (this.#isNode(host)) return true;
+    if (this.#isHostOfNode(host)) return true;
     if (this.#matchesPattern(`http://${host}`) || this.#matchesPattern(`https://${host}`)) return true;
     return this.#authenticator.isApiKey(credentialsFrom({ headers }, readTarget(url).query).bearer);
   }
@@ -139,8 +139,8 @@ export class Origins {
   #allowsOrigin(request: RequestHead): boolean {
     const { origin } = request.headers;
     if (request.headers['sec-fetch-site'] === 'same-origin') return true;
-    if (origin === undefined || !this.#isRestricted || this.#matchesPattern(origin)) return true;
-    // browsers send this after a redirect from another node, which has checked the real origin
+    if (origin === undefined || !this.#refusesSomeSites || this.#matchesPattern(origin)) return true;
+    // browsers send `null` after a redirect from another node, which has checked the real origin
     return origin === 'null' ? this.#hasOriginProof(request) : this.#isOwnPage(origin, request);
   }
 
@@ -148,17 +148,17 @@ export class Origins {
     const pageHost = hostOf(origin);
     if (pageHost === '') return false;
     // pages that nodes serve themselves
-    if (this.#ownHosts.has(pageHost) || this.#isNode(pageHost) || pageHost === hostOf(`http://${host}`)) return true;
-    // a page of another site cannot set this header
+    if (this.#configuredHosts.has(pageHost) || this.#isHostOfNode(pageHost) || pageHost === hostOf(`http://${host}`))
+      return true;
+    // a page of another site cannot set X-Forwarded-Host
     if (typeof publicHost === 'string' && pageHost === hostOf(`http://${publicHost}`)) return true;
     // if the app uses cookies, a page of any local program could act as the user, so it is only allowed if the app is local too
     const allowsLocalPages = !this.#usesCookies || isLoopback(hostOf(`http://${host}`));
     return this.#patterns.length === 0 && isLoopback(pageHost) && allowsLocalPages;
   }
 
-  /** Whether pages of some sites are refused. */
-  get #isRestricted(): boolean {
-    return !this.#usesTokens || this.#patterns.length > 0;
+  get #refusesSomeSites(): boolean {
+    return !this.#requiresTokens || this.#patterns.length > 0;
   }
 
   #matchesPattern(origin: string, patterns = this.#patterns): boolean {
@@ -178,7 +178,7 @@ export class Origins {
     return nodes.map(({ url }) => url);
   }
 
-  #isNode(host: string): boolean {
+  #isHostOfNode(host: string): boolean {
     if (performance.now() >= this.#nodeHostsExpireAt) {
       this.#nodeHostsExpireAt = performance.now() + NODE_HOSTS_REFRESH_MS;
       this.#nodeHosts = new Set(this.#nodeUrls.map(hostOf));

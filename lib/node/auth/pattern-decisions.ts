@@ -5,7 +5,7 @@
 import { remember } from '../../base/remember.js';
 import type { AskedPattern } from '../embedding.js';
 
-/** A refusal is kept briefly, or each message of a busy channel would cause a question. */
+/** A refusal is kept briefly, or each message of a busy channel would cause a call to the app. */
 const REFUSAL_MS = 5_000;
 const PATTERNS_MAX = 128;
 const CHANNELS_MAX = 10_000;
@@ -16,7 +16,7 @@ export class PatternDecisions {
   /** The app was asked no earlier than this, in milliseconds since 1970. */
   readonly since = Date.now();
   readonly #ask: Ask;
-  /** The allowed patterns. The value says whether the app called `allowAll`. */
+  /** For each allowed pattern, whether the app called `allowAll`. */
   readonly #patterns = new Map<string, boolean>();
   readonly #channels = new Map<string, { readonly isAllowed: boolean; readonly decidedAt: number }>();
 
@@ -40,6 +40,7 @@ export class PatternDecisions {
     let known = this.#channels.get(channel);
     if (known === undefined || (!known.isAllowed && performance.now() > known.decidedAt + REFUSAL_MS))
       known = { isAllowed: await this.#ask(channel), decidedAt: performance.now() };
+    // deleting first makes the channel the last one to be evicted
     this.#channels.delete(channel);
     remember(this.#channels, channel, known, CHANNELS_MAX);
     return known.isAllowed;

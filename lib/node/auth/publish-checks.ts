@@ -36,8 +36,8 @@ interface Verdict {
   readonly checked: PublishItem;
 }
 
-/** One frame or request. */
-interface Call {
+/** The state shared by the messages of one frame or request. */
+interface Batch {
   readonly client: Client;
   readonly arrivedAt: number;
   /** When `authorize` last answered; at first `arrivedAt`. */
@@ -52,12 +52,13 @@ export class PublishChecks {
   readonly #context: () => CheckContext;
   /**
    * The last message being checked, by user, channel and publisher session (or message id, without a session). It orders
-   * the checks across calls, because over HTTP one session's messages come in several requests.
+   * the checks across batches, because over HTTP one session's messages come in several requests.
    */
-  readonly #pending = new Map<string, Promise<Verdict>>();
+  readonly #lastPending = new Map<string, Promise<Verdict>>();
   /**
-   * Verdicts that are kept for as long as the client may retry. Under a key of `#pending`: the session's last message, if
-   * it failed. Under that key followed by a sequence number: a message that the hook accepted.
+   * Verdicts that are kept for as long as the client may retry. There are two kinds of keys:
+   * - `key`, as in `#lastPending`: the session's last message, if it failed;
+   * - `key + seq`: a message that the hook accepted.
    */
   readonly #remembered = new Map<string, Verdict>();
   readonly #rememberedBytes = new FairShares(REMEMBERED_BYTES_MAX);
@@ -69,81 +70,83 @@ export class PublishChecks {
   isNeeded(client: Client, items: readonly PublishItem[]): boolean {
     const { publishHook, core } = this.#context();
     if (publishHook.appliesTo(client)) return true;
-    const { decisions } = client.grants;
-    return decisions !== undefined && !items.every(({ channel }) => core.permissions.mayPublish(client, channel));
+    const appDecides = client.grants.decisions !== undefined;
+    return appDecides && !items.every(({ channel }) => core.permissions.mayPublish(client, channel));
   }
 
   /** The messages as they are to be stored; a refused one has an `error`. */
   async check(client: Client, items: readonly PublishItem[], turns: Turns): Promise<PublishItem[]> {
     const arrivedAt = this.#context().now();
-    const call: Call = { client, arrivedAt, authorizedAt: arrivedAt, askedChannels: new Set() };
-    const verdicts = await Promise.all(items.map((item) => this.#enqueue(call, item, turns)));
+    const batch: Batch = { client, arrivedAt, authorizedAt: arrivedAt, askedChannels: new Set() };
+    const verdicts = await Promise.all(items.map((item) => this.#enqueue(batch, item, turns)));
     return verdicts.map(({ checked }) => checked);
   }
 
-  #enqueue(call: Call, sent: PublishItem, turns: Turns): Promise<Verdict> {
-    const name = sent.publisher ?? sent.id;
-    const key = JSON.stringify([call.client.user, sent.channel, name]);
-    const previous = this.#pending.get(key) ?? this.#remembered.get(key);
+  #enqueue(batch: Batch, sent: PublishItem, turns: Turns): Promise<Verdict> {
+    const sessionOrId = sent.publisher ?? sent.id;
+    const key = JSON.stringify([batch.client.user, sent.channel, sessionOrId]);
+    const previous = this.#lastPending.get(key) ?? this.#remembered.get(key);
     this.#remembered.delete(key);
     const judge = async (): Promise<Verdict> => {
       try {
-        return { sent, checked: await this.#judge(call, sent, key, await previous) };
+        return { sent, checked: await this.#judge(batch, sent, key, await previous) };
       } catch (error) {
         if (!(error instanceof HalodError)) throw error;
         return { sent, checked: { ...sent, error } };
       }
     };
     const verdict = turns.run(sent.channel, judge, previous);
-    if (name === undefined) return verdict;
+    if (sessionOrId === undefined) return verdict;
     const onSettled = (last?: Verdict): void => {
-      if (this.#pending.get(key) !== verdict) return;
-      this.#pending.delete(key);
+      if (this.#lastPending.get(key) !== verdict) return;
+      this.#lastPending.delete(key);
       // later messages of the session may be in flight, and the app must not see them before the retry of this one
-      if (last?.checked.error && sent.seq !== undefined) this.#remember(call.client, key, last);
+      if (last?.checked.error && sent.seq !== undefined) this.#remember(batch.client, key, last);
     };
-    this.#pending.set(key, verdict);
+    this.#lastPending.set(key, verdict);
     verdict.then(onSettled, () => onSettled());
     return verdict;
   }
 
   /** `previous`: the verdict on the preceding message with this key, if it was pending or had failed. @throws HalodError */
-  async #judge(call: Call, item: PublishItem, key: string, previous: Verdict | undefined): Promise<PublishItem> {
+  async #judge(batch: Batch, item: PublishItem, key: string, previous: Verdict | undefined): Promise<PublishItem> {
     const { core, publishHook } = this.#context();
-    const { client } = call;
+    const { client } = batch;
     const { channel, seq = 0, ageMs = 0 } = item;
-    if (call.failure !== undefined) throw call.failure;
-    // the core refuses these, so the app must not act on them
+    if (batch.failure !== undefined) throw batch.failure;
+    // the hook must not see a message that the core would refuse, so the core's checks come first
     if (item.error !== undefined) throw item.error;
     checkChannel(channel);
     if (item.id !== undefined) checkId(item.id);
-    if (!core.permissions.mayPublish(client, channel)) await this.#authorize(call, item);
+    if (!core.permissions.mayPublish(client, channel)) await this.#authorize(batch, item);
     checkMayEnd(item, client.grants);
     const user = senderOf(item, client.user, client.grants);
-    if (previous?.checked.error !== undefined && seq > (previous.sent.seq ?? seq)) throw plainError('order');
+    const followsFailure = previous?.checked.error !== undefined && seq > (previous.sent.seq ?? seq);
+    if (followsFailure) throw plainError('order');
     if (!publishHook.appliesTo(client)) return item;
-    // a retry is recognized by its sequence number or, without one, by its id and an age above 0
-    const firstAttempt = seq > 0 ? this.#remembered.get(key + seq) : ageMs > 0 ? previous : undefined;
+    // without a sequence number, `previous` has the same id, and an age above 0 marks a retry
+    const attemptWithSameId = ageMs > 0 ? previous : undefined;
+    const firstAttempt = seq > 0 ? this.#remembered.get(key + seq) : attemptWithSameId;
     if (firstAttempt !== undefined && !firstAttempt.checked.error && isSameMessage(firstAttempt.sent, item))
       return { ...firstAttempt.checked, ageMs };
-    const isNext = seq <= 1 || previous?.sent.seq === seq - 1 || this.#remembered.has(key + (seq - 1));
+    const isKnownInOrder = seq <= 1 || previous?.sent.seq === seq - 1 || this.#remembered.has(key + (seq - 1));
     // requests and retries can arrive out of order
-    if (!isNext) await publishHook.checkOrder(user, item);
-    this.#refuseIfWaitedTooLong(item, call.authorizedAt);
-    const checked = await publishHook.check(client, user, item).catch((error) => recordAndRethrow(call, error));
+    if (!isKnownInOrder) await publishHook.checkOrder(user, item);
+    this.#refuseIfWaitedTooLong(item, batch.authorizedAt);
+    const checked = await publishHook.check(client, user, item).catch((error) => failBatchIfRetryable(batch, error));
     if (seq > 0) this.#remember(client, key + seq, { sent: item, checked });
     return checked;
   }
 
   /** @throws HalodError unless the app allows the channel */
-  async #authorize(call: Call, item: PublishItem): Promise<void> {
+  async #authorize(batch: Batch, item: PublishItem): Promise<void> {
     const { core, authorizer, now } = this.#context();
-    const { client, askedChannels } = call;
+    const { client, askedChannels } = batch;
     if (client.grants.decisions !== undefined && !askedChannels.has(item.channel)) {
-      this.#refuseIfWaitedTooLong(item, call.arrivedAt);
+      this.#refuseIfWaitedTooLong(item, batch.arrivedAt);
       askedChannels.add(item.channel);
-      await authorizer.ask(client, 'publish', [item.channel])?.catch((error) => recordAndRethrow(call, error));
-      call.authorizedAt = now();
+      await authorizer.ask(client, 'publish', [item.channel])?.catch((error) => failBatchIfRetryable(batch, error));
+      batch.authorizedAt = now();
     }
     if (!core.permissions.mayPublish(client, item.channel)) throw publishForbidden(client, item.channel);
   }
@@ -167,8 +170,8 @@ export class PublishChecks {
   }
 }
 
-function recordAndRethrow(call: Call, error: unknown): never {
-  if (error instanceof HalodError && error.retry) call.failure = error;
+function failBatchIfRetryable(batch: Batch, error: unknown): never {
+  if (error instanceof HalodError && error.retry) batch.failure = error;
   throw error;
 }
 

@@ -28,7 +28,6 @@ const REFUSING_STATUSES = [400, 403, 422];
 export interface PublishHookPorts {
   newId(): string;
   publish(message: Omit<AppendRequest, 'done' | 'firstTriedAt'>, ageMs: number): Promise<AppendResult>;
-  /** Logs a warning for operators. */
   warn(text: string): void;
 }
 
@@ -37,11 +36,6 @@ interface Sender {
   /** JSON, or ''. */
   readonly info?: string | undefined;
   readonly grants: Grants;
-}
-
-interface Probe {
-  readonly edit: Pick<PublishItem, 'data' | 'replaces'>;
-  readonly result: AppendResult;
 }
 
 /** The app did not answer. Unlike a refusal, this makes the client try again. */
@@ -60,27 +54,28 @@ export class PublishHook {
   readonly #onPublish: OnPublish | undefined;
   /** The app is asked over HTTP, and gets data as `JsonText`. */
   readonly #isRemote: boolean;
-  readonly #rules: readonly (readonly [pattern: string, schema: StandardSchema | undefined])[];
-  readonly #isUsed: boolean;
+  readonly #schemas: readonly (readonly [pattern: string, schema: StandardSchema | undefined])[];
+  readonly #hasHookOrSchema: boolean;
   readonly #hasApiKey: boolean;
   readonly #ports: PublishHookPorts;
 
   constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
-    this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : postingTo(options, ports.warn));
+    this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : createRemoteHook(options, ports.warn));
     this.#isRemote = this.#onPublish !== onPublish;
-    this.#rules = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
-    this.#isUsed = this.#onPublish !== undefined || this.#rules.some(([, schema]) => schema !== undefined);
+    this.#schemas = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
+    this.#hasHookOrSchema = this.#onPublish !== undefined || this.#schemas.some(([, schema]) => schema !== undefined);
     this.#hasApiKey = options.apiKey.length > 0;
     this.#ports = ports;
   }
 
   appliesTo({ grants }: Sender): boolean {
     // without an API key, clients may have the rights of an app, which must not switch the checks off
-    return this.#isUsed && !(grants.isApp === true && this.#hasApiKey);
+    return this.#hasHookOrSchema && !(grants.isApp === true && this.#hasApiKey);
   }
 
   /** Resolves with the message as it is to be stored. `user`: its sender as readers will see it. @throws HalodError */
   async check(sender: Sender, user: string, item: PublishItem): Promise<PublishItem> {
+    // of the two kinds of message that end a channel, only an `end` with data is checked
     if (item.kind === 'failure' || (item.kind === 'end' && item.data === 'null')) return item;
     const who = { user: item.as ?? sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
     return this.#ask(who, item).catch((error: unknown) => this.#acceptIfAlreadyStored(item, user, error));
@@ -91,29 +86,31 @@ export class PublishHook {
     const { result } = await this.#probe(item, user);
     if (result.ok) return;
     const error = new HalodError(result.code, result.message);
+    // `order` is retryable. Other errors are ignored, because a probe that is in order fails as an edit of no message.
     if (error.retry || error.code === 'publisher-unknown') throw error;
   }
 
   /** @throws HalodError */
   async #ask(who: Who, sent: PublishItem): Promise<PublishItem> {
+    // the hook gets the message's id, so a message without one is given its id now
     const item = sent.id === undefined && sent.seq === undefined ? { ...sent, id: this.#ports.newId() } : sent;
     const { channel, key, replaces, publisher = '', seq = 0 } = item;
     const id = messageIdOf({ explicitId: item.id ?? '', publisher, seq });
-    const schema = this.#rules.find(([pattern]) => matches(pattern, channel))?.[1];
+    const schema = this.#schemas.find(([pattern]) => matches(pattern, channel))?.[1];
     const decide = async (): Promise<unknown> => {
       const data: unknown = typeof item.data === 'string' ? JSON.parse(item.data) : item.data;
       const keep = item.kind !== 'ephemeral';
       const isRemoval = key !== undefined && keep && data === null;
-      const valid = schema === undefined || isRemoval ? undefined : await validate(schema, data);
+      const validated = schema === undefined || isRemoval ? undefined : await validate(schema, data);
       const about = { id, key, replaces, keep, ...(item.while !== undefined && { while: 'connected' as const }) };
-      const given = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
-      const changed = await this.#onPublish?.(who, channel, valid === undefined ? given : valid, about);
+      const original = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
+      const changed = await this.#onPublish?.(who, channel, validated === undefined ? original : validated, about);
       if (changed instanceof Error) throw changed;
       // ignore the hook's result: storing it would set the key, although the client's `remove` succeeds
       if (isRemoval) return undefined;
-      return changed === undefined ? valid : changed;
+      return changed === undefined ? validated : changed;
     };
-    const decision = decide().catch((error: unknown) => this.#fail(error));
+    const decision = decide().catch((error: unknown) => this.#throwForAppError(error));
     const replacement = await withTimeout(decision).catch((error: HalodError) => {
       throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
     });
@@ -140,7 +137,7 @@ export class PublishHook {
    * Finds out whether the owner would see the item as a duplicate or as out of order, without storing anything. The probe
    * is an edit of a nonexistent message, with the item's id and sequence number. The owner checks those two first.
    */
-  async #probe(item: PublishItem, user: string): Promise<Probe> {
+  async #probe(item: PublishItem, user: string) {
     const { channel, id = '', publisher = '', seq = 0, ageMs = 0 } = item;
     const edit = { data: 'null', replaces: this.#ports.newId() };
     const result = await this.#ports.publish({ channel, user, explicitId: id, publisher, seq, ...edit }, ageMs);
@@ -148,7 +145,7 @@ export class PublishHook {
   }
 
   /** What the app throws is a refusal, unless it has `retry: true`. */
-  #fail(error: unknown): never {
+  #throwForAppError(error: unknown): never {
     if (error instanceof NoAnswer) throw error;
     const text = (error instanceof Error ? error.message : String(error)).slice(0, REASON_CHARACTERS_MAX);
     if ((error as { retry?: unknown } | null | undefined)?.retry !== true)
@@ -184,8 +181,8 @@ async function validate(schema: StandardSchema, data: unknown): Promise<unknown>
   throw new Error(place === '' ? message : `${place}: ${message}`);
 }
 
-/** `onPublish` for an app in any language. */
-function postingTo(options: NodeOptions, warn: (text: string) => void): OnPublish {
+/** An `onPublish` that posts each message to `--publish-url`. */
+function createRemoteHook(options: NodeOptions, warn: (text: string) => void): OnPublish {
   const { publishUrl } = options;
   const openCalls = new FairShares(LIMITS.authCallsMax);
   const post = async (user: string, body: string): Promise<{ readonly response: Response; readonly text: string }> => {
@@ -213,6 +210,7 @@ function postingTo(options: NodeOptions, warn: (text: string) => void): OnPublis
   };
   return async (who, channel, data, about) => {
     const fields = JSON.stringify({ ...who, channel, ...about });
+    // the data is spliced in as text, before the closing brace
     const { response, text } = await post(who.user || ANONYMOUS, `${fields.slice(0, -1)},${dataFields(data)}}`);
     if (!response.ok) throw new Error(reasonIn(text));
     if (text.length > ANSWER_CHARACTERS_MAX) {

@@ -43,7 +43,6 @@ export interface RevokerPorts {
   core(): Core;
   /** The core's monotonic clock, in milliseconds. */
   now(): number;
-  /** Logs a warning for operators. */
   warn(text: string): void;
 }
 
@@ -52,7 +51,7 @@ export class Revoker {
   /** null without `--data`. */
   #file: RevocationFile | null = null;
   /** The revocations for a new core: those in the file or, if the core is recreated in this process, those of the last one. */
-  #revocations: readonly Revocation[] = [];
+  #toRestore: readonly Revocation[] = [];
 
   constructor(ports: RevokerPorts) {
     this.#ports = ports;
@@ -62,16 +61,16 @@ export class Revoker {
   async open(directory: string): Promise<void> {
     if (directory === '') return;
     this.#file = new RevocationFile(directory, () => this.#ports.core().revocations.all);
-    this.#revocations = await this.#file.read();
+    this.#toRestore = await this.#file.read();
   }
 
   restore(core: Core): void {
-    core.revocations.merge(this.#revocations);
+    core.revocations.merge(this.#toRestore);
   }
 
   /** Called when this node or another one has revoked something. */
   onChange(): void {
-    this.#revocations = this.#ports.core().revocations.all;
+    this.#toRestore = this.#ports.core().revocations.all;
     this.#file?.save().catch((error: Error) => {
       this.#ports.warn(`could not write revocations to --data: ${error.message}`);
     });
@@ -119,7 +118,7 @@ export class Revoker {
     const { core, now } = this.#ports;
     let answer!: (result: RevocationResult) => void;
     const result = new Promise<RevocationResult>((resolve) => (answer = resolve));
-    // this may throw; inside the promise, that would be an unhandled rejection while the file is written
+    // `revoke` may throw. In the promise's executor, that would be an unhandled rejection while the file is written.
     core().revoke(request, answer, now());
     await this.#file?.save().catch((error: Error) => {
       const why = `the revocation applies, but this node could not store it, so a restart may undo it: ${error.message}`;

@@ -17,6 +17,7 @@ import { encodeJson } from '../../wire/payload.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
 import type { Rights } from './limited-key.js';
 
+/** An identified client or app, and what it may do. */
 export interface Principal {
   readonly user: string;
   readonly grants: Grants;
@@ -24,9 +25,9 @@ export interface Principal {
   readonly info: string;
   /** Names the secret or the key of the key set on which the credential depends; '' without a credential. */
   readonly keyId: string;
-  /** Present for a limited key. */
+  /** Present for a limited key, which is derived from the API key and has only some rights (limited-key.ts). */
   readonly rights?: Rights;
-  /** Patterns of the sockets that the token allows; absent for the API key, and without a token. */
+  /** Patterns of the sockets (byte streams, `--socket`) that the token allows; absent for the API key, and without a token. */
   readonly sockets?: readonly string[];
   /** With `--centrifugo`: the token is only for subscribing to this channel, on a connection that its user has already. */
   readonly channel?: string;
@@ -41,19 +42,9 @@ export class ExpiredToken extends HalodError {
   }
 }
 
-export type TokenOptions = Pick<
-  NodeOptions,
-  | 'tokenSecret'
-  | 'tokenJwks'
-  | 'tokenAudience'
-  | 'tokenIssuer'
-  | 'tokenLifetimeMs'
-  | 'tokenRequireChannels'
-  | 'centrifugo'
->;
+export type TokenOptions = Pick<NodeOptions, (keyof NodeOptions & `token${string}`) | 'centrifugo'>;
 
 export interface TokenPorts {
-  /** Logs a warning for operators. */
   warn(text: string): void;
   /** These secrets or keys of the key set were removed, so connections whose tokens they signed need new tokens. */
   keysRemoved(ids: ReadonlySet<string>): void;
@@ -74,11 +65,11 @@ const ASYMMETRIC_ALGORITHMS = [
 ];
 /** How much the clocks of the issuer and of this node may differ. */
 export const CLOCK_SKEW_MS = 5_000;
-/** More than a wrong time zone can put an issuer's clock ahead. */
+/** A wrong time zone can put an issuer's clock up to 14 hours ahead. */
 const CLOCK_AHEAD_MAX_MS = 15 * 3_600_000;
 /** Claims that name a token's audience. Only the first one present counts. */
 const AUDIENCE_CLAIMS = ['aud', 'azp', 'client_id'];
-/** Channel patterns that a token may have for reading, and as many for publishing. */
+/** The limit on a token's channel patterns. It applies to reading and to publishing separately. */
 const PATTERNS_MAX = 256;
 /** Cached tokens. Without the cache, each publish over HTTP would check the client's token again. */
 const CACHE_MAX = 10_000;
@@ -113,7 +104,7 @@ export class Tokens {
     this.#options = options;
     this.#ports = ports;
     this.replaceSecrets(options.tokenSecret);
-    const onRemoved = (ids: ReadonlySet<string>): void => this.#onRemoved(ids);
+    const onRemoved = (ids: ReadonlySet<string>): void => this.#onKeysRemoved(ids);
     const keySetPorts = { now: Date.now, warn: ports.warn, onRemoved };
     this.#keySet = options.tokenJwks === '' ? null : new KeySet(options.tokenJwks, keySetPorts);
   }
@@ -131,7 +122,7 @@ export class Tokens {
     this.#secrets = Promise.all(secrets.map(importSecret));
     this.#secretIds = secrets.map((secret) => idOfSecret('token', secret));
     for (const id of this.#secretIds) removed.delete(id);
-    if (removed.size > 0) this.#onRemoved(removed);
+    if (removed.size > 0) this.#onKeysRemoved(removed);
   }
 
   /** Resolves with whether the keys have changed. */
@@ -139,7 +130,7 @@ export class Tokens {
     return (await this.#keySet?.reload()) ?? false;
   }
 
-  #onRemoved(ids: ReadonlySet<string>): void {
+  #onKeysRemoved(ids: ReadonlySet<string>): void {
     for (const [token, { keyId }] of this.#verified) if (ids.has(keyId)) this.#verified.delete(token);
     this.#ports.keysRemoved(ids);
   }
@@ -152,7 +143,7 @@ export class Tokens {
   async verify(token: string): Promise<Principal> {
     const known = this.#verified.get(token);
     if (known !== undefined && Date.now() < known.grants.expiresAt) return known;
-    if (token.length > LIMITS.tokenBytesMax) throw new HalodError('unauthorized', 'the token is too long');
+    if (token.length > LIMITS.tokenBytesMax) throw unauthorized('the token is too long');
     let checking = this.#checking.get(token);
     if (checking === undefined) {
       checking = this.#check(token).finally(() => this.#checking.delete(token));
@@ -187,7 +178,7 @@ export class Tokens {
     } catch (error) {
       throw toHalodError(error, errors);
     }
-    throw new HalodError('unauthorized', 'the token is not signed with a key that this node accepts');
+    throw unauthorized('the token is not signed with a key that this node accepts');
   }
 
   /** @throws HalodError `unauthorized` */
@@ -217,7 +208,9 @@ export class Tokens {
         this.#checkAudience(payload);
         if (centrifugo && payload['channel']) return { ...readChannelToken(payload, tokenLifetimeMs), keyId: id };
         this.#checkChannelsClaim(payload, isSymmetric);
-        const principal = { ...readClaims(payload, tokenLifetimeMs, isSymmetric ? ['*'] : []), keyId: id };
+        // an issuer with a key set may not know about halod, so by default its users may only read their own channel
+        const defaultChannels = isSymmetric ? ['*'] : [];
+        const principal = { ...readClaims(payload, tokenLifetimeMs, defaultChannels), keyId: id };
         return centrifugo ? Object.assign(principal, { subscriptions: subscriptionsOf(payload) }) : principal;
       } catch (error) {
         if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
@@ -236,35 +229,26 @@ export class Tokens {
     }
     if (accepted.length === 0 || accepted.includes('*')) return;
     const claim = AUDIENCE_CLAIMS.find((name) => payload[name] !== undefined);
-    if (claim === undefined) {
-      throw new HalodError(
-        'unauthorized',
-        `the token has no aud, azp or client_id; --token-audience '*' accepts such tokens`,
-      );
-    }
+    if (claim === undefined)
+      throw unauthorized(`the token has no aud, azp or client_id; --token-audience '*' accepts such tokens`);
     if ([payload[claim]].flat().some((audience) => accepted.includes(audience))) return;
-    throw new HalodError(
-      'unauthorized',
-      `the token is for another application: its ${claim} does not match --token-audience`,
-    );
+    throw unauthorized(`the token is for another application: its ${claim} does not match --token-audience`);
   }
 
   /** Warns of a misspelt `channels` claim, which would silently give the default rights. @throws HalodError `unauthorized` */
   #checkChannelsClaim(payload: JWTPayload, isSymmetric: boolean): void {
     const claim = payload['channels'];
     if (claim !== undefined && claim !== null) {
-      const [other] =
-        typeof claim === 'object' && !Array.isArray(claim) ? Object.keys(claim).filter(isUnknownPart) : [];
+      const parts = typeof claim === 'object' && !Array.isArray(claim) ? Object.keys(claim) : [];
+      const other = parts.find((name) => name !== 'sub' && name !== 'pub');
       if (other === undefined) return;
       return this.#warnOnce(`${quoted(other)} in a token's claim channels is ignored; only sub and pub count`);
     }
     const misspelling = Object.keys(payload).find(
       (name) => /channel|^chans?$/i.test(name) || meantName(name, ['channels']),
     );
-    const found =
-      claim === null
-        ? 'null as its claim channels'
-        : `no claim channels${misspelling ? `, but ${quoted(misspelling)}` : ''}`;
+    const hint = misspelling ? `, but ${quoted(misspelling)}` : '';
+    const found = claim === null ? 'null as its claim channels' : `no claim channels${hint}`;
     if (this.#options.tokenRequireChannels) {
       if (misspelling !== undefined) this.#warnOnce(`a token has ${found}, so it is refused`);
       throw invalid(`it has ${found} (--token-require-channels)`);
@@ -281,16 +265,16 @@ export class Tokens {
   }
 }
 
-function isUnknownPart(name: string): boolean {
-  return name !== 'sub' && name !== 'pub';
-}
-
 function quoted(name: string): string {
   return JSON.stringify(name.slice(0, 50));
 }
 
+function unauthorized(message: string): HalodError {
+  return new HalodError('unauthorized', message);
+}
+
 function invalid(why: string): HalodError {
-  return new HalodError('unauthorized', `the token is not valid: ${why}`);
+  return unauthorized(`the token is not valid: ${why}`);
 }
 
 /** Explains common mistakes in passing a token, such as quotes around it. @throws HalodError `unauthorized` */
@@ -312,7 +296,7 @@ function toHalodError(error: unknown, errors: typeof import('jose')['errors']): 
   if (reason === 'missing') return invalid(`it has no ${claim}`);
   if (reason !== 'check_failed') return invalid(`its ${claim} must be a number of seconds since 1970`);
   if (claim === 'nbf') return notYetValid(claim, payload.nbf! * 1_000 - Date.now());
-  return new HalodError('unauthorized', 'the token is for another application: its iss does not match --token-issuer');
+  return unauthorized('the token is for another application: its iss does not match --token-issuer');
 }
 
 /** The error is retryable, unless the time is further ahead than a wrong time zone can explain. */
@@ -330,23 +314,18 @@ function readClaims(
   // jose has checked that the times are numbers
   const { sub, exp, iat, jti, sockets } = payload as JWTPayload & { exp: number };
   if (typeof sub !== 'string') throw invalid(`its sub must be a string, not ${typeOf(sub)}`);
-  if (sub === '') throw new HalodError('unauthorized', 'sub is empty; a token needs a user');
+  if (sub === '') throw unauthorized('sub is empty; a token needs a user');
   const now = Date.now();
   const validFrom = iat === undefined ? now : iat * 1_000;
   if (validFrom > now + CLOCK_SKEW_MS) throw notYetValid('iat', validFrom - now);
-  if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR) {
-    throw new HalodError('unauthorized', 'the token is valid for longer than --token-lifetime allows');
-  }
-  if (typeof jti === 'string' && jti.length > LIMITS.revokedNameBytesMax) {
-    throw new HalodError(
-      'unauthorized',
-      `the id of the token (jti) is longer than ${LIMITS.revokedNameBytesMax} characters`,
-    );
-  }
+  // at the maximum lifetime, a year, a longer token is not refused but expires early
+  if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR)
+    throw unauthorized('the token is valid for longer than --token-lifetime allows');
+  if (typeof jti === 'string' && jti.length > LIMITS.revokedNameBytesMax)
+    throw unauthorized(`the id of the token (jti) is longer than ${LIMITS.revokedNameBytesMax} characters`);
   // revocations are kept for a year at most, so no token may outlast that
   const expiresAt = Math.min(exp * 1_000, validFrom + YEAR);
-  if (expiresAt + CLOCK_SKEW_MS < now)
-    throw new HalodError('unauthorized', 'the token was issued more than a year ago');
+  if (expiresAt + CLOCK_SKEW_MS < now) throw unauthorized('the token was issued more than a year ago');
   // a token without `iat` counts as old, so that any revocation of its user applies to it
   const times = { expiresAt, issuedAt: (iat ?? 0) * 1_000 };
   const id = jti === undefined ? {} : { tokenId: jti };
@@ -392,15 +371,11 @@ export function readInfo(claim: unknown): string {
   try {
     return claim === undefined ? '' : encodeJson(claim, 'the info of the user', LIMITS.userInfoBytesMax);
   } catch (error) {
-    throw new HalodError('unauthorized', (error as Error).message);
+    throw unauthorized((error as Error).message);
   }
 }
 
-/**
- * `["a:*"]` allows both subscribing and publishing, and `{"sub": […], "pub": […]}` separates them. A token without this
- * claim means `["*"]` if it is signed with a secret of the nodes. If it comes from an issuer, its user may only read their own
- * channel, because the issuer may not know about halod.
- */
+/** `["a:*"]` allows both subscribing and publishing, and `{"sub": […], "pub": […]}` separates them. */
 function readChannels(claim: unknown): Pick<Grants, 'subscribe' | 'publish'> {
   if (Array.isArray(claim)) return { subscribe: readPatterns(claim), publish: readPatterns(claim) };
   if (typeof claim !== 'object')

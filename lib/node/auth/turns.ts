@@ -2,19 +2,18 @@
 import { LIMITS } from '../../base/limits.js';
 
 export class Turns {
-  /** The last task of each channel. */
-  readonly #last = new Map<string, Promise<unknown>>();
+  readonly #lastTaskByChannel = new Map<string, Promise<unknown>>();
   /** Tasks that wait only for the concurrency limit. */
   readonly #ready: (() => void)[] = [];
   #running = 0;
 
   /** Runs the task once the channel's earlier tasks and the promise `after` have settled. */
   run<T>(channel: string, task: () => Promise<T>, after?: unknown): Promise<T> {
-    const result = this.#runAfter([this.#last.get(channel), after], task);
+    const result = this.#runAfter([this.#lastTaskByChannel.get(channel), after], task);
     const onSettled = (): void => {
-      if (this.#last.get(channel) === result) this.#last.delete(channel);
+      if (this.#lastTaskByChannel.get(channel) === result) this.#lastTaskByChannel.delete(channel);
     };
-    this.#last.set(channel, result);
+    this.#lastTaskByChannel.set(channel, result);
     result.then(onSettled, onSettled);
     return result;
   }
@@ -26,6 +25,7 @@ export class Turns {
     try {
       return await task();
     } finally {
+      // a waiting task takes this one's place in `#running`
       const startNext = this.#ready.shift();
       if (startNext === undefined) this.#running--;
       else startNext();

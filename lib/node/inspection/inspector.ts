@@ -52,26 +52,27 @@ export class Inspector {
     const ranks = await this.#ask('rankChannels', question);
     const names = topNames(ranks, question);
     const { rows, next } = pageOf(await this.#ask('channelFigures', names), 'channel', question, limit);
-    return { channels: rows, total: sum(ranks, 'total'), next, ...this.#coverage };
+    return { channels: rows, total: sum(ranks, 'total'), next, ...this.#missingNodes };
   }
 
   async channel(channel: string): Promise<ChannelInfo> {
     checkChannel(channel);
-    const parts = await this.#ask('channel', channel);
-    const { lastPublished = null, retention = null } = parts.find((part) => part.retention !== null) ?? {};
+    const answers = await this.#ask('channel', channel);
+    // only the channel's owner reports these two
+    const { lastPublished = null, retention = null } = answers.find((answer) => answer.retention !== null) ?? {};
     const { owner, copies } = this.#context.core.locate(channel);
     return {
       channel,
-      readers: sum(parts, 'readers'),
-      rate: sum(parts, 'rate'),
-      messages: sum(parts, 'messages'),
-      bytes: sum(parts, 'bytes'),
-      keys: sum(parts, 'keys'),
-      users: [...new Set(parts.flatMap(({ users }) => users))].sort().slice(0, READERS_NAMED_MAX),
+      readers: sum(answers, 'readers'),
+      rate: sum(answers, 'rate'),
+      messages: sum(answers, 'messages'),
+      bytes: sum(answers, 'bytes'),
+      keys: sum(answers, 'keys'),
+      users: [...new Set(answers.flatMap(({ users }) => users))].sort().slice(0, READERS_NAMED_MAX),
       lastPublished,
       retention,
       holders: [owner, ...copies],
-      ...this.#coverage,
+      ...this.#missingNodes,
     };
   }
 
@@ -82,7 +83,7 @@ export class Inspector {
     const { rows, next } = pageOf(await this.#ask('userFigures', names), 'user', question, limit);
     const problems = ranks.flatMap((rank) => rank.problems);
     const anonymous = sum(ranks, 'anonymous');
-    return { users: rows, anonymous, problems: newest(problems, PROBLEMS_MAX), next, ...this.#coverage };
+    return { users: rows, anonymous, problems: newest(problems, PROBLEMS_MAX), next, ...this.#missingNodes };
   }
 
   async user(user: string): Promise<UserInfo> {
@@ -95,7 +96,7 @@ export class Inspector {
       refusals: latest('refusal'),
       gaps: latest('gap'),
       disconnects: latest('disconnect'),
-      ...this.#coverage,
+      ...this.#missingNodes,
     };
   }
 
@@ -104,23 +105,23 @@ export class Inspector {
     const [ofUser, info] = await Promise.all([this.#user(user, channel), this.channel(channel)]);
     const isUnused = info.lastPublished === null && info.rate === 0;
     const [similar] = isUnused ? (await this.#ask('similarChannel', channel)).flat().sort(byRank) : [];
-    const facts = { user, ...ofUser, channel: info, similar: similar?.[0], now: Date.now(), ...this.#coverage };
-    return { user, channel, ...explain(facts), ...this.#coverage };
+    const facts = { user, ...ofUser, channel: info, similar: similar?.[0], now: Date.now(), ...this.#missingNodes };
+    return { user, channel, ...explain(facts), ...this.#missingNodes };
   }
 
   /** `after`: only samples after this time. */
   async trends(after: number): Promise<Trends> {
-    return { nodes: await this.#ask('trend', after), marks: this.#context.trend.marks, ...this.#coverage };
+    return { nodes: await this.#ask('trend', after), marks: this.#context.trend.marks, ...this.#missingNodes };
   }
 
   async #user(user: string, channel: string): Promise<AnswerOf<'user'>> {
     checkName(user, LIMITS.userBytesMax, 'bad-request', 'a user name');
-    const parts = await this.#ask('user', { user, channel });
-    const events = parts.flatMap((part) => part.events);
-    return { connections: parts.flatMap((part) => part.connections), events: newest(events, events.length) };
+    const answers = await this.#ask('user', { user, channel });
+    const events = answers.flatMap((answer) => answer.events);
+    return { connections: answers.flatMap((answer) => answer.connections), events: newest(events, events.length) };
   }
 
-  get #coverage(): Pick<Trends, 'missing'> {
+  get #missingNodes(): Pick<Trends, 'missing'> {
     return { missing: [...this.#missing].map(([node, why]) => ({ node, why })) };
   }
 
@@ -161,19 +162,19 @@ function topNames(ranks: readonly { readonly first: readonly Ranked[] }[], { cou
     .map(([name]) => name);
 }
 
-/** Adds up the nodes' figures for each name. */
-function pageOf<Row extends object>(shares: Row[][], key: keyof Row, { sort }: RankQuestion, limit: number) {
+/** Adds up the nodes' rows for each name, and returns the top rows. All fields except `nameField` are numbers. */
+function pageOf<Row extends object>(shares: Row[][], nameField: keyof Row, { sort }: RankQuestion, limit: number) {
   const sums = new Map<string, Record<string, number>>();
   for (const share of shares.flat()) {
-    const known = sums.get(share[key] as string);
-    if (known === undefined) sums.set(share[key] as string, share as Record<string, number>);
-    else for (const [field, value] of Object.entries(share)) if (field !== key) known[field]! += value as number;
+    const known = sums.get(share[nameField] as string);
+    if (known === undefined) sums.set(share[nameField] as string, share as Record<string, number>);
+    else for (const [field, value] of Object.entries(share)) if (field !== nameField) known[field]! += value as number;
   }
   const ranked = [...sums].map(([name, row]): Ranked => [name, row[sort] ?? 0]).sort(byRank);
   const rows = ranked.slice(0, limit).map(([name]) => sums.get(name) as Row);
   return { rows, next: sort === 'name' && ranked.length > limit ? ranked[limit - 1]![0] : null };
 }
 
-function sum<Field extends string>(parts: readonly Record<Field, number>[], field: Field): number {
-  return parts.reduce((total, part) => total + part[field], 0);
+function sum<Field extends string>(answers: readonly Record<Field, number>[], field: Field): number {
+  return answers.reduce((total, answer) => total + answer[field], 0);
 }

@@ -16,7 +16,7 @@ export const READERS_NAMED_MAX = 100;
 const CHANNELS_PER_STEP = 16;
 
 type Stored = Omit<ChannelFigures, 'channel' | 'readers'>;
-const NOTHING: Stored = { rate: 0, messages: 0, bytes: 0, keys: 0 };
+const NOTHING_STORED: Stored = { rate: 0, messages: 0, bytes: 0, keys: 0 };
 
 export class LocalChannels {
   readonly #core: Core;
@@ -27,11 +27,12 @@ export class LocalChannels {
     this.#time = core.clock.at(core.slices.now);
   }
 
-  /** `total` counts the matching channels that this node owns. A user's own channel that is empty is only listed if the pattern begins with `@`. */
+  /** `total` counts the matching channels that this node owns. */
   *rank(question: RankQuestion) {
     const { match, sort } = question;
     const { feeds } = this.#core;
     const ranking = new Ranking(question);
+    // an empty channel of a user (`@…`) is only listed if the pattern asks for such channels
     const isListed = (name: string, stored: Stored): boolean =>
       stored.bytes + stored.rate > 0 || (feeds.hasReaders(name) && (match[0] === '@' || name[0] !== '@'));
     let total = 0;
@@ -40,20 +41,21 @@ export class LocalChannels {
       total++;
       ranking.add(name, sort === 'readers' ? this.#readersOf(name).length : (stored[sort as keyof Stored] ?? 0));
     });
+    // readers are the only figure that this node has of other nodes' channels
     for (const name of sort === 'readers' ? feeds.channels() : []) {
-      const isCandidate = !this.#owns(name) && isListed(name, NOTHING) && ranking.matches(name);
+      const isCandidate = !this.#owns(name) && isListed(name, NOTHING_STORED) && ranking.matches(name);
       const readers = isCandidate ? this.#readersOf(name).length : 0;
       if (readers > 0) ranking.add(name, readers);
       yield COST.check + readers * COST.glance;
     }
-    return { first: ranking.first(), total };
+    return { first: ranking.top(), total };
   }
 
   *figures(names: readonly string[]): Scan<ChannelFigures[]> {
     const all: ChannelFigures[] = [];
     for (const channel of names) {
       const readers = this.#readersOf(channel).length;
-      all.push({ channel, readers, ...(this.#owns(channel) ? this.#stored(channel) : NOTHING) });
+      all.push({ channel, readers, ...(this.#owns(channel) ? this.#stored(channel) : NOTHING_STORED) });
       yield COST.item + readers * COST.glance;
     }
     return all;
@@ -70,14 +72,14 @@ export class LocalChannels {
     return { ...figures!, users, lastPublished, retention };
   }
 
-  /** The busiest channel with messages that may have been meant by this name. */
+  /** If `name` may be a typo: the busiest channel that could have been meant. */
   *similarTo(name: string) {
     const ranking = new Ranking({ match: '*', sort: 'rate', after: '', count: 1 });
-    const meant = name.toLowerCase();
+    const typed = name.toLowerCase();
     yield* this.#visitOwned((other, { rate, messages }) => {
-      if (rate + messages > 0 && other !== name && isTypo(meant, other.toLowerCase())) ranking.add(other, rate);
+      if (rate + messages > 0 && other !== name && isTypo(typed, other.toLowerCase())) ranking.add(other, rate);
     });
-    return ranking.first();
+    return ranking.top();
   }
 
   /** Visits each channel that this node owns, and that is stored, has readers on any node, or has had ephemeral messages. */
@@ -90,7 +92,7 @@ export class LocalChannels {
       if (channels.owns(channel.slot.number) && !isOfSource(name)) visit(name, this.#stored(name, channel));
       if (++seen % CHANNELS_PER_STEP === 0) yield CHANNELS_PER_STEP * COST.check;
     }
-    for (const names of [feeds.channels(), this.#unreadEphemeral()]) {
+    for (const names of [feeds.channels(), this.#ephemeralWithoutReaders()]) {
       for (const name of names) {
         if (this.#owns(name) && store.channel(name) === undefined && !isOfSource(name)) visit(name, this.#stored(name));
         if (++seen % CHANNELS_PER_STEP === 0) yield CHANNELS_PER_STEP * COST.check;
@@ -98,7 +100,7 @@ export class LocalChannels {
     }
   }
 
-  *#unreadEphemeral(): Iterable<string> {
+  *#ephemeralWithoutReaders(): Iterable<string> {
     const { feeds } = this.#core;
     for (const name of feeds.ephemeralRates.channels()) if (!feeds.hasReaders(name)) yield name;
   }
@@ -125,14 +127,16 @@ export class LocalChannels {
 }
 
 /**
- * Whether the names differ only in up to two neighbouring characters. Digits do not count, because `order:7` is not a
- * typo for `order:8`.
+ * Whether the names differ only in up to two neighbouring characters. Different digits and different users are not
+ * typos: `order:7` does not mean `order:8`, and `@tim` does not mean `@tom`.
  */
 function isTypo(a: string, b: string): boolean {
   const shorter = Math.min(a.length, b.length);
-  let [start, end] = [0, 0];
-  while (start < shorter && a[start] === b[start]) start++;
-  while (start + end < shorter && a[a.length - 1 - end] === b[b.length - 1 - end]) end++;
-  if (Math.max(a.length, b.length) - start - end > 2 || start + end < 3 || a[0] === '@') return false;
-  return !/\d/.test(a.slice(start, a.length - end) + b.slice(start, b.length - end));
+  let [prefix, suffix] = [0, 0];
+  while (prefix < shorter && a[prefix] === b[prefix]) prefix++;
+  while (prefix + suffix < shorter && a[a.length - 1 - suffix] === b[b.length - 1 - suffix]) suffix++;
+  const shared = prefix + suffix;
+  const differing = Math.max(a.length, b.length) - shared;
+  if (differing > 2 || shared < 3 || a[0] === '@') return false;
+  return !/\d/.test(a.slice(prefix, a.length - suffix) + b.slice(prefix, b.length - suffix));
 }

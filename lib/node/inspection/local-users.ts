@@ -34,7 +34,8 @@ export class LocalUsers {
 
   *rank(question: RankQuestion) {
     const ranking = new Ranking(question);
-    const users = yield* this.#count((user) => user === '' || ranking.matches(user));
+    // anonymous clients are counted as the user '', which `Ranking` never lists
+    const users = yield* this.#figuresByUser((user) => user === '' || ranking.matches(user));
     for (const figures of users.values()) {
       ranking.add(figures.user, question.sort === 'name' ? 0 : figures[question.sort as 'connections' | 'backlog']);
       yield COST.check;
@@ -46,12 +47,12 @@ export class LocalUsers {
       yield COST.item;
     }
     const anonymous = users.get('')?.connections ?? 0;
-    return { first: ranking.first(), anonymous, problems: this.#withNode(newest(problems, PROBLEMS_MAX)) };
+    return { first: ranking.top(), anonymous, problems: this.#withNode(newest(problems, PROBLEMS_MAX)) };
   }
 
   *figures(names: readonly string[]): Scan<UserFigures[]> {
     const wanted = new Set(names);
-    return [...(yield* this.#count((user) => wanted.has(user))).values()];
+    return [...(yield* this.#figuresByUser((user) => wanted.has(user))).values()];
   }
 
   /** `channel`: the one that `InspectedConnection` is about, or ''. */
@@ -64,7 +65,7 @@ export class LocalUsers {
       const reader = readers.find((each) => each.channel === channel);
       const { patterns = [] } = session.sink;
       const names = [...readers.map((each) => each.channel), ...patterns];
-      const including = patterns.filter((match) =>
+      const matchingPatterns = patterns.filter((match) =>
         new Selection({ names: [match], isLiteral: false }).includes(channel),
       );
       connections.push({
@@ -73,14 +74,15 @@ export class LocalUsers {
         ageMs: Math.round(slices.now - Math.min(slices.now, ...readers.map(({ attachedAt }) => attachedAt))),
         channels: names.slice(0, Math.max(0, channelsLeft)),
         backlog: backlogOf(session),
-        isSubscribed: reader !== undefined || including.length > 0,
-        pattern: including.includes(channel) ? channel : including[0],
+        isSubscribed: reader !== undefined || matchingPatterns.length > 0,
+        pattern: matchingPatterns.includes(channel) ? channel : matchingPatterns[0],
         isCatchingUp: reader?.state === 'catching',
         refusal: this.#refusalOf(session, channel),
       });
       channelsLeft -= names.length;
       yield COST.update + readers.length * COST.glance;
     }
+    // a client between two polls has no session, but counts as connected
     const poll = this.#log.pollOf(user);
     if (poll !== undefined && !connections.some(({ transport }) => transport === 'poll')) {
       const { channels } = poll;
@@ -90,18 +92,15 @@ export class LocalUsers {
     return { connections, events: this.#withNode(this.#log.eventsOf(user)) };
   }
 
-  /**
-   * If the app authorizes channels, a channel that the app has not allowed may simply not have been asked for, so it
-   * does not count as refused.
-   */
   #refusalOf(client: Session, channel: string): string | null {
     const { decisions } = client.grants;
-    if (channel === '' || (decisions !== undefined && decisions.allowedAt('subscribe', channel) === undefined))
-      return null;
+    // the app's refusals are not recorded, so a channel that it has not allowed may never have been requested
+    const isUndecided = decisions !== undefined && decisions.allowedAt('subscribe', channel) === undefined;
+    if (channel === '' || isUndecided) return null;
     return this.#core.permissions.maySubscribe(client, channel) ? null : whyRefused(client, 'subscribe', channel);
   }
 
-  *#count(isWanted: (user: string) => boolean): Scan<Map<string, UserFigures>> {
+  *#figuresByUser(isWanted: (user: string) => boolean): Scan<Map<string, UserFigures>> {
     const users = new Map<string, UserFigures>();
     const polling = new Set<string>();
     const add = (user: string, bytes: number): void => {

@@ -1,4 +1,4 @@
-/** Keeps the first few of many names, without sorting them all. */
+/** Keeps the top few of many names, without sorting them all. */
 import { matches } from '../../wire/wildcards.js';
 
 /** Work that runs in slices and has a result. It yields the cost of each step (core/runtime/slices.ts). */
@@ -22,7 +22,7 @@ export function byRank(a: Ranked, b: Ranked): number {
 export class Ranking {
   readonly #question: RankQuestion;
   #kept: Ranked[] = [];
-  /** What ranks below this cannot be among the first. */
+  /** What ranks below this cannot be among the top. */
   #cutoff: Ranked | undefined;
 
   constructor(question: RankQuestion) {
@@ -37,10 +37,11 @@ export class Ranking {
     const ranked: Ranked = [name, value];
     if (name <= this.#question.after || (this.#cutoff !== undefined && byRank(ranked, this.#cutoff) > 0)) return;
     this.#kept.push(ranked);
-    if (this.#kept.length >= 2 * this.#question.count) this.#cutoff = this.first().at(-1);
+    if (this.#kept.length >= 2 * this.#question.count) this.#cutoff = this.top().at(-1);
   }
 
-  first(): readonly Ranked[] {
+  /** Also discards the rest. */
+  top(): readonly Ranked[] {
     this.#kept = this.#kept.sort(byRank).slice(0, this.#question.count);
     return this.#kept;
   }

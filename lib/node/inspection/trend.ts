@@ -1,4 +1,4 @@
-/** The figures of this node over the last minutes, and the changes of members that it saw, for the charts of the console. */
+/** The figures of this node over the last minutes, and the changes of members that it saw (marks), for the charts of the console. */
 
 import type { ClusterEvent } from '../../core/cluster/events.js';
 import type { Core } from '../../core/core.js';
@@ -17,14 +17,11 @@ export class Trend {
   #samples: readonly TrendSample[] = [];
   #marks: readonly TrendMark[] = [];
   #timer: NodeJS.Timeout | undefined;
-  #last = { at: performance.now(), stored: 0, delivered: 0 };
-  #delayMs: number | null = null;
-  /**
-   * The delay is measured at the 1st, 2nd, 4th, 7th … delivery of a sample, so only √(2n) of n deliveries read the
-   * clock.
-   */
+  #countsAtLastSample = { at: performance.now(), stored: 0, delivered: 0 };
+  #longestDelayMs: number | null = null;
+  /** The delay is measured at deliveries 1, 2, 4, 7 … of a sample, so only √(2n) of n deliveries read the clock. */
   #stride = 0;
-  #untilMeasured = 0;
+  #deliveriesUntilMeasuring = 0;
 
   constructor(stats: Stats, running: Running) {
     this.#stats = stats;
@@ -51,20 +48,21 @@ export class Trend {
 
   /** The hot path. `storedAt`: the time of the message. */
   onDelivery(storedAt: number): void {
-    this.#untilMeasured--;
-    if (this.#untilMeasured > 0) return;
+    this.#deliveriesUntilMeasuring--;
+    if (this.#deliveriesUntilMeasuring > 0) return;
     this.#stride++;
-    this.#untilMeasured = this.#stride;
+    this.#deliveriesUntilMeasuring = this.#stride;
     const { core, now } = this.#running();
-    this.#delayMs = Math.max(this.#delayMs ?? 0, Math.round(core.clock.at(now()) - storedAt));
+    this.#longestDelayMs = Math.max(this.#longestDelayMs ?? 0, Math.round(core.clock.at(now()) - storedAt));
   }
 
   onEvent(event: ClusterEvent): void {
     if (event.type !== 'member') return;
     const { id, from, to } = event;
     const hasJoined = to === 'alive' && from !== undefined && from !== 'suspect';
-    const change = hasJoined ? 'joined' : to === 'draining' || to === 'failed' ? to : null;
-    if (change !== null) this.#marks = [...this.#marks.slice(1 - MARKS_MAX), { time: Date.now(), node: id, change }];
+    const change = hasJoined ? 'joined' : to;
+    if (change === 'joined' || change === 'draining' || change === 'failed')
+      this.#marks = [...this.#marks.slice(1 - MARKS_MAX), { time: Date.now(), node: id, change }];
   }
 
   #sample(): void {
@@ -73,24 +71,26 @@ export class Trend {
     // a timer may fire a little early, and is then set again for the same time
     if (time === this.#samples.at(-1)?.time) return;
     const { channels, sessions } = this.#running().core;
-    const before = this.#last;
-    const last = { at: performance.now(), stored: channels.committed, delivered: this.#stats.deliveries };
+    const before = this.#countsAtLastSample;
+    const counts = { at: performance.now(), stored: channels.committed, delivered: this.#stats.deliveries };
+    // the first sample may come just after the start, and so short a time would exaggerate the rates
+    const elapsedMs = Math.max(SAMPLE_MS / 2, counts.at - before.at);
     // per second, rounded to one decimal
     const rate = (name: 'stored' | 'delivered'): number =>
-      Math.round((Math.max(0, last[name] - before[name]) * 10_000) / Math.max(SAMPLE_MS / 2, last.at - before.at)) / 10;
+      Math.round((Math.max(0, counts[name] - before[name]) * 10_000) / elapsedMs) / 10;
     const sample: TrendSample = {
       time,
       clients: sessions.admitted.size,
       stored: rate('stored'),
       delivered: rate('delivered'),
-      delayMs: this.#delayMs,
+      delayMs: this.#longestDelayMs,
       memory: process.memoryUsage.rss(),
       history: channels.store.bytes,
     };
     this.#samples = [...this.#samples.slice(1 - KEPT_MS / SAMPLE_MS), sample];
-    this.#last = last;
-    this.#delayMs = null;
+    this.#countsAtLastSample = counts;
+    this.#longestDelayMs = null;
     this.#stride = 0;
-    this.#untilMeasured = 0;
+    this.#deliveriesUntilMeasuring = 0;
   }
 }

@@ -7,8 +7,9 @@ import type { ServerMessage } from '../../wire/messages.js';
 import { checkUser } from '../../wire/names.js';
 
 export type LoggedEvent = Omit<UserIncident, 'node'>;
+type RefusedAction = NonNullable<UserIncident['action']>;
 
-/** For each type of event. A user has no more than `EVENTS_PER_USER`, so that one client cannot push out all others. */
+/** Both limits apply to each type of event. The second keeps one user from pushing out the events of all others. */
 const EVENTS_MAX = 4_000;
 export const EVENTS_PER_USER = 10;
 const EVENTS_KEPT_MS = 3_600_000;
@@ -32,12 +33,15 @@ const CLOSE_NAMES = new Map<number, string>([
   [CLOSE.moved, 'moved'],
 ]);
 
-/** A map that evicts the older half of its values when it is full. That is cheaper than finding the oldest at each change. */
+/**
+ * A map that evicts the older half of its values when it is full, which is cheaper than finding the oldest at each
+ * change. A value's weight is its number of events or channels.
+ */
 class RecentByUser<T> {
   readonly #weightMax: number;
   #newer = new Map<string, T>();
   #older = new Map<string, T>();
-  #weight = 0;
+  #newerWeight = 0;
 
   constructor(weightMax: number) {
     this.#weightMax = weightMax;
@@ -49,10 +53,11 @@ class RecentByUser<T> {
 
   set(user: string, value: T, weightOf: (value: T) => number): void {
     const replaced = this.#newer.get(user);
-    this.#weight += weightOf(value) - (replaced === undefined ? 0 : weightOf(replaced));
+    this.#newerWeight += weightOf(value) - (replaced === undefined ? 0 : weightOf(replaced));
     this.#older.delete(user);
     this.#newer.set(user, value);
-    if (this.#weight * 2 >= this.#weightMax) [this.#older, this.#newer, this.#weight] = [this.#newer, new Map(), 0];
+    if (this.#newerWeight * 2 >= this.#weightMax)
+      [this.#older, this.#newer, this.#newerWeight] = [this.#newer, new Map(), 0];
   }
 
   *values(): Iterable<T> {
@@ -74,26 +79,14 @@ export class UserLog {
     gap: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     disconnect: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     // separate, because there are so many that they would push out the other disconnects
-    usualEnd: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
+    normalDisconnect: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     // separate, because one client can claim to be any number of users
     unidentified: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
   };
   readonly #polls = new RecentByUser<AnsweredPoll>(POLLS_MAX);
 
-  onRefusal(
-    user: string,
-    action: UserIncident['action'] & string,
-    channel: string,
-    error: Omit<ErrorBody, 'retry'>,
-  ): void {
-    this.#add({
-      type: 'refusal',
-      user,
-      action,
-      channel: truncate(channel),
-      code: error.code,
-      message: truncate(error.message),
-    });
+  onRefusal(user: string, action: RefusedAction, channel: string, { code, message }: Omit<ErrorBody, 'retry'>): void {
+    this.#add({ type: 'refusal', user, action, channel: truncate(channel), code, message: truncate(message) });
   }
 
   /** The refusal is logged for the user that the credentials name, although they do not prove it. */
@@ -113,7 +106,7 @@ export class UserLog {
     this.#add({ type: 'gap', user, channel, code: reason, message: 'the client has missed messages' });
   }
 
-  /** `why`: a close code, or a word. */
+  /** `why`: a close code, or a name such as `dismissed`. */
   onDisconnect(user: string, why: number | string, reason: string): void {
     const code = typeof why === 'string' ? why : (CLOSE_NAMES.get(why) ?? 'closed');
     if (code === 'moved' || (code === 'closed' && user === '')) return;
@@ -158,12 +151,12 @@ export class UserLog {
 
   #add(
     event: Omit<LoggedEvent, 'time' | 'count'>,
-    byUser = this.#events[isProblem(event) ? event.type : 'usualEnd'],
+    byUser = this.#events[isProblem(event) ? event.type : 'normalDisconnect'],
   ): void {
     const events = byUser.get(event.user) ?? [];
-    const same = events.find(({ channel, message, code }) => {
-      return channel === event.channel && code === event.code && message === event.message;
-    });
+    const same = events.find(
+      ({ channel, message, code }) => channel === event.channel && code === event.code && message === event.message,
+    );
     const newest = { time: Date.now(), count: (same?.count ?? 0) + 1, ...event };
     const others = events.filter((other) => other !== same).slice(0, EVENTS_PER_USER - 1);
     byUser.set(event.user, [newest, ...others], ({ length }) => length);

@@ -28,23 +28,24 @@ const CHANNELS_NAMED = 5;
 const quoted = (name: string): string => JSON.stringify(name);
 
 export function explain(facts: Facts): Pick<Explanation, 'reason' | 'message'> {
-  const { user, connections, missing } = facts;
-  const subscribed = connections.filter(({ isSubscribed }) => isSubscribed);
-  const [reason, predicate] =
-    connections.length === 0
-      ? whyAbsent(facts)
-      : subscribed.length === 0
-        ? whyNotSubscribed(facts)
-        : (whyBehind(facts, subscribed) ?? whichPattern(facts) ?? whatWasPublished(facts));
+  const { user, missing } = facts;
+  const [reason, predicate] = verdictOf(facts);
   const caveat = missing.length === 0 ? '' : ` (without an answer from ${missing.map(({ node }) => node).join(', ')})`;
   return { reason, message: `${quoted(user)} ${predicate}${caveat}.` };
+}
+
+function verdictOf(facts: Facts): Verdict {
+  if (facts.connections.length === 0) return whyAbsent(facts);
+  const subscribed = facts.connections.filter(({ isSubscribed }) => isSubscribed);
+  if (subscribed.length === 0) return whyNotSubscribed(facts);
+  return whyBehind(facts, subscribed) ?? whichPattern(facts) ?? whatWasPublished(facts);
 }
 
 function whyAbsent(facts: Facts): Verdict {
   const { events, channel } = facts;
   const isEnd = ({ type, action }: UserIncident): boolean => type === 'disconnect' || action === 'connect';
   const end = events.find(isEnd);
-  // a client that was refused its channel often closes the connection itself
+  // a refusal shortly before a normal close counts too, because a refused client often closes the connection itself
   const since = end === undefined ? 0 : end.time - (isProblem(end) ? 0 : RECENT_MS);
   const last = events.find((event) => isRefusalOf(channel, event) && event.time >= since) ?? end;
   if (last === undefined)
@@ -58,8 +59,8 @@ function whyAbsent(facts: Facts): Verdict {
 
 function whyNotSubscribed(facts: Facts): Verdict {
   const { user, connections, events, channel, now } = facts;
-  const rule = connections.find(({ refusal }) => refusal !== null)?.refusal;
-  if (rule) return refused(facts, rule, '');
+  const currentRefusal = connections.find(({ refusal }) => refusal !== null)?.refusal;
+  if (currentRefusal) return refused(facts, currentRefusal, '');
   const connectedAt = now - Math.max(...connections.map(({ ageMs }) => ageMs));
   // the clocks of nodes differ, and a stream may be refused just before another one opens
   const logged = events.find((event) => isRefusalOf(channel, event) && event.time > connectedAt - RECENT_MS);
@@ -73,8 +74,7 @@ function whyNotSubscribed(facts: Facts): Verdict {
 
 function refused({ channel }: Facts, message: string, when: string): Verdict {
   const name = quoted(channel.channel);
-  // a kick has the same error code as other refusals, and nodes exchange only code and message, so the text has to
-  // decide
+  // only the text distinguishes a kick, because it has the same error code as other refusals
   if (message.endsWith(KICKED)) return ['kicked', `was kicked from ${name}${when}`];
   return ['refused', `was refused ${name}${when}: ${message.replace(`this client may not read ${name}: `, '')}`];
 }
@@ -93,7 +93,7 @@ function whyBehind(facts: Facts, subscribed: readonly InspectedConnection[]): Ve
   return subscribed.some(({ isCatchingUp }) => isCatchingUp) ? behind('is still reading older messages') : null;
 }
 
-/** The facts are about the one channel with a `*` in its name, so they say nothing about the channels of a pattern. */
+/** For a question about a name with `*`. The facts are about a channel of that literal name, and not about the pattern. */
 function whichPattern({ channel: { channel }, connections }: Facts): Verdict | null {
   const patterns = connections.flatMap(({ pattern }) => pattern ?? []);
   if (!channel.includes('*') || patterns.length === 0) return null;
@@ -113,10 +113,10 @@ function whatWasPublished(facts: Facts): Verdict {
   }
   if (rate > 0) return ['receiving', `${subscribed} and is sent its messages, ${rate} a second`];
   const last = `the last message was published ${ago(facts, lastPublished!)}`;
-  const isOlder = connections.every(
+  const predatesConnections = connections.every(
     ({ ageMs, transport }) => transport !== 'poll' && facts.now - ageMs > lastPublished!,
   );
-  if (isOlder) return ['nothing-published', `${subscribed}, but ${last}, before the user connected`];
+  if (predatesConnections) return ['nothing-published', `${subscribed}, but ${last}, before the user connected`];
   return ['receiving', `${subscribed} and is up to date; ${last}`];
 }
 

@@ -17,7 +17,6 @@ export class ClientAddresses {
   readonly #warn: (text: string) => void;
   #hasWarned = false;
 
-  /** `warn` notifies the operator. */
   constructor(trustedProxies: readonly string[], warn: (text: string) => void) {
     this.#proxies = new Networks(trustedProxies);
     this.#warn = warn;

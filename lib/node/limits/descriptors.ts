@@ -4,7 +4,7 @@ import { LIMITS } from '../../base/limits.js';
 
 /** Reserved for files that a node always has open, history files and DNS look-ups. */
 const RESERVED_FOR_FILES = 64;
-/** This share of all descriptors, up to a maximum, is reserved for links from other nodes, and as much for links to them. */
+/** This share of all descriptors is reserved twice: for incoming and for outgoing links to other nodes. */
 const PEER_LINKS_SHARE = 1 / 8;
 const PEER_LINKS_MAX = 1_024;
 

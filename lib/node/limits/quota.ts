@@ -33,7 +33,7 @@ export class Quota {
   #connections = 0;
   /** Paused connections, in the order in which they were paused. */
   readonly #paused = new Set<Pausable>();
-  #timer: NodeJS.Timeout | null = null;
+  #resumeTimer: NodeJS.Timeout | null = null;
 
   constructor(limits: QuotaLimits, now: () => number) {
     this.#limits = limits;
@@ -48,9 +48,8 @@ export class Quota {
    * because each answer is followed by another poll.
    */
   connect(kind: 'connection' | 'poll'): boolean {
-    const { connections } = this.#limits;
     const now = this.#now();
-    if (connections > 0 && this.#connections >= connections) return false;
+    if (this.#hasMaxConnections) return false;
     if (kind === 'connection') {
       const isInDebt = this.#connects.spend(0, now) > 0;
       if (isInDebt) return false;
@@ -60,18 +59,21 @@ export class Quota {
     return true;
   }
 
+  get #hasMaxConnections(): boolean {
+    return this.#limits.connections > 0 && this.#connections >= this.#limits.connections;
+  }
+
   /** Names the limit that has made `connect` fail. */
-  connectLimit(of: 'user' | 'address'): string {
+  describeConnectLimit(of: 'user' | 'address'): string {
     const { connections, connectRate } = this.#limits;
-    const isCount = connections > 0 && this.#connections >= connections;
-    return isCount ? `--${of}-connections is ${connections}` : `--${of}-connect-rate is ${connectRate}`;
+    return this.#hasMaxConnections ? `--${of}-connections is ${connections}` : `--${of}-connect-rate is ${connectRate}`;
   }
 
   /** Names the limit that has caused a debt. */
-  sendLimit(of: 'user' | 'address'): string {
+  describeSendLimit(of: 'user' | 'address'): string {
     const { messageRate, byteRate } = this.#limits;
-    const isBytes = this.#bytes.spend(0, this.#now()) > 0;
-    return isBytes ? `--${of}-byte-rate is ${byteRate}` : `--${of}-message-rate is ${messageRate}`;
+    const isInByteDebt = this.#bytes.spend(0, this.#now()) > 0;
+    return isInByteDebt ? `--${of}-byte-rate is ${byteRate}` : `--${of}-message-rate is ${messageRate}`;
   }
 
   disconnect(): void {
@@ -104,7 +106,7 @@ export class Quota {
 
   /** True while a debt makes connections wait, from their next message on. */
   get isPausing(): boolean {
-    return this.#timer !== null;
+    return this.#resumeTimer !== null;
   }
 
   /** Pauses the connection until the debt is gone and all connections that were paused earlier are resumed. */
@@ -115,7 +117,7 @@ export class Quota {
   }
 
   #resumeIn(waitMs: number): void {
-    this.#timer ??= setTimeout(() => this.#resumeNext(), waitMs).unref();
+    this.#resumeTimer ??= setTimeout(() => this.#resumeNext(), waitMs).unref();
   }
 
   /** Whether this quota can be deleted, because a new one would be the same. */
@@ -129,7 +131,7 @@ export class Quota {
 
   /** Resumes one connection at a time, because the next message of each may cause a new debt. */
   #resumeNext(): void {
-    this.#timer = null;
+    this.#resumeTimer = null;
     const waitMs = this.debtMs;
     const [next, following] = this.#paused;
     if (waitMs === 0 && next !== undefined) {

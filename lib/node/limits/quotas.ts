@@ -51,7 +51,6 @@ export interface QuotasPorts {
   readonly userLog?: Pick<UserLog, 'onRefusal'>;
   readonly stats: Stats;
   now(): number;
-  /** Logs a warning for operators. */
   warn(text: string): void;
 }
 
@@ -78,15 +77,12 @@ export class Quotas {
     this.#byAddress = new QuotasByName(limitsOf('address'), now);
   }
 
-  /**
-   * Call it before a WebSocket, a stream or a poll begins.
-   * @throws HalodError `too-many`
-   */
+  /** Call it before a WebSocket, a stream or a poll begins. @throws HalodError `too-many` */
   connect(request: IncomingMessage, kind: 'connection' | 'poll'): Allowance {
     const address = this.#clientAddresses.of(request);
     const quota = this.#byAddress.of(address);
     if (quota !== null && !quota.connect(kind))
-      throw this.#refusal(`too many connections from this address; ${quota.connectLimit('address')}`);
+      throw this.#refusal(`too many connections from this address; ${quota.describeConnectLimit('address')}`);
     return new Allowance(this, address, quota);
   }
 
@@ -94,12 +90,11 @@ export class Quotas {
   connectUser(user: string, kind: 'connection' | 'poll'): Quota | null {
     const quota = this.#byUser.of(user);
     if (quota === null || quota.connect(kind)) return quota;
-    const refusal = this.#refusal(`too many connections of this user; ${quota.connectLimit('user')}`);
+    const refusal = this.#refusal(`too many connections of this user; ${quota.describeConnectLimit('user')}`);
     this.#userLog?.onRefusal(user, 'connect', '', refusal);
     throw refusal;
   }
 
-  /** Whether the address of the request has limits. */
   limitsAddressOf(request: Pick<IncomingMessage, 'socket' | 'headers'>): boolean {
     return this.#clientAddresses.of(request) !== '';
   }
@@ -109,7 +104,6 @@ export class Quotas {
     this.turnBudget.run(this.#clientAddresses.of(request), handle);
   }
 
-  /** Like `runInTurn`, but returns a promise. */
   waitForTurn(request: IncomingMessage): Promise<void> {
     return new Promise((resolve) => this.runInTurn(request, resolve));
   }
@@ -130,7 +124,7 @@ export class Quotas {
 
   #charge(quota: Quota | null, bytes: number, of: 'user' | 'address'): readonly Quota[] {
     if (quota === null) return [];
-    if (quota.debtMs > 0) throw this.#refusal(`too many messages or bytes a second; ${quota.sendLimit(of)}`);
+    if (quota.debtMs > 0) throw this.#refusal(`too many messages or bytes a second; ${quota.describeSendLimit(of)}`);
     quota.spend(1, bytes);
     return [quota];
   }
@@ -155,7 +149,7 @@ export class Allowance {
     this.#ofAddress = ofAddress;
   }
 
-  /** Call it once the user is known. @throws HalodError `too-many` */
+  /** Call it once the user is known. An app is freed of all quotas. @throws HalodError `too-many` */
   admit(access: Access, kind: 'connection' | 'poll'): void {
     if (access.grants.isApp) return this.release();
     try {
@@ -171,10 +165,10 @@ export class Allowance {
    * its address or user already has to wait, or if the time for clients in this turn of the event loop is used up.
    */
   pauseIfMustWait(connection: Pausable, user: string): boolean {
-    const pausing = this.#ofAddress?.isPausing ? this.#ofAddress : this.#ofUser?.isPausing ? this.#ofUser : null;
-    if (pausing === null) return this.#quotas.turnBudget.pauseIfUsedUp(connection, user, this.address);
+    const quota = this.#ofAddress?.isPausing ? this.#ofAddress : this.#ofUser;
+    if (!quota?.isPausing) return this.#quotas.turnBudget.pauseIfUsedUp(connection, user, this.address);
     // the delay of 0 is ignored, because the quota's timer is already running
-    pausing.pause(connection, 0);
+    quota.pause(connection, 0);
     return true;
   }
 
@@ -185,11 +179,11 @@ export class Allowance {
 
   /** Charges the address and the user. If one of them is in debt then, pauses the connection and returns true. */
   spend(connection: Pausable, messages: number, bytes: number): boolean {
-    const addressMs = this.#ofAddress?.spend(messages, bytes) ?? 0;
-    const userMs = this.#ofUser?.spend(messages, bytes) ?? 0;
-    if (addressMs > userMs) this.#ofAddress!.pause(connection, addressMs);
-    else if (userMs > 0) this.#ofUser!.pause(connection, userMs);
-    return addressMs + userMs > 0;
+    const addressDebtMs = this.#ofAddress?.spend(messages, bytes) ?? 0;
+    const userDebtMs = this.#ofUser?.spend(messages, bytes) ?? 0;
+    if (addressDebtMs > userDebtMs) this.#ofAddress!.pause(connection, addressDebtMs);
+    else if (userDebtMs > 0) this.#ofUser!.pause(connection, userDebtMs);
+    return addressDebtMs + userDebtMs > 0;
   }
 
   /** Charges work and sent bytes that `spend` does not count. A debt pauses the connection at its next message. */

@@ -31,14 +31,15 @@ export class TurnBudget {
   /** If the time of this turn is used up, pauses the connection until a later turn, and returns true. */
   pauseIfUsedUp(connection: Pausable, user: string, address: string): boolean {
     this.#sender = this.#sender === 'none' || this.#sender === connection ? connection : 'several';
-    if (!this.#isCounting) this.#begin();
-    else if (this.#isUsedUp) {
-      connection.pause();
-      const isQueued = this.#queue.messagesOf(connection) !== null;
-      if (!isQueued) this.#queue.add(connection, user, address);
-      return true;
+    if (!this.#isCounting) {
+      this.#begin();
+      return false;
     }
-    return false;
+    if (!this.#isUsedUp) return false;
+    connection.pause();
+    const isQueued = this.#queue.messagesOf(connection) !== null;
+    if (!isQueued) this.#queue.add(connection, user, address);
+    return true;
   }
 
   /** Calls `handle` for an HTTP request or an upgrade, now or in a later turn. */
@@ -77,6 +78,7 @@ export class TurnBudget {
 
   /** A request may continue in promises, whose time counts too, so the next connection is resumed only after they have run. */
   readonly #resumeAfterPromises = (): void => {
+    // a tick that is queued from a microtask runs only when no microtask is left
     process.nextTick(() => {
       if (!this.#isUsedUp) this.#resumeNext();
     });

@@ -36,12 +36,14 @@ function readUpgrade(request: IncomingMessage, query: URLSearchParams, context: 
     throw new HalodError('bad-request', `subprotocols are ${SUBPROTOCOLS.join(', ')}`);
   const credentials = credentialsFrom(request, query);
   const channels = channelsFrom(query);
-  const namesReader = !context.authenticator.requiresTokens && (query.has('user') || channels.length > 0);
+  const urlNamesReader = !context.authenticator.requiresTokens && (query.has('user') || channels.length > 0);
   return {
+    /** Kept only if the app's `authenticate` needs it. */
     request: context.authorizer.authenticates ? request : null,
     credentials,
     /** The client need not send `connect`. */
-    isIdentified: credentials.token !== '' || credentials.bearer !== '' || namesReader,
+    isIdentified: credentials.token !== '' || credentials.bearer !== '' || urlNamesReader,
+    /** The client wants to be served here, even if its home is another node. */
     relay: isSet(query, 'relay'),
     directUrlOf: context.directUrls?.for(request),
     /** The channels in the URL. The client is subscribed to them from `after`, without sending `subscribe`. */
@@ -51,8 +53,8 @@ function readUpgrade(request: IncomingMessage, query: URLSearchParams, context: 
 }
 
 /**
- * Refuses a client that no node could serve, without the cost of a handshake. An app may only want to publish, which a full node
- * allows. Without an API key, every client may be such an app.
+ * If this node is full and cannot redirect the client, refuses it before the cost of a handshake. Apps pass, because a
+ * full node still accepts publishes. If the node has no API key, any client that has not said who it is may be an app.
  * @throws HalodError `too-many`
  */
 function checkCapacity(upgrade: Upgrade, { core: { balance }, authenticator, options }: NodeContext): void {
@@ -144,9 +146,10 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
     const { credentials, channels, directUrlOf } = upgrade;
     const { token = credentials.token, user = credentials.user } = connect;
     const open = (access: Access): void => {
-      const own = access.user !== '' && connect.after === undefined ? [`@${access.user}`] : [];
-      const startOf = startPositionsOf(upgrade.after, [...channels, ...own]);
-      const after = access.user === '' ? 'now' : (connect.after ?? startOf(own[0]!));
+      // the position in the URL also covers the user's own channel, unless `connect` has one for it
+      const ownChannel = access.user !== '' && connect.after === undefined ? [`@${access.user}`] : [];
+      const startOf = startPositionsOf(upgrade.after, [...channels, ...ownChannel]);
+      const after = access.user === '' ? 'now' : (connect.after ?? startOf(ownChannel[0]!));
       const relay = upgrade.relay || connect.relay === true;
       this.admit(access, { relay, movable: true, directUrlOf, after });
       for (const channel of channels) this.accept({ type: 'subscribe', channel, after: startOf(channel) });
@@ -160,9 +163,10 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   }
 
   protected writeMessage(message: ServerMessage): void {
+    // a reader's connection must not be closed to make room for another
     if (message.type === 'subscribed') this.keepSocket(true);
     else if (message.type === 'redirect') this.context.stats.clientsRedirected++;
-    // only the position of a pattern begins with `m~`
+    // only the position of a pattern begins with `m~`; `pageFrame` encodes a page once for all its readers
     const isPage = message.type === 'history' && this.#framing === 'ws-json' && message.position.startsWith('m~');
     this.push(isPage ? pageFrame(message) : serverFrame(message, this.#framing));
   }

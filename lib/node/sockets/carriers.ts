@@ -15,12 +15,13 @@ import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { ClientSocket } from '../transports/client-socket.js';
 import { type MessageReceiver, MeteredSocket } from './metered-socket.js';
-import { closingPacket, type PacketCarrier, type ResumableTunnel } from './resumable-tunnel.js';
+import { closingPacket, type PacketCarrier, ResumableTunnel } from './resumable-tunnel.js';
 import { closeFor } from './tunnel.js';
 
 /** A packet's head may contain a token. */
 const HEAD_BYTES_MAX = LIMITS.tokenBytesMax + 1_024;
 export const PACKET_BYTES_MAX = HEAD_BYTES_MAX + PACKET_DATA_BYTES_MAX;
+const NO_DATA = 0;
 
 /** Opens or finds the socket that a packet is for, or says why there is none. It never rejects. */
 export type FindTunnel = (packet: SocketPacket) => Promise<ResumableTunnel | SocketClose>;
@@ -29,16 +30,16 @@ export class WebSocketCarrier implements PacketCarrier, MessageReceiver {
   readonly isPoll = false;
   readonly #client: MeteredSocket;
   readonly #find: FindTunnel;
-  readonly #ofAddress: Allowance;
+  readonly #addressAllowance: Allowance;
   readonly #context: NodeContext;
   readonly #firstPacketTimer: NodeJS.Timeout;
   #state: 'new' | 'finding' | 'attached' | 'ended' = 'new';
   #tunnel: ResumableTunnel | null = null;
 
-  /** `ofAddress` is released at the first packet, because the socket has quotas of its own. */
-  constructor(ws: ClientSocket, ofAddress: Allowance, find: FindTunnel, context: NodeContext) {
+  /** `addressAllowance` is released at the first packet, because the socket has quotas of its own. */
+  constructor(ws: ClientSocket, addressAllowance: Allowance, find: FindTunnel, context: NodeContext) {
     this.#find = find;
-    this.#ofAddress = ofAddress;
+    this.#addressAllowance = addressAllowance;
     this.#context = context;
     this.#client = new MeteredSocket(ws, this, context);
     const late: SocketClose = [CLOSE.timeout, `timeout: no packet within ${LIMITS.handshakeMs} ms`];
@@ -46,7 +47,7 @@ export class WebSocketCarrier implements PacketCarrier, MessageReceiver {
   }
 
   get allowance(): Allowance {
-    return this.#tunnel?.allowance ?? this.#ofAddress;
+    return this.#tunnel?.allowance ?? this.#addressAllowance;
   }
 
   get user(): string {
@@ -62,7 +63,7 @@ export class WebSocketCarrier implements PacketCarrier, MessageReceiver {
     if (this.#tunnel !== null) return this.#tunnel.receive(packet);
     this.#state = 'finding';
     clearTimeout(this.#firstPacketTimer);
-    this.#ofAddress.release();
+    this.#addressAllowance.release();
     this.#attach(packet).catch((error: unknown) => this.close(closeFor(this.#context.boundary.handleError(error))));
   }
 
@@ -85,14 +86,15 @@ export class WebSocketCarrier implements PacketCarrier, MessageReceiver {
   onDisconnected(): void {
     this.#state = 'ended';
     clearTimeout(this.#firstPacketTimer);
-    this.#ofAddress.release();
+    this.#addressAllowance.release();
     this.#tunnel?.detach(this);
   }
 
   async #attach(packet: SocketPacket): Promise<void> {
     const found = await this.#find(packet);
-    if (!('key' in found)) return this.close(found);
+    if (!(found instanceof ResumableTunnel)) return this.close(found);
     if (this.#state === 'ended') {
+      // the client never got the key of a socket that was just opened, so it cannot resume it
       if (packet.head.key === undefined) found.close([CLOSE.goingAway, 'the client has gone']);
       return;
     }
@@ -108,10 +110,11 @@ export class WebSocketCarrier implements PacketCarrier, MessageReceiver {
 export async function exchange(body: Buffer, response: ServerResponse, find: FindTunnel): Promise<Uint8Array> {
   const packet = readPacket(body);
   const found = await find(packet);
-  if (!('key' in found)) return closingPacket(found);
+  if (!(found instanceof ResumableTunnel)) return closingPacket(found);
   await found.charge(body.length);
   found.receive(packet);
-  if (!packet.head.wait || response.destroyed) return found.nextPacket(0);
+  const isPoll = packet.head.wait;
+  if (!isPoll || response.destroyed) return found.nextPacket(NO_DATA);
   return new Promise((resolve) => {
     const poll: PacketCarrier = {
       isPoll: true,
@@ -120,7 +123,7 @@ export async function exchange(body: Buffer, response: ServerResponse, find: Fin
         clearTimeout(timer);
         response.off('close', poll.dismiss);
         found.detach(poll);
-        resolve(found.nextPacket(0));
+        resolve(found.nextPacket(NO_DATA));
       },
     };
     const timer = setTimeout(poll.dismiss, POLL_WAIT_MS);

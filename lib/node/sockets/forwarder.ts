@@ -43,12 +43,12 @@ export class Forwarder {
   async exchange(holder: Member, name: string, packet: Buffer, signal: AbortSignal): Promise<Buffer> {
     const headers = { 'content-type': 'application/octet-stream' };
     const timeout = POLL_WAIT_MS + LIMITS.handshakeMs;
-    const { response } = await this.#reach(holder, name, { method: 'POST', headers, timeout, signal }, packet);
+    const { response } = await this.#sendToHolder(holder, name, { method: 'POST', headers, timeout, signal }, packet);
     return readPacketBody(response);
   }
 
   /** Connects the client's WebSocket to the holder. @throws HalodError `unavailable` */
-  async splice(holder: Member, name: string, request: IncomingMessage, client: Duplex, head: Buffer): Promise<void> {
+  async upgrade(holder: Member, name: string, request: IncomingMessage, client: Duplex, head: Buffer): Promise<void> {
     const headers: OutgoingHttpHeaders = {
       connection: 'Upgrade',
       upgrade: 'websocket',
@@ -56,7 +56,7 @@ export class Forwarder {
       'sec-websocket-version': request.headers['sec-websocket-version'] ?? '',
       'sec-websocket-protocol': SOCKET_SUBPROTOCOL,
     };
-    const { response, socket } = await this.#reach(holder, name, { headers, timeout: LIMITS.handshakeMs });
+    const { response, socket } = await this.#sendToHolder(holder, name, { headers, timeout: LIMITS.handshakeMs });
     if (socket === undefined) {
       response.destroy();
       throw unreachable();
@@ -76,7 +76,7 @@ export class Forwarder {
     for (const agent of this.#agents.values()) agent.destroy();
   }
 
-  async #reach(holder: Member, name: string, options: http.RequestOptions, body?: Buffer): Promise<Answer> {
+  async #sendToHolder(holder: Member, name: string, options: http.RequestOptions, body?: Buffer): Promise<Answer> {
     const { id, record } = holder;
     const url = `${record.url}/v1/socket/${name}?node=${encodeURIComponent(id)}`;
     const headers = { ...options.headers, [FORWARDED]: '1' };
@@ -96,6 +96,7 @@ export class Forwarder {
   #agentFor({ id, record }: Member): http.Agent {
     const known = this.#agents.get(id);
     if (known !== undefined) return known;
+    // a new agent is the occasion to delete those of nodes that are gone
     for (const [other, agent] of this.#agents) {
       const member = this.#context.core.membership.get(other);
       if (member !== undefined && isLive(member)) continue;

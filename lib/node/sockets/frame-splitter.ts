@@ -1,5 +1,5 @@
 /**
- * Rewrites the frames of a plain socket's client (RFC 6455, 5.2) before ws reads them, so that a message of any length becomes many
+ * Rewrites the frames of a `PlainTunnel`'s client (RFC 6455, 5.2) before ws reads them, so that a message of any length becomes many
  * short ones. ws passes on only whole messages, which it would have to keep in memory, but the service wants a stream of bytes.
  */
 import type { Duplex } from 'node:stream';
@@ -24,18 +24,18 @@ export function splitFrames(socket: Duplex, head: Buffer): Buffer {
 }
 
 export class FrameSplitter {
-  /** The start of a header whose rest has not arrived. */
-  #partial: Buffer = NO_BYTES;
+  #partialHeader: Buffer = NO_BYTES;
   /** Payload bytes to pass through before the next header is due. */
   #pieceBytesLeft = 0;
   /** Payload bytes of the client's frame that are left for later pieces. */
   #laterBytes = 0;
   #mask: Buffer = NO_BYTES;
-  #isInMessage = false;
+  #expectsContinuation = false;
 
   split(chunk: Buffer): Buffer {
-    const bytes = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk]);
+    const bytes = this.#partialHeader.length === 0 ? chunk : Buffer.concat([this.#partialHeader, chunk]);
     const parts: Buffer[] = [];
+    // the bytes between `from` and `at` pass unchanged, and are not in `parts` yet
     let [from, at] = [0, 0];
     const replace = (length: number, header: Buffer): void => {
       parts.push(bytes.subarray(from, at), header);
@@ -56,22 +56,23 @@ export class FrameSplitter {
         else replace(length, header);
       }
     }
-    this.#partial = at === bytes.length ? NO_BYTES : Buffer.from(bytes.subarray(at));
+    this.#partialHeader = at === bytes.length ? NO_BYTES : Buffer.from(bytes.subarray(at));
     const last = bytes.subarray(from, at);
     return parts.length === 0 ? last : Buffer.concat([...parts, last]);
   }
 
   /** Returns a replacement for the header, or null to keep it. An invalid header is kept, so that ws refuses it. */
   #onHeader(header: Buffer): Buffer | null {
-    const [first, second] = [header[0]!, header[1]!];
-    const [opcode, isFinal, length] = [first & OPCODE, (first & FINAL) !== 0, payloadLength(header)];
-    const isData = opcode <= BINARY && (first & RESERVED) === 0 && (second & MASKED) !== 0;
+    const [firstByte, secondByte] = [header[0]!, header[1]!];
+    const [opcode, isFinal, length] = [firstByte & OPCODE, (firstByte & FINAL) !== 0, payloadLength(header)];
+    const isData = opcode <= BINARY && (firstByte & RESERVED) === 0 && (secondByte & MASKED) !== 0;
     this.#pieceBytesLeft = length;
     if (!isData || !Number.isSafeInteger(length)) return null;
     // a stray continuation, or a new message inside another: pass on a continuation, which ws refuses as unexpected
-    if ((opcode === CONTINUATION) !== this.#isInMessage) return Buffer.concat([Buffer.of(FINAL), header.subarray(1)]);
-    if (isFinal && !this.#isInMessage && length <= WHOLE_BYTES_MAX) return null;
-    this.#isInMessage = !isFinal;
+    if ((opcode === CONTINUATION) !== this.#expectsContinuation)
+      return Buffer.concat([Buffer.of(FINAL | CONTINUATION), header.subarray(1)]);
+    if (isFinal && !this.#expectsContinuation && length <= WHOLE_BYTES_MAX) return null;
+    this.#expectsContinuation = !isFinal;
     this.#mask = Buffer.from(header.subarray(-MASK_BYTES));
     this.#laterBytes = length;
     return this.#nextHeader();
@@ -87,9 +88,11 @@ export class FrameSplitter {
   }
 }
 
-function headerLength(second: number): number {
-  const length = second & LENGTH;
-  return 2 + (length === LENGTH_64 ? 8 : length === LENGTH_16 ? 2 : 0) + (second & MASKED ? MASK_BYTES : 0);
+function headerLength(secondByte: number): number {
+  const length = secondByte & LENGTH;
+  const baseBytes = secondByte & MASKED ? 2 + MASK_BYTES : 2;
+  if (length === LENGTH_64) return baseBytes + 8;
+  return length === LENGTH_16 ? baseBytes + 2 : baseBytes;
 }
 
 function payloadLength(header: Buffer): number {

@@ -41,7 +41,6 @@ export interface GatewayPorts {
   /** Creates a server with the limits and the error answers of the node's other WebSockets. */
   createServer(options: ServerOptions): WebSocketServer;
   tls(): ConnectionOptions;
-  /** Logs a warning for operators. */
   warn(text: string): void;
 }
 
@@ -60,9 +59,9 @@ export class SocketGateway {
   readonly #services: ReadonlyMap<string, Service>;
   readonly #forwarder: Forwarder;
   readonly #plainServer: WebSocketServer;
-  readonly #packetServer: WebSocketServer;
+  readonly #resumableServer: WebSocketServer;
   readonly #tunnels = new Set<Tunnel>();
-  readonly #resumable = new Map<string, ResumableTunnel>();
+  readonly #resumableByKey = new Map<string, ResumableTunnel>();
   readonly #descriptorsMax = connectionLimits(descriptorLimit()).clients;
   #serviceConnections = 0;
   #isStopped = false;
@@ -81,13 +80,14 @@ export class SocketGateway {
     // ws accepts the first subprotocol that the client offers; what it means is between the client and the service
     const plain = { ...options, maxPayload: LIMITS.clientFrameBytesMax, closeTimeout: LINGER_MS };
     this.#plainServer = ports.createServer(plain);
-    this.#packetServer = ports.createServer({ ...options, maxPayload: PACKET_BYTES_MAX });
+    this.#resumableServer = ports.createServer({ ...options, maxPayload: PACKET_BYTES_MAX });
   }
 
   /** Rejects with a HalodError if the upgrade must be refused. */
   async onUpgrade(call: SocketCall, socket: Duplex, head: Buffer): Promise<void> {
     const { request, name, query } = call;
-    if (request.headers['sec-websocket-protocol'] !== SOCKET_SUBPROTOCOL) {
+    const isResumable = request.headers['sec-websocket-protocol'] === SOCKET_SUBPROTOCOL;
+    if (!isResumable) {
       const parts = await this.#open(call, credentialsFrom(request, query));
       const ws = upgrade(this.#plainServer, request, socket, splitFrames(socket, head));
       if (ws !== null) return void new PlainTunnel(parts, ws);
@@ -99,8 +99,8 @@ export class SocketGateway {
     const allowance = this.#context.quotas.connect(request, 'poll');
     if (socket.destroyed) return allowance.release();
     socket.once('close', () => allowance.release());
-    if (holder !== null) return this.#forwarder.splice(holder, name, request, socket, head);
-    const ws = upgrade(this.#packetServer, request, socket, head);
+    if (holder !== null) return this.#forwarder.upgrade(holder, name, request, socket, head);
+    const ws = upgrade(this.#resumableServer, request, socket, head);
     if (ws !== null) new WebSocketCarrier(ws, allowance, this.#finderFor(call), this.#context);
   }
 
@@ -158,14 +158,14 @@ export class SocketGateway {
       if (head.key === undefined) return closeFor(new HalodError('bad-request', 'with node, a packet needs a key'));
       const holder = this.#context.core.membership.get(node as NodeId);
       const lost: SocketClose = [SOCKET_LOST, 'the node that held this socket has died, or no longer has it'];
-      return this.#resumable.get(head.key) ?? (holder?.state === 'left' ? NODE_LEAVES : lost);
+      return this.#resumableByKey.get(head.key) ?? (holder?.state === 'left' ? NODE_LEAVES : lost);
     };
   }
 
   async #openResumable(call: SocketCall, { token }: PacketHead): Promise<ResumableTunnel | SocketClose> {
     try {
       const credentials = { ...credentialsFrom(call.request, call.query), ...(token && { token }) };
-      return new ResumableTunnel(await this.#open(call, credentials), this.#resumable);
+      return new ResumableTunnel(await this.#open(call, credentials), this.#resumableByKey);
     } catch (error) {
       if (error instanceof ServiceUnreachable) return [SERVICE_FAILED, error.message];
       return closeFor(this.#context.boundary.handleError(error));
@@ -197,13 +197,14 @@ export class SocketGateway {
   async #connect(name: string, address: Service): Promise<Socket> {
     const { host, port, isTls } = address;
     const { stats } = this.#context;
+    // `stats.sockets` counts the connections that the node has accepted
     if (stats.sockets + this.#serviceConnections >= this.#descriptorsMax) throw connectionLimitError();
-    const { socket: service, ready } = dial(address);
+    const { socket: service, readyEvent } = dial(address);
     this.#serviceConnections++;
     service.once('close', () => this.#serviceConnections--);
     const timer = setTimeout(() => service.destroy(new Error('it does not answer')), CONNECT_TIMEOUT_MS);
     try {
-      await once(service, ready);
+      await once(service, readyEvent);
       const hint = `--socket ${name}: the service broke off at the first bytes; if it expects TLS, write tls://${host}:${port}`;
       if (!isTls) watchForTls(service, () => this.#ports.warn(hint));
       return service;
@@ -211,7 +212,7 @@ export class SocketGateway {
       stats.tunnelFailures++;
       // only the operator may learn the address
       this.#ports.warn(
-        `--socket ${name}: cannot connect to ${host} port ${port}: ${describe(error as NodeJS.ErrnoException)}`,
+        `--socket ${name}: cannot connect to ${host} port ${port}: ${describeConnectError(error as NodeJS.ErrnoException)}`,
       );
       throw new ServiceUnreachable('unavailable', `the service behind the socket ${name} cannot be reached`);
     } finally {
@@ -233,13 +234,13 @@ export class SocketGateway {
   }
 }
 
-function describe({ code = '', message, syscall }: NodeJS.ErrnoException): string {
+function describeConnectError({ code = '', message, syscall }: NodeJS.ErrnoException): string {
   if (/SELF_SIGNED|UNABLE_TO_(?:GET|VERIFY)/.test(code)) return `${message}; name its authority with ?ca=FILE`;
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return 'it does not speak TLS';
   return syscall === undefined ? message || code : code;
 }
 
-/** Null if the client has gone, or if its handshake was invalid and has been refused. */
+/** Null if the client has gone, or if its handshake was invalid and has been refused. ws calls back synchronously. */
 function upgrade(server: WebSocketServer, request: IncomingMessage, socket: Duplex, head: Buffer): ClientSocket | null {
   let upgraded: ClientSocket | null = null;
   server.handleUpgrade(request, socket, head, (ws) => {

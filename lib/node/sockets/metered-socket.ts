@@ -1,4 +1,4 @@
-/** The WebSocket of a socket's client. It is pinged, and is not read while its quotas are in debt or its receiver is full. */
+/** The WebSocket to a tunnel's client. It is pinged, and is not read while its quotas are in debt or its receiver is full. */
 import { CLOSE } from '../../base/errors.js';
 import { type SocketClose, WINDOW_BYTES } from '../../wire/client/socket-stream.js';
 import type { Pausable } from '../limits/quota.js';
@@ -17,8 +17,8 @@ export interface MessageReceiver {
   readonly isFull: boolean;
   /** @throws HalodError, which closes the socket */
   onMessage(data: Buffer): void;
-  /** Called at each ping, to count the memory that the connection takes. */
-  onPing?(): void;
+  /** A regular occasion to count the memory that the connection takes. */
+  onPingSent?(): void;
   close(why: SocketClose): void;
   onDisconnected(): void;
 }
@@ -56,7 +56,7 @@ export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#ws.close(code, closeReason(reason));
-    // otherwise the client's close frame would not be read
+    // a paused connection would never read the client's close frame
     if (this.#ws.isPaused) this.#ws.resume();
   }
 
@@ -65,9 +65,11 @@ export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
     this.#ws.terminate();
   }
 
+  /** Returns false to get the same frame again after a pause. */
   receive(data: Buffer): boolean {
     this.alive = true;
     const receiver = this.#receiver;
+    // input that arrived during a long stall of the event loop is too old to handle
     if (this.#context.wasStalled()) return true;
     if (receiver.allowance.pauseIfMustWait(this, receiver.user)) return false;
     try {
@@ -116,7 +118,7 @@ export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
     if (this.#isClosed || this.#ws.isPaused) this.alive = true;
     if (this.#isClosed) return;
     this.#ws.ping();
-    this.#receiver.onPing?.();
+    this.#receiver.onPingSent?.();
   }
 
   onPingTimeout(): void {

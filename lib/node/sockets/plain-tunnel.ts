@@ -1,4 +1,4 @@
-/** A socket for any WebSocket client. The payloads of its messages form the byte stream, which ends with the connection. */
+/** A plain socket, which any WebSocket client can use: its messages form the byte stream, which cannot be resumed. */
 import { type SocketClose, WINDOW_BYTES } from '../../wire/client/socket-stream.js';
 import type { ClientSocket } from '../transports/client-socket.js';
 import { type MessageReceiver, MeteredSocket } from './metered-socket.js';
@@ -24,7 +24,7 @@ export class PlainTunnel extends Tunnel implements MessageReceiver {
     this.writeToService(data);
   }
 
-  onPing(): void {
+  onPingSent(): void {
     this.context.backlog.update(this);
   }
 
@@ -52,7 +52,7 @@ export class PlainTunnel extends Tunnel implements MessageReceiver {
     this.#client.close(why);
   }
 
-  protected onServiceReady(): void {
+  protected onWrittenToService(): void {
     this.#client.resume();
   }
 

@@ -1,4 +1,4 @@
-/** A socket of halod's own client. It outlives the client's connections, which carry its bytes in packets. */
+/** The tunnel for halod's own client. It outlives the client's connections (carriers), which carry its bytes in packets. */
 import { randomBytes } from 'node:crypto';
 import { CLOSE, HalodError } from '../../base/errors.js';
 import {
@@ -12,8 +12,8 @@ import {
 } from '../../wire/client/socket-stream.js';
 import { Tunnel, type TunnelParts } from './tunnel.js';
 
-/** How long a socket waits to be resumed. It is longer than the client retries, because the node may notice a break first. */
-const KEEP_MS = RESUME_MS + 10_000;
+/** Longer than the client tries to resume, because the node may notice a break first. */
+const RESUME_WAIT_MS = RESUME_MS + 10_000;
 /** A client has one poll and one other request, and may have abandoned earlier ones. */
 const WAITING_REQUESTS_MAX = 8;
 
@@ -41,16 +41,15 @@ export function closingPacket(close: SocketClose, received = 0): Uint8Array {
 export class ResumableTunnel extends Tunnel {
   /** Any client that knows the key may resume the socket. */
   readonly key = randomBytes(18).toString('base64url');
-  readonly #timer: NodeJS.Timeout;
+  readonly #resumeTimer: NodeJS.Timeout;
   #stream = new StreamEnd();
   #state: State = { at: 'open' };
   #carrier: PacketCarrier | null = null;
-  /** The `limit` of the last packet. */
   #announcedLimit = 0;
   #clientHasKey = false;
-  #owesAnswer = false;
-  #isFlushDue = false;
-  #token: 'valid' | 'expired' | 'checking' = 'valid';
+  #mustSendPacket = false;
+  #isFlushScheduled = false;
+  #tokenState: 'valid' | 'expired' | 'checking' = 'valid';
   #waitingRequests = 0;
   #receivedAtClose = 0;
 
@@ -58,12 +57,12 @@ export class ResumableTunnel extends Tunnel {
   constructor(parts: TunnelParts, byKey: Map<string, ResumableTunnel>) {
     super(parts);
     byKey.set(this.key, this);
-    this.#timer = setTimeout(() => {
+    this.#resumeTimer = setTimeout(() => {
       if (this.#carrier !== null) return;
       if (this.#state.at !== 'closed') this.context.stats.closedSilent++;
       this.close([SOCKET_LOST, 'the client did not come back in time']);
       byKey.delete(this.key);
-    }, KEEP_MS).unref();
+    }, RESUME_WAIT_MS).unref();
   }
 
   get waitingBytes(): number {
@@ -75,13 +74,13 @@ export class ResumableTunnel extends Tunnel {
     this.#carrier?.dismiss();
     this.#carrier = carrier;
     this.#stream.rewind();
-    this.#answerSoon({ evenIfEmpty: !carrier.isPoll });
+    this.#flushSoon({ evenIfEmpty: !carrier.isPoll });
   }
 
   detach(carrier: PacketCarrier): void {
     if (this.#carrier !== carrier) return;
     this.#carrier = null;
-    this.#timer.refresh();
+    this.#resumeTimer.refresh();
   }
 
   /** Charges a request over HTTP, and resolves once the quotas are out of debt. @throws HalodError `too-many` */
@@ -90,7 +89,8 @@ export class ResumableTunnel extends Tunnel {
       throw new HalodError('too-many', 'too many requests wait for this socket');
     this.#waitingRequests++;
     await new Promise<void>((resume) => {
-      if (!this.allowance.spend({ pause() {}, resume }, 1, bytes)) resume();
+      const isInDebt = this.allowance.spend({ pause() {}, resume }, 1, bytes);
+      if (!isInDebt) resume();
     });
     this.#waitingRequests--;
   }
@@ -99,17 +99,17 @@ export class ResumableTunnel extends Tunnel {
   receive(packet: SocketPacket): void {
     if (this.#state.at === 'closed') return;
     const { head, data } = packet;
-    this.#timer.refresh();
+    this.#resumeTimer.refresh();
     this.#clientHasKey ||= head.key !== undefined;
     if (!this.#stream.fits(packet)) throw new HalodError('bad-request', 'the packet skips bytes of the stream');
     if (data.length > 0 && head.at + data.length > this.#limit)
       throw new HalodError('bad-request', 'the packet exceeds the limit that the node has announced');
     this.writeToService(this.#stream.accept(packet));
     if (this.#stream.pending < WINDOW_BYTES) this.service.resume();
-    if (head.token !== undefined && this.#token === 'expired') void this.#renew(head.token);
+    if (head.token !== undefined && this.#tokenState === 'expired') void this.#renew(head.token);
     if (head.end && this.#stream.hasAllOf(packet)) this.service.end();
     if (head.close && this.#stream.hasAllOf(packet)) this.close([CLOSE.normal, 'the client has closed the socket']);
-    this.#answerSoon({ evenIfEmpty: this.#carrier?.isPoll === false });
+    this.#flushSoon({ evenIfEmpty: this.#carrier?.isPoll === false });
   }
 
   /** The next packet for the client. Requests other than polls pass `bytesMax` 0, because their data could overtake a poll's. */
@@ -124,7 +124,7 @@ export class ResumableTunnel extends Tunnel {
       received: stream.received,
       limit: this.#announcedLimit,
       ...(!this.#clientHasKey && { key: this.key, node: this.context.core.id }),
-      ...(this.#token === 'expired' && { expired: true }),
+      ...(this.#tokenState === 'expired' && { expired: true }),
       ...(state.at === 'ending' && stream.hasSentAll && { close: state.why }),
     };
     return encodePacket(head, data);
@@ -134,6 +134,7 @@ export class ResumableTunnel extends Tunnel {
     if (this.#state.at === 'closed') return;
     this.#state = { at: 'closed', why };
     this.#receivedAtClose = this.#stream.received;
+    // frees the buffered bytes
     this.#stream = new StreamEnd();
     this.release();
     this.#flush();
@@ -141,24 +142,24 @@ export class ResumableTunnel extends Tunnel {
 
   override onTokenExpiry(isWarning: boolean): void {
     super.onTokenExpiry(isWarning);
-    this.#token = 'expired';
-    this.#answerSoon({ evenIfEmpty: true });
+    this.#tokenState = 'expired';
+    this.#flushSoon({ evenIfEmpty: true });
   }
 
   protected onServiceData(data: Buffer): void {
     this.#stream.write(data);
     if (this.#stream.pending >= WINDOW_BYTES) this.service.pause();
-    this.#answerSoon();
+    this.#flushSoon();
   }
 
   protected onServiceEnd(why: SocketClose): void {
     if (this.#state.at !== 'open') return;
     this.#state = { at: 'ending', why };
-    this.#answerSoon({ evenIfEmpty: true });
+    this.#flushSoon({ evenIfEmpty: true });
   }
 
-  protected onServiceReady(): void {
-    this.#answerSoon();
+  protected onWrittenToService(): void {
+    this.#flushSoon();
   }
 
   /** The stream offset up to which the client may send. It never falls, because each buffered byte also adds to `received`. */
@@ -167,12 +168,12 @@ export class ResumableTunnel extends Tunnel {
   }
 
   /** Sends pending data at the end of this turn. `evenIfEmpty`: send a packet even without data, because its head has news. */
-  #answerSoon({ evenIfEmpty = false } = {}): void {
-    this.#owesAnswer ||= evenIfEmpty;
-    if (this.#isFlushDue) return;
-    this.#isFlushDue = true;
+  #flushSoon({ evenIfEmpty = false } = {}): void {
+    this.#mustSendPacket ||= evenIfEmpty;
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     setImmediate(() => {
-      this.#isFlushDue = false;
+      this.#isFlushScheduled = false;
       this.#flush();
     });
   }
@@ -180,7 +181,7 @@ export class ResumableTunnel extends Tunnel {
   #flush(): void {
     while (this.#carrier !== null && this.#hasPacketFor(this.#carrier)) {
       const carrier = this.#carrier;
-      this.#owesAnswer = false;
+      this.#mustSendPacket = false;
       carrier.send(this.nextPacket());
       if (carrier.isPoll || this.#state.at === 'closed') {
         this.detach(carrier);
@@ -191,24 +192,25 @@ export class ResumableTunnel extends Tunnel {
 
   #hasPacketFor({ isPoll }: PacketCarrier): boolean {
     const { at } = this.#state;
-    if (at === 'closed' || this.#owesAnswer || this.#stream.sendable > 0) return true;
-    // an earlier poll with the close may have been lost
+    if (at === 'closed' || this.#mustSendPacket || this.#stream.sendable > 0) return true;
+    // an earlier answer that announced the close may have been lost
     if (at === 'ending' && isPoll && this.#stream.hasSentAll) return true;
+    // as in TCP, a window update is only worth a packet once the window has opened far enough
     return this.#limit - this.#announcedLimit >= WINDOW_BYTES / 4;
   }
 
   async #renew(token: string): Promise<void> {
-    this.#token = 'checking';
+    this.#tokenState = 'checking';
     try {
       await this.rights.renew(token);
     } catch (error) {
       // the client may send another token until the old one has finally expired
       this.context.boundary.handleError(error);
-      this.#token = 'expired';
+      this.#tokenState = 'expired';
       return;
     }
     if (this.#state.at === 'closed') return;
-    this.#token = 'valid';
+    this.#tokenState = 'valid';
     this.context.expiry.add(this, this.rights.access);
     this.enforce();
   }

@@ -1,6 +1,6 @@
 /**
- * Whether a client may use a socket. The rules for reading a channel decide, with the name of the socket in place of the channel
- * and the claim `sockets` in place of the token's patterns. So kicks, bans, revocations and `refresh` apply as they do there.
+ * Whether a client may use a socket. The socket is treated like a channel that the client reads, with the token's claim
+ * `sockets` as the allowed patterns. So kicks, bans, revocations and `refresh` apply to sockets too.
  */
 import type { IncomingMessage } from 'node:http';
 import { HalodError } from '../../base/errors.js';
@@ -48,7 +48,7 @@ export class SocketRights {
     throw new HalodError('forbidden', `this client may not use the socket ${this.#name}`);
   }
 
-  /** If the user was refreshed since the app has decided, asks it again, and calls `done` once it has answered. */
+  /** If the app has called `refresh` for the user since it allowed the socket, asks the app again and then calls `done`. */
   refresh(done: () => void): void {
     const { core, authorizer } = this.#context;
     // deferred, because the core may be running, and the app's callback could re-enter it

@@ -1,4 +1,4 @@
-/** Connects to the service behind a socket, over TCP or TLS. */
+/** Connects to a service, which is a server that `--socket` names, over TCP or TLS. */
 import { X509Certificate } from 'node:crypto';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
@@ -39,15 +39,15 @@ async function readAuthority(name: string, file: string): Promise<string> {
   return pem;
 }
 
-/** The socket can be used after the event `ready`, which over TLS means that the certificate is valid for the host. */
-export function dial({ host, port, secureContext }: Service): { readonly socket: Socket; readonly ready: string } {
+/** The socket can be used after `readyEvent`, which over TLS means that the certificate is valid for the host. */
+export function dial({ host, port, secureContext }: Service): { readonly socket: Socket; readonly readyEvent: string } {
   // unlike `https`, `tls` sends SNI only if `servername` is set, which must not be an IP address
   const socket =
     secureContext === undefined
       ? connect({ host, port })
       : connectTls({ host, port, secureContext, ...(isIP(host) === 0 && { servername: host }) });
   socket.once('connect', () => socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS));
-  return { socket, ready: secureContext === undefined ? 'connect' : 'secureConnect' };
+  return { socket, readyEvent: secureContext === undefined ? 'connect' : 'secureConnect' };
 }
 
 /** Detects a service that probably expects TLS: it answers plain bytes with a TLS alert, or closes without any answer. */

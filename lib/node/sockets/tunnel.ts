@@ -1,4 +1,7 @@
-/** An open socket on the node that holds it: the TCP connection to the service, and the rights and quotas of its client. */
+/**
+ * A socket is a byte stream between a client and a service, which is a TCP server that `--socket` names. A tunnel is
+ * the node's side of an open socket: the connection to the service, and the rights and quotas of the client.
+ */
 import type { Socket } from 'node:net';
 import { CLOSE, type HalodError } from '../../base/errors.js';
 import type { OpenSocket } from '../../core/host/ports.js';
@@ -66,14 +69,13 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
   protected abstract onServiceData(data: Buffer): void;
   /** Must deliver the remaining bytes to the client before closing. May be called twice. */
   protected abstract onServiceEnd(why: SocketClose): void;
-  /** A write to the service has completed. */
-  protected abstract onServiceReady(): void;
+  protected abstract onWrittenToService(): void;
 
   get user(): string {
     return this.rights.access.user;
   }
 
-  /** Closes the socket if its client has lost access. The core may call this, because it does not change the core's state. */
+  /** Closes the socket if its client has lost access. The core may call this, because nothing here changes the core's state. */
   enforce(): void {
     this.#closeIfForbidden();
     this.rights.refresh(() => this.#closeIfForbidden());
@@ -116,10 +118,11 @@ export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
       clearTimeout(timer);
       free();
     });
+    // without unsent bytes the quotas are freed at once; calling `free` twice is harmless
     if (service.writableLength === 0) free();
   }
 
-  readonly #onWritten = (): void => this.onServiceReady();
+  readonly #onWritten = (): void => this.onWrittenToService();
 
   #closeIfForbidden(): void {
     try {

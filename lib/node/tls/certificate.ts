@@ -27,12 +27,11 @@ export class Certificate {
   readonly #warn: (text: string) => void;
   #files: Files = {};
   /** New files that are outside their period of validity. They are used as soon as they become valid. */
-  #waiting: Files | null = null;
+  #postponedFiles: Files | null = null;
   #hasWarnedOfDates = false;
   #timer: NodeJS.Timeout | undefined;
   readonly #listeners: ((options: TlsOptions) => void)[] = [];
 
-  /** `warn` logs a warning for operators. */
   constructor(options: Options, warn: (text: string) => void) {
     this.#options = options;
     this.#warn = warn;
@@ -54,11 +53,11 @@ export class Certificate {
   /** Resolves with whether the files have changed. If it rejects, the old ones stay in use. */
   async reload(): Promise<boolean> {
     const files = await this.#read();
-    this.#waiting = null;
+    this.#postponedFiles = null;
     if (isDeepStrictEqual(files, this.#files)) return false;
     const problem = dateProblemOf(files);
     if (problem !== undefined && dateProblemOf(this.#files) === undefined) {
-      this.#waiting = files;
+      this.#postponedFiles = files;
       throw new Error(problem);
     }
     this.#use(files);
@@ -113,14 +112,15 @@ export class Certificate {
 
   #use(files: Files): void {
     this.#files = files;
-    this.#waiting = null;
+    this.#postponedFiles = null;
     this.#hasWarnedOfDates = false;
     for (const listener of this.#listeners) listener(this.serverOptions);
     this.#checkDates();
   }
 
   #checkDates(): void {
-    if (this.#waiting !== null && dateProblemOf(this.#waiting) === undefined) return this.#use(this.#waiting);
+    if (this.#postponedFiles !== null && dateProblemOf(this.#postponedFiles) === undefined)
+      return this.#use(this.#postponedFiles);
     const problem = dateProblemOf(this.#files);
     if (problem !== undefined && !this.#hasWarnedOfDates)
       this.#warn(`${problem}; new TLS connections that check it fail until the file is replaced`);
@@ -136,8 +136,9 @@ export class Certificate {
 
 /** Only the leaf of a chain is checked, because clients may find another path. At least one authority must be valid. */
 function dateProblemOf({ cert, ca }: Files): string | undefined {
-  const [own] = cert === undefined ? [] : whyOutOfDate(cert);
-  if (own !== undefined) return `the certificate of --tls-cert ${own}`;
-  const authorities = ca === undefined ? [undefined] : whyOutOfDate(ca);
-  return authorities.includes(undefined) ? undefined : `the certificate of --tls-ca ${authorities[0]}`;
+  const [leafProblem] = cert === undefined ? [] : whyOutOfDate(cert);
+  if (leafProblem !== undefined) return `the certificate of --tls-cert ${leafProblem}`;
+  if (ca === undefined) return undefined;
+  const problems = whyOutOfDate(ca);
+  return problems.every((problem) => problem !== undefined) ? `the certificate of --tls-ca ${problems[0]}` : undefined;
 }

@@ -55,7 +55,7 @@ function checkKey(text: string, certificates: string): void {
 async function readPem(option: string, path: string, check: (text: string) => void): Promise<string> {
   try {
     const bytes = await readFile(path);
-    // these formats begin with an ASN.1 sequence
+    // DER and PKCS #12 begin with the tag of an ASN.1 sequence
     const isDer = bytes[0] === 0x30 && !bytes.includes('-----BEGIN');
     if (isDer) throw new Error('it is in a binary format such as DER or PKCS #12; convert it to PEM with openssl');
     // removes the indentation and blank lines of text that was pasted from YAML or an email

@@ -14,7 +14,6 @@ export class TlsTerminator {
   /** Connections in a handshake, the oldest first. */
   readonly #handshakes = new Map<string, Socket>();
 
-  /** `onSecure` gets each connection after its handshake. */
   constructor(certificate: Certificate, onSecure: (socket: TLSSocket) => void) {
     this.#certificate = certificate;
     this.server = createServer({

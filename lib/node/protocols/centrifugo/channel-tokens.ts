@@ -5,24 +5,19 @@ import type { Principal } from '../../auth/tokens.js';
 import type { NodeContext } from '../../node-context.js';
 import type { TokenBearer } from '../../transports/token-expiry.js';
 
-interface ChannelToken extends TokenBearer {
-  readonly grants: Grants;
-}
-
 export class ChannelTokens {
   readonly #session: Session;
   readonly #context: NodeContext;
   readonly #onEnded: (channel: string) => void;
-  readonly #tokens = new Map<string, ChannelToken>();
-  /** The grants of the connection's own token. */
-  #grants: Grants;
+  readonly #tokens = new Map<string, TokenBearer & { readonly grants: Grants }>();
+  #connectionGrants: Grants;
 
   /** `onEnded` is called when a token has expired or was revoked. It must call `delete`. */
   constructor(session: Session, context: NodeContext, onEnded: (channel: string) => void) {
     this.#session = session;
     this.#context = context;
     this.#onEnded = onEnded;
-    this.#grants = session.grants;
+    this.#connectionGrants = session.grants;
   }
 
   /** Replaces any earlier token for the channel. */
@@ -42,12 +37,13 @@ export class ChannelTokens {
   }
 
   delete(channel: string): void {
-    if (this.#untrack(channel)) this.regrant();
+    const hadToken = this.#untrack(channel);
+    if (hadToken) this.regrant();
   }
 
   /** Gives the session the connection's grants plus the tokens' channels. Pass `grants` if the connection has a new token. */
-  regrant(grants = this.#grants): void {
-    this.#grants = grants;
+  regrant(grants = this.#connectionGrants): void {
+    this.#connectionGrants = grants;
     const added = [...this.#tokens.values()].flatMap((token) => token.grants.subscribe);
     this.#session.regrant(
       grants.subscribe === 'all' ? grants : { ...grants, subscribe: [...grants.subscribe, ...added] },
@@ -66,7 +62,6 @@ export class ChannelTokens {
     }
   }
 
-  /** The connection has ended. */
   clear(): void {
     for (const channel of this.#tokens.keys()) this.#untrack(channel);
   }

@@ -15,12 +15,12 @@ export class ProtocolCodec {
   /** @throws HalodError */
   readonly read: (frame: Buffer) => readonly ProtocolCommand[];
   readonly frameOf: (reply: ProtocolReply) => ClientFrame;
-  /** The entry whose frames are cached. All readers of a channel get an entry one after the other. */
-  #entry: Entry | undefined;
+  /** Only this entry's frames are cached, because all readers of a channel get an entry one after the other. */
+  #lastEntry: Entry | undefined;
   /** The entry's frames by offset. Readers have different offsets only if they know different logs of the channel. */
   readonly #frames = new Map<number | undefined, ClientFrame>();
-  #offset: number | undefined;
-  #frame: ClientFrame = '';
+  #lastOffset: number | undefined;
+  #lastFrame: ClientFrame = '';
 
   constructor(read: ProtocolCodec['read'], frameOf: ProtocolCodec['frameOf']) {
     this.read = read;
@@ -29,18 +29,19 @@ export class ProtocolCodec {
 
   /** Runs for every delivery, so the last frame is cached outside the map. */
   publicationFrameOf(entry: Entry, offset: number | undefined): ClientFrame {
-    if (entry === this.#entry && offset === this.#offset) return this.#frame;
-    if (entry === this.#entry) this.#frames.set(this.#offset, this.#frame);
+    if (entry === this.#lastEntry && offset === this.#lastOffset) return this.#lastFrame;
+    if (entry === this.#lastEntry) this.#frames.set(this.#lastOffset, this.#lastFrame);
     else if (this.#frames.size > 0) this.#frames.clear();
     const { channel } = entry;
-    this.#frame = this.#frames.get(offset) ?? this.frameOf({ push: { channel, pub: publicationOf(entry, offset) } });
-    this.#entry = entry;
-    this.#offset = offset;
-    return this.#frame;
+    this.#lastFrame =
+      this.#frames.get(offset) ?? this.frameOf({ push: { channel, pub: publicationOf(entry, offset) } });
+    this.#lastEntry = entry;
+    this.#lastOffset = offset;
+    return this.#lastFrame;
   }
 }
 
-/** As in `{"publish":{"data":…}}`. */
+/** How deep `data` is nested in a command, as in `{"publish":{"data":…}}`. */
 const DATA_DEPTH = 2;
 
 function readJson(frame: Buffer): readonly ProtocolCommand[] {
@@ -58,8 +59,8 @@ export const PROTOBUF_CODEC = new ProtocolCodec(
 
 /** Returns the known fields of a JSON value. A field that is null counts as absent. @throws HalodError if one has another type */
 function checked(value: unknown, type: FieldType): unknown {
-  if (typeof type === 'string' ? !HAS_TYPE[type](value) : !isObject(value))
-    throw new HalodError('bad-request', 'a field of a command has the wrong type');
+  const hasType = typeof type === 'string' ? HAS_TYPE[type](value) : isObject(value);
+  if (!hasType) throw new HalodError('bad-request', 'a field of a command has the wrong type');
   if (typeof type === 'string') return value;
   const message: Record<string, unknown> = {};
   for (const name in type) {
@@ -72,6 +73,7 @@ function checked(value: unknown, type: FieldType): unknown {
 }
 
 function checkedMap(map: unknown, type: FieldType): unknown {
+  // throws unless `map` is an object; the result has no prototype, because clients choose the keys
   checked(map, {});
   const entries = Object.entries(map as object).map(([key, value]) => [key, checked(value, type)]);
   return Object.setPrototypeOf(Object.fromEntries(entries), null);

@@ -16,7 +16,7 @@ import { applyNotice } from './api/connection-requests.js';
 import { dataOf, type ProtocolCodec } from './codecs.js';
 import { DISCONNECT, disconnectOf, type EndReason, ERROR, errorOf } from './errors.js';
 import { presenceOf, presenceStatsOf, queryHistory } from './queries.js';
-import type { CommandOf, ProtocolCommand, ProtocolReply, SubscribeResult } from './schema.js';
+import type { CommandOf, ProtocolCommand, ProtocolReply } from './schema.js';
 import type { TakeResult } from './starting.js';
 import { ClientSubscriptions, expiryOf, type SubscriptionsHost } from './subscriptions.js';
 
@@ -35,10 +35,9 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   readonly #subscriptions = new ClientSubscriptions(this);
   /** Null once the client has sent `connect`. */
   #upgrade: UpgradeCredentials | null;
-  /** Set while the session waits to be admitted. */
+  /** Set while an anonymous client's session waits to be admitted. */
   #onAdmitted: (() => void) | null = null;
-  /** The client has its connect reply. */
-  #isConnected = false;
+  #hasSentConnectReply = false;
 
   constructor(opened: OpenedSocket, codec: ProtocolCodec, upgrade: UpgradeCredentials) {
     super(opened);
@@ -65,12 +64,14 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
 
   protected handle(command: ProtocolCommand): void {
     const { id = 0 } = command;
-    if (this.#upgrade !== null) return this.#refuseCommand();
+    const isBeforeConnect = this.#upgrade !== null;
+    if (isBeforeConnect) return this.#closeForBadCommand();
     // a client whose token has expired may have sent more commands with its `connect`
-    if (!this.#isConnected) return;
+    if (!this.#hasSentConnectReply) return;
     if (command.send) return this.dismiss(DISCONNECT.notAvailable);
-    // the answer to a ping is an empty command, and all others need an id
-    if (id === 0) return Object.keys(command).some((name) => name !== 'id') ? this.#refuseCommand() : undefined;
+    const isPong = id === 0 && Object.keys(command).every((name) => name === 'id');
+    if (isPong) return;
+    if (id === 0) return this.#closeForBadCommand();
     if (command.publish) return this.#publish(id, command.publish);
     if (command.subscribe) return this.#subscriptions.subscribe(id, command.subscribe);
     if (command.unsubscribe) return this.#subscriptions.unsubscribe(id, command.unsubscribe.channel ?? '');
@@ -82,10 +83,10 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     if (command.refresh) return this.#refresh(id, command.refresh.token ?? '');
     if (command.sub_refresh) return this.#subscriptions.refresh(id, command.sub_refresh);
     if (command.rpc || command.ping) return this.reply({ id, error: ERROR.notAvailable });
-    this.#refuseCommand();
+    this.#closeForBadCommand();
   }
 
-  #refuseCommand(): void {
+  #closeForBadCommand(): void {
     this.context.stats.badFrames++;
     this.disconnect(DISCONNECT.badRequest.code, DISCONNECT.badRequest.reason);
   }
@@ -98,7 +99,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     frame: readonly ProtocolCommand[],
   ): void {
     this.#upgrade = null;
-    if (id === 0) return this.#refuseCommand();
+    if (id === 0) return this.#closeForBadCommand();
     const credentials = { ...upgrade.credentials, token: connect.token || upgrade.credentials.token };
     const refuse = (refusal: HalodError): void => {
       if (!(refusal instanceof ExpiredToken)) return this.#closeForToken(refusal);
@@ -106,30 +107,30 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       this.reply({ id, error: ERROR.tokenExpired });
       this.expectIdentity(() => this.dismiss(DISCONNECT.stale));
     };
-    const enter = (access: Access): void => {
+    const open = (access: Access): void => {
       // a client can subscribe to a channel only once, so its own subscription replaces a server-side one
-      const wanted = new Set(frame.map(({ subscribe }) => subscribe?.channel));
+      const clientSide = new Set(frame.map(({ subscribe }) => subscribe?.channel));
       const own = `@${access.user}`;
-      const channels = (access.subscriptions ?? []).filter((name) => !wanted.has(name) && name !== own);
-      const entered = this.#openSession(access, channels, connect.subs ?? {});
+      const channels = (access.subscriptions ?? []).filter((name) => !clientSide.has(name) && name !== own);
+      const opened = this.#openSession(access, channels, connect.subs ?? {});
       const welcome = (results: ReadonlyMap<string, TakeResult>): void => {
-        if (wanted.has(own)) this.#subscriptions.unsubscribeByServer(own);
+        if (clientSide.has(own)) this.#subscriptions.unsubscribeByServer(own);
         this.#sendConnectReply(id, access, results);
       };
       // `true` marks the wait as long, because many clients may be queued for admission
-      this.waitFor(entered, welcome, (refusal) => this.closeWith(refusal), true);
+      this.waitFor(opened, welcome, (refusal) => this.closeWith(refusal), true);
     };
-    this.identify(() => this.context.authenticator.authenticate(credentials, upgrade.request), enter, refuse);
+    this.identify(() => this.context.authenticator.authenticate(credentials, upgrade.request), open, refuse);
   }
 
   /** Opens the session and its server-side subscriptions, skipping those that are refused permanently. @throws HalodError */
-  async #openSession(access: Access, channels: readonly string[], known: NonNullable<CommandOf<'connect'>['subs']>) {
+  async #openSession(access: Access, channels: readonly string[], resumeAt: NonNullable<CommandOf<'connect'>['subs']>) {
     const results = new Map<string, TakeResult>();
     const admit = (after: After): void => {
       if (!this.isClosed) this.admit(access, { relay: true, movable: 'when-leaving', after });
     };
     const subscribe = async (channel: string): Promise<void> => {
-      const { recover, epoch, offset } = (Object.hasOwn(known, channel) && known[channel]) || {};
+      const { recover, epoch, offset } = (Object.hasOwn(resumeAt, channel) && resumeAt[channel]) || {};
       results.set(channel, await this.#subscriptions.subscribeByServer(channel, { recover, epoch, offset }, admit));
     };
     if (access.user !== '') await subscribe(`@${access.user}`);
@@ -148,13 +149,11 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
 
   #sendConnectReply(id: number, { grants }: Access, results: ReadonlyMap<string, TakeResult>): void {
     const current = [...results].filter(([channel]) => this.#subscriptions.has(channel));
-    const subs: Record<string, SubscribeResult> = Object.fromEntries(
-      current.map(([channel, take]) => [channel, take()]),
-    );
+    const subs = Object.fromEntries(current.map(([channel, take]) => [channel, take()]));
     const pings = { ping: TIMEOUTS.clientPingMs / 1_000, pong: true };
     const connect = { client: this.clientId, version: VERSION, ...expiryOf(grants), ...pings };
     this.reply({ id, connect: current.length === 0 ? connect : { ...connect, subs } });
-    this.#isConnected = true;
+    this.#hasSentConnectReply = true;
     for (const [channel] of current) this.#subscriptions.goLive(channel);
   }
 
@@ -177,6 +176,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   }
 
   #publish(id: number, { channel = '', data, type }: CommandOf<'publish'>): void {
+    // a `type` is set for maps, which halod does not have
     if (type) return this.reply({ id, error: ERROR.notAvailable });
     let stored: ReturnType<typeof dataOf>;
     try {
@@ -191,6 +191,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   #queryHistory(id: number, request: CommandOf<'history'>): void {
     const { context, session } = this;
     const { channel = '' } = request;
+    // `full`: the client's queue has overflowed, so no answer could be sent
     if (session === null || this.full) return;
     const query = async () => {
       checkChannel(channel);
@@ -264,7 +265,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   /** Clients expect an empty message at each ping, because most of them cannot see WebSocket pings. */
   override ping(): void {
     super.ping();
-    if (this.#isConnected) this.sendHeartbeat();
+    if (this.#hasSentConnectReply) this.sendHeartbeat();
     this.#subscriptions.checkRevoked();
   }
 

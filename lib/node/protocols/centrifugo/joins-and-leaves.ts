@@ -8,19 +8,19 @@ const ANONYMOUS_EVENTS_MAX = 16;
 
 export class JoinsAndLeaves {
   /** Resolves when the first member list arrives. The subscribe reply waits for it, so that the client misses no later join. */
-  readonly hasList: Promise<void>;
+  readonly firstList: Promise<void>;
   readonly #user: string;
-  #onList: (() => void) | null = null;
-  /** The users known so far, to compare with the next list while the current one is incomplete; otherwise null. */
+  #resolveFirstList: (() => void) | null = null;
+  /** While the member list is incomplete: the users reported so far, with which the next list is compared. */
   #known: Set<string> | null = null;
-  #anonymous = 0;
+  #anonymousCount = 0;
   /** Events that wait for the subscribe reply; null once it is sent. */
-  #early: ProtocolReply[] | null = [];
+  #buffered: ProtocolReply[] | null = [];
 
   constructor(user: string) {
     this.#user = user;
-    this.hasList = new Promise((resolve) => {
-      this.#onList = resolve;
+    this.firstList = new Promise((resolve) => {
+      this.#resolveFirstList = resolve;
     });
   }
 
@@ -36,12 +36,14 @@ export class JoinsAndLeaves {
       ...joined.map(({ user, info }) => join(infoOf(user, info))),
       ...left.map((user) => leave(infoOf(user))),
     ];
-    const [fewer, more] = [Math.min(anonymous, this.#anonymous), Math.max(anonymous, this.#anonymous)];
-    for (let n = fewer + 1; n <= Math.min(more, fewer + ANONYMOUS_EVENTS_MAX); n++)
-      events.push((anonymous > this.#anonymous ? join : leave)(anonymousInfoOf(n)));
-    this.#anonymous = anonymous;
-    if (this.#early === null) return events;
-    this.#early.push(...events);
+    // anonymous readers are numbered from 1, and those with the highest numbers join or leave
+    const unchanged = Math.min(anonymous, this.#anonymousCount);
+    const changed = Math.min(Math.abs(anonymous - this.#anonymousCount), ANONYMOUS_EVENTS_MAX);
+    for (let n = unchanged + 1; n <= unchanged + changed; n++)
+      events.push((anonymous > this.#anonymousCount ? join : leave)(anonymousInfoOf(n)));
+    this.#anonymousCount = anonymous;
+    if (this.#buffered === null) return events;
+    this.#buffered.push(...events);
     return [];
   }
 
@@ -50,25 +52,25 @@ export class JoinsAndLeaves {
     const listed = new Set(members?.map(({ user }) => user));
     this.#known = complete || members === null ? null : new Set([...(known ?? []), ...listed]);
     let joined: readonly PresentMember[] = known === null ? [] : (members ?? []).filter(({ user }) => !known.has(user));
-    if (this.#onList !== null) {
+    const isFirstList = this.#resolveFirstList !== null;
+    if (isFirstList) {
       // as in Centrifugo, a client gets a join event for itself
       joined = (members ?? []).filter(({ user }) => user === this.#user);
-      this.#anonymous = anonymous;
+      this.#anonymousCount = anonymous;
       this.stopWaiting();
     }
     return { joined, left: complete && members !== null ? [...(known ?? [])].filter((user) => !listed.has(user)) : [] };
   }
 
-  /** Resolves `hasList`. */
   stopWaiting(): void {
-    this.#onList?.();
-    this.#onList = null;
+    this.#resolveFirstList?.();
+    this.#resolveFirstList = null;
   }
 
-  /** Call it after the reply. Returns the events so far. */
-  takeEarly(): readonly ProtocolReply[] {
-    const early = this.#early ?? [];
-    this.#early = null;
-    return early;
+  /** Call it once the subscribe reply is sent. Later events are not buffered. */
+  takeBuffered(): readonly ProtocolReply[] {
+    const buffered = this.#buffered ?? [];
+    this.#buffered = null;
+    return buffered;
   }
 }

@@ -2,7 +2,7 @@
  * Translates between halod's positions and the offsets and epochs of Centrifugo's clients (docs/design/protocols.md).
  *
  *   epoch  = the text of a position
- *   offset = the sum of the numbers in a position × 2^21 + a checksum
+ *   offset = the sum of the position's entry numbers (`s`, one for each log) × 2^21 + a checksum
  *
  * A client keeps the epoch from the start of its subscription, and the offset of its last message. Together they give its
  * position if that differs from the epoch in one log only. The checksum says which log that is, and that the others are the same.
@@ -21,7 +21,7 @@ const CHECKSUM_BITS = 21;
 /** How much the offset rises from one entry of a log to the next. */
 export const OFFSET_STEP = 2 ** CHECKSUM_BITS;
 
-/** What the other logs of a position contribute to an offset. */
+/** The sum and the checksum of the logs in which a reader stays put, while it advances in one other log. */
 class OtherLogs {
   #sum = 0;
   #checksum = 0;
@@ -64,10 +64,10 @@ export function streamPositionOf(text: string): StreamPosition {
   return { offset: offsetOf(position, log), epoch: formatPosition(new Map(position).set(log, 0)) };
 }
 
-/** The epoch for `top`, the newest position. Its logs are ordered like `logs`, so that it also decodes earlier offsets. */
-export function epochOf(top: Position, logs: Iterable<LogId>): Position {
-  const ordered = [...logs].filter((log) => top.has(log)).map((log) => [log, top.get(log)!] as const);
-  return new Map([...ordered, ...top]);
+/** The epoch for a position. Its logs are ordered like `logs`, oldest first, so that it also decodes earlier offsets. */
+export function epochOf(newest: Position, logs: Iterable<LogId>): Position {
+  const ordered = [...logs].filter((log) => newest.has(log)).map((log) => [log, newest.get(log)!] as const);
+  return new Map([...ordered, ...newest]);
 }
 
 /** Null if the epoch does not come from halod. Clients that have no epoch yet send ''. */
@@ -89,15 +89,16 @@ export function positionAt(offset: number, epoch: Position, logs: Iterable<LogId
   const fitting: Position[] = [];
   const tryLog = (log: LogId, firstOffset: number, others: Iterable<[LogId, number]>): void => {
     const s = (offset - firstOffset) / OFFSET_STEP;
+    // the first pair puts `log` first, and `set` restores its number in case `others` has overwritten it
     if (Number.isInteger(s) && s > 0) fitting.push(new Map([[log, s], ...others]).set(log, s));
   };
   const all = new OtherLogs(epoch);
   for (const log of new Set([...epoch.keys(), ...logs])) tryLog(log, all.firstOffsetOf(log, epoch.get(log)), epoch);
-  // a message from before the epoch's later logs began
+  // the message may be older than the epoch's later logs, so also try each log with only those before it
   const earlier = new OtherLogs(EMPTY_POSITION);
-  const named = [...epoch].filter(([, s]) => s > 0);
-  for (const [i, [log, s]] of named.slice(0, -1).entries()) {
-    tryLog(log, earlier.firstOffsetOf(log), named.slice(0, i));
+  const nonEmptyLogs = [...epoch].filter(([, s]) => s > 0);
+  for (const [i, [log, s]] of nonEmptyLogs.slice(0, -1).entries()) {
+    tryLog(log, earlier.firstOffsetOf(log), nonEmptyLogs.slice(0, i));
     earlier.add(log, s);
   }
   return fitting.length === 1 ? fitting[0]! : null;

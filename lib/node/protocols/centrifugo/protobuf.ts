@@ -12,10 +12,10 @@ type Values = Record<string, unknown>;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 
-/** Enough for a frame with the most commands. */
+/** Enough for a frame that has as many commands as are allowed. */
 const FIELDS_MAX = 16_384;
 
-const mapEntries = new Map<FieldType, MessageSchema>();
+const mapEntrySchemas = new Map<FieldType, MessageSchema>();
 const fieldsByNumber = new WeakMap<MessageSchema, ReadonlyMap<number, readonly [string, SchemaField]>>();
 
 /** How many more fields the current frame may have. A megabyte can hold half a million, which would block the event loop. */
@@ -46,6 +46,7 @@ function readMessage(input: Reader, schema: MessageSchema): Values {
   while (input.pos < end) {
     fieldsLeft--;
     if (fieldsLeft < 0) throw new HalodError('too-large', `the frame has more than ${FIELDS_MAX} fields`);
+    // a tag is the field's number, followed by three bits for the wire type
     const tag = input.uint32();
     const known = fields.get(tag >>> 3);
     if (known === undefined) input.skipType(tag & 7);
@@ -98,6 +99,7 @@ export function writeProtobuf(message: object, schema: MessageSchema): Uint8Arra
 
 function writeValue(output: Writer, type: FieldType, value: unknown): void {
   if (typeof type === 'object') {
+    // `fork` and `ldelim` prefix what is written between them with its length
     output.fork();
     for (const name in type) {
       const field = (value as Values)[name];
@@ -111,8 +113,9 @@ function writeValue(output: Writer, type: FieldType, value: unknown): void {
 
 function writeField(output: Writer, [number, type, form]: SchemaField, field: unknown): void {
   const isMap = form === 'map';
-  const entries = isMap ? Object.entries(field as Values).map(([key, value]) => ({ key, value })) : field;
-  for (const value of form === undefined ? [field] : (entries as unknown[])) {
+  let values = form === undefined ? [field] : (field as unknown[]);
+  if (isMap) values = Object.entries(field as Values).map(([key, value]) => ({ key, value }));
+  for (const value of values) {
     output.uint32((number << 3) | wireTypeOf(type));
     writeValue(output, isMap ? mapEntryOf(type) : type, value);
   }
@@ -124,8 +127,8 @@ function bytesOf(data: Data): Uint8Array {
 
 /** Protobuf encodes a map as a list of key-value messages. */
 function mapEntryOf(type: FieldType): MessageSchema {
-  if (!mapEntries.has(type)) mapEntries.set(type, { key: [1, 'string'], value: [2, type] });
-  return mapEntries.get(type)!;
+  if (!mapEntrySchemas.has(type)) mapEntrySchemas.set(type, { key: [1, 'string'], value: [2, type] });
+  return mapEntrySchemas.get(type)!;
 }
 
 function wireTypeOf(type: FieldType): number {

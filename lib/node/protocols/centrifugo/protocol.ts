@@ -49,8 +49,8 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
   },
 
   serve(response, target, context, keeper) {
-    const method = API_PATH.exec(target.path);
-    if (method === null) return undefined;
+    const route = API_PATH.exec(target.path);
+    if (route === null) return undefined;
     const { req: request } = response;
     if (request.method !== 'POST') {
       response.setHeader('allow', 'POST');
@@ -58,10 +58,11 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
     }
     const bearer = apiKeyOf(request, target.query);
     const hasKey = context.authenticator.isApiKey(bearer);
+    // an app's connection must not be closed to make room for another
     if (hasKey) keepWhileAnswering(keeper, response);
     if (hasKey || context.authenticator.trustsEveryone) allowLongPipeline(request.socket);
     const { socket } = request;
-    const begin = async () => {
+    const enqueue = async () => {
       const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
       context.authenticator.checkCaller(access, API_CALLERS);
@@ -69,12 +70,12 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
       if (queues.get(socket)?.bearer !== bearer)
         queues.set(socket, { bearer, queue: new CommandQueue({ access, context, socket }) });
       // the promise is wrapped, so that the next call waits only until this one is queued, and not for its answer
-      return { answer: callApi(method[1] ?? '', body, queues.get(socket)!.queue) };
+      return { answer: callApi(route[1] ?? '', body, queues.get(socket)!.queue) };
     };
-    const begun = lastCalls.get(socket)?.then(begin) ?? begin();
+    const enqueued = lastCalls.get(socket)?.then(enqueue) ?? enqueue();
     // the result is discarded, because it would keep the answer in memory
-    lastCalls.set(socket, begun.then(ignore, ignore));
-    return begun.then(async ({ answer }) => sendJson(response, 200, await answer));
+    lastCalls.set(socket, enqueued.then(ignore, ignore));
+    return enqueued.then(async ({ answer }) => sendJson(response, 200, await answer));
   },
 };
 

@@ -39,8 +39,7 @@ export function keepsHistory({ core }: NodeContext, channel: string): boolean {
   return core.channels.store.limits.knownOf(channel).messages > 0;
 }
 
-/** The position after the channel's newest entry. @throws HalodError */
-export async function readTop(context: NodeContext, channel: string): Promise<Position> {
+export async function readNewestPosition(context: NodeContext, channel: string): Promise<Position> {
   return (await readHistory(context, channel, 'now', 1)).position;
 }
 
@@ -52,20 +51,21 @@ export async function queryHistory(
 ): Promise<PublicationPage> {
   if (!keepsHistory(context, channel)) throw new HalodError('not-acceptable', 'this channel keeps no history');
   const count = limit < 0 ? LIMITS.historyMessagesMax : Math.min(limit, LIMITS.historyMessagesMax);
-  let top = await readTop(context, channel);
+  let newest = await readNewestPosition(context, channel);
   const epoch = parseEpoch(since?.epoch ?? '');
-  const from = since === undefined ? undefined : epoch && positionAt(since.offset ?? 0, epoch, top.keys());
+  // undefined without `since`; null if `since` stands for no position in this channel
+  const from = since === undefined ? undefined : epoch && positionAt(since.offset ?? 0, epoch, newest.keys());
   if (from === null) throw unrecoverable();
   const read = reverse ? readBefore : readAfter;
   const entries = count === 0 ? [] : await read(context, channel, from && formatPosition(from), count);
   const positions = entries.map((entry) => parsePosition(positionAfter(entry)));
-  top = mergePositions(top, positions.at(-1) ?? top);
+  newest = mergePositions(newest, positions.at(-1) ?? newest);
   const publications = entries.map((entry, i) => publicationOf(entry, offsetOf(positions[i]!, entry.logId)));
-  // a message's position names its own log first, and the earlier ones after it
+  // the epoch needs the logs oldest first, but a message's position names its own log before the earlier ones
   const logs = positions.flatMap(([own, ...others]) => [...others, own!].map(([log]) => log));
-  top = epochOf(top, logs);
+  newest = epochOf(newest, logs);
   if (reverse) publications.reverse();
-  return { publications, offset: offsetOf(top), epoch: formatPosition(top) };
+  return { publications, offset: offsetOf(newest), epoch: formatPosition(newest) };
 }
 
 async function readBefore(context: NodeContext, channel: string, before: string | undefined, count: number) {

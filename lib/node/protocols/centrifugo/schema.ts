@@ -12,15 +12,8 @@ export interface MessageSchema {
   readonly [name: string]: SchemaField;
 }
 
-type ValueOf<T> = T extends MessageSchema
-  ? MessageOf<T>
-  : T extends 'bool'
-    ? boolean
-    : T extends 'string'
-      ? string
-      : T extends 'data'
-        ? Data
-        : number;
+type Scalars = { bool: boolean; int32: number; uint32: number; uint64: number; string: string; data: Data };
+type ValueOf<T> = T extends MessageSchema ? MessageOf<T> : Scalars[T & keyof Scalars];
 type FieldValue<F extends SchemaField, V = ValueOf<F[1]>> = F[2] extends 'list'
   ? readonly V[]
   : F[2] extends 'map'

@@ -6,7 +6,7 @@ import { checkChannel } from '../../../wire/names.js';
 import { formatPosition } from '../../../wire/position/position.js';
 import type { NodeContext } from '../../node-context.js';
 import { parseEpoch, positionAt } from './offsets.js';
-import { keepsHistory, readTop } from './queries.js';
+import { keepsHistory, readNewestPosition } from './queries.js';
 import type { CommandOf, SubscribeResult } from './schema.js';
 import type { ChannelSubscription } from './subscription.js';
 
@@ -18,7 +18,7 @@ const REJECT_UNRECOVERED = 2;
 const SEARCH_WAIT_MS = 2_500;
 const SEARCH_RETRY_MS = 250;
 
-/** Returns the result for the reply, which must be sent at once. @throws HalodError if the subscription has ended meanwhile */
+/** Builds the result for the reply, which must then be sent at once. @throws HalodError if the subscription has ended meanwhile */
 export type TakeResult = () => SubscribeResult;
 
 /**
@@ -34,15 +34,15 @@ export function startOf(context: NodeContext, channel: string, request: Request)
   if (epoch === null) return null;
   const position = positionAt(offset, epoch);
   if (position !== null) return formatPosition(position);
-  return readTop(context, channel).then((top) => {
-    const found = positionAt(offset, epoch, top.keys());
+  return readNewestPosition(context, channel).then((newest) => {
+    const found = positionAt(offset, epoch, newest.keys());
     return found && formatPosition(found);
   });
 }
 
 /**
  * As in Centrifugo, a client that cannot recover all that it has missed gets none of it, and starts with new messages.
- * `subscribe` sends the request to the session.
+ * `after` comes from `startOf`, so null means that recovery is impossible. `subscribe` sends the request to the session.
  * @throws HalodError
  */
 export async function start(
@@ -70,7 +70,7 @@ export async function start(
     if ((request.flag ?? 0) & REJECT_UNRECOVERED) throw new HalodError('gap');
     if (after !== null) await startAt('now');
   }
-  await subscription.joinsAndLeaves?.hasList;
+  await subscription.joinsAndLeaves?.firstList;
   return () => {
     subscription.checkNotEnded();
     if (!isRecovering) return subscription.result();

@@ -17,8 +17,7 @@ import type { CommandOf, SubscribeResult } from './schema.js';
 /** Missed messages beyond this follow the reply one by one, because some clients refuse frames above 1 MiB. */
 const REPLY_BYTES_MAX = 128 * 1024;
 
-/** The connection of a subscription. */
-export interface SubscriptionOwner {
+export interface ParentOfSubscription {
   /**
    * Reserves memory for a message that has to wait, or with a negative number frees it. Returns false if that exceeds the limit.
    * `isMissed`: the client has asked for the message by recovering.
@@ -35,10 +34,10 @@ interface Buffered {
 }
 
 /** How the session has answered a `subscribe`. */
-export type SubscriptionStart = { readonly error: ErrorBody } | { readonly recovered: boolean };
+type SubscriptionStart = { readonly error: ErrorBody } | { readonly recovered: boolean };
 
 type State =
-  /** The session has not answered yet. Entries belong to an earlier subscription. */
+  /** The session has not answered yet. Entries that arrive now belong to an earlier subscription, and are ignored. */
   | { readonly at: 'starting'; readonly onStart: (start: SubscriptionStart) => void }
   /** The client has not got its reply yet. */
   | ({ readonly at: 'started' } & Buffered)
@@ -55,22 +54,22 @@ export class ChannelSubscription {
   readonly isServerSide: boolean;
   /** Null unless the client has asked for join and leave events. */
   readonly joinsAndLeaves: JoinsAndLeaves | null;
-  readonly #owner: SubscriptionOwner;
+  readonly #parent: ParentOfSubscription;
   readonly #isRecoverable: boolean;
   #state = LIVE;
   #epoch = '';
   /** The log of the messages in this epoch; null before the first. */
   #log: LogId | null = null;
+  /** The offset that entry 0 of `#log` would have. */
   #firstOffset = 0;
-  /** The last offset that was sent to the client. */
-  #offset = 0;
+  #sentOffset = 0;
 
   constructor(
-    owner: SubscriptionOwner,
+    parent: ParentOfSubscription,
     channel: string,
     options: { isServerSide: boolean; isRecoverable: boolean; joinsAndLeaves: JoinsAndLeaves | null },
   ) {
-    this.#owner = owner;
+    this.#parent = parent;
     this.channel = channel;
     this.isServerSide = options.isServerSide;
     this.#isRecoverable = options.isRecoverable;
@@ -81,7 +80,6 @@ export class ChannelSubscription {
     return this.#state.at;
   }
 
-  /** Whether messages are missing after the buffered ones. */
   get isTruncated(): boolean {
     return 'isTruncated' in this.#state && this.#state.isTruncated;
   }
@@ -89,13 +87,15 @@ export class ChannelSubscription {
   /** Whether the client resubscribes exactly where it was interrupted, so that the buffer can serve it. */
   continuesAt({ epoch, offset = 0 }: CommandOf<'subscribe'>): boolean {
     const state = this.#state;
-    return state.at === 'interrupted' && state.entries.length > 0 && epoch === this.#epoch && offset === this.#offset;
+    return (
+      state.at === 'interrupted' && state.entries.length > 0 && epoch === this.#epoch && offset === this.#sentOffset
+    );
   }
 
   /** Call it before the session gets the `subscribe`. @throws HalodError */
   expectStart(): Promise<SubscriptionStart> {
     this.checkNotEnded();
-    this.#release();
+    this.#discardBufferAndSetLive();
     return new Promise((onStart) => {
       this.#state = { at: 'starting', onStart };
     });
@@ -117,25 +117,26 @@ export class ChannelSubscription {
   }
 
   onGap(): void {
-    const state = this.#state;
-    if (state.at === 'live') this.#interrupt().isTruncated = true;
-    else if ('isTruncated' in state) state.isTruncated = true;
+    const state = this.#state.at === 'live' ? this.#interrupt() : this.#state;
+    if ('isTruncated' in state) state.isTruncated = true;
   }
 
   onEntry(entry: Entry): void {
     const state = this.#state;
     if (!isPublication(entry)) return;
-    if (state.at !== 'live') return 'entries' in state ? this.#buffer(state, entry) : undefined;
+    if (state.at === 'started' || state.at === 'interrupted') return this.#buffer(state, entry);
+    if (state.at !== 'live') return;
     if (entry.kind === 'ephemeral' || !this.#isRecoverable)
-      return this.#owner.pushPublication(entry, this.#ephemeralOffset);
-    if (entry.logId !== this.#log && !this.#tryAdoptLog(entry.logId)) return this.#buffer(this.#interrupt(), entry);
-    this.#offset = this.#firstOffset + entry.s * OFFSET_STEP;
-    this.#owner.pushPublication(entry, this.#offset);
+      return this.#parent.pushPublication(entry, this.#ephemeralOffset);
+    const fitsEpoch = entry.logId === this.#log || this.#tryAdoptLog(entry.logId);
+    if (!fitsEpoch) return this.#buffer(this.#interrupt(), entry);
+    this.#sentOffset = this.#firstOffset + entry.s * OFFSET_STEP;
+    this.#parent.pushPublication(entry, this.#sentOffset);
   }
 
   /** The offset of a message that is not kept. In server-side subscriptions, the JavaScript client would store a missing offset as 0. */
   get #ephemeralOffset(): number | undefined {
-    return this.isServerSide && this.#isRecoverable ? this.#offset : undefined;
+    return this.isServerSide && this.#isRecoverable ? this.#sentOffset : undefined;
   }
 
   /** Makes `log` the log of this epoch. Returns false if the epoch already has one, or if the checksum would be ambiguous. */
@@ -151,27 +152,27 @@ export class ChannelSubscription {
   #interrupt(): Buffered {
     const state = { at: 'interrupted', entries: [], isTruncated: false } satisfies State;
     this.#state = state;
-    this.#owner.askToResubscribe(this);
+    this.#parent.askToResubscribe(this);
     return state;
   }
 
   #buffer(buffered: Buffered, entry: Entry): void {
     if (buffered.isTruncated) return;
     // the message that exceeds the limit is still buffered, so that each attempt of the client makes progress
-    buffered.isTruncated = !this.#owner.reserve(lengthOf(entry), this.#state.at === 'started');
+    buffered.isTruncated = !this.#parent.reserve(lengthOf(entry), this.#state.at === 'started');
     buffered.entries.push(copyOf(entry));
   }
 
   #beginEpoch(position: Position, lastLog?: LogId): void {
     this.#epoch = formatPosition(position);
-    this.#offset = offsetOf(position, lastLog);
+    this.#sentOffset = offsetOf(position, lastLog);
     this.#log = null;
   }
 
   get #position(): Position {
     const epoch = parsePosition(this.#epoch);
     if (this.#log === null) return epoch;
-    return new Map(epoch).set(this.#log, (this.#offset - this.#firstOffset) / OFFSET_STEP);
+    return new Map(epoch).set(this.#log, (this.#sentOffset - this.#firstOffset) / OFFSET_STEP);
   }
 
   /** The reply to a client that has recovered from `offset`, with the first of the messages that it has missed. */
@@ -188,22 +189,23 @@ export class ChannelSubscription {
       logs.add(entry.logId);
       publications.push(publicationOf(entry, offsetOf(position, entry.logId)));
     }
-    this.#beginEpoch(epochOf(position, logs), entries.splice(0, publications.length).at(-1)?.logId);
-    this.#owner.reserve(-bytes);
+    const replied = entries.splice(0, publications.length);
+    this.#beginEpoch(epochOf(position, logs), replied.at(-1)?.logId);
+    this.#parent.reserve(-bytes);
     const result = { ...this.result(), was_recovering: true, recovered: true };
-    // clients take the offset of the reply first, and then that of each publication
+    // the reply repeats the client's offset, because clients store it first, and then that of each publication
     return publications.length === 0 ? result : { ...result, offset: offset || undefined, publications };
   }
 
   result(): SubscribeResult {
     if (!this.#isRecoverable) return {};
-    return { recoverable: true, epoch: this.#epoch, offset: this.#offset || undefined, positioned: true };
+    return { recoverable: true, epoch: this.#epoch, offset: this.#sentOffset || undefined, positioned: true };
   }
 
   /** Delivers the buffered messages. Call it after the subscribe reply is sent. */
   goLive(): void {
     const { entries, isTruncated } = this.#state as Buffered;
-    this.#release();
+    this.#discardBufferAndSetLive();
     for (const entry of entries) this.onEntry(entry);
     if (isTruncated) this.onGap();
   }
@@ -211,7 +213,7 @@ export class ChannelSubscription {
   end(): void {
     this.onRefused(endedError().toBody());
     this.joinsAndLeaves?.stopWaiting();
-    this.#release();
+    this.#discardBufferAndSetLive();
     this.#state = { at: 'ended' };
   }
 
@@ -220,10 +222,9 @@ export class ChannelSubscription {
     if (this.#state.at === 'ended') throw endedError();
   }
 
-  /** Discards the buffer, and resets the state to `live`. */
-  #release(): void {
+  #discardBufferAndSetLive(): void {
     const state = this.#state;
-    if ('entries' in state) this.#owner.reserve(-state.entries.reduce((sum, entry) => sum + lengthOf(entry), 0));
+    if ('entries' in state) this.#parent.reserve(-state.entries.reduce((sum, entry) => sum + lengthOf(entry), 0));
     this.#state = LIVE;
   }
 }

@@ -15,11 +15,11 @@ import { JoinsAndLeaves } from './joins-and-leaves.js';
 import { keepsHistory } from './queries.js';
 import type { CommandOf, ProtocolReply, SubscribeResult } from './schema.js';
 import { start, startOf, type TakeResult } from './starting.js';
-import { ChannelSubscription, type SubscriptionOwner } from './subscription.js';
+import { ChannelSubscription, type ParentOfSubscription } from './subscription.js';
 
 type Request = CommandOf<'subscribe'>;
 
-/** Messages that wait in a client's subscriptions may take half of its queue, so that they fit when they are sent at once. */
+/** Messages that wait in a client's subscriptions may take half of its queue, so that they fit when sent together. */
 const BUFFERED_BYTES_MAX = LIMITS.clientQueueBytesMax / 2;
 
 /** The client's connection. */
@@ -42,11 +42,11 @@ export function expiryOf({ expiresAt }: Grants): { expires?: true; ttl?: number 
   return { expires: true, ttl: Math.max(1, Math.floor((expiresAt - Date.now()) / 1_000)) };
 }
 
-export class ClientSubscriptions implements SubscriptionOwner {
+export class ClientSubscriptions implements ParentOfSubscription {
   readonly #host: SubscriptionsHost;
   readonly #byChannel = new Map<string, ChannelSubscription>();
-  /** The subscribe commands without a reply yet, by channel. Null instead of empty, to save memory on idle connections. */
-  #opening: Map<string, Promise<void>> | null = null;
+  /** By channel. Null instead of empty, to save memory on idle connections. */
+  #pendingSubscribes: Map<string, Promise<void>> | null = null;
   #tokens: ChannelTokens | null = null;
   #bufferedBytes = 0;
 
@@ -66,6 +66,7 @@ export class ClientSubscriptions implements SubscriptionOwner {
 
   subscribe(id: number, request: Request): void {
     const { channel = '', token = '' } = request;
+    // halod has neither other types of subscriptions, such as maps, nor filters by tags (`tf`)
     if (request.type || request.tf) return this.#host.reply({ id, error: ERROR.notAvailable });
     const old = this.#byChannel.get(channel);
     if (old !== undefined && (old.isServerSide || old.state !== 'interrupted'))
@@ -92,9 +93,9 @@ export class ClientSubscriptions implements SubscriptionOwner {
       this.#host.reply({ id, unsubscribe: {} });
     };
     // wait for a pending subscribe, or the session's answer to it could be mistaken for the answer to the next one
-    const opening = this.#opening?.get(channel);
-    if (opening === undefined) finish();
-    else this.#host.waitFor(opening, finish, finish);
+    const pending = this.#pendingSubscribes?.get(channel);
+    if (pending === undefined) finish();
+    else this.#host.waitFor(pending, finish, finish);
   }
 
   /** '' stands for all channels. */
@@ -113,8 +114,9 @@ export class ClientSubscriptions implements SubscriptionOwner {
 
   #end(channel: string): void {
     this.#byChannel.get(channel)?.end();
+    const wasSubscribed = this.#byChannel.delete(channel);
     // the session keeps reading the user's own channel, because the node finds the user's connections by it
-    if (this.#byChannel.delete(channel) && channel !== `@${this.#host.session?.user}`)
+    if (wasSubscribed && channel !== `@${this.#host.session?.user}`)
       this.#host.request({ type: 'unsubscribe', channel });
     this.#tokens?.delete(channel);
   }
@@ -153,12 +155,12 @@ export class ClientSubscriptions implements SubscriptionOwner {
     if (request.recover && old?.continuesAt(request)) return succeed(old.recoveredResult(request.offset ?? 0));
     const open = (after: After | null): void => {
       const subscription = this.#create(channel, request, { isServerSide: false });
-      const replied: Promise<void> = start(subscription, after, request, (at) => this.#request(subscription, at))
+      const replied: Promise<void> = start(subscription, after, request, (at) => this.#askSession(subscription, at))
         .then((takeResult) => succeed(takeResult()))
         .catch((error: unknown) => refuse(boundary.handleError(error)))
         .then(() => this.#onReplied(channel, replied));
-      this.#opening ??= new Map();
-      this.#opening.set(channel, replied);
+      this.#pendingSubscribes ??= new Map();
+      this.#pendingSubscribes.set(channel, replied);
     };
     boundary.guard(() => {
       const after = startOf(host.context, channel, request);
@@ -168,8 +170,8 @@ export class ClientSubscriptions implements SubscriptionOwner {
   }
 
   #onReplied(channel: string, replied: Promise<void>): void {
-    if (this.#opening?.get(channel) === replied) this.#opening.delete(channel);
-    if (this.#opening?.size === 0) this.#opening = null;
+    if (this.#pendingSubscribes?.get(channel) === replied) this.#pendingSubscribes.delete(channel);
+    if (this.#pendingSubscribes?.size === 0) this.#pendingSubscribes = null;
   }
 
   /**
@@ -180,7 +182,8 @@ export class ClientSubscriptions implements SubscriptionOwner {
   async subscribeByServer(channel: string, request: Request, admit: (after: After) => void): Promise<TakeResult> {
     const after = await startOf(this.#host.context, channel, request);
     const subscription = this.#create(channel, request, { isServerSide: true });
-    const subscribe = (at: After): void => (this.#host.session === null ? admit(at) : this.#request(subscription, at));
+    const subscribe = (at: After): void =>
+      this.#host.session === null ? admit(at) : this.#askSession(subscription, at);
     return start(subscription, after, request, subscribe).catch((error: unknown) => {
       this.#end(channel);
       throw error;
@@ -198,14 +201,14 @@ export class ClientSubscriptions implements SubscriptionOwner {
     return subscription;
   }
 
-  #request({ channel, joinsAndLeaves }: ChannelSubscription, after: After): void {
+  #askSession({ channel, joinsAndLeaves }: ChannelSubscription, after: After): void {
     this.#host.request({ type: 'subscribe', channel, after, ...(joinsAndLeaves && { presence: {} }) });
   }
 
   /** Delivers the buffered events and messages. Call it after the subscribe reply is sent. */
   goLive(channel: string): void {
     const subscription = this.#byChannel.get(channel)!;
-    for (const event of subscription.joinsAndLeaves?.takeEarly() ?? []) this.#host.reply(event);
+    for (const event of subscription.joinsAndLeaves?.takeBuffered() ?? []) this.#host.reply(event);
     subscription.goLive();
   }
 
@@ -239,7 +242,9 @@ export class ClientSubscriptions implements SubscriptionOwner {
     else if (message.type === 'gap') subscription.onGap();
     else if (message.type === 'members' || message.type === 'members-changed')
       for (const event of subscription.joinsAndLeaves?.onChange(message) ?? []) this.#host.reply(event);
-    else if (message.type === 'error' && !subscription.onRefused(message.error)) {
+    else if (message.type === 'error') {
+      const wasStarting = subscription.onRefused(message.error);
+      if (wasStarting) return;
       // the client may no longer read the channel
       this.#announceEnd(subscription, UNSUBSCRIBE.server);
       subscription.end();

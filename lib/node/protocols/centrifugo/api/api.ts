@@ -1,6 +1,6 @@
 /**
  * Centrifugo's server API, in its three forms: one command at `/api/METHOD`, a list of them at `/api/batch`, and the older form at
- * `/api`, which gocent uses: a command on each line. A failed command is reported in the body, with the status 200.
+ * `/api`, which Go's library gocent uses: a command on each line. A failed command is reported in the body, with the status 200.
  */
 import { HalodError } from '../../../../base/errors.js';
 import { parseCommands } from '../../../../wire/json.js';

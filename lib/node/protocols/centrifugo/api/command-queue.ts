@@ -33,10 +33,10 @@ interface Round {
 
 export class CommandQueue {
   readonly #caller: Caller;
-  /** The rounds that have not begun, by number. */
-  readonly #rounds = new Map<number, Round>();
+  /** By their numbers, which are consecutive from `#nextToRun`. */
+  readonly #waitingRounds = new Map<number, Round>();
   /** The number of the last waiting round that has a message for each channel. */
-  readonly #lastRounds = new Map<string, number>();
+  readonly #lastRoundByChannel = new Map<string, number>();
   #nextToRun = 0;
   /** The first round that takes new messages. */
   #firstOpen = 0;
@@ -48,10 +48,11 @@ export class CommandQueue {
 
   /** `isParallel`: the messages of this call need not keep their order among each other. @throws HalodError */
   run(commands: readonly ApiCommand[], { isParallel = false } = {}): Promise<ApiReply[]> {
-    if (this.#caller.access.rights !== undefined) this.#checkLimitedCall(commands);
+    const hasLimitedKey = this.#caller.access.rights !== undefined;
+    if (hasLimitedKey) this.#checkLimitedCall(commands);
     return new Promise((resolve) => {
       const replies = new Array<ApiReply>(commands.length);
-      const ownChannels = new Set<string>();
+      const channelsOfCall = new Set<string>();
       let [unanswered, resultBytes] = [commands.length, 0];
       if (unanswered === 0) return resolve(replies);
       for (const [index, command] of commands.entries()) {
@@ -61,7 +62,7 @@ export class CommandQueue {
           unanswered--;
           if (unanswered === 0) resolve(replies);
         };
-        if (command.method === 'publish') this.#addMessage(command.params, isParallel ? ownChannels : null, onReply);
+        if (command.method === 'publish') this.#addMessage(command.params, isParallel ? channelsOfCall : null, onReply);
         else
           this.#addCommand(async () => onReply(resultBytes > RESULT_BYTES_MAX ? TOO_LARGE : await this.#call(command)));
       }
@@ -76,7 +77,7 @@ export class CommandQueue {
     for (const { method, params } of commands) checkCommand(method, params, this.#caller.access);
   }
 
-  /** `unordered`: in a parallel call, the channels that it has published to. Its messages to those may share a round. */
+  /** `unordered`: in a parallel call, the channels of the call's earlier messages, whose rounds this one may share. */
   #addMessage(params: Params, unordered: Set<string> | null, onReply: OnReply): void {
     let message: PublishItem;
     try {
@@ -85,36 +86,36 @@ export class CommandQueue {
       return onReply(this.#failureOf(error));
     }
     const { channel } = message;
-    const last = this.#lastRounds.get(channel);
-    const distance = unordered?.has(channel) ? 0 : 1;
-    const number = last === undefined ? this.#firstOpen : Math.max(this.#firstOpen, last + distance);
+    const last = this.#lastRoundByChannel.get(channel);
+    const roundsApart = unordered?.has(channel) ? 0 : 1;
+    const number = last === undefined ? this.#firstOpen : Math.max(this.#firstOpen, last + roundsApart);
     unordered?.add(channel);
-    this.#lastRounds.set(channel, number);
-    const round = this.#round(number);
+    this.#lastRoundByChannel.set(channel, number);
+    const round = this.#roundAt(number);
     round.messages.push(message);
     round.onReplies.push(onReply);
   }
 
   #addCommand(command: () => Promise<void>): void {
-    const number = this.#nextToRun + this.#rounds.size;
-    this.#round(number).command = command;
+    const number = this.#nextToRun + this.#waitingRounds.size;
+    this.#roundAt(number).command = command;
     this.#firstOpen = number + 1;
   }
 
-  #round(number: number): Round {
-    if (!this.#rounds.has(number)) this.#rounds.set(number, { messages: [], onReplies: [] });
-    return this.#rounds.get(number)!;
+  #roundAt(number: number): Round {
+    if (!this.#waitingRounds.has(number)) this.#waitingRounds.set(number, { messages: [], onReplies: [] });
+    return this.#waitingRounds.get(number)!;
   }
 
   async #runRounds(): Promise<void> {
     this.#isRunning = true;
-    while (this.#rounds.size > 0) {
+    while (this.#waitingRounds.size > 0) {
       const number = this.#nextToRun++;
-      const { messages, onReplies, command } = this.#rounds.get(number)!;
-      this.#rounds.delete(number);
+      const { messages, onReplies, command } = this.#waitingRounds.get(number)!;
+      this.#waitingRounds.delete(number);
       this.#firstOpen = Math.max(this.#firstOpen, this.#nextToRun);
       for (const { channel } of messages)
-        if (this.#lastRounds.get(channel) === number) this.#lastRounds.delete(channel);
+        if (this.#lastRoundByChannel.get(channel) === number) this.#lastRoundByChannel.delete(channel);
       const replies = await publishAll(messages, this.#caller).catch((error) =>
         messages.map(() => this.#failureOf(error)),
       );

@@ -24,8 +24,9 @@ export async function disconnect(params: Params, { context }: Caller): Promise<s
   // gocent writes this name with a capital letter
   const close = closeOf(params.object('disconnect') ?? params.object('Disconnect'));
   const isForAll = client === '' && whitelist.length === 0;
+  // the revoker closes Centrifugo's clients with `forced`, so that case needs no notice
   if (!isForAll || close !== DISCONNECT.forced) await notify(context, user, { client, whitelist, close });
-  if (isForAll && isFinal(close.code)) await context.revoker.disconnect(user);
+  if (isForAll && forbidsReconnect(close.code)) await context.revoker.disconnect(user);
   return '{}';
 }
 
@@ -40,7 +41,7 @@ export async function unsubscribe(params: Params, { context }: Caller): Promise<
 }
 
 function userOf(params: Params): string {
-  params.refuse('session', 'label_filter', 'all_users');
+  params.refuseIfSet('session', 'label_filter', 'all_users');
   const user = params.text('user');
   if (user === '') throw new HalodError('bad-request', 'user is missing');
   return checkUser(user);
@@ -56,7 +57,7 @@ function closeOf(params: Params | undefined): EndReason {
 }
 
 /** Centrifugo's clients connect again after the codes 3000 to 3499 and 4000 to 4499. */
-function isFinal(code: number): boolean {
+function forbidsReconnect(code: number): boolean {
   return code % 1000 >= 500;
 }
 

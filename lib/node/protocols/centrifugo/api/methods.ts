@@ -101,6 +101,7 @@ function info(_: Params, { context }: Caller): string {
     uid: id,
     name: url,
     version,
+    // -1 until the node has reported its connections
     num_clients: Math.max(0, connections),
   }));
   return JSON.stringify({ nodes });

@@ -72,10 +72,11 @@ export class Params {
   }
 
   /** @throws HalodError `not-acceptable` if one of these fields is not empty */
-  refuse(...names: readonly string[]): void {
+  refuseIfSet(...names: readonly string[]): void {
     for (const name of names) {
       const value = this.any(name);
-      if (typeof value === 'object' ? Object.keys(value as object).length > 0 : value) throw notAvailable(name);
+      const isSet = typeof value === 'object' ? Object.keys(value as object).length > 0 : Boolean(value);
+      if (isSet) throw notAvailable(name);
     }
   }
 }

@@ -24,9 +24,9 @@ export interface Caller {
 /** Idempotency keys that can be used as message ids. Others are hashed. */
 const PLAIN_KEY = new RegExp(`^[ -~]{1,${LIMITS.messageIdBytesMax}}$`);
 
-/** `delta` is only a hint, and is ignored. @throws HalodError */
+/** The parameter `delta` is only a hint, and is ignored. @throws HalodError */
 export function messageOf(params: Params, channel: string): PublishItem {
-  params.refuse('tags', 'version');
+  params.refuseIfSet('tags', 'version');
   const base64 = params.text('b64data');
   const data = dataOf(base64 === '' ? (params.any('data') as string | undefined) : decodeStrictBase64(base64));
   const message: { -readonly [K in keyof PublishItem]: PublishItem[K] } = { channel, data };
@@ -57,7 +57,7 @@ function replyOf(outcome: PublishOutcome, { channel, kind }: PublishItem, contex
 export async function broadcast(params: Params, caller: Caller): Promise<string> {
   const channels = params.texts('channels');
   if (channels.length === 0) throw new HalodError('bad-request', 'channels is missing');
-  const message = messageOf(params, '');
+  const message = messageOf(params, channels[0]!);
   const messages = channels.map((channel) => ({ ...message, channel }));
   const replies = await publishAll(messages, caller);
   return `{"responses":[${replies.map((reply) => replyJson(reply)).join(',')}]}`;

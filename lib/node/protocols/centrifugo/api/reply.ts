@@ -13,7 +13,7 @@ export function failure(error: Pick<ErrorBody, 'code' | 'message'>): ApiReply {
   return { error: { code, message: `${message}: ${error.message}` } };
 }
 
-/** In a batch, a result has the name of its method. */
+/** In a batch, a result has the name of its method. `id` is 0 if the command had none. */
 export function replyJson(reply: ApiReply, name = 'result', id = 0): string {
   const field = 'error' in reply ? `"error":${JSON.stringify(reply.error)}` : `"${name}":${reply.result}`;
   return id === 0 ? `{${field}}` : `{"id":${id},${field}}`;
