@@ -9,18 +9,17 @@ import { UsageError } from './failure.js';
 const CHECKS = { channel: checkChannel, id: checkId, user: checkUser } as const;
 
 /** `flag`: the option that gave the name, if any. @throws UsageError */
-export function checkArgument(kind: keyof typeof CHECKS, name: string, flag = ''): void {
-  checkEncoding(flag || `the ${kind}`, name);
+export function checkArgument(kind: keyof typeof CHECKS, name: string, flag?: string): void {
+  checkEncoding(flag ?? `the ${kind}`, name);
   try {
     CHECKS[kind](name);
   } catch (error) {
-    throw error instanceof HalodError
-      ? new UsageError(flag === '' ? error.message : `${flag}: ${error.message}`, error.code)
-      : error;
+    if (!(error instanceof HalodError)) throw error;
+    throw new UsageError(flag === undefined ? error.message : `${flag}: ${error.message}`, error.code);
   }
 }
 
-/** Node replaces the bytes of an argument that are not UTF-8 with U+FFFD, so that different texts look the same. @throws UsageError */
+/** Node.js replaces the bytes of an argument that are not UTF-8 with U+FFFD, so that different texts look the same. @throws UsageError */
 export function checkEncoding(what: string, text: string): void {
   if (!text.includes('\ufffd')) return;
   throw new UsageError(`${what} contains U+FFFD, which stands for bytes that are not UTF-8; set the terminal to UTF-8`);

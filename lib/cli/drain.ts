@@ -1,10 +1,11 @@
 /** `halod drain`: asks a node to leave, and waits until it has left and its ports and its directory are free. */
+
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError } from './failure.js';
 import { colour, countOf, note, printJson, printLine } from './output.js';
-import { type ClusterAnswer, type CommonOptions, call, getCluster, nodeUrl, openStream } from './request.js';
+import { type ClusterAnswer, type CommonOptions, call, clientsOf, getCluster, nodeUrl, openStream } from './request.js';
 
 const STATE_POLL_INTERVAL_MS = 250;
 
@@ -17,12 +18,11 @@ interface Drain {
 export async function runDrain(options: CommonOptions & { readonly wait: boolean }): Promise<void> {
   const clusterBefore = await getCluster(options);
   // several nodes may share the address, so only the answer says which of them leaves
-  const { id, freed } = options.wait ? await drainAndWait(options) : await call<Drain>(options, '/v1/drain', {});
+  const { id, freed } = options.wait ? await startWatchedDrain(options) : await call<Drain>(options, '/v1/drain', {});
   const url = nodeUrl(options.node);
   if (!options.wait) {
-    if (options.json) printJson({ event: 'draining', id, url });
-    else printLine(`${url} is draining`);
-    return;
+    if (options.json) return printJson({ event: 'draining', id, url });
+    return printLine(`${url} is draining`);
   }
   const nodeBefore = clusterBefore.nodes.find((node) => node.id === id);
   const plan = clusterBefore.nodes.some((node) => node.id !== id && ['alive', 'suspect'].includes(node.state))
@@ -38,8 +38,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
     // a higher generation means that a supervisor has already restarted the node
     if (nodeBefore?.generation !== undefined && (node.generation ?? 0) > nodeBefore.generation) break;
     if (node.state === 'failed') throw new CommandError('node-failed', `${node.url} ended before it had left`);
-    // -1 connections means that their number is not known yet
-    const clients = Math.max(0, node.connections);
+    const clients = clientsOf(node);
     if (clients !== reportedClients && !options.json) note(`  ${countOf(clients, 'client')} left to move`);
     reportedClients = clients;
   }
@@ -49,7 +48,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
 }
 
 /** With the header `halod-wait`, a node keeps its response open until it has stopped. Older releases end it at once. */
-async function drainAndWait(options: CommonOptions): Promise<Drain> {
+async function startWatchedDrain(options: CommonOptions): Promise<Drain> {
   const input = Readable.from(
     await openStream(options, '/v1/drain', { method: 'POST', headers: { 'halod-wait': '1' } }),
   );

@@ -40,13 +40,6 @@ export interface Failure {
 }
 
 export function describeFailure(error: unknown): Failure {
-  const usage = (code: string, message: string): Failure => ({ exitCode: EXIT.usage, code, message, retry: false });
-  const failed = (code: string, message: string, retry = false): Failure => ({
-    exitCode: EXIT.failed,
-    code,
-    message,
-    retry,
-  });
   if (!(error instanceof Error)) return failed('internal', String(error));
   const { message } = error;
   if (error instanceof UsageError) return usage(error.code, message);
@@ -59,9 +52,17 @@ export function describeFailure(error: unknown): Failure {
   if (code === 'EADDRINUSE') return usage('port-taken', `${addressOf(error)} is already in use; choose another port`);
   if (code === 'EACCES' || code === 'EADDRNOTAVAIL') return usage('bad-address', message);
   if (code === 'history-failed') return failed(code, message);
-  // Codes such as `bad-option` come from halod itself. Those not handled above all mean that an argument is wrong.
+  // Lower-case codes, such as `bad-option`, are halod's own. All that are left mean that an argument is wrong.
   if (code !== undefined && /^[a-z][a-z-]*$/.test(code)) return usage(code, message);
   return { ...failed(code ?? 'internal', message), stack: error.stack };
+}
+
+function usage(code: string, message: string): Failure {
+  return { exitCode: EXIT.usage, code, message, retry: false };
+}
+
+function failed(code: string, message: string, retry = false): Failure {
+  return { exitCode: EXIT.failed, code, message, retry };
 }
 
 function addressOf(error: Error): string {

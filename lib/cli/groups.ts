@@ -1,6 +1,7 @@
 /** `halod groups`: the groups of workers, and how far behind each is. */
+
 import type { GroupInfo } from '../wire/client/groups.js';
-import { escaped, formatCount, formatTable, printJson, printLine } from './output.js';
+import { escaped, formatCount, formatTable, printJson, printLine, rightAligned } from './output.js';
 import { type CommonOptions, call } from './request.js';
 
 export async function runGroups(options: CommonOptions): Promise<void> {
@@ -15,18 +16,18 @@ export async function getGroups(options: CommonOptions): Promise<GroupInfo[]> {
 
 export function formatGroups(groups: readonly GroupInfo[]): string[] {
   return formatTable(
-    ['group', '>lag', '>leased', '>set aside', 'node', 'reads'],
+    ['group', ...rightAligned('lag', 'leased', 'set aside'), 'node', 'reads'],
     groups.map((group) => [
       escaped(group.name),
       ...[group.lag, group.leased, group.setAside].map(formatCount),
       escaped(group.node),
-      escaped(readsOf(group)),
+      escaped(describeChannels(group)),
     ]),
   );
 }
 
 /** Says "pattern" or "channel", because the name of a channel may contain a `*` too. */
-function readsOf(group: GroupInfo): string {
+function describeChannels(group: GroupInfo): string {
   if ('match' in group) return `pattern ${group.match}`;
   return `${group.channels.length === 1 ? 'channel' : 'channels'} ${group.channels.join(', ')}`;
 }

@@ -16,7 +16,18 @@ import type { WireMessage } from '../wire/messages.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
 import { exactJson } from './long-numbers.js';
-import { colour, countOf, escaped, formatCount, formatTable, note, printLine } from './output.js';
+import {
+  type ColumnTitle,
+  colour,
+  countOf,
+  escaped,
+  formatCount,
+  formatTable,
+  note,
+  noteColour,
+  printLine,
+  rightAligned,
+} from './output.js';
 import { type CommonOptions, getExact } from './request.js';
 
 export interface ListFlags extends CommonOptions {
@@ -37,12 +48,12 @@ export async function runChannels(channel: string | undefined, flags: ListFlags)
     const rows = list.channels.map(({ channel, readers, rate, messages, bytes, keys }) => {
       return [channel, ...[readers, rate, messages].map(formatCount), formatSize(bytes), formatCount(keys)];
     });
-    printTable(['channel', '>readers', '>per second', '>messages', '>bytes', '>keys'], rows);
+    printTable(['channel', ...rightAligned('readers', 'per second', 'messages', 'bytes', 'keys')], rows);
     note(`${formatCount(rows.length)} of ${countOf(list.total, 'channel')}${nextPageHint(list)}`);
   });
 }
 
-/** A key with the right `inspect` alone sees the figures of a channel, but not its content. */
+/** A limited API key that only allows `inspect` sees the figures of a channel, but not its content. */
 function emptyIfForbidden(error: CommandError): { messages: WireMessage[]; state: Record<string, unknown> } {
   if (error.code !== 'forbidden') throw error;
   note(escaped(error.message));
@@ -88,17 +99,12 @@ async function showChannel(channel: string, flags: ListFlags): Promise<void> {
 export async function runUsers(user: string | undefined, flags: ListFlags): Promise<void> {
   if (user !== undefined) return showUser(user, flags);
   return show(await get<UserList>(flags, 'users', listQuery(flags, USER_SORTS)), flags, (list) => {
-    const rows = list.users.map(({ user, connections, backlog }) => [
-      user,
-      formatCount(connections),
-      formatSize(backlog),
-    ]);
-    printTable(['user', '>connections', '>backlog'], rows);
-    note(
-      `${countOf(rows.length, 'user')}, and ${countOf(list.anonymous, 'anonymous connection')}${nextPageHint(list)}`,
-    );
-    const problems = list.problems.map((event) => [event.user || '-', ...cellsOf(event)]);
-    printTable(['user', ...EVENT_TITLES], problems, 'Latest problems');
+    const rows = list.users.map((each) => [each.user, formatCount(each.connections), formatSize(each.backlog)]);
+    printTable(['user', ...rightAligned('connections', 'backlog')], rows);
+    const anonymous = countOf(list.anonymous, 'anonymous connection');
+    note(`${countOf(rows.length, 'user')}, and ${anonymous}${nextPageHint(list)}`);
+    const problems = list.problems.map((event) => [event.user || '-', ...incidentCells(event)]);
+    printTable(['user', ...INCIDENT_TITLES], problems, 'Latest problems');
   });
 }
 
@@ -108,19 +114,18 @@ async function showUser(user: string, flags: ListFlags): Promise<void> {
     const rows = connections.map(({ node, transport, ageMs, backlog, channels }) => {
       return [node, transport, formatAge(ageMs), formatSize(backlog), channels.join(', ')];
     });
-    printTable(['node', 'transport', '>age', '>backlog', 'channels'], rows);
+    printTable(['node', 'transport', ...rightAligned('age', 'backlog'), 'channels'], rows);
     if (rows.length === 0) printLine(`${escaped(user)} is not connected`);
     const events = [...refusals, ...gaps, ...disconnects].sort((a, b) => b.time - a.time);
-    printTable(EVENT_TITLES, events.map(cellsOf), 'Latest refusals, gaps and disconnects');
+    printTable(INCIDENT_TITLES, events.map(incidentCells), 'Latest refusals, gaps and disconnects');
   });
 }
 
 export async function runWhy(user: string, channel: string, flags: CommonOptions): Promise<void> {
   checkArgument('user', user);
   checkArgument('channel', channel);
-  return show(await get<Explanation>(flags, 'why', { user, channel }), flags, ({ message }) =>
-    printLine(escaped(message)),
-  );
+  const explanation = await get<Explanation>(flags, 'why', { user, channel });
+  show(explanation, flags, ({ message }) => printLine(escaped(message)));
 }
 
 function listQuery({ match, sort, limit, after }: ListFlags, sorts: readonly string[]) {
@@ -128,16 +133,14 @@ function listQuery({ match, sort, limit, after }: ListFlags, sorts: readonly str
   return { match, sort, limit, after };
 }
 
-async function get<T>(
-  flags: CommonOptions,
-  name: string,
-  query: Record<string, string | number | undefined>,
-): Promise<T> {
+/** A `route` that ends with a slash is about the one channel or user that the query names. */
+async function get<T>(flags: CommonOptions, route: string, query: Record<string, unknown>): Promise<T> {
   const given = Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]]));
   try {
-    return await getExact<T>(flags, `/v1/${name}?${new URLSearchParams(given)}`);
+    return await getExact<T>(flags, `/v1/${route}?${new URLSearchParams(given)}`);
   } catch (error) {
-    if (!(error instanceof CommandError) || !error.message.startsWith('there is nothing at')) throw error;
+    const isUnknownRoute = error instanceof CommandError && error.message.startsWith('there is nothing at');
+    if (!isUnknownRoute) throw error;
     throw new CommandError('not-upgraded', `${error.message}; check --node, or upgrade that node`);
   }
 }
@@ -147,21 +150,20 @@ function show<T extends ClusterWide>(answer: T, { json }: CommonOptions, print: 
   else print(answer);
   for (const { node, why } of answer.missing) {
     const reason = why === 'silent' ? 'has not answered' : 'runs an earlier release';
-    note(colour('yellow', `incomplete: node ${escaped(node)} ${reason}`, process.stderr));
+    note(noteColour('yellow', `incomplete: node ${escaped(node)} ${reason}`));
   }
 }
 
-/** Prints nothing without rows. */
-function printTable(titles: readonly string[], rows: readonly string[][], heading = ''): void {
+function printTable(titles: readonly ColumnTitle[], rows: readonly string[][], heading = ''): void {
   if (rows.length === 0) return;
   if (heading !== '') printLine(`\n${colour('bold', heading)}`);
   const cells = rows.map((row) => row.map(escaped));
   for (const line of formatTable(titles, cells)) printLine(line);
 }
 
-const EVENT_TITLES = ['when', 'what', 'channel', 'why'];
+const INCIDENT_TITLES = ['when', 'what', 'channel', 'why'];
 
-function cellsOf({ time, type, action, count, channel, code, message }: UserIncident): string[] {
+function incidentCells({ time, type, action, count, channel, code, message }: UserIncident): string[] {
   const what = (action === undefined ? type : `${action} refused`) + (count > 1 ? ` ×${formatCount(count)}` : '');
   return [ago(time), what, channel || '-', `${code}: ${message}`];
 }

@@ -13,8 +13,8 @@ interface KeyOptions {
 
 export async function runKey({ apiKey, allow, json }: KeyOptions): Promise<void> {
   if (!apiKey) throw new UsageError('--api-key or --api-key-file is missing; use the same key as the nodes');
-  if (claimOf(apiKey) !== undefined)
-    throw new UsageError("--api-key: this is a limited key; only the nodes' API key can make keys");
+  const isLimited = claimOf(apiKey) !== undefined;
+  if (isLimited) throw new UsageError("--api-key: this is a limited key; only the nodes' API key can make keys");
   try {
     const key = deriveKey(apiKey, allow);
     if (json) printJson({ key, allow });

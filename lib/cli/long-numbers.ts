@@ -11,11 +11,11 @@ const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');
 const LONG = /[\d.]{16}|[eE][+-]?\d{3}/;
 
 export function parseWithLongNumbers(text: string): unknown {
+  // this also validates the text, which `replaceTokens` requires
   const value: unknown = JSON.parse(text);
   if (!LONG.test(text)) return value;
-  return JSON.parse(
-    replaceTokens(text, (token) => (token[0] !== '"' && LONG.test(token) ? `"${MARK}${token}"` : token)),
-  );
+  const isLongNumber = (token: string): boolean => token[0] !== '"' && LONG.test(token);
+  return JSON.parse(replaceTokens(text, (token) => (isLongNumber(token) ? `"${MARK}${token}"` : token)));
 }
 
 /** Like JSON.stringify, with the long numbers as they were written. */

@@ -298,13 +298,10 @@ function withApiKeyOptions(command: Command, help = "the nodes' --api-key"): Com
 }
 
 function withCommonOptions(command: Command, nodeHelp = 'any node of the cluster'): Command {
+  const caHelp = "also trust this authority, which signed the nodes' certificates";
   command.addOption(new Option('--node <URL>', nodeHelp).env('HALOD_NODE').default('http://127.0.0.1:7400'));
   return withApiKeyOptions(command, "the nodes' --api-key if they have one, or a key from halod key")
-    .addOption(
-      new Option('--tls-ca <FILE>', "also trust this authority, which signed the nodes' certificates").env(
-        'HALOD_TLS_CA',
-      ),
-    )
+    .addOption(new Option('--tls-ca <FILE>', caHelp).env('HALOD_TLS_CA'))
     .hook('preAction', prepare)
     .addOption(new Option('--token <JWT>', 'the token of a client, if the nodes need one').env('HALOD_TOKEN'))
     .option('--json', 'print one JSON object per line');
@@ -328,19 +325,18 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
   if (spec.kind.type === 'list' || spec.kind.type === 'secrets')
     command.option(`--${spec.name} <${spec.placeholder}>`, help, collect);
   else command.option(`--${spec.name} <${spec.placeholder}>`, help);
-  if (spec.kind.type === 'secrets')
-    command.option(
-      `--${spec.name}-file <FILE>`,
-      'the same from a file, with one secret per line; SIGHUP reads it again',
-    );
+  const fileHelp = 'the same from a file, with one secret per line; SIGHUP reads it again';
+  if (spec.kind.type === 'secrets') command.option(`--${spec.name}-file <FILE>`, fileHelp);
 }
 
 /** The note in the help that gives an option's default and, for a number, its bounds. */
 function defaultNote({ kind, default: value }: OptionSpec): string {
-  const format = kind.type === 'bytes' ? formatBytes : kind.type === 'duration' ? formatDuration : String;
-  const shown = value === '' || typeof value === 'object' ? '' : ` (${format(value as number)})`;
-  const bounds = 'min' in kind ? [kind.min, kind.max] : 'minMs' in kind ? [kind.minMs, kind.maxMs] : undefined;
-  return bounds === undefined ? shown : `${shown} [${bounds.map((bound) => format(bound)).join(' to ')}]`;
+  const formats: Record<string, (value: number) => string> = { bytes: formatBytes, duration: formatDuration };
+  const format = formats[kind.type] ?? String;
+  const hasPlainDefault = value !== '' && typeof value !== 'object';
+  const shown = hasPlainDefault ? ` (${format(value as number)})` : '';
+  if ('min' in kind) return `${shown} [${format(kind.min)} to ${format(kind.max)}]`;
+  return 'minMs' in kind ? `${shown} [${format(kind.minMs)} to ${format(kind.maxMs)}]` : shown;
 }
 
 /** The options that were given on the command line, by name. */
@@ -364,7 +360,8 @@ function checkCommandFirst(args: readonly string[]): void {
     if (!word.startsWith('-')) throw unknownCommand(word);
     const option = options.find(({ long }) => long === word.split('=')[0]);
     if (option === undefined) return;
-    if (option.required && !word.includes('=')) i++;
+    const isNextWordItsValue = option.required && !word.includes('=');
+    if (isNextWordItsValue) i++;
   }
 }
 
@@ -375,8 +372,8 @@ function commandNames(): string[] {
 function unknownCommand(word: string): UsageError {
   const names = commandNames();
   if (names.includes(word)) return new UsageError(`the command comes before its options: halod ${word} …`);
-  const other = COMMAND_HINTS.get(word);
-  const hint = other === undefined ? suggestion(word, names) : `; ${other}`;
+  const advice = COMMAND_HINTS.get(word);
+  const hint = advice === undefined ? suggestion(word, names) : `; ${advice}`;
   return new UsageError(`unknown command ${word}${hint || `; the commands are ${names.join(', ')}`}`);
 }
 

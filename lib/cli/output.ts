@@ -7,11 +7,16 @@ import { escapeControls } from '../base/control-characters.js';
 import { describeFailure } from './failure.js';
 
 const COLOURS = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, blue: 34, magenta: 35, cyan: 36 } as const;
-export type Colour = keyof typeof COLOURS;
+type Colour = keyof typeof COLOURS;
 
 export function colour(name: Colour, text: string, stream: NodeJS.WriteStream = process.stdout): string {
   const isOn = process.env['NO_COLOR'] === undefined && (stream.isTTY || process.env['FORCE_COLOR'] !== undefined);
   return isOn ? `\u001b[${COLOURS[name]}m${text}\u001b[0m` : text;
+}
+
+/** Colours a text for `note`, because stderr may be a terminal while stdout is not. */
+export function noteColour(name: Colour, text: string): string {
+  return colour(name, text, process.stderr);
 }
 
 export function printLine(text = ''): void {
@@ -31,10 +36,7 @@ export function note(text: string): void {
 export function reportFailure(error: unknown, json: boolean): number {
   const { exitCode, code, message, retry, stack } = describeFailure(error);
   if (json) printJson({ error: { code, message, retry } });
-  else
-    note(
-      `${colour('red', 'error', process.stderr)} ${escapedLines(message)} ${colour('dim', `(${code})`, process.stderr)}`,
-    );
+  else note(`${noteColour('red', 'error')} ${escapedLines(message)} ${noteColour('dim', `(${code})`)}`);
   if (stack && process.env['DEBUG']) note(stack);
   return exitCode;
 }
@@ -46,19 +48,23 @@ export function escapedLines(text: string): string {
   return text.split('\n').map(escaped).join('\n');
 }
 
-/**
- * Returns the lines of a table. Each column is as wide as its widest cell; colour codes take no width. A title that begins with `>`
- * aligns its column to the right.
- */
-export function formatTable(titles: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  const head = titles.map((title) => title.replace(/^>/, ''));
+/** The title of a column. A plain string aligns its column to the left. */
+export type ColumnTitle = string | { readonly rightAligned: string };
+
+export function rightAligned(...titles: string[]): ColumnTitle[] {
+  return titles.map((title) => ({ rightAligned: title }));
+}
+
+/** Returns the lines of a table. Each column is as wide as its widest cell; colour codes take no width. */
+export function formatTable(titles: readonly ColumnTitle[], rows: readonly (readonly string[])[]): string[] {
+  const head = titles.map((title) => (typeof title === 'string' ? title : title.rightAligned));
   const widths = head.map((title, i) => Math.max(title.length, ...rows.map((row) => plain(row[i] ?? '').length)));
   const line = (cells: readonly string[]) =>
     titles
       .map((title, i) => {
         const cell = cells[i] ?? '';
         const padding = ' '.repeat(widths[i]! - plain(cell).length);
-        return title.startsWith('>') ? padding + cell : cell + padding;
+        return typeof title === 'string' ? cell + padding : padding + cell;
       })
       .join('  ')
       .trimEnd();

@@ -9,8 +9,8 @@ import { isLive } from '../core/cluster/membership/types.js';
 import { type ChangePlan, type PlannedChange, planChange } from '../core/cluster/table/plan.js';
 import type { TableMember } from '../core/cluster/table/types.js';
 import { UsageError } from './failure.js';
-import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
-import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster, nodeUrl } from './request.js';
+import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine, rightAligned } from './output.js';
+import { type ClusterAnswer, type ClusterNode, type CommonOptions, clientsOf, getCluster, nodeUrl } from './request.js';
 
 interface PlanOptions extends CommonOptions {
   readonly add?: number;
@@ -55,8 +55,8 @@ async function fetchFigures(cluster: ClusterAnswer, options: PlanOptions): Promi
     live.map(async ({ id, url }) => {
       const answer = id === cluster.self ? cluster : await getCluster({ ...options, node: url }).catch(() => undefined);
       // behind a shared address another node may have answered
-      const { moveRate = defaults.moveRate, historyBytes = defaults.historyBytes } =
-        answer?.self === id ? answer : defaults;
+      const stated = answer?.self === id ? answer : defaults;
+      const { moveRate = defaults.moveRate, historyBytes = defaults.historyBytes } = stated;
       figures.set(id, { moveRate, historyBytes });
     }),
   );
@@ -79,13 +79,13 @@ function readChanges({ add, remove, weight }: PlanOptions, cluster: ClusterAnswe
     throw new UsageError('--remove: no live node would be left');
   for (const text of weight) {
     const match = /^(.+)=(\d{1,4})$/.exec(text);
-    const number = Number(match?.[2]);
-    if (!match || number < 1 || number > LIMITS.weightMax)
+    const newWeight = Number(match?.[2]);
+    if (!match || newWeight < 1 || newWeight > LIMITS.weightMax)
       throw new UsageError('--weight must be ID=N with N from 1 to 1000');
     const { id } = findNode(match[1]!, cluster, '--weight');
     if (changedIds.has(id)) throw new UsageError(`--weight: ${id} is named by another change`);
     changedIds.add(id);
-    changes.push({ kind: 'weight', id, weight: number });
+    changes.push({ kind: 'weight', id, weight: newWeight });
   }
   const nodeCount = cluster.nodes.length;
   if (add !== undefined && nodeCount + add > LIMITS.membersMax)
@@ -101,17 +101,13 @@ function findNode(text: string, cluster: ClusterAnswer, flag: string): ClusterNo
   if (byId.length > 1) throw new UsageError(`${flag}: ${byId.length} nodes have an id that begins with ${text}`);
   const url = nodeUrl(text, flag);
   const byUrl = cluster.nodes.find((node) => node.url === url);
-  if (!byUrl)
-    throw new UsageError(
-      `${flag}: no node of ${cluster.cluster} has the id or address ${text}; halod status lists them`,
-    );
-  return byUrl;
+  if (byUrl) return byUrl;
+  throw new UsageError(`${flag}: no node of ${cluster.cluster} has the id or address ${text}; halod status lists them`);
 }
 
 /** Assumes that the clients and the history of a node are spread evenly over its slots. */
 function forecastOf(plan: ChangePlan, cluster: ClusterAnswer, figures: ReadonlyMap<string, NodeFigures>): MoveForecast {
-  // -1 connections means that their number is not known yet
-  const connections = new Map(cluster.nodes.map((node) => [node.id, Math.max(0, node.connections)]));
+  const connections = new Map(cluster.nodes.map((node) => [node.id, clientsOf(node)]));
   let clients = 0;
   for (const { id, ownedBefore, ownedLost } of plan.nodes) {
     if (ownedBefore > 0) clients += ((connections.get(id) ?? 0) * ownedLost) / ownedBefore;
@@ -122,7 +118,8 @@ function forecastOf(plan: ChangePlan, cluster: ClusterAnswer, figures: ReadonlyM
   for (const { id, ownedGained } of plan.nodes) {
     if (ownedGained === 0) continue;
     const rate = figures.get(id)?.moveRate ?? newNodeRate;
-    const nodeSeconds = (clients * ownedGained) / plan.slotsMoved / rate;
+    const clientsGained = (clients * ownedGained) / plan.slotsMoved;
+    const nodeSeconds = clientsGained / rate;
     if (nodeSeconds <= seconds) continue;
     seconds = nodeSeconds;
     moveRate = rate;
@@ -162,7 +159,7 @@ function formatPlan(
     `  slots of a node                ${range(plan.before.slotsMin, plan.before.slotsMax)} now, ${range(plan.after.slotsMin, plan.after.slotsMax)} then`,
     '',
     ...formatTable(
-      ['node', 'url', '>now', '>then', '>gains', '>gives'],
+      ['node', 'url', ...rightAligned('now', 'then', 'gains', 'gives')],
       plan.nodes.map((node) => [
         escaped(node.id),
         escaped(urls.get(node.id) ?? '(new)'),

@@ -29,8 +29,9 @@ export type PublishFlags = CommonOptions & MessageOptions;
 
 const TRIES_MAX = 5;
 const BACKOFF_MS = { base: 100, cap: 2_000 } as const;
-/** Limits of one request with lines of standard input. They keep it below a node's limits for bytes and JSON values. */
+/** Limits of one request with lines of standard input. */
 const BATCH_LINES_MAX = 200;
+/** A JSON value takes at least one character, so a batch stays within a node's limits for both values and bytes. */
 const BATCH_CHARACTERS_MAX = LIMITS.jsonValuesMax;
 
 export async function runPublish(channel: string, data: string, options: PublishFlags): Promise<void> {
@@ -41,18 +42,17 @@ export async function runPublish(channel: string, data: string, options: Publish
   checkEncoding('the data', data);
   if (!options.text && isBrokenJson(data)) note('the data is not valid JSON, so it is sent as text');
   const published = await postWithRetries<PublishedResult>(messageOf(channel, data, options), options);
-  if (options.json) printJson(published);
-  else
-    printLine(
-      `${colour('green', 'stored')} on ${countOf(published.copies, 'node')}, id ${escaped(published.id)}, position ${published.position}`,
-    );
+  if (options.json) return printJson(published);
+  const { copies, id, position } = published;
+  printLine(`${colour('green', 'stored')} on ${countOf(copies, 'node')}, id ${escaped(id)}, position ${position}`);
 }
 
 /** A message as JSON. Data that is JSON is passed on as text, so that its numbers keep all their digits. */
 export function messageOf(channel: string, data: string, options: MessageOptions): string {
   const { id = randomUUID(), end, key, ifAbsent, replaces, as } = options;
   const fields = JSON.stringify({ channel, id, end, key, ifAbsent, replaces, as });
-  return `${fields.slice(0, -1)},"data":${!options.text && isJson(data) ? data : JSON.stringify(data)}}`;
+  const dataJson = !options.text && isJson(data) ? data : JSON.stringify(data);
+  return `${fields.slice(0, -1)},"data":${dataJson}}`;
 }
 
 /** Whether the text begins like JSON but is invalid, such as the first line of a pretty-printed object. */
@@ -75,8 +75,8 @@ async function postWithRetries<T>(body: string, options: PublishFlags): Promise<
     try {
       return await call<T>(options, '/v1/publish', body);
     } catch (error) {
-      if (!(error instanceof CommandError) || !error.retry || error.code === 'unreachable' || tries === TRIES_MAX)
-        throw error;
+      const mayRetry = error instanceof CommandError && error.retry && error.code !== 'unreachable';
+      if (!mayRetry || tries === TRIES_MAX) throw error;
       await pause(ceilingMs(BACKOFF_MS.base, BACKOFF_MS.cap, tries) * Math.random());
     }
   }
@@ -89,20 +89,19 @@ async function publishLines(channel: string, options: PublishFlags): Promise<voi
   let refused = 0;
   let shouldWarn = !options.text;
   for await (const lines of linesOfInput()) {
-    const broken = shouldWarn ? lines.findIndex(isBrokenJson) : -1;
-    if (broken >= 0) {
-      note(`line ${stored + refused + broken + 1} is not valid JSON; such lines are sent as text, one message each`);
+    if (shouldWarn && lines.some(isBrokenJson)) {
+      const lineNumber = stored + refused + lines.findIndex(isBrokenJson) + 1;
+      note(`line ${lineNumber} is not valid JSON; such lines are sent as text, one message each`);
       shouldWarn = false;
     }
     for (const batch of inBatches(lines.map((line) => messageOf(channel, line, dataOptions)))) {
       for (const outcome of await publishBatch(batch, options)) {
-        if ('error' in outcome) refused++;
+        const error = 'error' in outcome ? outcome.error : undefined;
+        if (error) refused++;
         else stored++;
         if (options.json) printJson(outcome);
-        else if ('error' in outcome)
-          printLine(
-            `${colour('red', 'refused')} line ${stored + refused}: ${escaped(outcome.error.message)} (${outcome.error.code})`,
-          );
+        else if (error)
+          printLine(`${colour('red', 'refused')} line ${stored + refused}: ${escaped(error.message)} (${error.code})`);
       }
     }
   }
@@ -124,10 +123,8 @@ async function* linesOfInput(): AsyncGenerator<string[]> {
     yield [decoder.end()].filter((last) => last !== '');
   } catch (error) {
     yield lines;
-    throw new CommandError(
-      'bad-input',
-      `standard input: ${(error as Error).message}; only the lines before it were sent`,
-    );
+    const { message } = error as Error;
+    throw new CommandError('bad-input', `standard input: ${message}; only the lines before it were sent`);
   }
 }
 
@@ -135,7 +132,8 @@ function* inBatches(messages: readonly string[]): Generator<string[]> {
   let batch: string[] = [];
   let characters = 0;
   for (const message of messages) {
-    if (batch.length === BATCH_LINES_MAX || (batch.length > 0 && characters + message.length > BATCH_CHARACTERS_MAX)) {
+    const isFull = batch.length === BATCH_LINES_MAX || characters + message.length > BATCH_CHARACTERS_MAX;
+    if (isFull && batch.length > 0) {
       yield batch;
       [batch, characters] = [[], 0];
     }

@@ -20,12 +20,18 @@ export interface CommonOptions extends NodeTarget {
 /** `T` with the fields `Newer` made optional, because older releases do not send them. */
 type OfAnyRelease<T, Newer extends keyof T> = Omit<T, Newer> & Partial<Pick<T, Newer>>;
 
+/** `boot` is the earlier name of `generation`. */
 export type ClusterNode = OfAnyRelease<NodeInfo, 'generation' | 'boot'>;
 
 /** The answer of `GET /v1/cluster`. */
 export interface ClusterAnswer
   extends OfAnyRelease<Omit<ClusterInfo, 'nodes'>, 'acks' | 'moveRate' | 'historyBytes' | 'wanted'> {
   readonly nodes: readonly ClusterNode[];
+}
+
+/** The number of a node's clients. A node that has not reported it yet has -1 `connections`, which counts as 0. */
+export function clientsOf(node: ClusterNode): number {
+  return Math.max(0, node.connections);
 }
 
 /** Longer than the 10 s after which a node itself answers a publish with `timeout`, so that its answer still arrives. */
@@ -62,19 +68,13 @@ export async function call<T>(
   let response: Response;
   let text: string;
   try {
-    response = await fetch(url + path, {
-      method,
-      headers,
-      signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-      ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }),
-    });
+    const json = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+    response = await fetch(url + path, { method, headers, signal, ...(json !== undefined && { body: json }) });
     text = await response.text();
   } catch (error) {
-    if (error instanceof Error && error.name === 'TimeoutError')
-      throw new CommandError('timeout', `no answer from ${url} within ${REQUEST_TIMEOUT_MS / 1_000} s`, {
-        retry: true,
-      });
-    throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, { retry: true });
+    if (!(error instanceof Error && error.name === 'TimeoutError')) throw unreachableError(url, error);
+    throw new CommandError('timeout', `no answer from ${url} within ${REQUEST_TIMEOUT_MS / 1_000} s`, { retry: true });
   }
   let answer: unknown;
   try {
@@ -95,12 +95,12 @@ export function getExact<T>(target: NodeTarget, path: string): Promise<T> {
 export async function openStream(
   target: NodeTarget,
   path: string,
-  init: { readonly method?: string; readonly headers?: Readonly<Record<string, string>> } = {},
+  init: Pick<RequestInit, 'method' | 'signal'> & { readonly headers?: Readonly<Record<string, string>> } = {},
 ): Promise<AsyncIterable<Uint8Array>> {
   const url = nodeUrl(target.node);
   const headers = { ...init.headers, ...authorization(target.apiKey || target.token) };
   const response = await fetch(url + path, { ...init, headers }).catch((error: unknown) => {
-    throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, { retry: true });
+    throw unreachableError(url, error);
   });
   if (response.ok && response.body !== null) return response.body;
   throw refusalOf(await response.json().catch(() => ({})), `${url}${path} answered ${response.status}`);
@@ -119,6 +119,11 @@ export function getCluster(target: NodeTarget): Promise<ClusterAnswer> {
   return call<ClusterAnswer>(target, '/v1/cluster');
 }
 
+function unreachableError(url: string, error: unknown): CommandError {
+  return new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, { retry: true });
+}
+
+/** `fetch` only says "fetch failed". The reason is in `cause`, which has one error for each address of the host. */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (!(error.cause instanceof Error)) return error.message;

@@ -31,8 +31,8 @@ export function runRevoke(options: RevokeOptions): Promise<void> {
   if (id === undefined && user === undefined && before === undefined) {
     throw new UsageError('say which tokens to revoke: --id, --user or --before');
   }
-  checkArgument('user', user ?? '', '--user');
-  checkEncoding('--id', id ?? '');
+  if (user !== undefined) checkArgument('user', user, '--user');
+  if (id !== undefined) checkEncoding('--id', id);
   const time = before === undefined ? undefined : readBefore(before);
   const tokens = time === undefined ? 'the tokens' : `tokens issued until ${time}`;
   return postAndReport(options, '/v1/revoke', { id, user, before: time }, `${tokens} are revoked`);
@@ -54,9 +54,7 @@ async function postAndReport(options: CommonOptions, path: string, body: object,
   if (options.json) printJson(result);
   else printLine(`${escaped(success)} on ${countOf(nodes, 'node')}`);
   if (missing === 0) return;
-  throw new CommandError(
-    'unconfirmed',
-    `${formatCount(missing)} ${missing === 1 ? 'node has' : 'nodes have'} not confirmed it yet, and will apply it once reachable`,
-    { retry: true },
-  );
+  const subject = `${formatCount(missing)} ${missing === 1 ? 'node has' : 'nodes have'}`;
+  const message = `${subject} not confirmed it yet, and will apply it once reachable`;
+  throw new CommandError('unconfirmed', message, { retry: true });
 }

@@ -31,10 +31,8 @@ async function showChannel(channel: string, options: CommonOptions): Promise<voi
 
 async function showPattern(match: string, options: CommonOptions): Promise<void> {
   checkArgument('channel', match, '--match');
-  const answer = await getExact<{ state: Record<string, Values> }>(
-    options,
-    `/v1/state?${new URLSearchParams({ match })}`,
-  );
+  const path = `/v1/state?${new URLSearchParams({ match })}`;
+  const answer = await getExact<{ state: Record<string, Values> }>(options, path);
   if (options.json) return printLine(escaped(exactJson(answer)));
   const channels = Object.keys(answer.state).sort();
   for (const channel of channels) printValues(answer.state[channel]!, `${colour('cyan', escaped(channel))}  `);

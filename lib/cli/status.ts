@@ -4,13 +4,14 @@ import { isLive } from '../core/cluster/membership/types.js';
 import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { formatGroups, getGroups } from './groups.js';
-import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine, rightAligned } from './output.js';
 import type { Rates } from './rates.js';
-import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, getCluster } from './request.js';
+import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, clientsOf, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */
 const BAR_COLUMNS = 72;
 const NODE_COLOURS = ['cyan', 'magenta', 'yellow', 'green', 'blue', 'red'] as const;
+const SOURCE_COLOURS: Record<string, 'green' | 'yellow'> = { running: 'green', starting: 'yellow' };
 
 export async function runStatus(options: CommonOptions): Promise<void> {
   const cluster = await getCluster(options);
@@ -26,11 +27,11 @@ export async function runStatus(options: CommonOptions): Promise<void> {
 
 function formatSources(sources: readonly SourceStatus[]): string[] {
   return formatTable(
-    ['source', 'node', 'state', '>lag', '>skipped', 'last error'],
+    ['source', 'node', 'state', ...rightAligned('lag', 'skipped'), 'last error'],
     sources.map(({ name, node, state, lag, skipped, error }) => [
       escaped(name),
       escaped(node),
-      colour(state === 'running' ? 'green' : state === 'starting' ? 'yellow' : 'red', escaped(state)),
+      colour(SOURCE_COLOURS[state] ?? 'red', escaped(state)),
       lag === null ? '?' : formatCount(lag),
       formatCount(skipped),
       escaped(error ?? ''),
@@ -45,9 +46,9 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
   const nodes = cluster.nodes
     .map((node, i) => ({ ...node, colour: nodeColour(i) }))
     .filter(({ state }) => state !== 'left');
-  const rateTitles = rates ? ['>in/s', '>out/s'] : [];
+  const figureTitles = ['slots', 'share', 'clients', ...(rates ? ['in/s', 'out/s'] : []), 'weight'];
   const live = nodes.filter(isLive);
-  const clients = live.reduce((sum, node) => sum + Math.max(0, node.connections), 0);
+  const clients = live.reduce((sum, node) => sum + clientsOf(node), 0);
   return [
     `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${countOf(nodes.length, 'node')} live, ${countOf(clients, 'client')}, ${formatCount(slots)} slots, ${copies} ${copies === 1 ? 'copy' : 'copies'}, iteration ${iteration}`,
     ...(cluster.wanted ? [formatWanted(cluster.wanted)] : []),
@@ -55,7 +56,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
     shareBar(cluster),
     '',
     ...formatTable(
-      ['node', 'url', 'state', '>slots', '>share', '>clients', ...rateTitles, '>weight', 'zone', 'version'],
+      ['node', 'url', 'state', ...rightAligned(...figureTitles), 'zone', 'version'],
       nodes.map((node) => [
         colour(node.colour, escaped(node.id)) + (node.id === cluster.self ? colour('dim', ' *') : ''),
         escaped(node.url),
@@ -76,11 +77,10 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
 
 /** The number of nodes that the cluster needs, the reason, and how much the change would move. */
 function formatWanted({ nodes, why, moves }: WantedNodes): string {
-  const change =
-    moves === 0
-      ? ''
-      : `; the change moves about ${Math.round(100 * moves)} % of the slots and clients (details: halod plan --add or --remove)`;
-  return `${countOf(nodes, 'node')} wanted: ${escaped(why)}${change}`;
+  const wanted = `${countOf(nodes, 'node')} wanted: ${escaped(why)}`;
+  if (moves === 0) return wanted;
+  const moved = `about ${Math.round(100 * moves)} % of the slots and clients`;
+  return `${wanted}; the change moves ${moved} (details: halod plan --add or --remove)`;
 }
 
 /** The nodes' shares of the slots as one line, each in the colour of its node. Slots without an owner are dots. */

@@ -12,7 +12,7 @@ import { parsePosition } from '../wire/position/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
 import { exactJson, exactText, parseWithLongNumbers } from './long-numbers.js';
-import { colour, escaped, note, printJson, printLine } from './output.js';
+import { colour, escaped, note, noteColour, printJson, printLine } from './output.js';
 import { type CommonOptions, nodeUrl } from './request.js';
 
 interface SubscribeOptions extends CommonOptions {
@@ -32,10 +32,10 @@ type PrintedMessage = Pick<WireMessage, 'id' | 'channel' | 'data' | 'position' |
 
 export async function runSubscribe(channels: readonly string[], options: SubscribeOptions): Promise<void> {
   for (const channel of channels) checkArgument('channel', channel);
-  checkArgument('user', options.user ?? '', '--user');
+  if (options.user !== undefined) checkArgument('user', options.user, '--user');
   const { match, after, last } = options;
-  if ((match === undefined) === (channels.length === 0))
-    throw new UsageError('name either channels or, with --match, a pattern');
+  const hasOneSource = match === undefined ? channels.length > 0 : channels.length === 0;
+  if (!hasOneSource) throw new UsageError('name either channels or, with --match, a pattern');
   if (match !== undefined && last !== undefined) throw new UsageError('--last does not go with --match; use --after');
   if (match !== undefined) checkArgument('channel', match, '--match');
   checkAfter(after, match === undefined ? parsePosition : parsePlace);
@@ -48,7 +48,7 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
       const showsChannel = channels.length !== 1 || message.channel.startsWith('@');
       const label = showsChannel ? `${colour('cyan', escaped(message.channel))} ` : '';
       if (options.json) printLine(escaped(exactJson(printedFieldsOf(message))));
-      else printLine(`${colour('dim', clock(message.time))} ${label}${escaped(textOf(message.data))}`);
+      else printLine(`${colour('dim', timeOfDay(message.time))} ${label}${escaped(textOf(message.data))}`);
       printed++;
       if (printed === options.count) resolve();
     };
@@ -64,15 +64,16 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
       const subscription = client.subscribe(channel, last === undefined ? { after } : { last });
       subscription.on('message', show).on('gap', showGap).on('error', reject);
       subscription.on('close', () => {
+        openSubscriptions--;
         // with --user the command keeps running, because the user's own channel never ends
-        if (--openSubscriptions === 0 && options.user === undefined) resolve();
+        if (openSubscriptions === 0 && options.user === undefined) resolve();
       });
     }
     client.on('state', (state) => {
       if (state.state === 'closed' && state.error)
         return reject(new CommandError(state.error.code, state.error.message, { retry: state.error.retry }));
       // printed even with --json, because otherwise there would be no output while no node answers
-      note(colour('dim', `${state.state}${'url' in state ? ` ${state.url}` : ''}: ${state.reason}`, process.stderr));
+      note(noteColour('dim', `${state.state}${'url' in state ? ` ${state.url}` : ''}: ${state.reason}`));
     });
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve());
     // programs such as `head` close the pipe when they have read enough
@@ -83,9 +84,7 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
 
 function printGap(gap: MissedMessages, { json, match = '' }: SubscribeOptions): void {
   if (json) return printJson({ event: 'gap', ...gap });
-  note(
-    colour('yellow', `messages of ${escaped(gap.channel || match)} are missing here (${gap.reason})`, process.stderr),
-  );
+  note(noteColour('yellow', `messages of ${escaped(gap.channel || match)} are missing here (${gap.reason})`));
 }
 
 function checkAfter(after: string, parse: (position: string) => unknown): void {
@@ -112,6 +111,6 @@ function textOf(data: unknown): string {
   return exactText(data);
 }
 
-function clock(time: number): string {
+function timeOfDay(time: number): string {
   return new Date(time).toLocaleTimeString('en-GB');
 }

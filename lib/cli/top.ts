@@ -28,10 +28,9 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
   process.stdout.once('error', () => stop.abort());
   // Wait for the first answer before clearing the screen, so that a wrong address is reported as in other commands.
   let cluster = await getCluster(options);
-  let nodeUrls = liveUrls(cluster);
   let warning = '';
   const meters = new Map<string, RateMeter>();
-  let rates = await readRates(nodeUrls, meters, options);
+  let rates = await readRates(liveUrls(cluster), meters, options);
   if (usesScreen) process.stdout.write(ENTER_SCREEN);
   try {
     for (;;) {
@@ -39,12 +38,9 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
       else draw(cluster, rates, warning, usesScreen);
       await pause(intervalMs, undefined, { signal: stop.signal }).catch(() => undefined);
       if (stop.signal.aborted) break;
-      const answer = await askAny([options.node, ...nodeUrls], options);
-      if (answer) {
-        cluster = answer;
-        nodeUrls = liveUrls(answer);
-      }
-      rates = await readRates(nodeUrls, meters, options);
+      const answer = await askAny([options.node, ...liveUrls(cluster)], options);
+      cluster = answer ?? cluster;
+      rates = await readRates(liveUrls(cluster), meters, options);
       warning = answer ? '' : 'no node answers; showing the last known state';
     }
   } finally {

@@ -11,7 +11,7 @@ import { isLive } from '../core/cluster/membership/types.js';
 import type { PublishedResult } from '../wire/messages.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError } from './failure.js';
-import { colour, countOf, escaped, formatTable, note, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, formatTable, note, printJson, printLine, rightAligned } from './output.js';
 import { messageOf } from './publish.js';
 import { type CommonOptions, call, getCluster, nodeUrl, pathOf } from './request.js';
 
@@ -31,7 +31,7 @@ interface Reader {
 
 export async function runTrace(channel: string, data: string | undefined, options: CommonOptions): Promise<void> {
   checkArgument('channel', channel);
-  checkEncoding('the data', data ?? '');
+  if (data !== undefined) checkEncoding('the data', data);
   const location = await call<ChannelLocation>(options, pathOf('locate', channel));
   const events = new EventEmitter<ReaderEvents>();
   const readers = await openReaders(location, options, events);
@@ -46,16 +46,15 @@ export async function runTrace(channel: string, data: string | undefined, option
     while (!signal.aborted && !readers.every(({ arrivals }) => arrivals.has(id)))
       await once(events, 'arrival', { signal }).catch(() => undefined);
     // it is not known when another publisher sent its message, so measure from its first arrival
-    const from =
-      published === null ? Math.min(...readers.flatMap(({ arrivals }) => arrivals.get(id) ?? [])) : startedAt;
-    const delivered = readers.map(({ url, role, arrivals }) => ({ url, role, ms: roundedMs(arrivals.get(id), from) }));
-    const stored = published && { copies: published.copies, ms: roundedMs(storedAt, startedAt)! };
+    const arrivalTimes = readers.flatMap(({ arrivals }) => arrivals.get(id) ?? []);
+    const from = published === null ? Math.min(...arrivalTimes) : startedAt;
+    const delivered = readers.map(({ url, role, arrivals }) => ({ url, role, ms: elapsedMs(arrivals.get(id), from) }));
+    const stored = published && { copies: published.copies, ms: elapsedMs(storedAt, startedAt)! };
     if (options.json) printJson({ channel, id, slot: location.slot, ...(stored && { stored }), delivered });
     else show(location, id, stored, delivered);
     if (delivered.every(({ ms }) => ms !== null)) return;
-    throw new CommandError('timeout', `some nodes did not deliver ${id} within ${DELIVERY_TIMEOUT_MS / 1_000} s`, {
-      retry: true,
-    });
+    const message = `some nodes did not deliver ${id} within ${DELIVERY_TIMEOUT_MS / 1_000} s`;
+    throw new CommandError('timeout', message, { retry: true });
   } finally {
     await Promise.all(readers.map(({ client }) => client.close()));
   }
@@ -69,7 +68,8 @@ async function openReaders(
 ): Promise<Reader[]> {
   const { nodes, self } = await getCluster(options);
   const { apiKey, token } = options;
-  const copies = new Set(location.copies.map(({ id }) => id));
+  const roles = new Map<string, Reader['role']>(location.copies.map(({ id }) => [id, 'copy']));
+  roles.set(location.owner.id, 'owner');
   const readers = nodes.filter(isLive).map(({ id, url }): Reader => {
     // use --node for the node that answered, because its advertised address may not be reachable from here
     const client = connect([id === self ? nodeUrl(options.node) : url], {
@@ -83,7 +83,7 @@ async function openReaders(
       arrivals.set(message.id, performance.now());
       events.emit('arrival', message.id);
     });
-    return { url, role: id === location.owner.id ? 'owner' : copies.has(id) ? 'copy' : 'other', client, arrivals };
+    return { url, role: roles.get(id) ?? 'other', client, arrivals };
   });
   // a node whose reader does not connect in time is shown as "not delivered"
   const ready = Promise.all(readers.map(({ client }) => client.ready()));
@@ -96,28 +96,22 @@ async function openReaders(
   return readers;
 }
 
-interface Delivery {
-  readonly url: string;
-  readonly role: string;
-  readonly ms: number | null;
-}
-
 function show(
   location: ChannelLocation,
   id: string,
   stored: { copies: number; ms: number } | null,
-  delivered: Delivery[],
+  delivered: { url: string; role: string; ms: number | null }[],
 ): void {
   printLine(`${colour('bold', escaped(location.channel))}  slot ${location.slot}, message ${escaped(id)}`);
   if (stored !== null) {
     printLine(`  stored on ${countOf(stored.copies, 'node')} after ${stored.ms.toFixed(1)} ms`);
   }
-  const rows = [...delivered]
-    .sort((a, b) => (a.ms ?? Infinity) - (b.ms ?? Infinity))
+  const rows = delivered
+    .toSorted((a, b) => (a.ms ?? Infinity) - (b.ms ?? Infinity))
     .map(({ url, role, ms }) => [escaped(url), role, ms === null ? 'not delivered' : `${ms.toFixed(1)} ms`]);
-  for (const line of formatTable(['delivered by', 'role', '>after'], rows)) printLine(`  ${line}`);
+  for (const line of formatTable(['delivered by', 'role', ...rightAligned('after')], rows)) printLine(`  ${line}`);
 }
 
-function roundedMs(at: number | undefined, from: number): number | null {
+function elapsedMs(at: number | undefined, from: number): number | null {
   return at === undefined ? null : Math.round((at - from) * 10) / 10;
 }

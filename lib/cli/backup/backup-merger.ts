@@ -1,6 +1,6 @@
 /**
  * Deduplicates the entries that several nodes send for a backup. Without this, the file would be `copies` times as
- * large as the history.
+ * large as the history. A record consists of parts, as in wire/peer/push.ts: runs of entries, kept values and others.
  */
 import { Pieces } from '../../core/runtime/memory/pieces.js';
 import { bufferOver } from '../../wire/bytes.js';
@@ -10,7 +10,7 @@ import { readRun } from '../../wire/peer/push.js';
 
 export class BackupMerger {
   /** The highest entry number that the backup has, by slot and log. */
-  readonly #ends = new Map<string, number>();
+  readonly #lastEntries = new Map<string, number>();
   readonly #keptValues = new Set<string>();
   readonly #entry = new EntryReader();
 
@@ -19,10 +19,16 @@ export class BackupMerger {
     const bytes = bufferOver(record);
     const pieces = new Pieces();
     for (let at = 0; at < bytes.length; ) {
-      const end = Math.min(bytes.length, at + (lengthAt(bytes, at) || bytes.length));
       const part = partAt(bytes, at);
-      if (part !== PART.run && (part !== PART.kept || this.#markValueSeen(bytes, at))) pieces.addBytes(bytes, at, end);
-      at = part === PART.run ? this.#addRun(bytes, at, pieces) : end;
+      if (part === PART.run) {
+        at = this.#addRun(bytes, at, pieces);
+        continue;
+      }
+      // a length of 0 would loop forever, so such a part takes the rest of the record
+      const end = Math.min(bytes.length, at + (lengthAt(bytes, at) || bytes.length));
+      const isNew = part === PART.kept ? this.#markValueSeen(bytes, at) : true;
+      if (isNew) pieces.addBytes(bytes, at, end);
+      at = end;
     }
     return pieces.take();
   }
@@ -40,13 +46,15 @@ export class BackupMerger {
   #addRun(bytes: Buffer, start: number, pieces: Pieces): number {
     const run = readRun(bytes, start, lengthAt(bytes, start));
     const name = `${run.slot} ${run.log}`;
-    const known = this.#ends.get(name) ?? 0;
-    this.#ends.set(name, Math.max(known, run.upto));
+    const knownUpTo = this.#lastEntries.get(name) ?? 0;
+    this.#lastEntries.set(name, Math.max(knownUpTo, run.upto));
     let [from, count] = [start + lengthAt(bytes, start), run.count];
-    for (; count > 0 && sAt(bytes, from) <= known; count--) from += lengthAt(bytes, from);
+    // skip the entries whose number `s` the backup already has
+    for (; count > 0 && sAt(bytes, from) <= knownUpTo; count--) from += lengthAt(bytes, from);
     let end = from;
     for (let i = 0; i < count; i++) end += lengthAt(bytes, end);
-    if (run.upto > known || run.writer !== null || run.evicted !== undefined) pieces.addRun({ ...run, count });
+    // even without new entries, the head of a run may name the log's writer or evicted channels
+    if (run.upto > knownUpTo || run.writer !== null || run.evicted !== undefined) pieces.addRun({ ...run, count });
     pieces.addBytes(bytes, from, end);
     return end;
   }

@@ -13,7 +13,9 @@ export interface ReachedNode {
   readonly id: string;
   /** The address at which the node answered, and the credentials for it. */
   readonly target: NodeTarget;
+  /** The cluster as this node sees it. */
   readonly view: ClusterAnswer;
+  /** What the node says about itself at the start of its backup. Null for a release before 1.0.0-rc.4. */
   readonly source: BackupSource | null;
 }
 
@@ -41,6 +43,7 @@ export async function survey(target: NodeTarget & { readonly partial?: true }): 
   );
   const reached = results.filter((result) => 'view' in result);
   const missing = results.filter((result) => 'reason' in result);
+  // former members that failed together, and may have held every copy of a message
   const lost = new Map(reached.flatMap(({ source }) => source?.lost ?? []).map((node) => [node.id, node]));
   const whyIncomplete =
     lost.size > 0 ? 'the cluster has lost nodes for good' : findIncompleteness(cluster, reached, missing);
@@ -64,7 +67,7 @@ async function reach(
       if (view.self === id && (source?.id ?? id) === id) return { id, target, view, source };
       reason = 'is not the node that answers at its address';
     } catch (error) {
-      reason = reasonOf(error);
+      reason = whyUnreadable(error);
     } finally {
       backup.close();
     }
@@ -72,8 +75,8 @@ async function reach(
   return { id, url, reason };
 }
 
-/** Says why a node cannot be read. Rethrows errors that concern all nodes, such as a refused key or a newer format. */
-export function reasonOf(error: unknown): string {
+/** Rethrows errors that concern all nodes, such as a refused key or a newer format. */
+export function whyUnreadable(error: unknown): string {
   if (!(error instanceof CommandError) || error.code === 'unauthorized' || error.code === 'forbidden') throw error;
   return `cannot be read (${error.message})`;
 }
@@ -96,7 +99,9 @@ function findIncompleteness(
 function holdersMin({ nodes, acks = 1 }: ClusterAnswer, reached: readonly ReachedNode[]): number {
   const machines = new Set(nodes.filter(({ state }) => state !== 'left' && state !== 'joining').map(({ url }) => url));
   const policies = reached.map(({ source }) => source?.whenShort ?? 'auto');
-  return policies.includes('accept') || (policies.includes('auto') && machines.size <= 2) ? 1 : acks;
+  // `--when-short` decides whether a node acknowledges messages while fewer than `acks` nodes are up
+  const mayAckAlone = policies.includes('accept') || (policies.includes('auto') && machines.size <= 2);
+  return mayAckAlone ? 1 : acks;
 }
 
 function haveSameOwners(a: ClusterAnswer, b: ClusterAnswer): boolean {

@@ -1,5 +1,6 @@
 /**
- * `halod backup`: writes the history of all nodes to one file, in the format of a node's data directory, and then an end mark.
+ * `halod backup`: writes the history of all nodes to one file, in the format of a node's journal. The last record is the
+ * end mark, which has the nodes' options and revocations, and says whether the backup is complete.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -20,7 +21,7 @@ import { countOf, escaped, formatCount, note, printJson, printLine } from '../ou
 import type { CommonOptions } from '../request.js';
 import { undoOnFailure } from '../undo.js';
 import { BackupMerger } from './backup-merger.js';
-import { hasChanged, type ReachedNode, reasonOf, type Survey, survey } from './backup-survey.js';
+import { hasChanged, type ReachedNode, type Survey, survey, whyUnreadable } from './backup-survey.js';
 import { NodeBackup } from './node-backup.js';
 
 /** A backup waits this long for a cluster that is changing. That is enough for a dead node to be declared failed. */
@@ -48,6 +49,7 @@ export async function runBackup(file: string, options: BackupOptions): Promise<v
     });
   const end = await (file === '-' ? intoStdout(fill) : intoFile(file, fill));
   const { lacks, isWhole } = end;
+  // `options` has one item for each node that was read
   const nodes = end.options.length;
   if (file === '-') note(`${formatCount(bytes)} bytes of ${countOf(nodes, 'node')}`);
   else if (options.json) printJson({ file, bytes, nodes, whole: isWhole, lacks: lacks.map(({ id }) => id) });
@@ -73,19 +75,17 @@ function describe({ id, url, reason }: LackingNode): string {
 }
 
 function incompleteError(whyIncomplete: string, lacks: readonly LackingNode[]): CommandError {
-  const lines = [
-    `the backup may lack acknowledged messages, because ${whyIncomplete}`,
-    ...lacks.map((n) => `  ${describe(n)}`),
-  ];
+  const reason = `the backup may lack acknowledged messages, because ${whyIncomplete}`;
+  const nodes = lacks.map((node) => `  ${describe(node)}`);
   const advice = 'try again when the cluster is whole, or save what is left to another file with --partial';
-  return new CommandError('incomplete', [...lines, advice].join('\n'), { retry: true });
+  return new CommandError('incomplete', [reason, ...nodes, advice].join('\n'), { retry: true });
 }
 
 async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
   let found = await survey(options);
   if (options.partial) return found;
-  const end = performance.now() + SETTLE_MS;
-  while ((found.whyIncomplete !== null || !found.isSettled) && performance.now() < end) {
+  const deadline = performance.now() + SETTLE_MS;
+  while ((found.whyIncomplete !== null || !found.isSettled) && performance.now() < deadline) {
     await pause(SURVEY_INTERVAL_MS);
     found = await survey(options);
   }
@@ -109,7 +109,7 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
     try {
       endMarks.set(node.id, await copyNode(node, writeNew, converter));
     } catch (error) {
-      unread.set(node.id, { id: node.id, url: node.target.node, reason: reasonOf(error) });
+      unread.set(node.id, { id: node.id, url: node.target.node, reason: whyUnreadable(error) });
       if (!partial) break;
     }
   }
@@ -118,12 +118,13 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
   if (whyIncomplete === null && (await hasChanged(found))) whyIncomplete = 'the members changed meanwhile';
   if (whyIncomplete !== null && !partial) throw incompleteError(whyIncomplete, lacks);
   if (endMarks.size === 0) throw new CommandError('unreachable', lacks.map(describe).join('\n'), { retry: true });
-  const { copies, acks } = cluster;
+  // nodes of older releases send no end mark, so only these of their options are known
+  const knownOptions = { copies: cluster.copies, ...(cluster.acks !== undefined && { acks: cluster.acks }) };
   const revocationLists = [...endMarks.values()].flatMap((end) => (end?.revocations ? [end.revocations] : []));
   const end = {
     lacks,
     isWhole: whyIncomplete === null,
-    options: [...endMarks.values()].map((end) => end?.options[0] ?? { copies, ...(acks !== undefined && { acks }) }),
+    options: [...endMarks.values()].map((end) => end?.options[0] ?? knownOptions),
     revocations: revocationLists.length === 0 ? null : joinRevocations(revocationLists),
   };
   await write(endMarkOf(end));
@@ -132,7 +133,7 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
 
 /**
  * The reads of a backup, in order:
- * 1. Each owner's own slots. Later reads only append to a log, and a copy may have evicted more than the owner.
+ * 1. Each owner's own slots. A copy may lack old entries that the owner has, and later reads add only newer entries.
  * 2. Nodes that are handing over slots. If their receivers were read first, entries could move between them unseen.
  * 3. All slots of all nodes.
  */
@@ -163,12 +164,11 @@ async function intoFile(name: string, fill: (write: Write) => Promise<EndMark>):
   const undo = (): void => rmSync(unfinished, { force: true });
   const handle = await open(unfinished, 'wx', 0o600);
   return undoOnFailure(undo, async () => {
-    const end = await fill((bytes) => handle.writeFile(bytes))
-      .then((end) => handle.sync().then(() => end))
-      .finally(() => handle.close());
+    const written = fill((bytes) => handle.writeFile(bytes));
+    await written.then(() => handle.sync()).finally(() => handle.close());
     await rename(unfinished, file);
     await syncDirectory(dirname(file));
-    return end;
+    return written;
   });
 }
 

@@ -15,14 +15,14 @@ import { type NodeTarget, openStream, REQUEST_TIMEOUT_MS } from '../request.js';
 export class NodeBackup {
   readonly #target: NodeTarget;
   readonly #abort = new AbortController();
-  readonly #records = recordsIn(this.#pieces());
+  readonly #records = recordsIn(this.#chunks());
   #header: Header | null = null;
 
   constructor(target: NodeTarget) {
     this.#target = target;
   }
 
-  /** Sends the request. Returns null for a node before 1.0.0-rc.4. */
+  /** Sends the request. Returns what the node says about itself, or null for a node before 1.0.0-rc.4. */
   async open(): Promise<BackupSource | null> {
     const record = await this.#next();
     this.#header = record && parseHeader(record, `the history of ${this.#target.node}`);
@@ -35,7 +35,8 @@ export class NodeBackup {
     for (let record = await this.#next(); record !== null; record = await this.#next()) {
       const end = parseEndMark(record);
       if (end !== null) return end;
-      const isOld = this.#header!.records === null && isFormat1(record);
+      const isFormatStated = this.#header!.records !== null;
+      const isOld = !isFormatStated && isFormat1(record);
       const { converted, isWhole } = isOld ? converter.convert(record) : { converted: record, isWhole: true };
       if (!isWhole) throw this.#brokenOff('a record cannot be converted');
       if (converted.length > 0) await write(converted);
@@ -48,9 +49,8 @@ export class NodeBackup {
     this.#abort.abort();
   }
 
-  async *#pieces(): AsyncGenerator<Uint8Array> {
-    const init = { method: 'GET', signal: this.#abort.signal };
-    yield* await openStream(this.#target, '/v1/backup', init);
+  async *#chunks(): AsyncGenerator<Uint8Array> {
+    yield* await openStream(this.#target, '/v1/backup', { method: 'GET', signal: this.#abort.signal });
   }
 
   async #next(): Promise<Uint8Array | null> {

@@ -42,11 +42,12 @@ export interface Origin {
 export function optionsToKeep(content: BackupContent, origin: Origin, now: number): RestoreOptions {
   const { stated, hasOtherHistory } = origin;
   const base = highestOf(stated);
+  // the retention is known for certain only if all nodes have stated the same
   const isKnown =
     stated.length > 0 && stated.every((each) => RETENTION_KEYS.every((key) => isDeepStrictEqual(each[key], base[key])));
   const { options, raised } = raiseRetention(base, content, { isKnown, hasOtherHistory }, now);
-  const needed = roundUp(content.memoryBytes * MEMORY_MARGIN, 16 * MiB);
-  const historyMemory = Math.max(base.historyMemory, Math.min(needed, maxOf('historyMemory')));
+  const neededMemory = roundUp(content.memoryBytes * MEMORY_MARGIN, 16 * MiB);
+  const historyMemory = Math.max(base.historyMemory, Math.min(neededMemory, maxOf('historyMemory')));
   const reasons = [
     !isKnown &&
       'the retention of this history is not known for certain, so the command below keeps all of it for at least a day; ' +
@@ -58,10 +59,10 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
     isKnown &&
       (raised.has('history') || raised.has('historyBytes')) &&
       "some channels are longer than their cluster's options allow; the command below keeps them whole",
-    needed > base.historyMemory &&
+    neededMemory > base.historyMemory &&
       `the node holds all history until others have their share, and with a --history-memory of ${formatBytes(base.historyMemory)} ` +
         `it may drop the oldest messages; the command below gives it ${formatBytes(historyMemory)}, and its machine needs that memory`,
-    (needed > historyMemory || raised.has('too-much')) &&
+    (neededMemory > historyMemory || raised.has('above-maximum')) &&
       'some messages exceed the highest limits that a node accepts, and will be dropped',
   ];
   return { options: { ...options, historyMemory }, reasons: reasons.filter((reason) => reason !== false) };
@@ -72,23 +73,25 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
  * rules, and `raiseRetention` corrects them.
  */
 function highestOf(stated: readonly Partial<StorageOptions>[]): StorageOptions {
+  // a node that has not stated its rules comes after one that has none
   const ruleCount = ({ channels }: Partial<StorageOptions>): number => (channels ? Object.keys(channels).length : -1);
-  const [first] = stated.toSorted((a, b) => ruleCount(b) - ruleCount(a));
-  const options: Mutable<StorageOptions> = storageOptionsOf({ ...DEFAULTS, ...first });
+  const [withMostRules] = stated.toSorted((a, b) => ruleCount(b) - ruleCount(a));
+  const options: Mutable<StorageOptions> = storageOptionsOf({ ...DEFAULTS, ...withMostRules });
   for (const key of ['history', 'historyBytes', 'historyAgeMs', 'keys', 'historyMemory'] as const)
     options[key] = Math.max(options[key], ...stated.map((each) => each[key] ?? 0));
   return options;
 }
 
+/** Raises the limits until every channel fits. `raised` names those limits, and says if even a maximum is too low. */
 function raiseRetention(
   base: StorageOptions,
   content: BackupContent,
   { isKnown, hasOtherHistory }: { readonly isKnown: boolean; readonly hasOtherHistory: boolean },
   now: number,
-): { readonly options: StorageOptions; readonly raised: Set<Limit | 'too-much'> } {
+): { readonly options: StorageOptions; readonly raised: Set<Limit | 'above-maximum'> } {
   const options: Mutable<StorageOptions> = { ...base };
   const rules = readChannelPatterns(base.channels).map((rule): Mutable<typeof rule> => ({ ...rule }));
-  const raised = new Set<Limit | 'too-much'>();
+  const raised = new Set<Limit | 'above-maximum'>();
   for (const [name, { messages, bytes, oldestAt, removedUpTo }] of content.channels) {
     const rule = rules.find(({ pattern }) => matches(pattern, name));
     if (oldestAt === null || rule?.history === 0 || name.startsWith(SOURCE_PREFIX)) continue;
@@ -96,7 +99,7 @@ function raiseRetention(
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
       if (needed <= (rule?.[limit] ?? options[key])) return;
-      raised.add(needed > maxOf(key) ? 'too-much' : limit);
+      raised.add(needed > maxOf(key) ? 'above-maximum' : limit);
       if (rule?.[limit] === undefined) options[key] = Math.min(wanted, maxOf(key));
       else rule[limit] = Math.min(wanted, maxOf(key));
     };
@@ -117,5 +120,6 @@ function roundUp(value: number, unit: number): number {
 
 function maxOf(key: keyof StorageOptions): number {
   const { kind } = OPTIONS.find((spec) => spec.key === key)!;
-  return 'maxMs' in kind ? kind.maxMs : 'max' in kind ? kind.max : Number.POSITIVE_INFINITY;
+  if ('maxMs' in kind) return kind.maxMs;
+  return 'max' in kind ? kind.max : Number.POSITIVE_INFINITY;
 }

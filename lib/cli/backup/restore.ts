@@ -21,12 +21,13 @@ import { optionsToKeep } from './restore-options.js';
 interface Backup {
   readonly file: string;
   readonly header: Header;
-  /** Null for a backup of a release before 1.0.0-rc.4. */
+  /** The last record, which says how complete the backup is. Null for a release before 1.0.0-rc.4. */
   readonly end: EndMark | null;
   /** The length of the file without its end mark. */
   readonly historyBytes: number;
 }
 
+const ROOT_UID = 0;
 const NO_END_MARK =
   'the backup has no end mark, because it is of a release before 1.0.0-rc.4; it may have been cut short';
 
@@ -53,11 +54,12 @@ export async function runRestore(
 }
 
 function notesOn({ end }: Backup, data: string): string[] {
-  const notes = shortcomingsOf(end ?? { lacks: [], isWhole: true, options: [], revocations: null });
+  const impliedEnd: EndMark = { lacks: [], isWhole: true, options: [], revocations: null };
+  const notes = shortcomingsOf(end ?? impliedEnd);
   if (end === null) notes.push(NO_END_MARK);
-  const ofWorker = join(data, 'worker-1');
-  if (existsSync(ofWorker))
-    notes.push(escaped(`--workers does not read ${data} itself; for that, restore to ${ofWorker}`));
+  const workerData = join(data, 'worker-1');
+  if (existsSync(workerData))
+    notes.push(escaped(`--workers does not read ${data} itself; for that, restore to ${workerData}`));
   return notes;
 }
 
@@ -82,7 +84,7 @@ function readBackup(file: string, content: BackupContent): Backup {
   return { file, header, end, historyBytes };
 }
 
-/** Returns whether the directory has any history. Damage is ignored here, because the node reports it at its start. */
+/** Adds the directory's history to `content`, and returns whether there is any. The node reports damage at its start. */
 function addHistoryOf(data: string, content: BackupContent): boolean {
   const converter = new Format1Converter();
   let hasHistory = false;
@@ -96,7 +98,7 @@ function addHistoryOf(data: string, content: BackupContent): boolean {
 }
 
 async function install(backup: Backup, data: string): Promise<void> {
-  const created = await mkdir(resolve(data), { recursive: true });
+  const firstCreated = await mkdir(resolve(data), { recursive: true });
   const lock = await lockDirectory(data).catch((error: Error) => {
     throw new CommandError('in-use', `${error.message}; stop the node first`);
   });
@@ -104,26 +106,26 @@ async function install(backup: Backup, data: string): Promise<void> {
   const undo = (): void => {
     const added = readdirSync(data).filter((name) => !before.has(name));
     for (const name of added) rmSync(join(data, name), { force: true });
-    if (created !== undefined) removeCreated(resolve(data), created);
+    if (firstCreated !== undefined) removeCreated(resolve(data), firstCreated);
   };
   await undoOnFailure(undo, () => copyInto(data, backup)).finally(() => lock.release());
-  if (process.getuid?.() === 0) giveToOwner(resolve(data), created);
+  if (process.getuid?.() === ROOT_UID) giveToOwner(resolve(data), firstCreated);
 }
 
-/** After `sudo halod restore`, the service's user, who owns the directory or its parent, could not read the new files. */
+/** Gives the new files to the owner of `data` or its parent, so that the node can read them after `sudo halod restore`. */
 function giveToOwner(data: string, firstCreated: string | undefined): void {
   const { uid, gid } = statSync(firstCreated === undefined ? data : dirname(firstCreated));
-  if (uid === 0) return;
+  if (uid === ROOT_UID) return;
   const paths = [journalFilesIn(data).at(-1)!.path, join(data, REVOCATIONS_FILE)].filter(existsSync);
   for (let path = data; firstCreated !== undefined && path.startsWith(firstCreated); path = dirname(path))
     paths.push(path);
   for (const path of paths) lchownSync(path, uid, gid);
 }
 
-/** Removes `data` and its parents up to `top`, the highest one that was created. Parents that are in use by now stay. */
-function removeCreated(data: string, top: string): void {
+/** Removes `data` and its parents up to `firstCreated`. Parents that are in use by now stay. */
+function removeCreated(data: string, firstCreated: string): void {
   rmSync(data, { recursive: true, force: true });
-  for (let path = dirname(data); path.startsWith(top) && readdirSync(path).length === 0; path = dirname(path))
+  for (let path = dirname(data); path.startsWith(firstCreated) && readdirSync(path).length === 0; path = dirname(path))
     rmdirSync(path);
 }
 

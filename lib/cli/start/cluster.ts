@@ -2,10 +2,11 @@
  * `halod cluster N`: starts N node processes on this machine that form one cluster, for development. With `--min` and
  * `--max` their number follows the load.
  */
+
 import type { NodeOptions } from '../../config/options.js';
 import { resolveOptions } from '../../config/resolve.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, formatTable, note, printJson, printLine } from '../output.js';
+import { colour, formatTable, note, noteColour, printJson, printLine, rightAligned } from '../output.js';
 import { type ScaledNodes, Scaler } from '../scaler.js';
 import { nodeColour } from '../status.js';
 import { onHangup } from './hangup.js';
@@ -14,11 +15,10 @@ import { addOneCommand } from './start-command.js';
 
 type ClusterOptions = Readonly<Record<string, string | number | true>>;
 
-/** Options that are passed on to each node. */
+const NODES_DEFAULT = 3;
 const OPTIONS_FOR_NODES = ['copies', 'acks', 'slots', 'history', 'assets', 'target-clients', 'target-cpu'];
 
-/** Minimum and maximum number of nodes. */
-interface Limits {
+interface NodeCountRange {
   readonly min: number;
   readonly max: number;
 }
@@ -30,13 +30,14 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
   const limits = limitsOf(options, nodeOptions);
   const nodes = new LocalNodes(options);
   const signalled = stopOnSignals(nodes, json);
-  const initialCount = limits === null ? (count ?? 3) : Math.min(limits.max, Math.max(limits.min, count ?? 0));
+  let initialCount = count ?? limits?.min ?? NODES_DEFAULT;
+  if (limits !== null) initialCount = Math.min(limits.max, Math.max(limits.min, initialCount));
   try {
     for (let i = 0; i < initialCount && !nodes.isStopping; i++) await nodes.start();
   } catch (error) {
     // if one node cannot start, stop the others too, so that this process can end
     nodes.markStopping();
-    killAll(nodes.processes);
+    killAll(nodes.processes, 'SIGKILL');
     throw error;
   }
   onHangup(() => killAll(nodes.processes, 'SIGHUP'));
@@ -61,7 +62,7 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
 }
 
 /** Returns null if the number of nodes is fixed. */
-function limitsOf({ min, max }: ClusterOptions, { copies }: NodeOptions): Limits | null {
+function limitsOf({ min, max }: ClusterOptions, { copies }: NodeOptions): NodeCountRange | null {
   if (min === undefined && max === undefined) return null;
   if (max === undefined) throw new UsageError('--min needs --max, the maximum number of nodes');
   const minimum = Number(min ?? Math.min(Number(max), copies));
@@ -71,7 +72,7 @@ function limitsOf({ min, max }: ClusterOptions, { copies }: NodeOptions): Limits
 
 class LocalNodes implements ScaledNodes {
   readonly #options: ClusterOptions;
-  /** By number, from 0. The number of a node that has ended is used again. */
+  /** By index, which is the offset from the first port. The index of a node that has ended is used again. */
   readonly #nodes = new Map<number, NodeProcess>();
   readonly #starting = new Set<number>();
   readonly #leaving = new Set<NodeProcess>();
@@ -98,19 +99,19 @@ class LocalNodes implements ScaledNodes {
   }
 
   async start(): Promise<void> {
-    let number = 0;
-    while (this.#starting.has(number) || this.#nodes.get(number)?.running()) number++;
-    this.#starting.add(number);
+    let index = 0;
+    while (this.#starting.has(index) || this.#nodes.get(index)?.running()) index++;
+    this.#starting.add(index);
     try {
-      this.#nodes.set(number, await this.#startNode(number));
+      this.#nodes.set(index, await this.#startNode(index));
     } finally {
-      this.#starting.delete(number);
+      this.#starting.delete(index);
     }
   }
 
   async removeOne(): Promise<void> {
     const staying = [...this.#nodes].filter(([, node]) => node.running() && !this.#leaving.has(node));
-    // remove the node with the highest number, so that the first ports stay in use
+    // remove the node with the highest index, so that the first ports stay in use
     const [, node] = staying.reduce((a, b) => (a[0] > b[0] ? a : b));
     this.#leaving.add(node);
     node.kill('SIGTERM');
@@ -118,18 +119,18 @@ class LocalNodes implements ScaledNodes {
     this.#leaving.delete(node);
   }
 
-  async #startNode(number: number): Promise<NodeProcess> {
+  async #startNode(index: number): Promise<NodeProcess> {
     const { json, port } = this.#options;
     const firstPort = Number(port);
-    const label = `node ${number + 1}`;
+    const label = `node ${index + 1}`;
     const seeds = this.serving().flatMap((url) => ['--seed', url]);
     const shared = [...flagsForNodes(this.#options)].flatMap(([name, value]) => [`--${name}`, value]);
-    const own = ['--port', String(firstPort === 0 ? 0 : firstPort + number)];
+    const own = ['--port', String(firstPort === 0 ? 0 : firstPort + index)];
     const node = await startNodeProcess(nodeCommand([...own, ...seeds, ...shared]), {
       onEvent: (event) => {
-        if (json) printJson({ ...event, node: number + 1 });
+        if (json) printJson({ ...event, node: index + 1 });
       },
-      onLog: (line) => note(`${colour('dim', label, process.stderr)} ${line}`),
+      onLog: (line) => note(`${noteColour('dim', label)} ${line}`),
     });
     // the shutdown began while this node started
     if (this.isStopping) node.kill('SIGKILL');
@@ -142,20 +143,16 @@ class LocalNodes implements ScaledNodes {
 
 function flagsForNodes(options: ClusterOptions): Map<string, string> {
   const given = OPTIONS_FOR_NODES.flatMap((name): [string, string][] => {
-    const value = options[name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())];
+    const camelCase = name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
+    const value = options[camelCase];
     return value === undefined ? [] : [[name, String(value)]];
   });
   return new Map([['preset', 'local'], ...given]);
 }
 
-function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, limits: Limits | null): void {
-  const rows = nodes.map((node, i) => [
-    colour(nodeColour(i), node.id),
-    node.url,
-    `${node.url}/console`,
-    String(node.pid),
-  ]);
-  for (const line of formatTable(['node', 'url', 'console', '>pid'], rows)) printLine(line);
+function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, limits: NodeCountRange | null): void {
+  const rows = nodes.map(({ id, url, pid }, i) => [colour(nodeColour(i), id), url, `${url}/console`, String(pid)]);
+  for (const line of formatTable(['node', 'url', 'console', ...rightAligned('pid')], rows)) printLine(line);
   printLine();
   if (limits === null) printLine(`Add one      ${addOneCommand(options, nodes[0]!.url)}`);
   else printLine(`Scales       with the load, from ${limits.min} to ${limits.max} nodes`);
@@ -169,7 +166,7 @@ function stopOnSignals(nodes: LocalNodes, json: boolean): Promise<void> {
   return new Promise((resolve) => {
     const stop = (): void => {
       if (nodes.isStopping) {
-        killAll(nodes.processes);
+        killAll(nodes.processes, 'SIGKILL');
         process.exit(EXIT.failed);
       }
       nodes.markStopping();

@@ -8,11 +8,11 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { CommandError, EXIT, UsageError } from '../failure.js';
 
+/** The exit code of a process, or the signal that ended it. */
 export type Exit = number | NodeJS.Signals;
 
 export interface RunningProcess {
   readonly pid: number;
-  /** Resolves when the process has ended, with the exit code or the signal. */
   readonly exited: Promise<Exit>;
   running(): boolean;
   kill(signal: NodeJS.Signals): void;
@@ -48,7 +48,6 @@ export const MAIN = fileURLToPath(new URL('../main.js', import.meta.url));
 const children = new Set<ChildProcess>();
 process.once('exit', killChildren);
 
-/** Kills all processes that this one has started. */
 export function killChildren(): void {
   for (const child of children) child.kill('SIGKILL');
 }
@@ -69,7 +68,9 @@ export function startProcess(command: readonly string[], settings: ProcessSettin
     pid: child.pid ?? 0,
     exited,
     running: () => children.has(child),
-    kill: (signal) => void (children.has(child) && child.kill(signal)),
+    kill(signal) {
+      if (children.has(child)) child.kill(signal);
+    },
   };
 }
 
@@ -128,7 +129,6 @@ export async function startNodeProcess(
   return { ...child, id: outcome.id, url: outcome.url, port: Number(new URL(outcome.url).port) };
 }
 
-/** `exited with code 1`, or `was ended by SIGKILL`. */
 export function describeExit(exit: number | string): string {
   return typeof exit === 'number' ? `exited with code ${exit}` : `was ended by ${exit}`;
 }
@@ -144,7 +144,7 @@ async function exitOf(child: ChildProcess): Promise<Exit> {
     return code ?? signal ?? 'SIGKILL';
   } catch {
     // the process could not be started
-    return 1;
+    return EXIT.failed;
   }
 }
 

@@ -33,7 +33,8 @@ function replaceSecrets(node: Reloadable, running: NodeOptions, fresh: NodeOptio
   const changed = OPTIONS.filter(({ key }) => !isDeepStrictEqual(running[key], fresh[key]));
   const secrets = changed.filter(({ kind }) => kind.type === 'secrets');
   // whether a node has a secret at all decides who may connect, and how links are encrypted
-  const switched = secrets.find(({ key }) => [running[key], fresh[key]].some((list) => isDeepStrictEqual(list, [])));
+  const isOff = (secrets: unknown): boolean => isDeepStrictEqual(secrets, []);
+  const switched = secrets.find(({ key }) => isOff(running[key]) || isOff(fresh[key]));
   if (switched !== undefined) throw new Error(`--${switched.name} can only be turned on or off with a restart`);
   const others = changed.filter((spec) => !secrets.includes(spec)).map(({ name }) => `--${name}`);
   if (others.length > 0) ports.warn(`a reload does not change ${others.join(', ')}; that needs a restart`);

@@ -14,16 +14,17 @@ import { bareAddress } from '../../node/listen-url.js';
  * since, so serving the old request now would reorder them.
  */
 const WAIT_MS_MAX = 3_000;
+/** How often the process checks whether it has stalled: been blocked or suspended for more than `WAIT_MS_MAX`. */
 const STALL_CHECK_MS = 500;
 
 interface Waiting {
   readonly socket: Socket;
-  readonly since: number;
+  readonly acceptedAt: number;
 }
 
 /** `W` identifies a worker. */
 export class SharedPort<W> {
-  readonly #give: (worker: W, socket: Socket) => void;
+  readonly #sendToWorker: (worker: W, socket: Socket) => void;
   readonly #server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#onConnection(socket));
   /** Workers that want connections; the first has waited longest. */
   readonly #workers = new Set<W>();
@@ -32,12 +33,12 @@ export class SharedPort<W> {
   readonly #waiting: Waiting[] = [];
   #stallCheckedAt = performance.now();
   readonly #stallTimer = setInterval(() => void this.#dropBacklogIfStalled(), STALL_CHECK_MS).unref();
-  /** While this is above 0, new connections are closed, because they may have waited in the kernel during a stall. */
-  #backlogDrops = 0;
+  /** While a drop is running, new connections are closed, because they may have waited in the kernel during a stall. */
+  #runningDrops = 0;
   #listening: Promise<unknown> | null = null;
 
-  constructor(give: (worker: W, socket: Socket) => void) {
-    this.#give = give;
+  constructor(sendToWorker: (worker: W, socket: Socket) => void) {
+    this.#sendToWorker = sendToWorker;
   }
 
   get hasWorkers(): boolean {
@@ -88,31 +89,32 @@ export class SharedPort<W> {
 
   #onConnection(socket: Socket): void {
     void this.#dropBacklogIfStalled();
-    if (this.#backlogDrops > 0 || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
-    this.#waiting.push({ socket, since: performance.now() });
+    if (this.#runningDrops > 0 || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
+    this.#waiting.push({ socket, acceptedAt: performance.now() });
     this.#distribute();
   }
 
   async #dropBacklogIfStalled(): Promise<void> {
-    const stalledMs = performance.now() - this.#stallCheckedAt;
-    this.#stallCheckedAt += stalledMs;
-    if (stalledMs <= WAIT_MS_MAX) return;
-    this.#backlogDrops++;
+    const previousCheckAt = this.#stallCheckedAt;
+    this.#stallCheckedAt = performance.now();
+    if (this.#stallCheckedAt - previousCheckAt <= WAIT_MS_MAX) return;
+    this.#runningDrops++;
     await acceptBacklog(this.#server);
-    this.#backlogDrops--;
+    this.#runningDrops--;
   }
 
   #distribute(): void {
-    const oldest = performance.now() - WAIT_MS_MAX;
-    while (this.#waiting[0] && this.#waiting[0].since < oldest) this.#waiting.shift()!.socket.destroy();
+    const cutoff = performance.now() - WAIT_MS_MAX;
+    while (this.#waiting[0] && this.#waiting[0].acceptedAt < cutoff) this.#waiting.shift()!.socket.destroy();
     for (const worker of [...this.#workers]) {
-      const next = this.#unconfirmed.has(worker) ? undefined : this.#waiting.shift();
+      if (this.#unconfirmed.has(worker)) continue;
+      const next = this.#waiting.shift();
       if (next === undefined) continue;
       this.#unconfirmed.set(worker, next);
       // moves the worker to the end of the queue
       this.#workers.delete(worker);
       this.#workers.add(worker);
-      this.#give(worker, next.socket);
+      this.#sendToWorker(worker, next.socket);
     }
   }
 }

@@ -34,7 +34,7 @@ export function addOneCommand(options: NodeOptions, url: string): string {
 }
 
 function unusedNameBeside(path: string): string {
-  let number = 2;
-  while (existsSync(`${path}-${number}`)) number++;
-  return `${path}-${number}`;
+  let suffix = 2;
+  while (existsSync(`${path}-${suffix}`)) suffix++;
+  return `${path}-${suffix}`;
 }

@@ -15,7 +15,7 @@ import { coreOptions } from '../../node/core-options.js';
 import type { SeedRefusal } from '../../node/links/link-warnings.js';
 import { Node, type Reloadable } from '../../node/node.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, countOf, escaped, note, printJson, printLine } from '../output.js';
+import { colour, countOf, escaped, note, noteColour, printJson, printLine } from '../output.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
 import { onHangup } from './hangup.js';
 import { reload } from './reload.js';
@@ -37,8 +37,8 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
   let reloadable!: Reloadable;
   const node = new Node(
     options,
-    (complete, identity, url, ports) => new Core(coreOptions(complete, identity, url), ports),
-    {},
+    (allOptions, identity, url, ports) => new Core(coreOptions(allOptions, identity, url), ports),
+    {}, // not embedded in an app
     {
       onRefused: (refusal) => fail(refusalError(refusal)),
       takeReloadable: (parts) => {
@@ -47,7 +47,7 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
     },
   );
   const reporter = new StartReporter(node, json);
-  for (const text of joinedSecrets(process.env)) reporter.warn(text);
+  for (const warning of joinedSecrets(process.env)) reporter.warn(warning);
   const ended = new Promise<number>((resolve, reject) => {
     node.once('closed', () => resolve(EXIT.done));
     node.once('superseded', () =>
@@ -76,6 +76,7 @@ async function start(node: Node, options: NodeOptions, reporter: StartReporter, 
 
 function reloadOnHangup(node: Reloadable, running: NodeOptions, sources: OptionSources, reporter: StartReporter): void {
   const readOptions = async (): Promise<NodeOptions> => (await resolveOptions(sources)).options;
+  // only stderr reaches the user of `halod cluster`, whereas the primary process passes on a worker's stdout too
   const warn = (text: string): void => reporter.warn(text, { isAlarm: !cluster.isWorker });
   let lastReload = Promise.resolve();
   onHangup(() => {
@@ -140,9 +141,8 @@ class StartReporter {
     if (this.#isSilent) return;
     if (this.#json && this.#serving) printJson({ event: 'warning', message: text });
     else if (this.#json) this.#pendingWarnings.push(text);
-    // alarms always go to stderr too, and so do warnings before the ready line
-    if (!this.#json || isAlarm || !this.#serving)
-      note(`${colour('yellow', 'warning', process.stderr)} ${escaped(text)}`);
+    // even with --json, stderr gets alarms (warnings that must not be overlooked) and all warnings before the ready line
+    if (!this.#json || isAlarm || !this.#serving) note(`${noteColour('yellow', 'warning')} ${escaped(text)}`);
   }
 
   /** `changed`: the names of options. Also writes to stderr with --json, because `halod cluster` shows only stderr. */
@@ -177,26 +177,23 @@ class StartReporter {
     const others = this.#node.core
       .cluster()
       .nodes.filter((node) => node.id !== id && node.state !== 'failed' && node.state !== 'left').length;
-    printLine(
-      `${colour('bold', 'halod')} node ${id} serves ${colour('cyan', url)} after ${(tookMs / 1_000).toFixed(2)} s`,
-    );
-    printLine(
-      `  cluster   ${options.cluster}, ${others === 0 ? 'alone so far' : `with ${countOf(others, 'other node')}`}; history ${options.data === '' ? 'in memory' : `on disk in ${options.data}`}`,
-    );
+    const company = others === 0 ? 'alone so far' : `with ${countOf(others, 'other node')}`;
+    const storage = options.data === '' ? 'in memory' : `on disk in ${options.data}`;
+    const seconds = (tookMs / 1_000).toFixed(2);
+    printLine(`${colour('bold', 'halod')} node ${id} serves ${colour('cyan', url)} after ${seconds} s`);
+    printLine(`  cluster   ${options.cluster}, ${company}; history ${storage}`);
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
     printLine(`  add one   ${addOneCommand(options, url)}`);
-    const credential =
-      options.apiKey.length > 0 ? ' --api-key YOUR_KEY' : usesTokens(options) ? ' --token YOUR_TOKEN' : '';
+    const tokenFlag = usesTokens(options) ? ' --token YOUR_TOKEN' : '';
+    const credential = options.apiKey.length > 0 ? ' --api-key YOUR_KEY' : tokenFlag;
     printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}${credential}`);
     if (options.apiKey.length === 0 && usesTokens(options))
       note(
         '/metrics and halod drain need an API key, which this node does not have (--api-key); use SIGTERM to drain it',
       );
     if (options.insecure && missingSecurity(options).length > 0)
-      note(
-        `${colour('yellow', 'warning', process.stderr)} insecure: anyone who reaches this port can publish, read and join`,
-      );
+      note(`${noteColour('yellow', 'warning')} insecure: anyone who reaches this port can publish, read and join`);
   }
 
   reportDraining(): void {

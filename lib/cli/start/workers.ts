@@ -2,6 +2,7 @@
  * `halod start --workers N`: runs N nodes on this host behind one shared port. Each worker is a process and a full member
  * of the cluster, with its own port. The primary process only distributes connections of the shared port to the workers in
  * turn, and restarts workers that have ended. A worker accepts or redirects the clients it gets, like any node.
+ * The primary process and its workers are called a group.
  */
 
 import cluster, { type Worker } from 'node:cluster';
@@ -46,7 +47,7 @@ interface PrimaryMessage {
   readonly halod: 'connection' | 'last';
 }
 
-/** Called in a worker whose node serves. */
+/** The worker's side of these messages. Called once its node serves. */
 export function joinGroup(node: Node): void {
   // the empty callback ignores the error that occurs if the primary process has ended
   const send = (message: WorkerMessage): void => void process.send?.(message, undefined, {}, () => undefined);
@@ -72,23 +73,16 @@ export function joinGroup(node: Node): void {
 }
 
 export async function runWorkers(options: NodeOptions, json: boolean): Promise<number> {
-  if (options.advertise !== '')
-    throw new UsageError(
-      '--workers cannot be used with --advertise, because each worker has its own address',
-      'bad-option',
-    );
-  if (options.keyFile !== '')
-    throw new UsageError(
-      '--workers cannot be used with --key-file, because each worker has its own key; use --data',
-      'bad-option',
-    );
+  const conflict = (why: string) => new UsageError(`--workers cannot be used with ${why}`, 'bad-option');
+  if (options.advertise !== '') throw conflict('--advertise, because each worker has its own address');
+  if (options.keyFile !== '') throw conflict('--key-file, because each worker has its own key; use --data');
   return new WorkerGroup(options, json).run();
 }
 
 class WorkerGroup {
   readonly #options: NodeOptions;
   readonly #json: boolean;
-  /** The keys of these three maps are the workers' numbers, from 1. */
+  /** The keys of these three maps are the workers' indexes, which begin at 1. */
   readonly #workers = new Map<number, Worker>();
   readonly #serving = new Map<number, ServingMessage>();
   readonly #restarts = new Map<number, number>();
@@ -96,14 +90,14 @@ class WorkerGroup {
   #earlyOutput: string[] | null = [];
   /** Workers that were asked over HTTP to drain. They end last, because the caller waits for the whole group. */
   readonly #askedToDrain = new Set<Worker>();
-  readonly #shared = new SharedPort<Worker>((worker, socket) => {
+  readonly #sharedPort = new SharedPort<Worker>((worker, socket) => {
     worker.send({ halod: 'connection' } satisfies PrimaryMessage, socket, { keepOpen: true }, () => undefined);
   });
   /** Workers that were starting when SIGHUP came. The signal could kill a starting worker, so it is sent once they serve. */
   readonly #mustReload = new WeakSet<Worker>();
-  #sharedPort = 0;
-  /** How often the group was asked to stop: by signals, or through a worker that leaves. */
-  #stopRequests = 0;
+  #portNumber = 0;
+  #isStopping = false;
+  /** These two settle the promise of `run`. */
   #end!: (code: number) => void;
   #fail!: (error: Error) => void;
 
@@ -114,37 +108,35 @@ class WorkerGroup {
 
   async run(): Promise<number> {
     const { host, workers } = this.#options;
-    this.#sharedPort = await freePort(host, this.#options.port);
+    this.#portNumber = await probePort(host, this.#options.port);
     const ended = new Promise<number>((resolve, reject) => {
       this.#end = resolve;
       this.#fail = reject;
     });
     // a failure must not count as an unhandled rejection before it is awaited below
-    ended.catch(() => undefined).finally(() => this.#shared.close());
+    ended.catch(() => undefined).finally(() => this.#sharedPort.close());
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => this.#stop());
     onHangup(() => this.#reload());
-    process.once('exit', () => this.#killAll('SIGKILL'));
+    process.once('exit', () => this.#signalAll('SIGKILL'));
     const started: Promise<void>[] = [];
-    for (let i = 1; i <= workers && this.#stopRequests === 0; i++) {
+    for (let i = 1; i <= workers && !this.#isStopping; i++) {
       // unless they know each other, each worker waits for the earlier ones, which are its seeds
       if (!this.#workersKnowEachOther) await Promise.race([Promise.all(started), ended]);
       started.push(this.#start(i));
     }
     await Promise.race([Promise.all(started), ended]);
-    if (this.#stopRequests === 0) this.#reportReady();
+    if (!this.#isStopping) this.#reportReady();
     return ended;
   }
 
-  /**
-   * Whether all workers have run before, and have fixed ports. Then they can start together, with each other's addresses as
-   * seeds.
-   */
+  /** Whether all workers have run before, and have fixed ports. Then they start together, as each other's seeds. */
   get #workersKnowEachOther(): boolean {
     const { data, port, workers } = this.#options;
     if (data === '' || port === 0) return false;
     return Array.from({ length: workers }, (_, i) => join(data, `worker-${i + 1}`, 'members')).every(existsSync);
   }
 
+  /** Resolves when the worker serves and the shared port is open. */
   #start(index: number): Promise<void> {
     cluster.setupPrimary({ exec: MAIN, args: this.#argsOf(index), silent: true });
     const worker = cluster.fork();
@@ -153,36 +145,38 @@ class WorkerGroup {
     createInterface({ input: worker.process.stdout! }).on('line', (line) => this.#onLine(index, line));
     worker.process.stderr?.on('data', (text: Buffer) => process.stderr.write(text));
     worker.on('exit', (code) => {
-      this.#shared.onEnded(worker);
+      this.#sharedPort.onEnded(worker);
       this.#onExit(index, code, performance.now() - startedAt);
       this.#continueStop();
     });
     return new Promise((resolve) => {
       worker.on('message', (message: WorkerMessage) => {
         if (message.halod !== 'serving') return this.#onMessage(worker, message.halod);
-        if (this.#workers.get(index) !== worker) return;
+        const hasExited = this.#workers.get(index) !== worker;
+        if (hasExited) return;
         this.#serving.set(index, message);
-        this.#shared.add(worker);
+        this.#sharedPort.add(worker);
         if (this.#mustReload.delete(worker)) worker.process.kill('SIGHUP');
-        // the port opens only now, because it may be a seed of other groups
-        this.#shared.listen(this.#options.host, this.#sharedPort).then(resolve, (error) => this.#abort(error));
+        // the port opens only now, because nodes that have it as a seed must find a worker behind it
+        this.#sharedPort.listen(this.#options.host, this.#portNumber).then(resolve, (error) => this.#abort(error));
       });
     });
   }
 
   #onMessage(worker: Worker, type: 'taken' | 'leaving' | 'left'): void {
-    if (type === 'taken') return this.#shared.onTaken(worker);
-    if (type === 'left') this.#shared.remove(worker);
+    if (type === 'taken') return this.#sharedPort.onTaken(worker);
+    if (type === 'left') this.#sharedPort.remove(worker);
     else {
       this.#askedToDrain.add(worker);
-      this.#leave();
+      this.#stopOnce();
     }
     this.#continueStop();
   }
 
+  /** Takes the steps of a stop that have become possible: closing the shared port, and releasing `#askedToDrain`. */
   #continueStop(): void {
-    if (this.#stopRequests === 0) return;
-    if (!this.#shared.hasWorkers) this.#shared.close();
+    if (!this.#isStopping) return;
+    if (!this.#sharedPort.hasWorkers) this.#sharedPort.close();
     const running = [...this.#workers.values()];
     if (!running.every((worker) => this.#askedToDrain.has(worker))) return;
     for (const worker of running) worker.send({ halod: 'last' } satisfies PrimaryMessage, () => undefined);
@@ -199,7 +193,8 @@ class WorkerGroup {
     const others = this.#workersKnowEachOther
       ? Array.from({ length: workers }, (_, i) => listenUrl(host, port + i + 1, tlsCert !== ''))
       : [...this.#serving].filter(([i]) => i !== index).map(([, served]) => served.url);
-    // a seed is often the shared port of another group, which opens only when that group serves; its first worker has the next port
+    // A seed is often the shared port of another group, which opens only when that group serves.
+    // So the next port, which is that of the group's first worker, is a seed too.
     const firstWorkers = seeds.map((seed) => seed.replace(/(?<=:)\d+$/, (shared) => String(Number(shared) + 1)));
     for (const seed of [...seeds, ...firstWorkers, ...others]) own.push('--seed', seed);
     // this worker must not wait for the others, because they only start once it serves
@@ -208,7 +203,7 @@ class WorkerGroup {
   }
 
   #reportReady(): void {
-    const url = listenUrl(this.#options.host, this.#sharedPort, this.#options.tlsCert !== '');
+    const url = listenUrl(this.#options.host, this.#portNumber, this.#options.tlsCert !== '');
     const workers = [...this.#serving].map(([i, { id, url }]) => ({ id, url, pid: this.#workers.get(i)?.process.pid }));
     if (this.#json) {
       printJson({ event: 'ready', id: workers[0]?.id, url, cluster: this.#options.cluster, workers });
@@ -218,7 +213,7 @@ class WorkerGroup {
     for (const worker of workers) printLine(`  ${worker.id}  ${worker.url}  pid ${worker.pid}`);
   }
 
-  /** Workers print JSON. Their lines are passed on with the number of the worker, except for the ready lines. */
+  /** Workers print JSON. Their lines are passed on with the index of the worker, except for the ready lines. */
   #onLine(index: number, line: string): void {
     if (line === '' || line.includes('"event":"ready"')) return;
     if (!this.#json) return note(`worker ${index}: ${line}`);
@@ -240,15 +235,15 @@ class WorkerGroup {
   #onExit(index: number, code: number | null, ranMs: number): void {
     this.#workers.delete(index);
     this.#serving.delete(index);
-    if (this.#stopRequests > 0) {
+    if (this.#isStopping) {
       if (this.#workers.size === 0) this.#end(EXIT.done);
       return;
     }
-    if (code === EXIT.done) return this.#leave();
-    if (code === EXIT.usage)
-      return this.#abort(
-        new UsageError(`worker ${index} did not accept its options; see its message above`, 'bad-option'),
-      );
+    if (code === EXIT.done) return this.#stopOnce();
+    if (code === EXIT.usage) {
+      const message = `worker ${index} did not accept its options; see its message above`;
+      return this.#abort(new UsageError(message, 'bad-option'));
+    }
     const restarts = ranMs > STABLE_AFTER_MS ? 1 : (this.#restarts.get(index) ?? 0) + 1;
     this.#restarts.set(index, restarts);
     if (restarts > RESTARTS_MAX)
@@ -259,28 +254,28 @@ class WorkerGroup {
 
   #restartSoon(index: number): void {
     setTimeout(() => {
-      if (this.#stopRequests > 0) return;
+      if (this.#isStopping) return;
       // if all workers have ended, only one may start a new cluster, which the others then join
-      const isAnotherFirst = this.#serving.size === 0 && this.#workers.size > 0 && !this.#workersKnowEachOther;
-      if (isAnotherFirst) this.#restartSoon(index);
+      const isAnotherBootstrapping = this.#serving.size === 0 && this.#workers.size > 0 && !this.#workersKnowEachOther;
+      if (isAnotherBootstrapping) this.#restartSoon(index);
       else void this.#start(index);
     }, RESTART_DELAY_MS);
   }
 
   /** When one worker leaves, the whole group drains. Unlike a second signal, a second leaving worker kills nothing. */
-  #leave(): void {
-    if (this.#stopRequests === 0) this.#stop();
+  #stopOnce(): void {
+    if (!this.#isStopping) this.#stop();
   }
 
   /** The first request drains the workers together, the second kills them. */
   #stop(): void {
-    this.#stopRequests++;
     if (this.#workers.size === 0) this.#end(EXIT.done);
-    if (this.#stopRequests > 1) {
-      this.#killAll('SIGKILL');
+    if (this.#isStopping) {
+      this.#signalAll('SIGKILL');
       process.exit(EXIT.failed);
     }
-    this.#killAll('SIGTERM');
+    this.#isStopping = true;
+    this.#signalAll('SIGTERM');
   }
 
   #reload(): void {
@@ -290,13 +285,13 @@ class WorkerGroup {
     }
   }
 
-  #killAll(signal: NodeJS.Signals): void {
+  #signalAll(signal: NodeJS.Signals): void {
     for (const worker of this.#workers.values()) worker.process.kill(signal);
   }
 }
 
 /** Resolves to `port`, or to a free one if it is 0. Rejects if the port is taken. */
-async function freePort(host: string, port: number): Promise<number> {
+async function probePort(host: string, port: number): Promise<number> {
   const probe = createServer().listen({ host: bareAddress(host), port, exclusive: true });
   await once(probe, 'listening').catch((error: Error) => {
     throw Object.assign(error, { port, address: host });
