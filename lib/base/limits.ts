@@ -19,7 +19,7 @@ export const LIMITS = {
   /** One frame before the client has sent its token, when it only needs to send `connect`. */
   unauthenticatedFrameBytesMax: 8 * KiB,
   batchMessagesMax: 1_000,
-  /** The data of an entry between nodes and on disk. It exceeds `dataBytesMax` for the checkpoints of sources. */
+  /** The data of an entry between nodes and on disk. Checkpoints of sources, such as Kafka, may exceed `dataBytesMax`. */
   entryDataBytesMax: 128 * KiB,
   tokenBytesMax: 4 * KiB,
   /** The query of a URL. */
@@ -59,9 +59,7 @@ export const LIMITS = {
   decisionsPerClient: 1_024,
 
   // revocations
-  /**
-   * Revocations in the whole cluster. A disconnect or refresh of a user is kept for five minutes. A kick or a revoked token is kept until older tokens have expired.
-   */
+  /** In the whole cluster. A disconnect or refresh counts for five minutes, any other until older tokens have expired. */
   revocationsMax: 10_000,
   /** The user, or the id of the token, in a revocation. */
   revokedNameBytesMax: 256,
@@ -76,6 +74,7 @@ export const LIMITS = {
   /** Users in one report to the owner of a channel. */
   presenceReportUsers: 1_000,
 
+  // webhooks
   /** Events in one request to `--events-url`. */
   webhookEventsPerRequestMax: 100,
   /** Events that the app has refused, and that wait for a retry. */
@@ -83,7 +82,7 @@ export const LIMITS = {
   /** Slots, users and channels in the snapshots of one request, unless a single slot has more. Express accepts bodies of up to 100 kB by default. */
   snapshotEntriesPerRequest: 500,
 
-  // positions
+  // the logs of a slot
   /** Each new owner of a slot begins a new log. If a slot has more logs than this, empty ones are deleted early. */
   slotLogsMax: 1_024,
   /** Deleted logs of a slot whose names a node keeps, so that their removed entries do not come back. */
@@ -104,7 +103,7 @@ export const LIMITS = {
   clientQueueBytesMax: 4 * MiB,
   /** If more bytes are queued for a client, it gets no messages that were published with `keep: false`. */
   ephemeralQueueBytesMax: 64 * KiB,
-  /** For such messages with a key, the newest one per key is kept for the client, up to this many bytes in total. */
+  /** Of the messages skipped that way, the newest for each key still waits for the client, up to this many bytes in all. */
   newestValuesBytesMax: 1 * MiB,
   /** Time for a client to send its token, and for the handshake of two nodes. */
   handshakeMs: 5_000,
@@ -129,7 +128,7 @@ export const LIMITS = {
   urlBytesMax: 256,
   versionBytesMax: 32,
   weightMax: 1_000,
-  /** Nodes named in one claim: the one that began the suspicion, and as many others as can shorten it by confirming it. */
+  /** Nodes named in one claim about a member: the first to suspect it, and those whose confirmations shorten the timeout. */
   reportersMax: 4,
   /** One `news` message: at most about 9 KiB of records and 7 KiB of claims. */
   newsRecordsMax: 40,
@@ -179,7 +178,7 @@ export const LIMITS = {
   deliveredIdsMax: 200_000,
   /** Concurrent searches on other nodes for logs that a reader's position names, but that this node lacks. */
   logSearchesMax: 10_000,
-  /** Requests of new owners for a slot's entries that wait because this node still serves the slot. Further ones are answered immediately. */
+  /** New owners' requests for a slot's entries that wait while this node still serves the slot. Further ones do not wait. */
   slotQuestionsMax: 64,
   /**
    * Channels in memory. Usually `--history-memory` is the lower limit, because a channel takes at least 420 bytes: 256 MiB
@@ -195,7 +194,7 @@ export const LIMITS = {
   statePageBytes: 512 * KiB,
   /** Items in a page of a pattern, and messages that a worker gets at once. */
   patternPageMax: 1_000,
-  /** Notes about late entries that a node keeps (core/features/patterns/notes.ts). */
+  /** Notes: facts that nodes share about entries that reach a pattern's readers late (core/features/patterns/notes.ts). */
   notesMax: 2_000,
   /** Patterns that are read concurrently. A pattern that is read on several nodes, or from positions far apart, counts several times. */
   patternStreamsMax: 50_000,

@@ -7,9 +7,8 @@ export function meantName(name: string, known: readonly string[]): string | unde
   const near = known.filter((meant) => isNear(typed, lettersOf(meant)));
   // `kep` is near both `key` and `keep`, so prefer the name that contains all of its letters
   const foreignLetters = (meant: string): number => [...typed].filter((c) => !lettersOf(meant).includes(c)).length;
-  return (
-    near.find((meant) => lettersOf(meant) === typed) ?? near.sort((a, b) => foreignLetters(a) - foreignLetters(b))[0]
-  );
+  const withSameLetters = near.find((meant) => lettersOf(meant) === typed);
+  return withSameLetters ?? near.sort((a, b) => foreignLetters(a) - foreignLetters(b))[0];
 }
 
 function lettersOf(name: string): string {
@@ -18,7 +17,7 @@ function lettersOf(name: string): string {
 
 function isNear(typed: string, meant: string): boolean {
   if (typed === meant || (typed.length > 4 && meant.includes(typed))) return true;
-  // every name of two letters is one typo away from many others
+  // every name of two letters is one typo away from many others, so only a swap counts
   if (meant.length < 3) return typed === meant[1]! + meant[0];
   const typos = meant.length < 7 ? 1 : 2;
   // comparing the lengths first is cheap, even if a client sends a very long name
@@ -29,20 +28,21 @@ function isNear(typed: string, meant: string): boolean {
 const EXPIRY = /^(?:keyAge|ttl)$/;
 const EXPIRY_ADVICE = 'set keyAge or historyAge for these channels, in the option channels of the nodes';
 
-/** Each unknown option is checked only once, and at most `SEEN_MAX` are checked in all. */
+/** Unknown options that were checked. Each is joined with the known names, which tell the kinds of calls apart. */
 const seen = new Set<string>();
 const SEEN_MAX = 1_000;
 
 /**
- * For the options of a call in the application's own process. Each misspelling is logged once. With `advice`, so is any other unknown
- * name, for calls where an ignored option would go unnoticed.
+ * Logs each misspelled option of a call in the app's own process, once. With `advice`, all other unknown options are
+ * logged too, with that text. It is for calls in which an ignored option would go unnoticed.
  */
 export function warnOfMisspellings(names: readonly string[], known: readonly string[], advice?: string): void {
   for (const name of names) {
     if (known.includes(name) || seen.has(name + known) || seen.size >= SEEN_MAX) continue;
     seen.add(name + known);
     const meant = meantName(name, known);
-    const help = meant === undefined ? (EXPIRY.test(name) ? EXPIRY_ADVICE : advice) : `did you mean ${meant}?`;
+    const fallback = EXPIRY.test(name) ? EXPIRY_ADVICE : advice;
+    const help = meant === undefined ? fallback : `did you mean ${meant}?`;
     if (help !== undefined) console.warn('halod: %s', `the option ${name} is ignored; ${help}`);
   }
 }

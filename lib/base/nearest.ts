@@ -16,7 +16,6 @@ export function nearestName(wrong: string, names: Iterable<string>): string | un
   return bestDistance <= Math.max(2, typed.length * 0.4) ? best : undefined;
 }
 
-/** `; did you mean …?`, or nothing. */
 export function suggestion(wrong: string, names: Iterable<string>): string {
   const nearest = nearestName(wrong, names);
   return nearest === undefined ? '' : `; did you mean ${nearest}?`;
@@ -76,10 +75,10 @@ function isTypo(name: string, meant: string): boolean {
 function isOneEditAway(a: string, b: string): boolean {
   let i = 0;
   while (i < a.length && a[i] === b[i]) i++;
-  const continues = (skipA: number, skipB: number): boolean => a.slice(i + skipA) === b.slice(i + skipB);
-  return (
-    continues(1, 1) || continues(1, 0) || continues(0, 1) || (a[i] === b[i + 1] && a[i + 1] === b[i] && continues(2, 2))
-  );
+  const restsMatch = (skipA: number, skipB: number): boolean => a.slice(i + skipA) === b.slice(i + skipB);
+  // a wrong, an extra or a missing character, or else two swapped ones
+  if (restsMatch(1, 1) || restsMatch(1, 0) || restsMatch(0, 1)) return true;
+  return a[i] === b[i + 1] && a[i + 1] === b[i] && restsMatch(2, 2);
 }
 
 function unknownName(kind: string, name: string, known: readonly string[]): HalodError {

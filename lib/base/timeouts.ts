@@ -6,9 +6,7 @@ export const TIMEOUTS = {
   // the app
   /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
   appAnswerMs: 10_000,
-  /**
-   * How long a message with a `seq` may be queued for the app's check. Then it is refused with `too-many`, and the client retries.
-   */
+  /** A numbered message that waits longer for the app's check is refused with `too-many`, and the client retries. */
   appTurnMs: 2_000,
   /** A message to a user's own channel is `unreached` if no connection of the user has received it within this time. */
   unreachedAfterMs: 5_000,
@@ -36,10 +34,7 @@ export const TIMEOUTS = {
   readMs: 5_000,
   /** A client retries such a request for this long. */
   queryMs: 10_000,
-  /**
-   * The client waits this much longer if the node that has the request is still connected, because the answer may be
-   * arriving slowly.
-   */
+  /** Added to `queryMs` while the node that has the request is connected, because its answer may be arriving slowly. */
   slowAnswerMs: 80_000,
 
   // a connection
@@ -70,7 +65,7 @@ export const TIMEOUTS = {
   /** How long a node keeps a poll open while there are no messages, by default and at most. */
   pollWaitMs: 25_000,
   pollWaitMaxMs: 60_000,
-  /** If reading a poll's missed messages takes longer than this, its user is already marked as present during the read. */
+  /** A poll's user counts as present once the missed messages are read, or after this time if the read takes longer. */
   pollAbsenceMs: 250,
   /** The pause between the polls of a client that may not keep a request open. */
   pollPauseMs: 600,
@@ -84,7 +79,7 @@ export const TIMEOUTS = {
   // moves and drains
   /** A client that has not moved within this time stays, and is asked again. */
   moveMs: 10_000,
-  /** A leaving node waits this long after it has last asked a client to move, or a client has last moved or tried to. */
+  /** A leaving node waits this long for its clients. Each request to move, move and attempt to move restarts the wait. */
   leavingMoveMs: 2_000,
   /** A node that has left still answers other nodes for this long, because some do not know yet that it left. */
   lingerMs: 700,

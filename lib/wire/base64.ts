@@ -8,9 +8,7 @@ export function encodeBase64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-/**
- * Strict decoding of what clients send: `atob` alone would accept white space and non-strings. @throws HalodError `bad-request`
- */
+/** For what clients send, because `atob` accepts white space and non-strings. @throws HalodError `bad-request` */
 export function decodeStrictBase64(value: unknown): Uint8Array {
   if (typeof value === 'string' && /^[A-Za-z0-9+/]*={0,2}$/.test(value)) return decodeBase64(value);
   throw new HalodError('bad-request', 'data is not base64');

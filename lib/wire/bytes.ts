@@ -11,6 +11,10 @@ export type BufferWithSlices = Buffer & {
   utf8Slice(from: number, to: number): string;
 };
 
+/** The most bytes that a number takes, and that the length before a name takes. */
+export const UINT_BYTES_MAX = 8;
+export const NAME_LENGTH_BYTES_MAX = 2;
+
 export class ByteWriter {
   protected buffer: Buffer;
   protected at = 0;
@@ -96,6 +100,10 @@ export class ByteReader {
     this.buffer = bufferOver(bytes) as BufferWithSlices;
   }
 
+  protected get readOffset(): number {
+    return this.#at;
+  }
+
   protected get atEnd(): boolean {
     return this.#at === this.buffer.length;
   }
@@ -177,6 +185,10 @@ export function isLogId(text: string): boolean {
 
 export function isPublisher(text: string): boolean {
   return PUBLISHER.test(text);
+}
+
+export function isUint(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }
 
 export function malformed(what: string): never {

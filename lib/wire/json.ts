@@ -19,26 +19,27 @@ export function tooDeep(): HalodError {
 }
 
 /**
- * Like JSON.parse for a message or a list of them, except that `data` stays JSON text, on one line. The same applies to the items in a field `messages`. Lists of messages are cut after `batchMessagesMax` + 1 elements, so that the caller still sees that there are too many.
+ * Like JSON.parse for a message or a list of them, except that `data` stays JSON text, on one line. The same applies
+ * within a field `messages`. A list is cut after `batchMessagesMax` + 1 messages, so the caller sees that it is too long.
  * @throws HalodError `bad-json`, `too-large`
  */
 export function parseMessages(json: Buffer | string): unknown {
   const scanner = new Scanner(json);
   const value = scanner.messages('frame');
-  scanner.end();
+  scanner.expectEnd();
   return value;
 }
 
 /**
- * Reads JSON values that follow each other, as in NDJSON. Every field `data` in the outer `levels` of lists and objects is JSON text
- * on one line, or `TOO_DEEP`.
+ * Reads Centrifugo's commands: JSON values that follow each other, as in NDJSON. Every field `data` in the outer `levels`
+ * of lists and objects is JSON text on one line, or `TOO_DEEP`.
  * @throws HalodError `bad-json`, `too-large`
  */
 export function parseCommands(json: Buffer | string, levels = 4): unknown[] {
   const scanner = new Scanner(json);
   const values: unknown[] = [];
-  while (values.length < LIMITS.jsonValuesMax && scanner.hasMore()) values.push(scanner.withData(levels));
-  scanner.end();
+  while (values.length < LIMITS.jsonValuesMax && scanner.hasMore()) values.push(scanner.valueWithRawData(levels));
+  scanner.expectEnd();
   return values;
 }
 
@@ -46,7 +47,7 @@ export function parseCommands(json: Buffer | string, levels = 4): unknown[] {
 export function parseJson(text: string): unknown {
   const scanner = new Scanner(text);
   scanner.skipValue();
-  scanner.end();
+  scanner.expectEnd();
   return JSON.parse(text);
 }
 
@@ -54,7 +55,7 @@ export function parseJson(text: string): unknown {
 export function parseData(json: string): string {
   const scanner = new Scanner(json);
   const data = scanner.data();
-  scanner.end();
+  scanner.expectEnd();
   if (data === TOO_DEEP) throw tooDeep();
   return data;
 }
@@ -64,7 +65,7 @@ export function isData(json: Buffer | string, start = 0, end?: number): boolean 
   const scanner = new Scanner(json, start, end);
   try {
     const depth = scanner.skipValue();
-    scanner.end();
+    scanner.expectEnd();
     return depth <= LIMITS.jsonDepthMax && !scanner.hasLineBreaks;
   } catch {
     return false;
@@ -122,6 +123,7 @@ class Scanner {
   #hasLineBreaks = false;
   /** The bytes of strings, combined with OR: at least 0x80 if there was a character beyond ASCII. */
   #stringBits = 0;
+  /** Like `#stringBits`, it is reset before a string is read, and set by `#skipString`. */
   #hasEscapes = false;
   #lastPublisher = '';
 
@@ -135,7 +137,7 @@ class Scanner {
     return this.#hasLineBreaks;
   }
 
-  end(): void {
+  expectEnd(): void {
     // a value that is cut off may have been read beyond the end
     if (this.#peek() !== undefined || this.#at > this.#end) this.#fail();
   }
@@ -147,13 +149,13 @@ class Scanner {
   // reading
 
   /** Any value. In its outer `levels`, `data` stays text. */
-  withData(levels: number): unknown {
+  valueWithRawData(levels: number): unknown {
     const first = this.#peek();
     if (levels === 0 || (first !== OPEN_MAP && first !== OPEN_LIST)) return this.#value();
     if (first === OPEN_LIST) {
       const list: unknown[] = [];
       for (let hasMore = this.#open(CLOSE_LIST); hasMore; hasMore = this.#skipCommaOr(CLOSE_LIST))
-        list.push(this.withData(levels - 1));
+        list.push(this.valueWithRawData(levels - 1));
       return list;
     }
     const fields: Record<string, unknown> = {};
@@ -161,7 +163,7 @@ class Scanner {
       const key = this.#key();
       this.#skipColon();
       if (key === '__proto__') this.skipValue();
-      else fields[key] = key === 'data' ? this.data() : this.withData(levels - 1);
+      else fields[key] = key === 'data' ? this.data() : this.valueWithRawData(levels - 1);
     }
     return fields;
   }
@@ -214,7 +216,7 @@ class Scanner {
   #skipIfString(ascii: string): boolean {
     if (this.#peek() !== QUOTE) return false;
     const end = this.#at + 1 + ascii.length;
-    if (this.#bytes[end] !== QUOTE || !this.#has(ascii, this.#at + 1)) return false;
+    if (this.#bytes[end] !== QUOTE || !this.#hasTextAt(ascii, this.#at + 1)) return false;
     this.#at = end + 1;
     return true;
   }
@@ -222,13 +224,13 @@ class Scanner {
   data(): string | typeof TOO_DEEP {
     this.#peek(); // skips white space
     const start = this.#at;
-    const values = this.#valueCount;
+    const frameValueCount = this.#valueCount;
     this.#stringBits = 0;
     this.#hasLineBreaks = false;
     // data is not parsed, so its values are counted separately from those of the frame
     this.#valueCount = 0;
     const depth = this.skipValue();
-    this.#valueCount = values;
+    this.#valueCount = frameValueCount;
     if (depth > LIMITS.jsonDepthMax) return TOO_DEEP;
     if (this.#hasLineBreaks) return inOneLine(this.#bytes.subarray(start, this.#at));
     return this.#stringBits < 0x80 ? this.#bytes.latin1Slice(start, this.#at) : this.#bytes.utf8Slice(start, this.#at);
@@ -272,14 +274,16 @@ class Scanner {
     let deepest = 0;
     do {
       const next = this.#peek();
-      let hasMore = false;
+      let hasEntered = false;
       if (next === OPEN_MAP || next === OPEN_LIST) {
         const closing = next === OPEN_MAP ? CLOSE_MAP : CLOSE_LIST;
         deepest = Math.max(deepest, depth + 1);
-        hasMore = this.#open(closing);
-        if (hasMore) closings[depth++] = closing;
+        hasEntered = this.#open(closing);
+        if (hasEntered) closings[depth++] = closing;
       } else this.#skipScalar(next);
-      while (!hasMore && depth > 0 && !this.#skipCommaOr(closings[depth - 1]!)) depth--;
+      // after a complete value, leave each list and object that ends here, until a comma follows
+      while (!hasEntered && depth > 0 && !this.#skipCommaOr(closings[depth - 1]!)) depth--;
+      // in an object, a key precedes the next value
       if (depth > 0 && closings[depth - 1] === CLOSE_MAP) {
         this.#skipString();
         this.#skipColon();
@@ -318,7 +322,7 @@ class Scanner {
   }
 
   #skipWord(): void {
-    const word = WORDS.find((word) => this.#has(word, this.#at)) ?? this.#fail();
+    const word = WORDS.find((word) => this.#hasTextAt(word, this.#at)) ?? this.#fail();
     this.#at += word.length;
   }
 
@@ -332,11 +336,13 @@ class Scanner {
     for (const end = this.#end; at < end; at++) {
       const byte = bytes[at]!;
       bits |= byte;
+      // a fast path for lower-case letters
       if (byte > BACKSLASH) continue;
       if (byte === QUOTE || byte < SPACE) break;
       if (byte !== BACKSLASH) continue;
       this.#hasEscapes = true;
-      if (!ESCAPED.has(bytes[++at]!) && !isUnicodeEscape(bytes, at)) break;
+      at++;
+      if (!ESCAPED.has(bytes[at]!) && !isUnicodeEscape(bytes, at)) break;
     }
     this.#at = at;
     if (bytes[at] !== QUOTE) this.#fail();
@@ -368,7 +374,7 @@ class Scanner {
 
   /** Skips white space, and returns the next byte. */
   #peek(): number | undefined {
-    const next = this.#at < this.#end ? this.#bytes[this.#at]! : 0;
+    const next = this.#at < this.#end ? this.#bytes[this.#at]! : SPACE;
     return next > SPACE ? next : this.#peekAfterSpace();
   }
 
@@ -382,7 +388,7 @@ class Scanner {
     return undefined;
   }
 
-  #has(ascii: string, at: number): boolean {
+  #hasTextAt(ascii: string, at: number): boolean {
     for (let i = 0; i < ascii.length; i++) if (this.#bytes[at + i] !== ascii.charCodeAt(i)) return false;
     return true;
   }

@@ -1,8 +1,9 @@
 /**
- * The kinds of special messages. An `ephemeral` message goes to the readers that are connected, and is never stored. An `end` or
- * a `failure` is the last message of its channel. A `deletion` names an earlier message that is deleted. An `erased` message is
- * what remains of a deleted one, so that its publisher's sequence numbers stay consecutive. In JSON, a kind is written as one of the
- * `KindFields`.
+ * The kinds of special messages. In JSON, a kind is written as one of the `KindFields`.
+ * - `ephemeral`: goes to the readers that are connected, and is never stored.
+ * - `end`, `failure`: the last message of its channel.
+ * - `deletion`: names an earlier message that is deleted.
+ * - `erased`: what remains of a deleted message, so that its publisher's sequence numbers stay consecutive.
  */
 import { HalodError } from '../base/errors.js';
 
@@ -29,7 +30,6 @@ const FIELDS: Readonly<Record<MessageKind, KindFields>> = {
   erased: { erased: true },
 };
 
-/** Whether a message of this kind is the last of its channel. */
 export function isEnd(kind: MessageKind | undefined): boolean {
   return kind === 'end' || kind === 'failure';
 }
@@ -60,5 +60,6 @@ export function kindOf({ keep, end }: { readonly keep?: unknown; readonly end?: 
   const endsChannel = end !== undefined && end !== false;
   if (keep === false && endsChannel) throw new HalodError('bad-request', 'the end of a channel is always kept');
   if (keep === false) return 'ephemeral';
-  return endsChannel ? (end === true ? 'end' : 'failure') : undefined;
+  if (!endsChannel) return undefined;
+  return end === true ? 'end' : 'failure';
 }

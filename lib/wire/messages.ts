@@ -59,14 +59,17 @@ export interface PresentMember {
 export type ClientMessage =
   /**
    * The first message, unless the URL's query replaces it. `after` is for the user's own channel, `@user`. With `heartbeats`,
-   * the node sends `pong` whenever it has been silent for some seconds.
+   * the node sends `pong` whenever it has been silent for some seconds. With `relay`, it does not redirect the client.
    */
   | { type: 'connect'; user?: string; token?: string; relay?: boolean; after?: After; heartbeats?: boolean }
   | { type: 'subscribe'; channel: string; after?: After; presence?: PresenceRequest }
   /** Sets the client's presence state in a channel that it reads. */
   | { type: 'state'; channel: string; state: unknown }
   | { type: 'unsubscribe'; channel: string }
-  /** `ref` is the client's number for the call, repeated in the answer. `author` is the user as whom the client means to publish. Only the HTTP transports send it, because the login may change between their requests. */
+  /**
+   * `ref` is the client's number for the call, repeated in the answer. `author` is the user as whom it means to publish.
+   * Only the HTTP transports send `author`, because the login may change between their requests.
+   */
   | { type: 'publish'; ref: number; messages: readonly PublishItem[]; author?: string }
   /** With `match` it asks for a page of that pattern in place of `channel`, and waits up to `wait` seconds for one. */
   | {
@@ -84,8 +87,11 @@ export type ClientMessage =
   | { type: 'ping' };
 
 /**
- * `size`, `age`: retention removed the messages. `overflow`: the reader is too slow. `unknown`: no node knows the position.
- * `lost`: the nodes that stored the messages are gone. `reset`: the reader has missed the clearing of the channel, or a deletion has arrived late, so the reader should load the history again.
+ * - `size`, `age`: retention removed the messages.
+ * - `overflow`: the reader is too slow.
+ * - `unknown`: no node knows the position.
+ * - `lost`: the nodes that stored the messages are gone.
+ * - `reset`: the reader has missed the clearing of the channel, or a deletion has arrived late. Load the history again.
  */
 export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
 

@@ -37,7 +37,8 @@ export function scanMsgpack(
     if (at + lengthBytes > end) throw malformed('it ends too early');
     let { length } = kind;
     for (let i = 0; i < lengthBytes; i++) length = length * 256 + bytes[at++]!;
-    if (kind.valuesEach === 0) {
+    const isScalar = kind.valuesEach === 0;
+    if (isScalar) {
       at += length;
       if (at > end) throw malformed('a length reaches past its end');
       if (checksText && isString(head) && !isUtf8(bytes, at - length, at)) throw malformed('a string is not UTF-8');
@@ -85,20 +86,20 @@ interface HeadKind {
 }
 
 /** One object for each head byte, so that a scan allocates nothing. */
-const KINDS: readonly (HeadKind | null)[] = Array.from({ length: 256 }, (_, head) => describe(head));
+const KINDS: readonly (HeadKind | null)[] = Array.from({ length: 256 }, (_, head) => kindOfHead(head));
 
-function describe(head: number): HeadKind | null {
+function kindOfHead(head: number): HeadKind | null {
   const bytes = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 0 });
   const list = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 1 });
   const map = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 2 });
   const fixed = (length: number): HeadKind => bytes(0, length);
   // small numbers, maps, lists and strings have their value or length in the head
-  if (head < 0x80 || head >= 0xe0) return bytes(0);
+  if (head < 0x80 || head >= 0xe0) return fixed(0);
   if (head < 0x90) return map(0, head & 0x0f);
   if (head < 0xa0) return list(0, head & 0x0f);
-  if (head < 0xc0) return bytes(0, head & 0x1f);
+  if (head < 0xc0) return fixed(head & 0x1f);
   // null, false, true
-  if (head === 0xc0 || head === 0xc2 || head === 0xc3) return bytes(0);
+  if (head === 0xc0 || head === 0xc2 || head === 0xc3) return fixed(0);
   // Each remaining type has consecutive heads, one for each size.
   const types: readonly (readonly [firstHead: number, sizes: readonly HeadKind[]])[] = [
     [0xc4, [bytes(1), bytes(2), bytes(4)]], // binary data

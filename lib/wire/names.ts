@@ -37,10 +37,8 @@ export function checkUser(user: unknown): string {
 /** The rule for all names. `what` begins the text of the error. @throws HalodError with `code` */
 export function checkName(name: unknown, bytesMax: number, code: ErrorCode, what: string): asserts name is string {
   if (typeof name === 'string' && PRINTABLE.test(name) && !isLongerThan(name, bytesMax)) return;
-  throw new HalodError(
-    code,
-    `${what} must be a string of 1 to ${bytesMax} bytes, without control characters or half surrogate pairs`,
-  );
+  const rule = `a string of 1 to ${bytesMax} bytes, without control characters or half surrogate pairs`;
+  throw new HalodError(code, `${what} must be ${rule}`);
 }
 
 /** Whether the text is longer than `bytesMax` as UTF-8, in which each UTF-16 unit takes one to three bytes. */
@@ -53,7 +51,8 @@ export function isLongerThan(text: string, bytesMax: number): boolean {
     const unit = text.charCodeAt(i);
     // each half of a surrogate pair counts as two of the pair's four bytes
     const isSurrogate = unit >= 0xd800 && unit <= 0xdfff;
-    bytes += unit < 0x80 ? 1 : unit < 0x800 || isSurrogate ? 2 : 3;
+    if (unit < 0x80) bytes += 1;
+    else bytes += unit < 0x800 || isSurrogate ? 2 : 3;
   }
   return bytes > bytesMax;
 }

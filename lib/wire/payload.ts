@@ -53,8 +53,8 @@ function checkValue(given: unknown, key: string | number, depth = 0): void {
   const { toJSON } = (given ?? {}) as { toJSON?: unknown };
   const value: unknown = typeof toJSON === 'function' ? toJSON.call(given, key) : given;
   const isInvalidDate = value === null && given instanceof Date;
-  if (isInvalidDate || ((typeof value === 'number' || value instanceof Number) && !Number.isFinite(+value)))
-    throw new Error(`${key} is ${given}`);
+  const isNumber = typeof value === 'number' || value instanceof Number;
+  if (isInvalidDate || (isNumber && !Number.isFinite(+value))) throw new Error(`${key} is ${given}`);
   if (typeof value !== 'object' || value === null) return;
   if (depth === PUBLIC_LIMITS.jsonDepthMax) throw new Error(`it is nested deeper than ${depth} levels, or circular`);
   if (Array.isArray(value)) {

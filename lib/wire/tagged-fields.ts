@@ -11,8 +11,8 @@ export const TAGGED_FIELDS = [
   { tag: 4, name: 'ifAbsent', parse: Boolean },
   // only on a message that history shows in its edited form: the time of the edit
   { tag: 5, name: 'edited', parse: Number },
-  // Overrides the entry's own version. An edited message has the version of its edit. If the owner removes, hides or restores
-  // a key's value, the entry has the next version after that value's (`versionAfter`).
+  // A version orders the values of a key, and this field overrides the entry's own. An edited message has the version of
+  // its edit. If the owner removes, hides or restores a value, the entry has the version just after it (`versionAfter`).
   { tag: 6, name: 'version', parse: String },
   // the owner has republished a value or an edit, and this is the id of the original message
   { tag: 7, name: 'repeats', parse: String },

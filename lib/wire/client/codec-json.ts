@@ -8,6 +8,7 @@ import { type ErrorBody, HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { checkForTypos } from '../../base/nearest.js';
 import { decodeStrictBase64, encodeBase64 } from '../base64.js';
+import { isUint } from '../bytes.js';
 import { ANONYMOUS, type Entry, positionAfter, shownFieldsOf } from '../entry/entry.js';
 import { type Fields, parseMessages, TOO_DEEP, tooDeep } from '../json.js';
 import { fieldsOfKind, isEnd, jsonOfKind, kindOf } from '../message-kind.js';
@@ -29,7 +30,7 @@ export interface MessageHandler {
 export interface PublishCall {
   readonly single: boolean;
   readonly items: readonly PublishItem[];
-  /** The bytes by which the items exceed the body, because one message is sent to many channels. */
+  /** If one message is sent to many channels: the size of its data, summed over all channels but the first. */
   readonly repeatedBytes?: number;
 }
 
@@ -54,7 +55,8 @@ export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandle
 
 /** Expands a message with `channels` into one item per channel. @throws HalodError if the message itself is not valid */
 function toEachChannel({ channels, ...message }: Fields, checkFields: CheckFields): PublishCall {
-  if (!Array.isArray(channels) || (message['channel'] ?? message['messages'] ?? message['seq']) !== undefined)
+  const conflictingField = message['channel'] ?? message['messages'] ?? message['seq'];
+  if (!Array.isArray(channels) || conflictingField !== undefined)
     throw new HalodError('bad-request', 'channels is a list of names, and goes without channel, messages and seq');
   checkMessageCount(channels.length);
   const item = readItemOrError({ ...message, channel: '' }, jsonDataOf, checkFields);
@@ -82,6 +84,7 @@ export function readPublishBody(text: string, checkNames: CheckNames = checkForT
   return { single: false, items: messages.map((item) => readItemOrError(item, jsonDataOf, checkFields)) };
 }
 
+/** `parseMessages` has left `data` as JSON text. */
 function jsonDataOf({ data, encoding }: Fields): Data {
   if (encoding !== undefined && encoding !== 'base64')
     throw new HalodError('bad-request', 'encoding must be base64 or absent');
@@ -89,7 +92,6 @@ function jsonDataOf({ data, encoding }: Fields): Data {
   return encoding === undefined ? (data as string) : decodeStrictBase64(JSON.parse(data as string));
 }
 
-/** Passes the message to `handler`, or an error if it is not valid. */
 function readMessage(value: unknown, dataOf: DataOf, handler: MessageHandler): void {
   let message: ClientMessage;
   try {
@@ -143,7 +145,7 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
         ...(match === undefined ? { channel: channelOf(value) } : { channel: '', match: match as string, wait }),
         ...optionalAfter(value),
         ...optionalBefore(value),
-        ...(limit === undefined ? {} : { limit: limit as number }),
+        ...(limit === undefined ? {} : { limit }),
       };
     }
     case 'presence':
@@ -241,7 +243,8 @@ export function entryFields(entry: Entry, position = positionAfter(entry)): stri
   const { data } = entry;
   const json = typeof data === 'string' ? data : `"${encodeBase64(data)}","encoding":"base64"`;
   // an id that halod has generated needs no escapes
-  const id = entry.explicitId === '' ? entry.id : escaped(entry.id);
+  const isIdGenerated = entry.explicitId === '';
+  const id = isIdGenerated ? entry.id : escaped(entry.id);
   const user = hasUser(entry) ? `,"user":"${escaped(entry.user)}"` : '';
   const numbering = entry.seq > 0 ? `,"publisher":"${entry.publisher}","seq":${entry.seq}` : '';
   const tagged = shownFieldsOf(entry);
@@ -249,6 +252,7 @@ export function entryFields(entry: Entry, position = positionAfter(entry)): stri
   return `"id":"${id}","channel":"${escaped(entry.channel)}","data":${json},"position":"${position}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}${more}}`;
 }
 
+/** The user is '' in a message of the app itself. */
 function hasUser({ user }: Entry): boolean {
   return user !== '' && user !== ANONYMOUS;
 }
@@ -354,19 +358,13 @@ function checkMessages(value: unknown): readonly unknown[] {
   return value;
 }
 
-function isUint(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
-}
-
-function refOf(value: Fields): number {
-  const { ref } = value;
+function refOf({ ref }: Fields): number {
   if (!isUint(ref)) throw new HalodError('bad-request', 'ref must be a whole number');
   return ref;
 }
 
 /** The core checks the name itself. */
-function channelOf(value: Fields): string {
-  const { channel } = value;
+function channelOf({ channel }: Fields): string {
   if (typeof channel !== 'string') throw new HalodError('bad-channel', 'channel must be a string');
   return channel;
 }
@@ -380,8 +378,7 @@ function optionalText<K extends 'user' | 'token'>(value: Fields, key: K, max: nu
 }
 
 /** `last: 50` means the same as `after: 'last-50'`. */
-function optionalAfter(value: Fields): { after?: string } {
-  const { after, last } = value;
+function optionalAfter({ after, last }: Fields): { after?: string } {
   if (last !== undefined && last !== null) return { after: startWithLast(last) };
   return after === undefined || after === null ? {} : { after: positionText(after) };
 }

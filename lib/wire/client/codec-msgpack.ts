@@ -52,6 +52,7 @@ function messageOf(entry: Entry): Map<string, unknown> {
   const { data } = entry;
   if (typeof data !== 'string') return toMsgpack(wireMessageOf(entry)) as Map<string, unknown>;
   const { value, isExact } = msgpackOfJson(data);
+  // 'null' stands in for the data, so that it is not parsed a second time
   const message = (toMsgpack(wireMessageOf({ ...entry, data: 'null' })) as Map<string, unknown>).set('data', value);
   if (!isExact) message.set('json', data);
   return message;

@@ -41,7 +41,8 @@ export function keyFieldsOf(
   const ifAbsent = message.ifAbsent ?? false;
   if (typeof ifAbsent !== 'boolean') throw refusal('ifAbsent must be true or false');
   if (lifetime !== undefined && lifetime !== 'connected') throw refusal('while must be "connected"');
-  if ((ifAbsent || lifetime !== undefined) && (key === undefined || kind !== undefined))
+  const setsStoredKey = key !== undefined && kind === undefined;
+  if ((ifAbsent || lifetime !== undefined) && !setsStoredKey)
     throw refusal('while and ifAbsent go with the key of a message that is kept');
   if (replaces !== undefined) {
     checkId(replaces);

@@ -29,9 +29,9 @@ let hasWarnedOfOptions = false;
 
 /** Warns once per process about options that have no effect, because a reader whose `after` is ignored skips messages without a gap. */
 export function warnOfIgnoredOptions(pattern: object, options: object): void {
-  const others = (given: object, ...known: string[]): string[] =>
+  const namesExcept = (given: object, ...known: string[]): string[] =>
     Object.entries(given).flatMap(([name, value]) => (value === undefined || known.includes(name) ? [] : name));
-  const ignored = [...others(pattern, 'match'), ...others(options, 'after', 'state')];
+  const ignored = [...namesExcept(pattern, 'match'), ...namesExcept(options, 'after', 'state')];
   if (hasWarnedOfOptions || ignored.length === 0) return;
   hasWarnedOfOptions = true;
   console.warn('halod: %s', `a pattern ignores ${ignored.join(', ')}; call subscribe({ match }, { after, state })`);

@@ -2,6 +2,7 @@
 
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
+import { isUint } from '../bytes.js';
 import type { PresenceRequest } from '../messages.js';
 
 const VERSION_CHARS_MAX = 64;
@@ -20,12 +21,10 @@ export function readPresenceRequest(value: unknown): PresenceRequest | undefined
   if (known !== undefined && (typeof known !== 'string' || known.length > VERSION_CHARS_MAX)) {
     throw new HalodError('bad-request', 'known must be the version of a list of members');
   }
-  if (ageMs !== undefined && (!Number.isSafeInteger(ageMs) || (ageMs as number) < 0)) {
-    throw new HalodError('bad-request', 'ageMs must be a whole number');
-  }
+  if (ageMs !== undefined && !isUint(ageMs)) throw new HalodError('bad-request', 'ageMs must be a whole number');
   return {
     ...(state === undefined ? {} : { state }),
-    ...(ageMs === undefined ? {} : { ageMs: ageMs as number }),
+    ...(ageMs === undefined ? {} : { ageMs }),
     ...(known === undefined ? {} : { known }),
   };
 }

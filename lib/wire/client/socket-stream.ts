@@ -1,6 +1,7 @@
 /**
- * The protocol of a socket that survives a break of the client's connection; docs/design/sockets.md describes it. Both ends number
- * the bytes that they send, keep them until the other end has acknowledged them, and drop those that arrive twice.
+ * The protocol of a socket: a stream of bytes through a node to a service behind it (docs/design/sockets.md). It survives
+ * a break of the client's connection, because both ends number the bytes that they send, keep them until they are
+ * acknowledged, and drop those that arrive twice.
  */
 
 /** A WebSocket with this subprotocol carries packets. With any other it carries the bytes themselves. */
@@ -75,6 +76,7 @@ export class StreamEnd {
   #sent = 0;
   #written = 0;
   #peerLimit = 0;
+  /** The offset in the incoming stream. */
   #received = 0;
 
   get received(): number {
@@ -100,8 +102,9 @@ export class StreamEnd {
     if (this.#start + pending + bytes.length > this.#buffer.length) {
       const kept = this.#buffer.subarray(this.#start, this.#start + pending);
       const needed = pending + bytes.length;
-      // reuse the array if it is large enough, because allocating takes longer than copying
-      if (2 * needed > this.#buffer.length) this.#buffer = new Uint8Array(3 * pending + bytes.length);
+      // Reuse the array if half of it stays free, because allocating takes longer than copying.
+      // A new array has spare room for twice the pending bytes.
+      if (2 * needed > this.#buffer.length) this.#buffer = new Uint8Array(needed + 2 * pending);
       this.#buffer.set(kept);
       this.#start = 0;
     }
@@ -136,7 +139,8 @@ export class StreamEnd {
     this.#sent = Math.max(this.#sent, this.#acknowledged);
     this.#peerLimit = Math.max(this.#peerLimit, head.limit);
     // the array is freed when the stream is idle, but not between two writes of a busy one
-    if (this.pending + freed + data.length === 0) this.#buffer = new Uint8Array();
+    const isIdle = this.pending === 0 && freed === 0 && data.length === 0;
+    if (isIdle) this.#buffer = new Uint8Array();
     const fresh = data.subarray(this.#received - head.at);
     this.#received += fresh.length;
     return fresh;

@@ -26,7 +26,7 @@ export interface RetentionRule {
 
 /** The retention that the options of one node ask for. */
 export interface RetentionPolicy {
-  /** As in the handshake; '' if even that is unknown. */
+  /** The digest of the rules, as in `ClusterSettings.retention` of the handshake; '' if it is unknown. */
   readonly digest: string;
   /** The first rule that matches applies, and the last has the pattern `*`. Null for earlier releases, which send only the digest. */
   readonly rules: readonly RetentionRule[] | null;
@@ -39,7 +39,7 @@ export interface MemberPolicy {
   readonly url: string;
   /** For how much longer the policy counts if the member is not seen again. */
   readonly validMs: number;
-  /** An index into `policies`. */
+  /** Not the policy itself, but its index in `MemberPolicies.policies`, because most members have the same one. */
   readonly policy: number;
 }
 
@@ -50,7 +50,7 @@ export interface MemberPolicies {
 
 /** `members` has the sender and all members that it remembers. */
 export interface Announcement extends MemberPolicies {
-  /** Digests of the values of other settings, by the name of their flag. Only secrets have several, or none. */
+  /** The other settings, by the name of their flag. Each has one digest of its value, or one for each of its secrets. */
   readonly settings: Readonly<Record<string, readonly string[]>>;
 }
 

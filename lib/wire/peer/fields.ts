@@ -2,15 +2,16 @@
  * Reads fields of messages between nodes. A peer is trusted to be honest, but it may have bugs, so types and limits are checked.
  * Each function throws `MalformedFrame` if a field violates them.
  */
+
 import { MalformedFrame } from '../../base/errors.js';
+import { isUint } from '../bytes.js';
 
 export function fail(what: string): never {
   throw new MalformedFrame(what);
 }
 
 export function uint(value: unknown): number {
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) fail('not an unsigned integer');
-  return value;
+  return isUint(value) ? value : fail('not an unsigned integer');
 }
 
 /** The sender has checked the length in bytes, so checking the UTF-16 length, which is never larger, is enough here. */

@@ -6,13 +6,16 @@
 import { bufferOver } from '../bytes.js';
 import type { EncodedMessage } from './routing.js';
 
-/** First bytes of values in MessagePack. The formats for 16 and 32 bits follow those for 8. */
+/** First bytes of values in MessagePack. `BYTES_8` and `UINT_8` plus 0, 1 or 2 stand for widths of 1, 2 or 4 bytes. */
 const SHORT_LIST = 0x90;
 const BYTES_8 = 0xc4;
 const UINT_8 = 0xcc;
 /** A smaller number is its own first byte. */
 const UINT_8_MIN = 0x80;
 const SHORT_LIST_MAX = 15;
+const HEAD_FIELDS = 2;
+/** The length of a message that is not flat. As NaN, it carries over to every sum. */
+const NOT_FLAT = Number.NaN;
 
 /** The fields that precede a frame's messages. They rarely change. */
 export interface FrameHead {
@@ -24,9 +27,9 @@ export interface FrameHead {
 
 export function writeFlatFrame(head: FrameHead, messages: readonly EncodedMessage[]): Buffer | null {
   const length = messages.reduce((sum, message) => sum + lengthOf(message), 1 + head.bytes.length);
-  if (Number.isNaN(length) || 2 + messages.length > SHORT_LIST_MAX) return null;
+  if (Number.isNaN(length) || HEAD_FIELDS + messages.length > SHORT_LIST_MAX) return null;
   const frame = Buffer.allocUnsafe(length);
-  frame[0] = SHORT_LIST + 2 + messages.length;
+  frame[0] = SHORT_LIST + HEAD_FIELDS + messages.length;
   let at = 1;
   for (let i = 0; i < head.bytes.length; i++) frame[at++] = head.bytes[i]!;
   for (const message of messages) {
@@ -36,13 +39,13 @@ export function writeFlatFrame(head: FrameHead, messages: readonly EncodedMessag
   return frame;
 }
 
-/** NaN if the message is not flat. */
 function lengthOf(message: EncodedMessage): number {
-  let length = message.length <= SHORT_LIST_MAX ? 1 + message.length : Number.NaN;
+  // the list and each of its fields have a first byte
+  let length = message.length <= SHORT_LIST_MAX ? 1 + message.length : NOT_FLAT;
   for (const field of message) {
     if (typeof field === 'number' && field >>> 0 === field) length += field < UINT_8_MIN ? 0 : widthOf(field);
     else if (field instanceof Uint8Array) length += widthOf(field.length) + field.length;
-    else if (!Array.isArray(field) || field.length > 0) return Number.NaN;
+    else if (!Array.isArray(field) || field.length > 0) return NOT_FLAT;
   }
   return length;
 }
@@ -74,7 +77,7 @@ function writeNumber(frame: Buffer, start: number, format8: number, value: numbe
 export function readFlatFrame(head: FrameHead, bytes: Uint8Array): unknown[] | null {
   const frame = bufferOver(bytes);
   const count = listLengthAt(frame, 0);
-  if (count < 2) return null;
+  if (count < HEAD_FIELDS) return null;
   let at = 1;
   for (let i = 0; i < head.bytes.length; i++) if (frame[at++] !== head.bytes[i]) return null;
   const values: unknown[] = [head.viewDigest, head.iteration];
@@ -102,11 +105,12 @@ function readField(frame: Buffer, start: number, message: unknown[]): number {
     message.push(first === SHORT_LIST ? [] : first);
     return start + 1;
   }
-  const format = first - (first < UINT_8 ? BYTES_8 : UINT_8);
-  if (format < 0 || format > 2) return frame.length + 1;
-  const end = start + 1 + (1 << format);
+  const isBytes = first < UINT_8;
+  const widthLog2 = first - (isBytes ? BYTES_8 : UINT_8);
+  if (widthLog2 < 0 || widthLog2 > 2) return frame.length + 1;
+  const end = start + 1 + (1 << widthLog2);
   let value = 0;
   for (let at = start + 1; at < end; at++) value = value * 256 + (frame[at] ?? 0);
-  message.push(first < UINT_8 ? frame.subarray(end, end + value) : value);
-  return first < UINT_8 ? end + value : end;
+  message.push(isBytes ? frame.subarray(end, end + value) : value);
+  return isBytes ? end + value : end;
 }

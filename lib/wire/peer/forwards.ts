@@ -1,17 +1,18 @@
 /**
- * Publishes on their way to the owners of their channels. Those for one peer in one turn are packed together
- * (bytes.ts):
+ * Publishes on their way to the owners of their channels. Those for one peer in one turn of the event loop are
+ * packed together (bytes.ts):
  *
  *   (req−previous(zigzag)  hops  ageMs  toNode  entry)*
  */
 
 import { LIMITS } from '../../base/limits.js';
-import { ByteReader, ByteWriter } from '../bytes.js';
+import { ByteReader, ByteWriter, NAME_LENGTH_BYTES_MAX, UINT_BYTES_MAX } from '../bytes.js';
 import { type EntryBytes, lengthOf } from '../entry/entry-head.js';
 import type { NodeId } from '../ids.js';
 
-/** The maximum size of the fields before the entry: three numbers and the id of a node. */
-const FIELDS_BYTES_MAX = 3 * 8 + 2 + LIMITS.publisherBytesMax;
+const NODE_ID_BYTES_MAX = LIMITS.publisherBytesMax;
+/** The maximum size of the fields before the entry. */
+const FIELDS_BYTES_MAX = 3 * UINT_BYTES_MAX + NAME_LENGTH_BYTES_MAX + NODE_ID_BYTES_MAX;
 
 export interface Forward {
   /** The sender's number for the publish, which the answer repeats; 0 for an ephemeral message, which gets no answer. */
@@ -27,18 +28,18 @@ export interface Forward {
 }
 
 export class ForwardsWriter extends ByteWriter {
-  #req = 0;
+  #lastReq = 0;
 
   override clear(): void {
     super.clear();
-    this.#req = 0;
+    this.#lastReq = 0;
   }
 
   add({ req, hops, ageMs, toNode, entry }: Forward): void {
     const length = lengthOf(entry);
     this.reserve(FIELDS_BYTES_MAX + length);
-    this.zigzag(req - this.#req);
-    this.#req = req;
+    this.zigzag(req - this.#lastReq);
+    this.#lastReq = req;
     this.uint(hops);
     this.uint(ageMs);
     this.text(toNode ?? '');
@@ -47,19 +48,17 @@ export class ForwardsWriter extends ByteWriter {
 }
 
 export class ForwardsReader extends ByteReader {
-  #req = 0;
+  #lastReq = 0;
 
-  /**
-   * Returns null at the end. The entry's content is checked later, by `readForwarded`. @throws Error if the bytes are malformed
-   */
+  /** Null at the end. `readForwarded` checks the entry's content later. @throws Error if the bytes are malformed */
   next(): Forward | null {
     if (this.atEnd) return null;
-    this.#req += this.zigzag();
+    this.#lastReq += this.zigzag();
     const hops = this.uint();
     const ageMs = this.uint();
-    const toNode = (this.text(LIMITS.publisherBytesMax) as NodeId) || null;
-    const entry = { buffer: this.buffer, start: this.skip(0) };
+    const toNode = (this.text(NODE_ID_BYTES_MAX) as NodeId) || null;
+    const entry = { buffer: this.buffer, start: this.readOffset };
     this.skip(lengthOf(entry));
-    return { req: this.#req, hops, ageMs, toNode, entry };
+    return { req: this.#lastReq, hops, ageMs, toNode, entry };
   }
 }

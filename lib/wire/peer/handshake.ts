@@ -15,6 +15,7 @@
  */
 
 import { LIMITS } from '../../base/limits.js';
+import { isUint } from '../bytes.js';
 import type { Generation } from '../ids.js';
 
 export const PEER_PATH = '/v1/peer';
@@ -28,7 +29,7 @@ const RELEASE = /^\d+\.\d+\.\d+[\w.+-]*$/;
 const RELEASE_CHARS_MAX = 32;
 /** The text of each refusal because of an incompatible release begins with this, which is how both sides recognise one. */
 const OTHER_RELEASE = 'the other node runs ';
-/** Only 1.0.0-rc.1 speaks wire version 1. The two releases after it link both with it and with this one. */
+/** Only 1.0.0-rc.1 speaks wire version 1. rc.2 and rc.3 can link both with rc.1 and with this release. */
 const UPGRADE_FROM_WIRE_1 = 'upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first';
 const PEER_HAS_WIRE_1 = `${OTHER_RELEASE}1.0.0-rc.1, which is too old for this release; ${UPGRADE_FROM_WIRE_1}`;
 /** How a listener of 1.0.0-rc.1 refuses this node: "this node supports protocol versions 2 to 4, the other one 1 to 1; …". */
@@ -40,26 +41,23 @@ const SIGNATURE_BYTES = 64;
 const DIGEST_CHARS_MAX = 44;
 /** WebSocket's limit for a close reason. */
 const REASON_BYTES_MAX = 123;
+/** The fields of an introduction before the optional `release`. */
+const REQUIRED_FIELDS = 11;
 const HELLO_BYTES = MAGIC.length + NONCE_BYTES + KEY_BYTES;
 
-/**
- * Why a node refuses or closes a link; the close reason is `code: text`. `differs`: the nodes have different settings. `self`:
- * both ends are the same node. `superseded`: a later process of the same node is connected. `duplicate`: the nodes have another
- * link. `quarantined`: the other node broke the protocol repeatedly. `unneeded`: the link is no longer used.
- * `stranger`: the dialer wanted a member, and found a node at its address that it does not know.
- */
+/** Why a node refuses or closes a link. The close reason is `code: text`. */
 export type RefusalCode =
   | 'protocol'
   | 'secret'
-  | 'differs'
-  | 'self'
-  | 'superseded'
-  | 'duplicate'
+  | 'differs' // the nodes have different settings
+  | 'self' // both ends are the same node
+  | 'superseded' // a later process of the same node is connected
+  | 'duplicate' // the nodes have another link
   | 'busy'
-  | 'quarantined'
+  | 'quarantined' // the other node broke the protocol repeatedly
   | 'timeout'
-  | 'unneeded'
-  | 'stranger'
+  | 'unneeded' // the link is no longer used
+  | 'stranger' // the dialer found an unknown node at a member's address
   | 'stopping';
 
 export interface Refusal {
@@ -69,7 +67,6 @@ export interface Refusal {
   readonly textForPeer?: string;
 }
 
-/** Thrown when a handshake fails; `refusal` says why. */
 export class HandshakeError extends Error {
   override readonly name = 'HandshakeError';
   readonly refusal: Refusal;
@@ -125,11 +122,7 @@ export interface Introduction extends ClusterSettings {
 export type Role = 'dialer' | 'listener';
 
 export function encodeHello(hello: Hello): Uint8Array {
-  const bytes = new Uint8Array(HELLO_BYTES);
-  bytes.set(MAGIC);
-  bytes.set(hello.nonce, MAGIC.length);
-  bytes.set(hello.ephemeralKey, MAGIC.length + NONCE_BYTES);
-  return bytes;
+  return joinBytes(MAGIC, hello.nonce, hello.ephemeralKey);
 }
 
 /** The magic of release 0.1.0, and a fixed nonce that tells later releases that the sender is only probing for 0.1.0. */
@@ -143,7 +136,8 @@ export function encodeFirstHello(ephemeralKey: Uint8Array): Uint8Array {
 /** The refusal for a hello of another version of the handshake; null if the bytes are anything else. */
 export function refusalOfOtherHello(bytes: Uint8Array): Refusal | null {
   const version = ANY_MAGIC.exec(String.fromCharCode(...bytes.subarray(0, 16)))?.[1];
-  if (version === undefined || version === '2' || PROBE.every((byte, i) => bytes[i] === byte)) return null;
+  const isProbe = PROBE.every((byte, i) => bytes[i] === byte);
+  if (version === undefined || version === '2' || isProbe) return null;
   const text =
     version === '1'
       ? 'halod 0.1.0, which cannot work with this release; stop all nodes of 0.1.0 before you start the new ones'
@@ -205,7 +199,7 @@ export function decodeIntroduction(bytes: Uint8Array): Introduction {
     throw malformed();
   }
   // later versions may add fields
-  if (!Array.isArray(value) || value.length < 11) throw malformed();
+  if (!Array.isArray(value) || value.length < REQUIRED_FIELDS) throw malformed();
   const [wire, oldestWire, cluster, slots, copies, acks, table, retention, key, generation, url] = value as unknown[];
   if (typeof cluster !== 'string' || cluster.length > LIMITS.clusterNameBytesMax) throw malformed();
   if (typeof retention !== 'string' || retention.length > DIGEST_CHARS_MAX) throw malformed();
@@ -214,9 +208,9 @@ export function decodeIntroduction(bytes: Uint8Array): Introduction {
   if (!isUint(wire) || !isUint(oldestWire)) throw malformed();
   if (!isUint(slots) || !isUint(copies) || !isUint(acks) || !isUint(table) || !isUint(generation)) throw malformed();
   const settings = { wire, oldestWire, cluster, slots, copies, acks, table, retention };
-  const release: unknown = value[11];
-  const isNamed = typeof release === 'string' && release.length <= RELEASE_CHARS_MAX && RELEASE.test(release);
-  return { ...settings, ...(isNamed && { release }), key: Uint8Array.from(key as number[]), generation, url };
+  const release: unknown = value[REQUIRED_FIELDS];
+  const hasRelease = typeof release === 'string' && release.length <= RELEASE_CHARS_MAX && RELEASE.test(release);
+  return { ...settings, ...(hasRelease && { release }), key: Uint8Array.from(key as number[]), generation, url };
 }
 
 /** Says which setting differs, so that an operator knows what to change; null if the two nodes can work together. */
@@ -233,7 +227,7 @@ export function compareSettings(own: ClusterSettings, theirs: ClusterSettings): 
   for (const name of ['cluster', 'slots', 'copies', 'acks', 'table'] as const) {
     if (own[name] !== theirs[name]) {
       const what = name === 'table' ? 'version of the table' : `--${name}`;
-      const [ours, others] = [show(own[name]), show(theirs[name])];
+      const [ours, others] = [JSON.stringify(own[name]), JSON.stringify(theirs[name])];
       const say = (here: string, there: string): string => `${what} is ${here} here and ${there} there`;
       return { code: 'differs', text: say(ours, others), textForPeer: say(others, ours) };
     }
@@ -270,14 +264,6 @@ export function joinBytes(...parts: readonly Uint8Array[]): Uint8Array {
 
 function describeRelease({ release = 'a release', wire }: ClusterSettings): string {
   return `${release} (protocol ${wire})`;
-}
-
-function show(value: string | number): string {
-  return typeof value === 'string' ? JSON.stringify(value) : String(value);
-}
-
-function isUint(value: unknown): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }
 
 function malformed(): HandshakeError {

@@ -14,7 +14,7 @@ type Read<T> = (value: unknown, earlier?: Record<string, unknown>) => T;
 export interface PackedField<T> {
   readonly read: Read<T>;
   write(value: T): unknown;
-  /** The value is a list that takes all remaining places of the array. */
+  /** The value is a list that takes all remaining elements of the array. */
   readonly isRest?: boolean;
 }
 
@@ -28,7 +28,7 @@ type Values<F> = { readonly [Name in Exclude<keyof F, OptionalNames<F>>]: ValueO
   readonly [Name in OptionalNames<F>]?: ValueOf<F[Name]>;
 };
 
-/** By the type of a message, its number and its fields. */
+/** The number and the fields of each type of message. */
 type Layouts = Record<string, readonly [number, Fields]>;
 export type MessageOf<L extends Layouts> = { [Type in keyof L]: { readonly type: Type } & Values<L[Type][1]> }[keyof L];
 
@@ -49,7 +49,7 @@ export function codecOf<L extends Layouts>(layouts: L) {
   };
 }
 
-/** An object within a message, as an array of its fields, of which there may be up to `lengthMax`. */
+/** An object within a message, as an array of its fields. A longer array than `lengthMax` is malformed. */
 export function record<F extends Fields>(layout: F, lengthMax?: number): PackedField<Values<F>> {
   const fields = inOrder(layout);
   return {
@@ -85,7 +85,7 @@ export function optional<T>(field: Field<T>): PackedField<T | undefined> {
 
 /** A boolean at the end of a message, which is only sent if it is true. */
 export const flag: PackedField<boolean | undefined> = {
-  read: (value) => (value !== undefined && bool(value)) || undefined,
+  read: (value) => (value !== undefined && bool(value) ? true : undefined),
   write: (value) => value || undefined,
 };
 

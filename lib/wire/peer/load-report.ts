@@ -1,5 +1,7 @@
 /** The load that a node reports every two seconds, in the last fields of a `load` message. */
+
 import { LIMITS } from '../../base/limits.js';
+import { isUint } from '../bytes.js';
 
 /** The use of each resource as a fraction of its target: 1 is what a node should use at most. */
 export interface NodeUse {
@@ -13,10 +15,9 @@ export interface NodeUse {
   readonly history: number;
 }
 
-/** Far above real use, which is around 1,000. */
+/** The limit for a field of `NodeUse`, which is sent in thousandths. Real values are around 1,000. */
 const THOUSANDTHS_MAX = 1e9;
 
-/** The maximum number of channels in `crowds`. */
 export const CROWDS_MAX = 32;
 
 /** What other nodes need to know to send readers to the sender. */
@@ -39,7 +40,6 @@ export interface LoadReport {
   readonly clients?: ClientsReport;
 }
 
-/** The use of each resource is sent in thousandths. */
 export function packReport({ use, nodesNeeded, nodesEnough, clients }: LoadReport): (number | string)[] {
   const uses = [use.clients, use.cpu, use.traffic, use.history];
   const figures = [...uses.map((fraction) => Math.round(fraction * 1_000)), nodesNeeded, nodesEnough];
@@ -48,9 +48,9 @@ export function packReport({ use, nodesNeeded, nodesEnough, clients }: LoadRepor
 
 /** @throws Error if a field is malformed */
 export function unpackReport(fields: readonly unknown[]): LoadReport {
-  const [clients, cpu, traffic, history] = [0, 1, 2, 3].map((at) => readCount(fields[at], THOUSANDTHS_MAX) / 1_000);
+  const fractionAt = (at: number): number => readCount(fields[at], THOUSANDTHS_MAX) / 1_000;
   return {
-    use: { clients: clients!, cpu: cpu!, traffic: traffic!, history: history! },
+    use: { clients: fractionAt(0), cpu: fractionAt(1), traffic: fractionAt(2), history: fractionAt(3) },
     nodesNeeded: readCount(fields[4], LIMITS.membersMax),
     nodesEnough: readCount(fields[5], LIMITS.membersMax),
     ...(fields.length > 6 ? { clients: unpackClients(fields.slice(6)) } : {}),
@@ -64,6 +64,6 @@ function unpackClients([clients, room, ...crowds]: readonly unknown[]): ClientsR
 }
 
 function readCount(value: unknown, max: number): number {
-  if (Number.isSafeInteger(value) && (value as number) >= 0 && (value as number) <= max) return value as number;
+  if (isUint(value) && value <= max) return value;
   throw new Error('malformed load report: not a count within its limit');
 }

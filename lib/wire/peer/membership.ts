@@ -29,13 +29,13 @@ const member = record(
   10,
 );
 
-export type ClaimKind = 'suspect' | 'refused' | 'failed' | 'forgotten';
+export type ClaimKind =
+  | 'suspect' // the member did not answer
+  | 'refused' // its address refuses connections
+  | 'failed' // it did not refute the suspicion in time
+  | 'forgotten'; // it failed or left so long ago that its slots are assigned to other nodes
 
-/**
- * What other nodes say about a member whose record has this (generation, incarnation). `suspect`: it did not answer. `refused`:
- * its address refuses connections. `failed`: it did not refute the suspicion in time. `forgotten`: it failed or left so long ago
- * that its slots are assigned to other nodes. A member refutes a claim by raising its incarnation.
- */
+/** What other nodes say about a member at this (generation, incarnation). A higher incarnation refutes the claim. */
 export type Claim = ValueOf<typeof claim>;
 const claim = record({
   kind: indexIn<ClaimKind>(['suspect', 'refused', 'failed', 'forgotten']),
@@ -75,13 +75,8 @@ const MESSAGES = {
   'ping-request': [3, { seq: uint32, target: nodeId }],
   'indirect-ack': [4, { seq: uint32 }],
   nack: [5, { seq: uint32 }],
-  news: [
-    6,
-    {
-      records: listOf(member, LIMITS.newsRecordsMax),
-      claims: listOf(claim, LIMITS.newsClaimsMax),
-    },
-  ],
+  /** Gossip. */
+  news: [6, { records: listOf(member, LIMITS.newsRecordsMax), claims: listOf(claim, LIMITS.newsClaimsMax) }],
   /** Starts or continues a comparison; `count` is the number of members that the sender knows. */
   sync: [
     7,
@@ -123,13 +118,13 @@ function packList({ bits, prefix, entries }: SyncList): unknown[] {
 }
 
 function unpackList(value: unknown): SyncList {
-  const e = list(value, 4);
-  const hashes = unpackWords(e[3]);
-  const ids = text(e[2], LIMITS.syncEntriesMax * ID_CHARS);
+  const [bits, prefix, joinedIds, packedHashes] = list(value, 4);
+  const hashes = unpackWords(packedHashes);
+  const ids = text(joinedIds, LIMITS.syncEntriesMax * ID_CHARS);
   if (ids.length !== hashes.length * ID_CHARS) fail('ids and hashes differ in number');
   return {
-    bits: partBits(e[0]),
-    prefix: uint32(e[1]),
+    bits: partBits(bits),
+    prefix: uint32(prefix),
     entries: hashes.map((hash, i) => [nodeId(ids.slice(i * ID_CHARS, (i + 1) * ID_CHARS)), hash] as const),
   };
 }
@@ -138,9 +133,7 @@ function unpackList(value: unknown): SyncList {
 function packWords(words: readonly number[]): Uint8Array {
   const out = new Uint8Array(words.length * 4);
   const view = new DataView(out.buffer);
-  words.forEach((word, i) => {
-    view.setUint32(i * 4, word);
-  });
+  for (let i = 0; i < words.length; i++) view.setUint32(i * 4, words[i]!);
   return out;
 }
 

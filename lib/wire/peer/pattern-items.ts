@@ -1,12 +1,12 @@
 /**
- * What a reader of many channels gets: entries and gaps, each at a place. Between nodes, those of one page are packed together
- * (bytes.ts), where `reason` is 0 for an entry:
+ * What a reader of a pattern gets: entries and gaps. Each has a place, which is its (stamp, rank) in the order of all
+ * channels. Between nodes, the items of one page are packed together (bytes.ts):
  *
  *   (stamp  rank  reason  (entry | channel))*
  */
 
 import { LIMITS } from '../../base/limits.js';
-import { ByteReader, ByteWriter, malformed } from '../bytes.js';
+import { ByteReader, ByteWriter, malformed, NAME_LENGTH_BYTES_MAX, UINT_BYTES_MAX } from '../bytes.js';
 import { pooledCopyOf } from '../entry/entry-bytes.js';
 import { type EntryBytes, lengthAt, lengthOf } from '../entry/entry-head.js';
 import { checkDelivered } from '../entry/entry-reader.js';
@@ -14,9 +14,9 @@ import type { GapReason } from '../messages.js';
 import type { PatternPlace } from '../position/pattern-position.js';
 import { GAP_REASONS } from './routing.js';
 
-/** The maximum size of three numbers. */
-const FIELDS_BYTES_MAX = 3 * 8;
-/** Entries are copied out of a frame in pieces of this size, so that an item which waits long does not keep all of it. */
+/** The `reason` of an entry. That of a gap is its index in `GAP_REASONS` + 1. */
+const NO_GAP = 0;
+/** Entries are copied out of a frame in pieces of this size, so that an item which waits long does not keep the frame. */
 const COPY_BYTES = 32 * 1024;
 const NO_ENTRY: EntryBytes = { buffer: Buffer.alloc(0), start: 0 };
 
@@ -59,11 +59,11 @@ function newItem(
 class ItemsWriter extends ByteWriter {
   add(item: PatternItem): void {
     const { stamp, gap, start } = item;
-    const length = gap === undefined ? item.length : 2 + LIMITS.channelBytesMax;
-    this.reserve(FIELDS_BYTES_MAX + length);
+    const length = gap === undefined ? item.length : NAME_LENGTH_BYTES_MAX + LIMITS.channelBytesMax;
+    this.reserve(3 * UINT_BYTES_MAX + length);
     this.uint(stamp);
     this.uint(item.rank);
-    this.uint(gap === undefined ? 0 : 1 + GAP_REASONS.indexOf(gap));
+    this.uint(gap === undefined ? NO_GAP : 1 + GAP_REASONS.indexOf(gap));
     if (gap === undefined) this.at += item.buffer.copy(this.buffer, this.at, start, start + length);
     else this.text(item.channel);
   }
@@ -77,15 +77,17 @@ class ItemsReader extends ByteReader {
       const stamp = this.uint();
       const rank = this.uint();
       const reason = this.uint();
-      if (reason === 0) {
-        const entry = { buffer: this.buffer, start: this.skip(0) };
-        const end = this.skip(lengthOf(entry)) + lengthOf(entry);
+      if (reason === NO_GAP) {
+        const entry = { buffer: this.buffer, start: this.readOffset };
+        this.skip(lengthOf(entry));
+        const end = this.readOffset;
         if (end > copiedFrom + copy.length) {
           copiedFrom = entry.start;
           copy = Buffer.from(this.buffer.subarray(copiedFrom, Math.max(end, copiedFrom + COPY_BYTES)));
         }
         const copied = { buffer: copy, start: entry.start - copiedFrom };
-        items.push(newItem(stamp, rank, checkDelivered(entry), undefined, copied));
+        const channel = checkDelivered(entry);
+        items.push(newItem(stamp, rank, channel, undefined, copied));
       } else {
         const gap = GAP_REASONS[reason - 1] ?? malformed('reason');
         items.push(gapItem(stamp, rank, this.text(LIMITS.channelBytesMax), gap));

@@ -1,6 +1,7 @@
 /**
  * Messages between nodes about patterns and groups, with the numbers 160 to 179. A request has a number `req`, which its answer
  * repeats. Any request may be answered with a refusal. `iteration` is the sender's table: a node with another one refuses.
+ * A stream reads the chosen channels from all their owners. A place is a (stamp, rank) in the order of its items.
  */
 import { ERRORS, type ErrorCode } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
@@ -13,18 +14,18 @@ export const PATTERNS_FROM = 160;
 /** Nodes of this wire version or a later one know these messages. */
 export const WIRE_WITH_PATTERNS = 3;
 
-/** The channels that match one pattern or, with `isLiteral`, those with one of these names. */
+/** The channels to read. `names` has one pattern or, with `isLiteral`, the names of the channels. */
 export interface ChannelChoice {
   readonly names: readonly string[];
   readonly isLiteral: boolean;
 }
 
 const channel = textUpTo(LIMITS.channelBytesMax);
-const word = textUpTo(64);
+const shortText = textUpTo(64);
 const place = record({ stamp: uint, rank: uint });
 const choice = record({ names: listOf(channel, LIMITS.groupChannelsMax), isLiteral: bool });
-const ofTable = { req: uint, iteration: word };
-const ofGroup = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
+const tableRequest = { req: uint, iteration: shortText };
+const groupRequest = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
 const indexes = listOf(uint, LIMITS.patternPageMax);
 
 const items: Field<readonly PatternItem[]> = { read: (value) => unpackItems(bytes(value)), write: packItems };
@@ -45,23 +46,23 @@ const MESSAGES = {
    */
   'pattern-pull': [
     161,
-    { ...ofTable, stream: uint, opening: nullable(record({ choice, after: uint })), closeAt: uint, limit: uint },
+    { ...tableRequest, stream: uint, opening: nullable(record({ choice, after: uint })), closeAt: uint, limit: uint },
   ],
-  /**
-   * The sender has now sent all its items up to the stamp `upTo`. `deletions` are sent ahead of their turn. `supersededPlaces` are the places of
-   * entries that have arrived late, and so are items at later places. Gaps up to the stamp `gapsUpTo` may follow for entries
-   * that this page has passed. Readers before the stamp `missedUpTo` get a gap for all channels.
-   */
   'pattern-page': [
     162,
     {
       req: uint,
+      /** The sender has now sent all its items up to this stamp. */
       upTo: uint,
       hasMore: bool,
+      /** Gaps up to this stamp may still follow, for entries that this page has passed. */
       gapsUpTo: uint,
+      /** Readers before this stamp get a gap for all channels. */
       missedUpTo: uint,
       items,
+      /** Deletions that are sent ahead of their place in the order. */
       deletions: items,
+      /** The original places of entries that arrived late. Those entries are sent at later places instead. */
       supersededPlaces: listOf(place),
     },
   ],
@@ -69,24 +70,24 @@ const MESSAGES = {
   'pattern-wake': [163, { stream: uint }],
   'pattern-close': [164, { stream: uint }],
   /** Asks for the number of messages after a place. */
-  'pattern-count': [165, { ...ofTable, choice, after: place }],
+  'pattern-count': [165, { ...tableRequest, choice, after: place }],
   'pattern-number': [166, { req: uint, count: uint }],
   /** Asks for the channels that have keys, beginning at a slot. */
-  'pattern-list': [167, { ...ofTable, choice, fromSlot: uint }],
+  'pattern-list': [167, { ...tableRequest, choice, fromSlot: uint }],
   /** The answer to `pattern-list`: all such channels that the sender owns, up to but excluding the slot `toSlot`. */
   'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
-  /** All notes that the sender has (core/features/patterns/notes.ts). */
+  /** All notes of the sender: named stamps that record late entries (core/features/patterns/notes.ts). */
   'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax) }],
 
   /** Creates the group, which then reads what follows the place `after`. */
-  'group-put': [170, { ...ofGroup, choice, leaseMs: uint, after: place }],
-  'group-delete': [171, ofGroup],
-  /** The sender chooses the `receipt`, so that it gets the same messages if it has to ask again. */
-  'group-next': [172, { ...ofGroup, receipt: word, limit: uint, waitMs: uint }],
+  'group-put': [170, { ...groupRequest, choice, leaseMs: uint, after: place }],
+  'group-delete': [171, groupRequest],
+  /** Leases a batch. The sender chooses the `receipt`, the batch's id, so that a repeated request gets the same messages. */
+  'group-next': [172, { ...groupRequest, receipt: shortText, limit: uint, waitMs: uint }],
   /** `done` and `failed` are indexes of the receipt's messages. If `done` is null, it means all that have not failed. */
-  'group-ack': [173, { ...ofGroup, receipt: word, done: nullable(indexes), failed: indexes }],
-  'group-status': [174, ofGroup],
-  /** The answer to all requests about a group. `open`: the messages up to the place `upTo` that are not acknowledged. */
+  'group-ack': [173, { ...groupRequest, receipt: shortText, done: nullable(indexes), failed: indexes }],
+  'group-status': [174, groupRequest],
+  /** The answer to all requests about a group. `open` counts unacknowledged messages up to `upTo`, `setAside` dead letters. */
   'group-answer': [
     175,
     { req: uint, choice, leaseMs: uint, upTo: place, open: uint, leased: uint, setAside: uint, items },

@@ -1,6 +1,6 @@
 /**
- * A frame between nodes, in MessagePack: [digest of the known members, iteration, …messages]. Every message is a positional array
- * that begins with the number of its type.
+ * A frame between nodes, in MessagePack: [viewDigest, iteration, …messages]. `viewDigest` is a digest of the members
+ * that the sender knows. Every message is an array that begins with the number of its type.
  */
 import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
 import { MalformedFrame } from '../../base/errors.js';
@@ -30,6 +30,7 @@ const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
 let head = headOf('', '');
 
 function headOf(viewDigest: string, iteration: string): FrameHead {
+  // the first byte is left out, because it has the length of the list
   return { viewDigest, iteration, bytes: pack([viewDigest, iteration]).subarray(1) };
 }
 
@@ -59,7 +60,7 @@ export function decodeFrame(bytes: Uint8Array): PeerFrame {
 }
 
 function unpack(bytes: Uint8Array): unknown {
-  // reject record types first, because msgpackr would compile a function for each: 68 kB of them block for half a second
+  // reject msgpackr's record extensions first, because it would compile a function for each: 68 kB of them block for half a second
   scanMsgpack(bytes, LIMITS.peerFrameValuesMax);
   return unpackr.unpack(bytes);
 }

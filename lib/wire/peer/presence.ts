@@ -1,7 +1,7 @@
 /**
  * Messages between nodes about who reads a channel, with the numbers 100 to 119. The readers' nodes report to the owner of the channel
- * (`readers`, `readers-changed`). The owner merges the reports and sends the result to the nodes whose clients want to see it (`roster`,
- * `roster-changed`).
+ * (`readers`, `readers-changed`). The owner merges the reports into the roster, the list of all the channel's users, and
+ * sends it to the nodes whose clients want to see it (`roster`, `roster-changed`).
  */
 
 import { LIMITS } from '../../base/limits.js';
@@ -20,7 +20,6 @@ import {
   type ValueOf,
 } from './layouts.js';
 
-/** Numbers from here on belong to this family. */
 export const PRESENCE_FROM = 100;
 
 /** A user who reads a channel, over one or more connections. */
@@ -35,7 +34,7 @@ const presentUser = record({
   stateAt: uint,
 });
 
-/** The subject of the events `occupied` and `vacated`. The subject of any other event is its user. */
+/** A subject is what an event for the app is about: a user or, for `occupied` and `vacated`, this value for the channel. */
 export const OCCUPANCY = '';
 
 const rosterVersion = textUpTo(32);
@@ -50,6 +49,8 @@ const names = listOf(name);
 const users = listOf(presentUser);
 const subjects = listOf((subject) => (subject === OCCUPANCY ? OCCUPANCY : name(subject)));
 
+const FOLLOW = 109;
+
 const MESSAGES = {
   /** The sender has clients that want to see who is in these channels. Repeated every few seconds. */
   watch: [100, { items: listOf(watched) }],
@@ -58,7 +59,7 @@ const MESSAGES = {
   track: [102, { items: listOf(tracked) }],
   /**
    * Everyone who reads the channel through the sender. `anonymous` counts the readers without a user. `hasMore`: the list continues
-   * in `readers-changed` messages, up to the first without it.
+   * in `readers-changed` messages, up to the first without `hasMore`.
    */
   readers: [103, { channel, version: uint, users, anonymous: uint, hasMore: flag }],
   /** What changed since the report with the version `after`: new or changed users, and names of those who left. */
@@ -84,27 +85,30 @@ const MESSAGES = {
    * The sender owns these channels. The receiver should know who is there, because it takes over if the sender fails.
    * `unconfirmed`: all subjects in these channels whose latest event the app has not accepted.
    */
-  follow: [109, { channels: listOf(channel), unconfirmed: optional(listOf(record({ channel, subjects }))) }],
+  follow: [FOLLOW, { channels: listOf(channel), unconfirmed: optional(listOf(record({ channel, subjects }))) }],
 } as const;
 
 /**
  * The sender owned the slot while it was cut off from the receiver. It has reported to the app that these subjects are present. This message is
  * sent after the fields of an empty `follow`, because older releases close the link at an unknown number, but ignore further fields.
  */
-const TOLD = {
-  'app-state': [109, { slot: uint, channels: listOf(record({ channel, subjects, unconfirmed: subjects })) }],
+const APP_STATE = {
+  'app-state': [FOLLOW, { slot: uint, channels: listOf(record({ channel, subjects, unconfirmed: subjects })) }],
 } as const;
 
-export type PresenceMessage = MessageOf<typeof MESSAGES> | MessageOf<typeof TOLD>;
-const [plain, told] = [codecOf(MESSAGES), codecOf(TOLD)];
+export type PresenceMessage = MessageOf<typeof MESSAGES> | MessageOf<typeof APP_STATE>;
+const [codec, appStateCodec] = [codecOf(MESSAGES), codecOf(APP_STATE)];
+const EMPTY_FOLLOW = [FOLLOW, [], []];
 
-export function encodePresence(m: PresenceMessage): EncodedMessage {
-  return m.type === 'app-state' ? [109, [], [], ...told.encode(m).slice(1)] : plain.encode(m);
+export function encodePresence(message: PresenceMessage): EncodedMessage {
+  if (message.type !== 'app-state') return codec.encode(message);
+  return [...EMPTY_FOLLOW, ...appStateCodec.encode(message).slice(1)];
 }
 
 /** @throws MalformedFrame if the message is malformed: the link is then closed. */
-export function decodePresence(e: EncodedMessage): PresenceMessage {
-  return e[0] === 109 && e.length > 3 ? told.decode([109, ...e.slice(3)]) : plain.decode(e);
+export function decodePresence(encoded: EncodedMessage): PresenceMessage {
+  const isAppState = encoded[0] === FOLLOW && encoded.length > EMPTY_FOLLOW.length;
+  return isAppState ? appStateCodec.decode([FOLLOW, ...encoded.slice(EMPTY_FOLLOW.length)]) : codec.decode(encoded);
 }
 
 function name(value: unknown): string {

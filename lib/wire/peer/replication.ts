@@ -4,6 +4,7 @@
  */
 
 import { LIMITS } from '../../base/limits.js';
+import { isLogId } from '../bytes.js';
 import type { LogId, Slot } from '../ids.js';
 import { bytes, fail, uint } from './fields.js';
 import { codecOf, listOf, type MessageOf, optional } from './layouts.js';
@@ -18,7 +19,7 @@ export interface HeldLog {
   readonly heldUpTo: number;
 }
 
-const held = { read: unflatten, write: flatten };
+const heldLogs = { read: unflatten, write: flatten };
 const slots = listOf(slot, LIMITS.digestItemsMax);
 const slack = (value: unknown): number => Math.min(uint(value), LIMITS.confirmSlackMs);
 
@@ -29,16 +30,16 @@ const MESSAGES = {
    * The sender has stored all pushes up to number `batch`, except in the slots of the logs in `refused`. Everything after
    * their `heldUpTo` must be sent again.
    */
-  confirm: [21, { batch: uint, refused: held }],
+  confirm: [21, { batch: uint, refused: heldLogs }],
   /** The sender's replication progress in these logs. */
-  offer: [22, { held }],
+  offer: [22, { held: heldLogs }],
   /** The sender wants all entries of these slots, and lists those it has. The receiver sends the rest and an `inventory`. */
-  ask: [23, { request: uint, slots, held }],
+  ask: [23, { request: uint, slots, held: heldLogs }],
   /**
    * Answers `offer` (`request` is 0) or `ask`: what the sender holds of the offered logs, or of the requested slots.
    * It also follows a push with only a part of a slot.
    */
-  inventory: [24, { request: uint, slots, held }],
+  inventory: [24, { request: uint, slots, held: heldLogs }],
 } as const;
 
 export type ReplicationMessage = MessageOf<typeof MESSAGES>;
@@ -57,7 +58,7 @@ function unflatten(value: unknown): readonly HeldLog[] {
   for (let i = 0; i < value.length; i += 3) {
     const logId: unknown = value[i + 1];
     const heldUpTo: unknown = value[i + 2];
-    if (typeof logId !== 'string' || !/^[A-Za-z0-9_-]{8}$/.test(logId)) fail('not a log');
+    if (typeof logId !== 'string' || !isLogId(logId)) fail('not a log');
     if (typeof heldUpTo !== 'number' || !Number.isSafeInteger(heldUpTo) || heldUpTo < -1) fail('not a count');
     held.push({ slot: slot(value[i]), logId: logId as LogId, heldUpTo });
   }

@@ -6,12 +6,13 @@ import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueO
 
 export const REVOCATIONS_FROM = 80;
 
-/**
- * What is revoked. `disconnect`: the connections of a user. `kick`: a user's access to one channel. `user`: the tokens of a
- * user, or of all users if the subject is empty. `token`: one token by its id. `refresh`: cached answers
- * of apps about a user's permissions, so that nodes ask the apps again.
- */
-export type RevocationKind = 'disconnect' | 'kick' | 'user' | 'token' | 'refresh';
+/** What is revoked. */
+export type RevocationKind =
+  | 'disconnect' // the connections of a user
+  | 'kick' // a user's access to one channel
+  | 'user' // the tokens of a user, or of all users if the subject is empty
+  | 'token' // one token, by its id
+  | 'refresh'; // cached answers of apps about a user's permissions, so that nodes ask the apps again
 
 /** Times are in milliseconds since 1970. */
 export type Revocation = ValueOf<typeof revocation>;

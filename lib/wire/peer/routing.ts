@@ -1,6 +1,6 @@
 /**
- * Messages between nodes that forward publishes, stream entries to readers, and spread load, with the numbers 40 to 79. Those that
- * are missing below were used by older releases.
+ * Messages between nodes that forward publishes, stream entries to readers, and spread load, with the numbers 40 to 79. Numbers
+ * that are skipped below were used by older releases.
  */
 
 import { LIMITS } from '../../base/limits.js';
@@ -27,7 +27,6 @@ import { type LoadReport, packReport, unpackReport } from './load-report.js';
 
 export type { EncodedMessage };
 
-/** Numbers from here on belong to this family. */
 export const ROUTING_FROM = 40;
 
 export const GAP_REASONS: readonly GapReason[] = ['size', 'age', 'overflow', 'unknown', 'lost', 'reset'];
@@ -36,9 +35,7 @@ const channel = textUpTo(LIMITS.channelBytesMax);
 /** The node that asks for a stream chooses a new `streamId` each time. */
 const stream = { channel, streamId: uint };
 
-/**
- * Each entry is sent as its bytes, followed by `others`: the part of the reader's position that is about other logs.
- */
+/** Each entry is sent as its bytes, followed by `others`: the part of the reader's position that is about other logs. */
 const entries: Field<readonly Entry[]> = {
   read(value, earlier) {
     const packed = list(value);
@@ -62,7 +59,7 @@ const report: Field<LoadReport | null> = {
 };
 
 /**
- * The last `sentAt` that the sender got from the receiver, and how long ago, to compute the round-trip time. `beganAt` is the time at
+ * The last `sentAt` that the sender got from the receiver, and how long ago (`heldMs`), for the round-trip time. `beganAt` is the time at
  * which the cluster began with an empty history, as far as the sender knows; older releases send none, which counts as 0.
  */
 const echo: Field<{ sentAt: number; heldMs: number; beganAt: number } | null> = {
@@ -97,8 +94,8 @@ const MESSAGES = {
   /** The sender does not own the channel, or cannot read it yet, so ask again. */
   'feed-end': [50, stream],
   /** `after` as in after.ts; '' for the latest messages. For the rest see `ReadRequest` in core/delivery/history. */
-  read: [51, { req: uint, channel, after: place, limit: uint, waitedMs: optional(uint), isEdited: flag }],
-  /** `owner` false: the sender does not own the channel, or cannot read it yet, so ask again. Otherwise see `ReadResult` in core/delivery/history. */
+  read: [51, { req: uint, channel, after: positionOrState, limit: uint, waitedMs: optional(uint), isEdited: flag }],
+  /** A `ReadResult` (core/delivery/history). If `owner` is false, the sender cannot answer for the channel now, so ask again. */
   'read-answer': [
     59,
     {
@@ -128,11 +125,10 @@ export const { encode: encodeRouting, decode: decodeRouting } = codecOf(MESSAGES
 /** Checks only characters, so `now` and an entry's `others` are valid. */
 function position(value: unknown): string {
   const position = text(value, LIMITS.positionBytesMax);
-  return position === '' || isPosition(position) ? position : fail('not a position');
+  return isPosition(position) ? position : fail('not a position');
 }
 
-/** A position, or a page of a channel's state. */
-function place(value: unknown): string {
+function positionOrState(value: unknown): string {
   return typeof value === 'string' && parseState(value) !== null ? value : position(value);
 }
 

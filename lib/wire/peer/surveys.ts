@@ -11,6 +11,7 @@ export const WIRE_WITH_SURVEYS = 3;
 export const SURVEY_CHANNELS_MAX = 10_000;
 export const NOTICE_BYTES_MAX = 64 * 1024;
 
+/** A channel that has readers. */
 export type ReadChannel = readonly [channel: string, readers: number];
 
 const channel = textUpTo(LIMITS.channelBytesMax);
@@ -19,7 +20,7 @@ const inspectionText = textUpTo(LIMITS.peerFrameBytesMax);
 
 const MESSAGES = {
   /** `channels` is empty unless the question was `list-channels`. */
-  'survey-answer': [120, { req: uint, channels: listOf(readChannel, SURVEY_CHANNELS_MAX + 1) }],
+  'survey-answer': [120, { req: uint, channels: listOf(channelWithReaders, SURVEY_CHANNELS_MAX + 1) }],
   /** Which channels do clients read? `match` is a pattern as in tokens. */
   'list-channels': [121, { req: uint, match: channel }],
   /** Ends the user's subscriptions to the channel, or for '' to all channels but `@user`. Unlike after a kick, the user may subscribe again. */
@@ -35,10 +36,11 @@ const MESSAGES = {
 export type SurveyMessage = MessageOf<typeof MESSAGES>;
 export const { encode: encodeSurvey, decode: decodeSurvey } = codecOf(MESSAGES);
 
+/** The condition makes `Omit` apply to each member of the union. */
 type WithoutReq<M> = M extends unknown ? Omit<M, 'req'> : never;
 export type Question = WithoutReq<Exclude<SurveyMessage, { type: 'survey-answer' | 'inspect' | 'report' }>>;
 
-function readChannel(value: unknown): ReadChannel {
+function channelWithReaders(value: unknown): ReadChannel {
   const [name, readers] = list(value, 2);
   return [channel(name), uint(readers)];
 }

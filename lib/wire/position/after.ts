@@ -11,6 +11,7 @@ export type StartWord = 'now' | 'start' | `last-${number}`;
 
 const LAST = /^last-([1-9]\d{0,6})$/;
 const BEFORE = 'before-';
+/** A version has 19 printable characters. */
 const STATE = /^state(?:-([\x21-\x7e]{19}))?$/;
 
 /** True for `now`, `start` and `last-50`, whose meaning changes with time, and false for a position. */
@@ -43,13 +44,13 @@ export function historyPlace({ after, before }: Pick<HistoryOptions, 'after' | '
   throw new HalodError('bad-request', 'history is read after a position or before one, not both');
 }
 
-/** The position in a `before-<position>` from `historyPlace`; null if `place` is something else. */
-export function parseBefore(place: string): string | null {
-  return place.startsWith(BEFORE) ? place.slice(BEFORE.length) : null;
+/** The position in a `before-<position>` from `historyPlace`; null if `text` is something else. */
+export function parseBefore(text: string): string | null {
+  return text.startsWith(BEFORE) ? text.slice(BEFORE.length) : null;
 }
 
-/** The version in a `state-<version>`; '' for `state`, and null if `place` is something else. */
-export function parseState(place: string): string | null {
-  const match = STATE.exec(place);
+/** The version in a `state-<version>`; '' for `state`, and null if `text` is something else. */
+export function parseState(text: string): string | null {
+  const match = STATE.exec(text);
   return match && (match[1] ?? '');
 }

@@ -1,5 +1,7 @@
 /**
- * The position of a reader of many channels. The reader gets the entries of all channels in the order of their stamps (timestamps), so one place in that order says how far it has read (docs/design/patterns.md). As text it is `m~<stamp>.<rank>` in base 36, or `m~<stamp>` after all entries with that stamp.
+ * The position of a reader of a pattern. The reader gets the entries of all channels in the order of their stamps, so one
+ * place in that order says how far it has read (docs/design/patterns.md). As text it is `m~<stamp>.<rank>` in base 36,
+ * or `m~<stamp>` after all entries with that stamp. `~<via>` may follow.
  */
 import { HalodError } from '../../base/errors.js';
 
@@ -7,7 +9,7 @@ export interface PatternPlace {
   readonly stamp: number;
   /** Orders the entries that have the same stamp. It is usually their slot. */
   readonly rank: number;
-  /** Set if entries before this place are missing, and the reader has not received their gap yet: the name of the stream that will deliver the gap. As text, `~<via>` follows the place. */
+  /** If the reader is still owed a gap for entries before this place: the name of the stream that will deliver the gap. */
   readonly via?: string | undefined;
 }
 
@@ -36,8 +38,6 @@ export function parsePlace(position: string): PatternPlace {
   if (Number.isSafeInteger(place.stamp) && place.stamp > 0 && place.rank <= RANK_MAX) return { ...place, via };
   if (/\s/.test(position)) throw new HalodError('bad-position', 'the position has a space or a newline');
   if (/^m~/.test(position)) throw new HalodError('bad-position', 'the position was not written by halod');
-  throw new HalodError(
-    'bad-position',
-    'a pattern is read from `now`, `start` or a position of a pattern, which begins with m~',
-  );
+  const advice = 'a pattern is read from `now`, `start` or a position of a pattern, which begins with m~';
+  throw new HalodError('bad-position', advice);
 }

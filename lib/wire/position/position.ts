@@ -15,10 +15,13 @@ export const EMPTY_POSITION: Position = new Map();
 
 /** A position that names this many logs need not name older ones: their entries count as read. */
 export const NEWEST_LOGS = 16;
-/** See `isImplied`. */
+/** How far apart in time those logs may be, see `isImplied`. */
 const HISTORY_DAYS_MAX = 365;
 const NEWEST_LOGS_SPAN_DAYS = 90;
 
+const WHOLE_LOG = Number.POSITIVE_INFINITY;
+
+/** `1!` begins the position of several channels (stream-position.ts). */
 const GRAMMAR = /^1[~!][A-Za-z0-9_.~!-]*$/;
 const ITEM = /^([A-Za-z0-9_-]{8}-?)\.([0-9a-z]{1,10})$/;
 
@@ -46,7 +49,7 @@ export function lastEntryOf(position: Position, log: LogId): number {
  * So positions stay short, although a slot gets a new log with each new owner.
  */
 export function readUpTo(position: Position, log: LogId): number {
-  return position.get(log) ?? (isImplied(position, log) ? Number.POSITIVE_INFINITY : 0);
+  return position.get(log) ?? (isImplied(position, log) ? WHOLE_LOG : 0);
 }
 
 /**
@@ -56,11 +59,11 @@ export function readUpTo(position: Position, log: LogId): number {
  */
 function isImplied(position: Position, log: LogId): boolean {
   if (position.size < NEWEST_LOGS) return false;
-  const newer = Array.from(position.keys(), (id) => daysNewer(id, log)).filter((days) => days > 0);
-  if (newer.length < NEWEST_LOGS) return false;
-  newer.sort((a, b) => a - b);
-  if (newer[newer.length - 1]! - newer[0]! <= HISTORY_DAYS_MAX) return true;
-  return newer.slice(NEWEST_LOGS - 1).some((days, i) => days - newer[i]! <= NEWEST_LOGS_SPAN_DAYS);
+  const newerByDays = Array.from(position.keys(), (id) => daysNewer(id, log)).filter((days) => days > 0);
+  if (newerByDays.length < NEWEST_LOGS) return false;
+  newerByDays.sort((a, b) => a - b);
+  if (newerByDays[newerByDays.length - 1]! - newerByDays[0]! <= HISTORY_DAYS_MAX) return true;
+  return newerByDays.slice(NEWEST_LOGS - 1).some((days, i) => days - newerByDays[i]! <= NEWEST_LOGS_SPAN_DAYS);
 }
 
 /** Leaves out logs that need not be named. The first one stays, because in a message's position it is the message's log. */
@@ -99,8 +102,9 @@ export function parsePosition(text: string): Position {
  * @throws HalodError `bad-position`
  */
 export function entryOfPosition(text: string): { readonly log: LogId; readonly s: number } {
+  if (!text.startsWith('1~')) throw invalidPosition();
   const end = text.indexOf('~', 2);
-  return parseItem(text.startsWith('1~') ? text.slice(2, end < 0 ? undefined : end) : '');
+  return parseItem(text.slice(2, end < 0 ? undefined : end));
 }
 
 /** `s` has at most ten digits in base 36, so it is a safe integer. */
@@ -117,7 +121,7 @@ export function mergePositions(a: Position, b: Position): Position {
   for (const [log, s] of b) if ((merged.get(log) ?? 0) < s) merged.set(log, s);
   if (merged.size < NEWEST_LOGS) return merged;
   // leave out old logs that one position names, and the other counts as read
-  const isRead = (log: LogId): boolean => !Number.isFinite(Math.max(readUpTo(a, log), readUpTo(b, log)));
+  const isRead = (log: LogId): boolean => readUpTo(a, log) === WHOLE_LOG || readUpTo(b, log) === WHOLE_LOG;
   for (const log of [...merged.keys()]) if (isRead(log)) merged.delete(log);
   return shortened(merged);
 }
