@@ -70,6 +70,7 @@ export class GroupCalls {
       }
       this.#patterns.reads.read({ choice, after: 'now', limit: 1, waitMs: 0 }, (page) => {
         if (!page.ok) return answer(page);
+        // the read has found the present position, at which a new group begins
         const request = { type: 'group-put', group, choice, leaseMs, after: parsePlace(page.value.position) } as const;
         this.#call(this.#unlessStale(askedAt, request), withoutValue(answer));
       });
@@ -97,6 +98,7 @@ export class GroupCalls {
     };
     const done: ResultCallback<GroupAnswer> = (result) => {
       if (isWanted) return answer(result.ok ? { ok: true, value: { ...result.value, receipt } } : result);
+      // the worker has gone, so its messages are given back
       if (result.ok && result.value.items.length > 0) this.acknowledge(group, { receipt, done: [] }, () => undefined);
     };
     this.#call(request, done, waitsUntil - slices.now);
@@ -131,14 +133,14 @@ export class GroupCalls {
 
   /** The names of all groups, sorted. */
   names(answer: ResultCallback<string[]>): void {
-    this.#names(0, [], answer);
+    this.#collectNames(0, [], answer);
   }
 
-  #names(fromSlot: number, found: readonly string[], answer: ResultCallback<string[]>): void {
+  #collectNames(fromSlot: number, found: readonly string[], answer: ResultCallback<string[]>): void {
     this.#patterns.questions.list(ALL_GROUPS, fromSlot, (result) => {
       if (!result.ok) return answer(result);
       const names = found.concat(result.value.names.map((channel) => channel.slice(GROUP_PREFIX.length)));
-      if (result.value.toSlot < this.#parts.options.table.slots) this.#names(result.value.toSlot, names, answer);
+      if (result.value.toSlot < this.#parts.options.table.slots) this.#collectNames(result.value.toSlot, names, answer);
       else answer({ ok: true, value: names.sort() });
     });
   }
@@ -154,6 +156,7 @@ export class GroupCalls {
     return () => (health.mayBeOutdated(askedAt, slices.now) ? null : request);
   }
 
+  /** Asks the group's owner, with retries. `requestNow` creates the request for each attempt, or returns null to give up. */
   #call(requestNow: () => GroupRequest | null, answer: ResultCallback<GroupAnswer>, waitMs = 0): void {
     const attempt = (done: ResultCallback<GroupAnswer>): void => {
       const request = requestNow();

@@ -1,6 +1,6 @@
 /**
  * A group at the node that owns it. It reads its channels like any reader of a pattern, and hands the messages out to the workers
- * that wait. A worker gets its answer only after the ledger is stored, so the next owner knows each lease and acknowledgement.
+ * that wait. The ledger records the leases and acknowledgements. It is stored before a worker is answered, so the next owner knows them.
  */
 
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
@@ -20,9 +20,9 @@ import { COST, type Work } from '../../runtime/slices.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
-import { GroupLedger, OPEN_TASKS_MAX, type SavedLedger, type Task } from './ledger.js';
+import { GroupLedger, OPEN_TASKS_MAX, type Task } from './ledger.js';
 import { deadLetterChannelOf } from './names.js';
-import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
+import type { GroupSettings, GroupStorage, SavedGroup, StorageParts } from './storage.js';
 
 /** While no messages come, the ledger is still stored whenever its position has moved this far, so that the position does not expire. */
 const IDLE_SAVE_MS = 60_000;
@@ -30,7 +30,7 @@ const IDLE_SAVE_MS = 60_000;
 /** Before the group passes a message on, it must have read the deletions that are older than this. */
 const STALE_MS = 1_000;
 
-/** Counting visits all open messages, so only the answer to `group-status` has figures. */
+/** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
 export interface GroupParts extends StorageParts {
@@ -39,23 +39,19 @@ export interface GroupParts extends StorageParts {
   readonly health: ClusterHealth;
 }
 
-export interface GroupPorts {
-  readonly parts: GroupParts;
-  readonly reads: PatternReads;
-}
-
 export type WorkerRequest = PatternMessageOf<'group-next' | 'group-ack' | 'group-status'>;
 
 interface Call {
   readonly reply: PatternReply;
   readonly request: WorkerRequest;
-  readonly at: number;
+  readonly arrivedAt: number;
   /** The number of reads that had begun before the call arrived. */
   readonly readsBefore: number;
 }
 
 export class Group {
-  readonly #ports: GroupPorts;
+  readonly #parts: GroupParts;
+  readonly #reads: PatternReads;
   readonly #deadLetterChannel: string;
   readonly #storage: GroupStorage;
   readonly #settings: GroupSettings;
@@ -67,49 +63,53 @@ export class Group {
   #saving: Call[] | null = null;
   #needsSave = false;
   #savedStamp: number;
-  #version: string;
-  /** The read that is under way. */
-  #reading: { readonly waits: boolean; readonly cancel: () => void } | null = null;
+  #storageVersion: string;
+  #currentRead: { readonly waits: boolean; readonly cancel: () => void } | null = null;
   #readsBegun = 0;
   /** The last read that has reached the present or filled the ledger. */
-  #lastCatchUp = { number: 0, beganAt: Number.NEGATIVE_INFINITY };
-  /** Since when messages have been waiting to become dead letters; null if none are. */
+  #lastCatchUp = { readNumber: 0, beganAt: Number.NEGATIVE_INFINITY };
+  /** Since when messages that have had their last try have been waiting for a fresh read; null if none are. */
   #exhaustedAt: number | null = null;
   readonly #deadLettersInFlight = new Set<Task>();
   #usedAt: number;
   #isScheduled = false;
   #hasEnded = false;
 
-  constructor(ports: GroupPorts, name: string, storage: GroupStorage, settings: GroupSettings, saved: SavedLedger) {
-    this.#ports = ports;
+  constructor(parts: GroupParts, reads: PatternReads, name: string, storage: GroupStorage, saved: SavedGroup) {
+    this.#parts = parts;
+    this.#reads = reads;
     this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
-    this.#settings = settings;
-    this.#ledger = new GroupLedger(saved);
-    this.#savedStamp = saved.upTo.stamp;
-    this.#version = storage.version;
+    this.#settings = saved.settings;
+    this.#ledger = new GroupLedger(saved.ledger);
+    this.#savedStamp = saved.ledger.upTo.stamp;
+    this.#storageVersion = storage.version;
     this.#usedAt = this.#now;
   }
 
   get #now(): number {
-    return this.#ports.parts.slices.now;
+    return this.#parts.slices.now;
   }
 
   get #clusterTime(): number {
-    return Math.floor(this.#ports.parts.clock.at(this.#now));
+    return Math.floor(this.#parts.clock.at(this.#now));
   }
 
   /** False once another node may have run the group, or a write has failed. It must then be read from its storage again. */
   get isCurrent(): boolean {
-    return !this.#hasEnded && this.#storage.isOwned && this.#storage.version === this.#version;
+    return !this.#hasEnded && this.#storage.isOwned && this.#storage.version === this.#storageVersion;
+  }
+
+  get isBusy(): boolean {
+    return this.#waiting.length > 0 || this.#saving !== null;
   }
 
   isIdleFor(ms: number): boolean {
-    return this.#waiting.length === 0 && this.#saving === null && this.#now - this.#usedAt >= ms;
+    return !this.isBusy && this.#now - this.#usedAt >= ms;
   }
 
   onRequest(request: WorkerRequest, reply: PatternReply): void {
-    const call = { reply, request, at: this.#now, readsBefore: this.#readsBegun };
+    const call = { reply, request, arrivedAt: this.#now, readsBefore: this.#readsBegun };
     if (request.type === 'group-status') return this.#answer(call);
     this.#usedAt = this.#now;
     this.#waiting.push(call);
@@ -124,14 +124,14 @@ export class Group {
   /** Refuses all calls. By default their nodes ask again. */
   end(error: ErrorBody = ASK_AGAIN): void {
     this.#hasEnded = true;
-    this.#reading?.cancel();
+    this.#currentRead?.cancel();
     for (const calls of [this.#waiting, this.#unsaved, this.#saving ?? []])
       for (const { reply } of calls.splice(0)) reply.refuse(error);
   }
 
   /** Does what is due at the end of this turn. */
   schedule(): void {
-    if (!this.#isScheduled) this.#ports.parts.slices.add(this.#advance());
+    if (!this.#isScheduled) this.#parts.slices.add(this.#advance());
     this.#isScheduled = true;
   }
 
@@ -167,19 +167,20 @@ export class Group {
     const workers = calls.filter(({ request }) => request.type === 'group-next');
     // as long as no other worker wants its messages, a worker may acknowledge them late
     if (workers.length > 0) ledger.expireLeases(time);
-    let hasFreeWork = true;
+    let gotLease = true;
     for (const [i, call] of workers.entries()) {
       const { receipt, limit, waitMs } = call.request as PatternMessageOf<'group-next'>;
-      const until = time + this.#settings.leaseMs;
+      const expiresAt = time + this.#settings.leaseMs;
       const isRepeated = ledger.itemsOf(receipt) !== undefined;
-      if (!isRepeated && this.#isStaleAt(call.at)) {
+      if (!isRepeated && this.#isStaleAt(call.arrivedAt)) {
         this.#waiting.push(call);
         continue;
       }
-      if (!isRepeated && hasFreeWork) hasFreeWork = ledger.lease(receipt, limit, workers.length - i, until, time);
-      const isOver = this.#now >= call.at + waitMs && (this.#hasCaughtUpWith(call) || !ledger.hasRoom);
-      if (isRepeated || hasFreeWork) this.#unsaved.push(call);
-      else if (isOver) this.#answer(call);
+      // once a worker has got nothing, the later ones need not try
+      if (!isRepeated && gotLease) gotLease = ledger.lease(receipt, limit, workers.length - i, expiresAt, time);
+      const isWaitOver = this.#now >= call.arrivedAt + waitMs && (this.#hasCaughtUpWith(call) || !ledger.hasRoom);
+      if (isRepeated || gotLease) this.#unsaved.push(call);
+      else if (isWaitOver) this.#answer(call);
       else this.#waiting.push(call);
     }
   }
@@ -191,7 +192,7 @@ export class Group {
 
   /** Whether the ledger has all messages that were published before the call. */
   #hasCaughtUpWith({ readsBefore }: Call): boolean {
-    return this.#lastCatchUp.number > readsBefore;
+    return this.#lastCatchUp.readNumber > readsBefore;
   }
 
   #answer({ reply, request }: Call): void {
@@ -213,27 +214,28 @@ export class Group {
       this.#saving = null;
       this.schedule();
     });
-    this.#version = this.#storage.version;
+    this.#storageVersion = this.#storage.version;
   }
 
   #read(): void {
     const mustCatchUp = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
-    const isWanted = this.#exhaustedAt !== null || this.#waiting.length > 0 || this.#saving !== null;
+    const isWanted = this.#exhaustedAt !== null || this.isBusy;
     if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
     const mustNotWait = mustCatchUp || this.#waiting.some((call) => !this.#hasCaughtUpWith(call));
-    if (this.#reading?.waits && mustNotWait) this.#reading.cancel();
-    else if (this.#reading !== null) return;
-    const thisRead = { number: ++this.#readsBegun, beganAt: this.#now };
+    const replacesRead = this.#currentRead?.waits && mustNotWait;
+    if (this.#currentRead !== null && !replacesRead) return;
+    this.#currentRead?.cancel();
+    const thisRead = { readNumber: ++this.#readsBegun, beganAt: this.#now };
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
     const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isAlone: true };
-    const cancel = this.#ports.reads.read(query, (result) => {
-      this.#reading = null;
+    const cancel = this.#reads.read(query, (result) => {
+      this.#currentRead = null;
       if (!result.ok) return this.end(result.error);
       this.#onPage(result.value);
       if (!result.value.hasMore || !this.#ledger.hasRoom) this.#lastCatchUp = thisRead;
     });
-    this.#reading = { waits: !mustNotWait, cancel };
+    this.#currentRead = { waits: !mustNotWait, cancel };
   }
 
   #onPage({ items, position }: PatternPage): void {
@@ -249,7 +251,8 @@ export class Group {
     if (item.channel === this.#deadLetterChannel) return false;
     const entry = fieldsOf(item);
     if (entry === undefined) return true;
-    return !entry.isRepeat && (entry.kind === undefined || (entry.kind === 'end' && !entry.isNull));
+    const isEndWithData = entry.kind === 'end' && !entry.isNull;
+    return !entry.isRepeat && (entry.kind === undefined || isEndWithData);
   }
 
   #publishDeadLetters(): void {
@@ -276,7 +279,8 @@ export class Group {
       this.#needsSave = true;
       this.schedule();
     };
+    // the id is the same for each attempt, so that a repeated dead letter is recognised as a duplicate
     const request = { ...message, explicitId: formatPlace({ stamp, rank }), firstTriedAt: this.#now, done };
-    this.#ports.parts.publishRouter.publish(request, this.#now);
+    this.#parts.publishRouter.publish(request, this.#now);
   }
 }

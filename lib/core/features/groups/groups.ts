@@ -6,7 +6,7 @@ import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patter
 import type { PatternReads } from '../patterns/reads.js';
 import type { PatternReply } from '../patterns/requests.js';
 import { Selection } from '../patterns/selection.js';
-import { Group, type GroupParts, type GroupPorts, NO_STATUS } from './group.js';
+import { Group, type GroupParts, NO_STATUS } from './group.js';
 import { GroupStorage } from './storage.js';
 
 /** Groups check this often for leases and waits that have ended. */
@@ -15,17 +15,19 @@ const IDLE_MS = 60_000;
 const DEFAULT_LEASE_MS = 30_000;
 
 export class Groups {
-  readonly #ports: GroupPorts;
+  readonly #parts: GroupParts;
+  readonly #reads: PatternReads;
   readonly #groups = new Map<string, Group>();
 
   constructor(parts: GroupParts, reads: PatternReads) {
-    this.#ports = { parts, reads };
+    this.#parts = parts;
+    this.#reads = reads;
     const hasGroups = (): boolean => this.#groups.size > 0;
     parts.timers.every(CHECK_MS, () => this.#check(), hasGroups);
   }
 
   onRequest(request: Extract<PatternMessage, { group: string }>, reply: PatternReply): void {
-    const { parts } = this.#ports;
+    const parts = this.#parts;
     const { group: name } = request;
     const storage = new GroupStorage(parts, name);
     // A change may have waited in the link during a partition. If its caller is still waiting, the other node sends it again.
@@ -56,10 +58,10 @@ export class Groups {
       const text = `the group ${group} reads other channels (${reads}); delete it first`;
       return reply.refuse(new HalodError('exists', text));
     }
-    const ledger = { upTo: after, open: '', leases: [], setAside: 0 };
+    const emptyLedger = { upTo: after, open: '', leases: [], setAside: 0 };
     const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? DEFAULT_LEASE_MS) };
     // equal settings are written again too, because the first write may not be committed yet
-    storage.write({ ...(existing === null && { ledger }), settings }, (result) => {
+    storage.write({ ...(existing === null && { ledger: emptyLedger }), settings }, (result) => {
       if (result.ok) this.onRequest({ type: 'group-status', req, group }, reply);
       else reply.refuse(result.code === 'keys-full' ? result : undefined);
     });
@@ -70,9 +72,9 @@ export class Groups {
     const known = this.#groups.get(name);
     if (known?.isCurrent) return known;
     known?.end();
-    const values = storage.read();
-    if (values === null) return null;
-    const group = new Group(this.#ports, name, storage, values.settings, values.ledger);
+    const saved = storage.read();
+    if (saved === null) return null;
+    const group = new Group(this.#parts, this.#reads, name, storage, saved);
     this.#groups.set(name, group);
     return group;
   }
@@ -92,7 +94,7 @@ export class Groups {
 
   #check(): void {
     this.dropOutdated();
-    for (const group of this.#groups.values()) if (!group.isIdleFor(0)) group.schedule();
+    for (const group of this.#groups.values()) if (group.isBusy) group.schedule();
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * The unacknowledged messages of a group, and which worker has leased which. One worker at a time has a channel, and gets its oldest
  * messages. The ledger does no I/O: group.ts fills it, and stores what `toSaved` returns. All times are from the cluster's clock.
+ * A task is an open (unacknowledged) message or gap. Its place is its position in the common order of the group's channels.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -8,7 +9,7 @@ import { idToDelete } from '../../../wire/entry/entry.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
-import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
+import { ALL_CHANNELS, bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
 import { RecordsWriter, readRecords } from './open-records.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
@@ -28,30 +29,29 @@ export interface Task {
   /** The task is not handed out before this time. */
   dueAt: number;
   lease: WorkerLease | null;
-  /** The task has been removed from the ledger. */
-  hasEnded: boolean;
+  isRemoved: boolean;
   /** The message has left its channel while a worker had it. The task stays until the lease ends, so that the worker's indexes stay valid. */
   isGone: boolean;
 }
 
 interface WorkerLease {
   readonly receipt: string;
-  readonly until: number;
+  readonly expiresAt: number;
   /** In the order of their places. */
   readonly tasks: Task[];
 }
 
-/** What is stored of a ledger. */
 export interface SavedLedger {
   /** All messages up to this place are acknowledged, except those in `open`. */
   readonly upTo: PatternPlace;
   /** See open-records.ts. */
   readonly open: string;
-  readonly leases: readonly (readonly [receipt: string, until: number])[];
+  readonly leases: readonly (readonly [receipt: string, expiresAt: number])[];
+  /** The number of dead letters. */
   readonly setAside: number;
 }
 
-type OpenRecord = PatternPlace & Pick<Task, 'tries' | 'lease'>;
+type Attempts = Pick<Task, 'tries' | 'lease'>;
 
 const UNTRIED = { tries: 0, lease: null } as const;
 const recordsWriter = new RecordsWriter(1_024);
@@ -68,21 +68,20 @@ export class GroupLedger {
   /** By receipt. Invariant: a lease lists exactly the tasks whose `lease` it is. */
   readonly #leases = new Map<string, WorkerLease>();
   /** The place of the last message that was handed out, or up to which there is nothing to hand out. */
-  #upTo: PatternPlace;
-  /** The place up to which messages have been added. */
+  #handedOutUpTo: PatternPlace;
   #readUpTo: PatternPlace;
   /** Open messages of the saved ledger that have not been read again yet. */
-  #toFind: OpenRecord[] = [];
+  #toFind: (PatternPlace & Attempts)[] = [];
   #deadLetters: number;
 
   constructor({ upTo, open, leases, setAside }: SavedLedger) {
-    this.#upTo = upTo;
+    this.#handedOutUpTo = upTo;
     this.#deadLetters = setAside;
-    for (const [receipt, until] of leases) this.#leases.set(receipt, { receipt, until, tasks: [] });
+    for (const [receipt, expiresAt] of leases) this.#leases.set(receipt, { receipt, expiresAt, tasks: [] });
     const byIndex = [null, ...this.#leases.values()];
     for (const record of readRecords(open)) this.#toFind.push({ ...record, lease: byIndex[record.lease] ?? null });
     const [first] = this.#toFind;
-    // no stream is named `saved`, so a new stream reads the history again, including any gaps that the last owner had not received
+    // `via` names the stream that may serve a position. None is named `saved`, so a new one reads the history again, with all its gaps.
     this.#readUpTo = { ...(first === undefined ? upTo : placeAfter(first.stamp - 1)), via: 'saved' };
   }
 
@@ -92,7 +91,7 @@ export class GroupLedger {
 
   /** The open messages of the saved ledger have been read again, so messages can be handed out and acknowledged. */
   get isLoaded(): boolean {
-    return comparePlaces(this.#readUpTo, this.#upTo) >= 0;
+    return comparePlaces(this.#readUpTo, this.#handedOutUpTo) >= 0;
   }
 
   get hasRoom(): boolean {
@@ -105,12 +104,13 @@ export class GroupLedger {
 
   statusAt(time: number): { upTo: PatternPlace; open: number; leased: number; setAside: number } {
     const open = [...this.#handedOut(), ...this.#toFind];
-    const leased = open.filter(({ lease }) => lease !== null && lease.until > time).length;
-    return { upTo: this.#upTo, open: open.length, leased, setAside: this.#deadLetters };
+    const leased = open.filter(({ lease }) => lease !== null && lease.expiresAt > time).length;
+    return { upTo: this.#handedOutUpTo, open: open.length, leased, setAside: this.#deadLetters };
   }
 
   #handedOut(): Task[] {
-    return this.#tasks.slice(0, 1 + this.#tasks.findLastIndex(({ item }) => comparePlaces(item, this.#upTo) <= 0));
+    const last = this.#tasks.findLastIndex(({ item }) => comparePlaces(item, this.#handedOutUpTo) <= 0);
+    return this.#tasks.slice(0, last + 1);
   }
 
   /** The ledger must be loaded. */
@@ -120,8 +120,9 @@ export class GroupLedger {
     for (const { item, tries, lease } of this.#handedOut())
       recordsWriter.add(item, tries, lease === null ? 0 : indexes.get(lease)!);
     const open = recordsWriter.take();
-    const upTo = { stamp: this.#upTo.stamp, rank: this.#upTo.rank };
-    return { upTo, open, leases: leases.map(({ receipt, until }) => [receipt, until]), setAside: this.#deadLetters };
+    const upTo = { stamp: this.#handedOutUpTo.stamp, rank: this.#handedOutUpTo.rank };
+    const savedLeases = leases.map(({ receipt, expiresAt }) => [receipt, expiresAt] as const);
+    return { upTo, open, leases: savedLeases, setAside: this.#deadLetters };
   }
 
   // reading
@@ -131,26 +132,27 @@ export class GroupLedger {
     const { isLoaded } = this;
     for (const item of items) {
       if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
-      const record = isLoaded || comparePlaces(item, this.#upTo) > 0 ? UNTRIED : this.#takeRecordOf(item);
+      const isNew = isLoaded || comparePlaces(item, this.#handedOutUpTo) > 0;
+      const record = isNew ? UNTRIED : this.#takeRecordOf(item);
       if (record === undefined) continue;
       if (isWork(item)) this.#addTask(item, record);
-      // a deleted value is still an item, because it removes its key
+      // a leased value that was deleted meanwhile is read again as the removal of its key, which is not work
       else if (record.lease !== null) this.#addPlaceholder(item, item.channel, record);
     }
     this.#readUpTo = end;
-    if (this.isLoaded && this.#toFind.length > 0) this.#keepGoneInLeases();
-    this.#skipIfEmpty();
+    if (this.isLoaded && this.#toFind.length > 0) this.#finishLoading();
+    this.#advanceIfEmpty();
   }
 
   /** Stands in for a leased message that is gone. */
-  #addPlaceholder({ stamp, rank }: PatternPlace, channel: string, record: Pick<Task, 'tries' | 'lease'>): void {
+  #addPlaceholder({ stamp, rank }: PatternPlace, channel: string, record: Attempts): void {
     this.#addTask(gapItem(stamp, rank, channel, 'size'), record, { isGone: true });
   }
 
-  #addTask(item: PatternItem, { tries, lease }: Pick<Task, 'tries' | 'lease'>, { isGone = false } = {}): void {
+  #addTask(item: PatternItem, { tries, lease }: Attempts, { isGone = false } = {}): void {
     const queue = this.#queues.get(item.channel) ?? [];
     if (queue.length === 0) this.#queues.set(item.channel, queue);
-    const task = { item, queue, tries, dueAt: 0, lease, isGone, hasEnded: false };
+    const task = { item, queue, tries, dueAt: 0, lease, isGone, isRemoved: false };
     queue.push(task);
     lease?.tasks.push(task);
     this.#tasks.push(task);
@@ -158,24 +160,25 @@ export class GroupLedger {
   }
 
   /** Open messages that were not found again have been deleted or trimmed. Those that a worker has get placeholders. */
-  #keepGoneInLeases(): void {
+  #finishLoading(): void {
     const gaps = this.#tasks.filter(({ item }) => item.gap !== undefined);
     const channelsBySlot = new Map(gaps.map(({ item }) => [slotOfPlace(item), item.channel]));
     for (const record of this.#toFind.splice(0))
-      if (record.lease !== null) this.#addPlaceholder(record, channelsBySlot.get(slotOfPlace(record)) ?? '', record);
+      if (record.lease !== null)
+        this.#addPlaceholder(record, channelsBySlot.get(slotOfPlace(record)) ?? ALL_CHANNELS, record);
     const ofLeases = [...this.#leases.values()].map((lease) => lease.tasks);
     for (const tasks of [this.#tasks, ...this.#queues.values(), ...ofLeases]) tasks.sort(byPlace);
   }
 
   /** The saved record of an item that was handed out before; undefined if it was acknowledged. */
-  #takeRecordOf(item: PatternItem): Pick<Task, 'tries' | 'lease'> | undefined {
+  #takeRecordOf(item: PatternItem): Attempts | undefined {
     const records = this.#toFind;
     const index = records.findIndex((record) => comparePlaces(record, item) >= 0);
     if (index >= 0 && comparePlaces(records[index]!, item) === 0) return records.splice(index, 1)[0];
     if (item.gap === undefined) return undefined;
     // a gap only matters if a message that it stands for is open
     const isMissing = (record: PatternPlace): boolean =>
-      record.stamp <= item.stamp && (item.channel === '' || slotOfPlace(record) === slotOfPlace(item));
+      record.stamp <= item.stamp && (item.channel === ALL_CHANNELS || slotOfPlace(record) === slotOfPlace(item));
     return records.some(isMissing) ? UNTRIED : undefined;
   }
 
@@ -192,19 +195,19 @@ export class GroupLedger {
     if (tasks.length === 0) return;
     for (const task of tasks) {
       const { item, queue } = task;
-      assert(!task.hasEnded && task.lease === null, 'a task is removed once, and not while a worker has it');
-      task.hasEnded = true;
+      assert(!task.isRemoved && task.lease === null, 'a task is removed once, and not while a worker has it');
+      task.isRemoved = true;
       this.#bytes -= bytesOfItem(item);
       if (queue[0] === task) queue.shift();
       else queue.splice(queue.indexOf(task), 1);
       if (queue.length === 0) this.#queues.delete(item.channel);
     }
-    this.#tasks = this.#tasks.filter(({ hasEnded }) => !hasEnded);
-    this.#skipIfEmpty();
+    this.#tasks = this.#tasks.filter(({ isRemoved }) => !isRemoved);
+    this.#advanceIfEmpty();
   }
 
-  #skipIfEmpty(): void {
-    if (this.isEmpty && this.isLoaded) this.#upTo = this.#readUpTo;
+  #advanceIfEmpty(): void {
+    if (this.isEmpty && this.isLoaded) this.#handedOutUpTo = this.#readUpTo;
   }
 
   // handing out
@@ -215,12 +218,12 @@ export class GroupLedger {
   }
 
   /** Leases up to `limit` messages, and returns whether there were any. The free channels are divided among `workers` waiting workers. */
-  lease(receipt: string, limit: number, workers: number, until: number, time: number): boolean {
+  lease(receipt: string, limit: number, workers: number, expiresAt: number, time: number): boolean {
     assert(!this.#leases.has(receipt), 'a receipt has one lease');
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
-    const reached = this.#tasks.slice(0, OPEN_TASKS_MAX);
-    const queues = freeQueuesOf(reached, time);
-    const lease = { receipt, until, tasks: [] as Task[] };
+    const eligible = this.#tasks.slice(0, OPEN_TASKS_MAX);
+    const queues = freeQueuesOf(eligible, time);
+    const lease = { receipt, expiresAt, tasks: [] as Task[] };
     let count = 0;
     let bytes = 0;
     for (const queue of queues.slice(0, Math.ceil(queues.length / workers))) {
@@ -228,7 +231,9 @@ export class GroupLedger {
       if (mustBeAlone && count > 0) continue;
       for (const task of queue) {
         const isFull = count >= (mustBeAlone ? 1 : limit) || bytes >= ANSWER_BYTES;
-        if (isFull || (task.tries >= ALONE_FROM_TRIES && !mustBeAlone) || byPlace(task, reached.at(-1)!) > 0) break;
+        const needsOwnLease = task.tries >= ALONE_FROM_TRIES && !mustBeAlone;
+        const isEligible = byPlace(task, eligible.at(-1)!) <= 0;
+        if (isFull || needsOwnLease || !isEligible) break;
         assert(task.lease === null, 'a channel of a group has one lease at a time');
         task.lease = lease;
         count++;
@@ -240,7 +245,7 @@ export class GroupLedger {
     lease.tasks = this.#tasks.filter((task) => task.lease === lease);
     this.#leases.set(receipt, lease);
     const last = lease.tasks.at(-1)!.item;
-    if (comparePlaces(last, this.#upTo) > 0) this.#upTo = last;
+    if (comparePlaces(last, this.#handedOutUpTo) > 0) this.#handedOutUpTo = last;
     return true;
   }
 
@@ -252,26 +257,26 @@ export class GroupLedger {
     const lease = this.#leases.get(receipt);
     if (lease === undefined) return;
     this.#leases.delete(receipt);
-    const [isDone, hasFailed] = [done && new Set(done), new Set(failed)];
-    const stopped = new Set<Task[]>();
+    const [doneIndexes, failedIndexes] = [done && new Set(done), new Set(failed)];
+    const stoppedQueues = new Set<Task[]>();
     const finished: Task[] = [];
     for (let i = 0; i < lease.tasks.length; i++) {
       const task = lease.tasks[i]!;
       task.lease = null;
-      if (hasFailed.has(i)) {
+      if (failedIndexes.has(i)) {
         task.dueAt = time + BACKOFF_MS * 2 ** task.tries;
         task.tries++;
       }
-      if (hasFailed.has(i) || isDone?.has(i) === false) stopped.add(task.queue);
-      if (task.isGone || stopped.size === 0 || !stopped.has(task.queue)) finished.push(task);
+      if (failedIndexes.has(i) || doneIndexes?.has(i) === false) stoppedQueues.add(task.queue);
+      if (task.isGone || stoppedQueues.size === 0 || !stoppedQueues.has(task.queue)) finished.push(task);
     }
     this.#remove(finished);
   }
 
   /** Ends the leases whose time is over. Each of their messages has had one more try. */
   expireLeases(time: number): void {
-    for (const { receipt, until, tasks } of this.#leases.values()) {
-      if (until > time) continue;
+    for (const { receipt, expiresAt, tasks } of this.#leases.values()) {
+      if (expiresAt > time) continue;
       this.#leases.delete(receipt);
       for (const task of tasks) {
         task.lease = null;
@@ -281,15 +286,13 @@ export class GroupLedger {
     }
   }
 
-  // dead letters
-
   /** The messages that have had their last try. */
   get exhausted(): Task[] {
     return this.#tasks.filter(({ tries, lease }) => tries >= LIMITS.groupTriesMax && lease === null);
   }
 
   onDeadLetter(task: Task): void {
-    if (task.hasEnded) return;
+    if (task.isRemoved) return;
     this.#deadLetters++;
     this.#remove([task]);
   }

@@ -1,5 +1,5 @@
 /**
- * The open messages of a saved ledger, as base64 of the numbers below (wire/bytes.ts). A busy group stores thousands of them with
+ * The unacknowledged messages of a group, as base64 of the numbers below (wire/bytes.ts). A busy group stores thousands of them with
  * each batch, and a JSON array would cause a tenth of its owner's allocations.
  *
  *   (stampDelta rank tries lease)*
@@ -17,23 +17,23 @@ export interface SavedRecord extends PatternPlace {
 }
 
 export class RecordsWriter extends ByteWriter {
-  #stamp = 0;
+  #lastStamp = 0;
 
-  /** Call it in the order of the places. */
+  /** Call it in the order of the stamps, because only their differences are stored. */
   add({ stamp, rank }: PatternPlace, tries: number, lease: number): void {
     this.reserve(RECORD_BYTES_MAX);
-    this.uint(stamp - this.#stamp);
+    this.uint(stamp - this.#lastStamp);
     this.uint(rank);
     this.uint(tries);
     this.uint(lease);
-    this.#stamp = stamp;
+    this.#lastStamp = stamp;
   }
 
   /** Removes and returns all records. */
   take(): string {
     const text = this.buffer.toString('base64', 0, this.length);
     this.clear();
-    this.#stamp = 0;
+    this.#lastStamp = 0;
     return text;
   }
 }

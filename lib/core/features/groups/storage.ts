@@ -18,7 +18,7 @@ export interface GroupSettings {
   readonly leaseMs: number;
 }
 
-interface Values {
+export interface SavedGroup {
   readonly settings: GroupSettings;
   readonly ledger: SavedLedger;
 }
@@ -49,12 +49,12 @@ export class GroupStorage {
   }
 
   /** Null if the group does not exist. */
-  read(): Values | null {
+  read(): SavedGroup | null {
     const [settings, ledger] = [this.#readKey('settings'), this.#readKey('ledger')];
     return settings === null || ledger === null ? null : { settings, ledger };
   }
 
-  #readKey<Key extends keyof Values>(key: Key): Values[Key] | null {
+  #readKey<Key extends keyof SavedGroup>(key: Key): SavedGroup[Key] | null {
     const { store } = this.#parts.channels;
     const keys = store.keys.of(this.#channel);
     const newest = keys?.newestOf(key);
@@ -62,16 +62,19 @@ export class GroupStorage {
   }
 
   /** Null removes a key. `done` is called once, when all keys are committed or one has failed. A failed write may still be committed. */
-  write(values: { readonly [Key in keyof Values]?: Values[Key] | null }, done: (result: AppendResult) => void): void {
+  write(
+    values: { readonly [K in keyof SavedGroup]?: SavedGroup[K] | null },
+    done: (result: AppendResult) => void,
+  ): void {
     const { channels, core, slices } = this.#parts;
-    let left = Object.keys(values).length;
+    let pending = Object.keys(values).length;
     for (const [key, value] of Object.entries(values)) {
       const message = { channel: this.#channel, user: '', explicitId: core.newId(), publisher: '', seq: 0 };
       const entry = newEntry({ ...message, key, data: JSON.stringify(value) });
       const onResult = (result: AppendResult): void => {
-        if (left === 0) return;
-        left = result.ok ? left - 1 : 0;
-        if (left === 0) done(result);
+        if (pending === 0) return;
+        pending = result.ok ? pending - 1 : 0;
+        if (pending === 0) done(result);
       };
       channels.append({ entry, firstTriedAt: slices.now, done: onResult }, slices.now);
     }

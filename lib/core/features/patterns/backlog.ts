@@ -37,16 +37,15 @@ interface Cursor {
   readonly channel: Channel;
   readUpTo: number;
   /** Where the next entry was in the channel. It moves if retention removes an earlier one. */
-  index: number;
+  entryIndex: number;
 }
 
 export class PatternBacklog {
-  /** The backlog ends with this stamp. */
   readonly upTo: number;
   readonly #store: ChannelStore;
   readonly #cursors: Cursor[] = [];
-  /** A heap of indexes into `#cursors`, by the stamp of the next item. Invariant: the real stamp is never lower than the queued one. */
-  readonly #queue = new NodeQueue();
+  /** Indexes into `#cursors`, by the stamp of the next item. Invariant: the real stamp is never lower than the queued one. */
+  readonly #heap = new NodeQueue();
   #gapsUpTo = 0;
 
   constructor(store: ChannelStore, upTo: number) {
@@ -62,7 +61,7 @@ export class PatternBacklog {
   /** Call it once, before `read`. */
   find(selection: Selection, after: number): Generator<number, void> {
     return visitChannels(this.#store, selection, after, (channel) => {
-      this.#cursors.push({ channel, readUpTo: after, index: 0 });
+      this.#cursors.push({ channel, readUpTo: after, entryIndex: 0 });
       this.#enqueue(this.#cursors.length - 1);
     });
   }
@@ -72,11 +71,12 @@ export class PatternBacklog {
     const items: PatternItem[] = [];
     let bytes = 0;
     let upTo = 0;
-    for (let steps = 1; this.#queue.nearest !== undefined; steps++) {
-      const queuedAt = this.#queue.nearest;
+    for (let steps = 1; this.#heap.nearest !== undefined; steps++) {
+      const queuedAt = this.#heap.nearest;
       const isFull = items.length >= limit || bytes >= PAGE_BYTES;
+      // a page never ends between two items with the same stamp
       if (isFull && queuedAt > upTo) return { items, upTo };
-      const index = this.#queue.pop();
+      const index = this.#heap.pop();
       if (this.#nextStamp(index) === queuedAt) {
         upTo = queuedAt;
         bytes += this.#take(index, queuedAt, items);
@@ -90,8 +90,9 @@ export class PatternBacklog {
   #enqueue(index: number): void {
     const stamp = this.#nextStamp(index);
     if (stamp > this.upTo) return;
-    this.#queue.push(index, stamp);
-    if (this.#cursors[index]!.channel.removedStamp >= stamp) this.#gapsUpTo = Math.max(this.#gapsUpTo, stamp);
+    this.#heap.push(index, stamp);
+    const isGap = this.#cursors[index]!.channel.removedStamp >= stamp;
+    if (isGap) this.#gapsUpTo = Math.max(this.#gapsUpTo, stamp);
   }
 
   /** The stamp of the channel's next item; infinity if there is none. A gap has the stamp of the last entry that it stands for. */
@@ -100,10 +101,10 @@ export class PatternBacklog {
     const { channel, readUpTo } = cursor;
     if (readUpTo >= this.upTo) return Number.POSITIVE_INFINITY;
     if (channel.removedStamp > readUpTo) return Math.min(channel.removedStamp, this.upTo);
-    const hasMoved = cursor.index > 0 && this.#stampAt(channel, cursor.index - 1) > readUpTo;
-    if (hasMoved || this.#stampAt(channel, cursor.index) <= readUpTo)
-      cursor.index = this.#store.entries.indexOfStamp(channel, readUpTo + 1);
-    return this.#stampAt(channel, cursor.index);
+    const hasMoved = cursor.entryIndex > 0 && this.#stampAt(channel, cursor.entryIndex - 1) > readUpTo;
+    if (hasMoved || this.#stampAt(channel, cursor.entryIndex) <= readUpTo)
+      cursor.entryIndex = this.#store.entries.indexOfStamp(channel, readUpTo + 1);
+    return this.#stampAt(channel, cursor.entryIndex);
   }
 
   #stampAt(channel: Channel, index: number): number {
@@ -123,8 +124,8 @@ export class PatternBacklog {
     }
     const store = this.#store;
     let bytes = 0;
-    while (this.#stampAt(channel, cursor.index) === stamp) {
-      const address = channel.at(cursor.index++)!;
+    while (this.#stampAt(channel, cursor.entryIndex) === stamp) {
+      const address = channel.at(cursor.entryIndex++)!;
       const item = store.entries.at(address).isDuplicate ? null : storedItem(store, channel, address, { stamp, rank });
       if (item === null) continue;
       items.push(item);

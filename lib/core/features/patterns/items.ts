@@ -1,4 +1,4 @@
-/** On both sides: creates and measures items. An item is an entry or a gap, with its place (stamp and rank) in a pattern's order. */
+/** An item is an entry or a gap. Its place in a pattern's order is its stamp, and then its rank, which separates equal stamps. */
 import type { Entry } from '../../../wire/entry/entry.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -11,6 +11,11 @@ const ITEM_BYTES = 400;
 const SLOTS_MAX = 0x1_0000;
 /** An entry at its own stamp has its slot as its rank. Other items add one of these, so that no two have the same place. */
 export const RANKS = { notStored: SLOTS_MAX, late: 2 * SLOTS_MAX, ofAll: 3 * SLOTS_MAX } as const;
+
+/** The channel of a gap that concerns all channels of a pattern. */
+export const ALL_CHANNELS = '';
+/** Instead of the stamp after which a stream begins: it begins at the present. */
+export const FROM_NOW = 0;
 
 const reader = new EntryReader();
 

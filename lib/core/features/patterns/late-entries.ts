@@ -1,6 +1,7 @@
 /**
- * On the owner: entries that arrive from a returning node after this node has closed their stamps. Readers may be past those stamps, so
- * each entry gets a new, later place. All owners are asked for each page, so this also works for slots that this node only copies.
+ * On the owner: entries that arrive from a returning node after this node has closed their stamps, that is, has promised readers that no
+ * more entries come up to there. So each entry gets a new, later place (position in the pattern's order). All owners are asked for each
+ * page, so this also works for slots that this node only copies.
  */
 
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -8,7 +9,7 @@ import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 import type { Copies } from '../../log/replication/copies.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
-import { fieldsOf, RANKS, slotOfPlace, storedItem } from './items.js';
+import { ALL_CHANNELS, fieldsOf, RANKS, slotOfPlace, storedItem } from './items.js';
 import type { PatternNotes } from './notes.js';
 import type { Selection } from './selection.js';
 
@@ -18,7 +19,6 @@ const RECORDS_MAX = 10_000;
 interface LateRecord {
   /** The place at which readers get the entry. */
   readonly place: PatternPlace;
-  /** '' for all channels. */
   readonly channel: string;
   /** The place that the entry's own stamp gives it; null if entries are missing, so that readers get a gap. */
   readonly supersededPlace: PatternPlace | null;
@@ -46,7 +46,8 @@ export class LateEntries {
     // if the publisher has retried the message at this node, readers have already received it at the retry's place
     const others = address === undefined ? [] : channel.otherEntriesOf(address);
     const retry = others.find((other) => entries.stampOf(other) > supersededPlace!.stamp);
-    if (supersededPlace !== null && retry === undefined && supersededPlace.stamp > closed.of(rank)) return;
+    const isInTime = supersededPlace !== null && supersededPlace.stamp > closed.of(rank);
+    if (isInTime && retry === undefined) return;
     const place =
       retry === undefined
         ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + RANKS.late }
@@ -56,7 +57,7 @@ export class LateEntries {
     if (this.#records.length < RECORDS_MAX) return;
     const dropped = this.#records.splice(0, RECORDS_MAX / 2);
     const stamp = Math.max(...dropped.map((record) => record.place.stamp));
-    this.#records.unshift({ place: { stamp, rank: RANKS.ofAll }, channel: '', supersededPlace: null });
+    this.#records.unshift({ place: { stamp, rank: RANKS.ofAll }, channel: ALL_CHANNELS, supersededPlace: null });
   }
 
   /** The items with stamps above `after` and up to `upTo`, and the superseded places of all that follow `after`. */
@@ -66,7 +67,7 @@ export class LateEntries {
     upTo: number,
   ): { items: PatternItem[]; supersededPlaces: PatternPlace[] } {
     const records = this.#records
-      .filter(({ place, channel }) => place.stamp > after && (channel === '' || selection.includes(channel)))
+      .filter(({ place, channel }) => place.stamp > after && (channel === ALL_CHANNELS || selection.includes(channel)))
       // a node that no longer holds the slot receives no deletions, so it can only report a gap
       .map((record) => (this.#isHolderOf(record) ? record : { ...record, supersededPlace: null }));
     return {
@@ -91,12 +92,12 @@ export class LateEntries {
     const item = storedItem(store, channel!, address, place);
     if (item === null) return [];
     if (isRetry || !fieldsOf(item)!.isDeletion) return [item];
-    // a reader would apply a late deletion to the newer messages that it has
+    // a reader would apply a late deletion to the newer messages that it has, so it gets a gap first
     return [gapItem(place.stamp, slotOfPlace(place) + RANKS.notStored, name, 'reset'), item];
   }
 
   trimBefore(oldest: number): void {
-    if ((this.#records[0]?.place.stamp ?? oldest) < oldest)
+    if (this.#records.length > 0 && this.#records[0]!.place.stamp < oldest)
       this.#records = this.#records.filter(({ place }) => place.stamp >= oldest);
   }
 }

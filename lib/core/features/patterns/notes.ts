@@ -1,6 +1,7 @@
 /**
- * On the owner: what all nodes must know about late entries, even after the node that saw them is gone (docs/design/patterns.md). A note
+ * On the owner: what all nodes must know about late entries (late-entries.ts), even after the node that saw them is gone. A note
  * is a name with a stamp that only rises. Each node keeps all notes, in its journal too, and sends them to the other owners.
+ * To close a stamp is to promise readers that no more entries come up to it. See docs/design/patterns.md.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -40,10 +41,10 @@ export class PatternNotes {
   readonly #requests: PatternRequests;
   readonly #stamps: Map<string, number>;
   #hasUnsent = false;
-  #hasUnchecked = false;
+  #hasNewNotesFromPeers = false;
   /** The iteration of the table under which this node has last closed a stamp. */
   #closedUnder: string | undefined;
-  /** Members that may have stored messages of their own, or may have had all copies of a slot, while this node closed stamps. */
+  /** Members whose return causes a gap: while they were cut off, they may have stored messages, or have had all copies of a slot. */
   readonly #partitioned = new Set<NodeId>();
 
   constructor(parts: NoteParts, requests: PatternRequests) {
@@ -78,7 +79,7 @@ export class PatternNotes {
     const { channels } = this.#parts;
     if (!channels.store.closed.mergeNotes(notes)) return;
     channels.writeNotes();
-    this.#hasUnchecked = true;
+    this.#hasNewNotesFromPeers = true;
   }
 
   /** Earlier owners may have closed stamps for a reader that is not here now, so each new table begins with a closed stamp. */
@@ -86,22 +87,22 @@ export class PatternNotes {
     const { channels, membership, self } = this.#parts;
     const { copies, store } = channels;
     const isNewTable = this.#closedUnder !== copies.table?.iteration;
-    if (this.#stamps.size === 0 || !(isNewTable || this.#hasUnchecked)) return;
+    if (this.#stamps.size === 0 || !(isNewTable || this.#hasNewNotesFromPeers)) return;
     const owners = this.#requests.owners();
     if (!owners.includes(self) || !channels.areAllReadable(now)) return;
     this.#checkOwnReturn(owners, now);
     if (!isNewTable) return;
-    const away = copies.failedMembers;
-    const returned = owners.filter((id) => this.#partitioned.delete(id));
-    if (returned.length > 0) this.#addGap(now);
-    if (channels.health.mayBeSplit || away.length >= store.options.copies)
-      for (const id of away) this.#partitioned.add(id);
+    const absent = copies.failedMembers;
+    if (owners.some((id) => this.#partitioned.has(id))) this.#addGap(now);
+    for (const id of owners) this.#partitioned.delete(id);
+    if (channels.health.mayBeSplit || absent.length >= store.options.copies)
+      for (const id of absent) this.#partitioned.add(id);
     this.#checkAbsences(store.options.copies, now);
     this.#closedUnder = copies.table!.iteration;
-    const closed = channels.closeStamps(0, now);
-    const failed = away.filter((id) => membership.get(id)?.state === 'failed');
+    const presentStamp = channels.closeStamps(0, now);
+    const failed = absent.filter((id) => membership.get(id)?.state === 'failed');
     for (const id of [...failed, ...this.#partitionedJoiners()])
-      this.#raise(`${FAILED}${id} ${this.#hashOf(owners)}`, closed);
+      this.#raise(`${FAILED}${id} ${this.#hashOf(owners)}`, presentStamp);
   }
 
   /** Joining nodes are in no table, but if enough of them are unreachable together, they may have begun to serve on their own. */
@@ -116,11 +117,13 @@ export class PatternNotes {
   /** Adds a gap if this node has failed, and the processes that would recognise its late entries are no longer the other owners. */
   #checkOwnReturn(owners: readonly NodeId[], now: number): void {
     const { self } = this.#parts;
-    this.#hasUnchecked = false;
+    this.#hasNewNotesFromPeers = false;
     const prefix = `${FAILED}${self} `;
     const failedAt = Math.max(0, ...[...this.#stamps].map(([name, stamp]) => (name.startsWith(prefix) ? stamp : 0)));
     if (failedAt <= (this.#stamps.get(BACK + self) ?? 0)) return;
-    if (this.#stamps.get(prefix + this.#hashOf(owners.filter((id) => id !== self))) !== failedAt) this.#addGap(now);
+    const otherOwners = owners.filter((id) => id !== self);
+    const areOwnersUnchanged = this.#stamps.get(prefix + this.#hashOf(otherOwners)) === failedAt;
+    if (!areOwnersUnchanged) this.#addGap(now);
     this.#raise(BACK + self, failedAt);
   }
 
@@ -131,11 +134,11 @@ export class PatternNotes {
   /** Adds a gap if at least `count` members have failed together. Each absence causes at most one. */
   #checkAbsences(count: number, now: number): void {
     const { channels, membership } = this.#parts;
-    const away = channels.copies.failedMembers.flatMap((id) => membership.get(id) ?? []);
-    for (const { id, record, stateSince } of away) {
+    const absent = channels.copies.failedMembers.flatMap((id) => membership.get(id) ?? []);
+    for (const { id, record, stateSince } of absent) {
       const name = `${ABSENT}${this.#processOf(id)} ${record.incarnation}`;
       if (this.#stamps.has(name)) continue;
-      const together = away.filter((other) => Math.abs(other.stateSince - stateSince) < TOGETHER_MS).length;
+      const together = absent.filter((other) => Math.abs(other.stateSince - stateSince) < TOGETHER_MS).length;
       if (together >= count) this.#addGap(now);
       // these nodes may have all copies of an acknowledged message. That only matters if a pattern is read, so `onRead` decides
       else if (together >= channels.store.options.acks) continue;

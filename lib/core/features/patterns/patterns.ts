@@ -1,5 +1,5 @@
 /**
- * On both sides: dispatches the messages with which many channels are read by a pattern (docs/design/patterns.md). Each node plays two
+ * Dispatches the messages with which many channels are read by a pattern (docs/design/patterns.md). Each node plays two
  * roles: as the reader's node it pulls and merges pages, and as an owner it scans its own channels for them.
  */
 

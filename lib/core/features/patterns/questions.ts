@@ -29,11 +29,10 @@ export interface QuestionParts extends RequestParts {
   readonly queries: HistoryQueries;
 }
 
-/** A page of the state that is being collected. */
-interface Collected {
+interface UnfinishedPage {
   readonly entries: Entry[];
   bytes: number;
-  /** The channels that are left, each with the place from which it is read. */
+  /** The channels that are left, each with the position from which it is read; `state` is the beginning. */
   readonly left: (readonly [channel: string, after: string])[];
   readonly toSlot: number;
 }
@@ -69,25 +68,26 @@ export class PatternQuestions {
 
   /** A page of the keys of all chosen channels. `cursor` is '' for the first. @throws HalodError `bad-position` */
   state(choice: ChannelChoice, cursor: string, answer: ResultCallback<PatternStatePage>): void {
-    const [, slot, place = 'state', first = ''] = CURSOR.exec(cursor || '0') ?? [];
+    const [, slot, afterInFirst = 'state', firstChannel = ''] = CURSOR.exec(cursor || '0') ?? [];
     if (slot === undefined)
       throw new HalodError('bad-position', 'this is not a cursor from a page of the state of a pattern');
     this.list(choice, Number(slot), (result) => {
       if (!result.ok) return answer(result);
       const { names, toSlot } = result.value;
-      const isLeft = (name: string): boolean => name >= first || this.#parts.placement.slotOf(name) > Number(slot);
-      const left = names.filter(isLeft).map((name) => [name, name === first ? place : 'state'] as const);
+      const isLeft = (name: string): boolean =>
+        name >= firstChannel || this.#parts.placement.slotOf(name) > Number(slot);
+      const left = names.filter(isLeft).map((name) => [name, name === firstChannel ? afterInFirst : 'state'] as const);
       this.#collect({ entries: [], bytes: 0, left, toSlot }, answer);
     });
   }
 
-  #collect(page: Collected, answer: ResultCallback<PatternStatePage>): void {
+  #collect(page: UnfinishedPage, answer: ResultCallback<PatternStatePage>): void {
     const { queries, slices, placement, options } = this.#parts;
     const { entries, left, toSlot } = page;
     if (left.length === 0 || page.bytes >= LIMITS.statePageBytes) {
       const [channel, after] = left[0] ?? [];
-      const rest = toSlot < options.table.slots ? String(toSlot) : undefined;
-      const next = channel === undefined ? rest : `${placement.slotOf(channel)} ${after} ${channel}`;
+      const nextSlotCursor = toSlot < options.table.slots ? String(toSlot) : undefined;
+      const next = channel === undefined ? nextSlotCursor : `${placement.slotOf(channel)} ${after} ${channel}`;
       return answer({ ok: true, value: { entries, next } });
     }
     const batch = left.slice(0, CHANNELS_AT_ONCE);
@@ -100,14 +100,14 @@ export class PatternQuestions {
       queries.history(channel, after, LIMITS.statePageKeys, callbackFor(i), slices.now);
   }
 
-  *#collectNext(page: Collected, answer: ResultCallback<PatternStatePage>): Generator<number, void> {
+  *#collectNext(page: UnfinishedPage, answer: ResultCallback<PatternStatePage>): Generator<number, void> {
     this.#collect(page, answer);
     yield CHANNELS_AT_ONCE * COST.send;
   }
 }
 
 /** Adds `states`, which belong to the first channels of `page.left`, until the page is full or a channel has further keys. */
-function addStates(page: Collected, states: readonly HistoryResult[]): void {
+function addStates(page: UnfinishedPage, states: readonly HistoryResult[]): void {
   for (const { entries, hasMore } of states) {
     if (page.bytes >= LIMITS.statePageBytes) return;
     for (const entry of entries) {

@@ -1,6 +1,7 @@
 /**
  * On the reader's node: answers the reads of patterns. A reader keeps only its position, and asks for the page that follows it. Readers
- * of one pattern whose positions are close together share a stream, so the owners do their work once.
+ * of one pattern whose positions are close together share a stream, so the owners do their work once. A stream pulls items from all
+ * owners in rounds, and keeps the latest in its window. A place is a parsed position.
  */
 
 import { plainError } from '../../../base/error-meanings.js';
@@ -24,6 +25,7 @@ import { RETRY_MS } from '../../runtime/peer-requests.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { COST } from '../../runtime/slices.js';
 import type { Timer } from '../../runtime/timer-queue.js';
+import { ALL_CHANNELS, FROM_NOW } from './items.js';
 import { ASK_AGAIN, NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
 import type { PatternScans } from './scans.js';
 import { Selection } from './selection.js';
@@ -36,11 +38,13 @@ const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** How many bytes of items that were already read the windows keep for slower readers: per window, and in total. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
-/** A round costs a frame to and from every node. So once a stream has had `readers` readers, it is limited to one round per `everyMs`. */
+/** A round costs a frame to and from every node. So a stream that has had `readers` reads gets one per `everyMs`, after a `burst`. */
 const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
+/** The lowest stamp after which a stream can begin, because 0 is `FROM_NOW`. */
 const START = placeAfter(1);
+const APP = '';
 const STOPPED = plainError('draining').toBody();
 const SHARE_USED = new HalodError(
   'too-many',
@@ -61,10 +65,10 @@ export interface PatternQuery {
 }
 
 export interface PatternPage {
-  /** Readers share them, so an encoding of an item can be cached. `formatPlace(item)` is the position after one. */
+  /** Readers share the items, so an encoding of an item can be cached. `formatPlace(item)` is the position after one. */
   readonly items: readonly PatternItem[];
   readonly position: string;
-  /** The page ends before the stamp that the owners have closed for it. */
+  /** The owners had further items when they were asked. */
   readonly hasMore: boolean;
 }
 
@@ -79,7 +83,7 @@ interface Read {
   readonly isStart: boolean;
   readonly isAlone: boolean;
   readonly user: string;
-  /** The id of the last stream that was opened before this read was parked. */
+  /** The id of the last stream that was opened before this read began to wait for a stream. */
   lastStreamId: number;
   readonly limit: number;
   readonly waitsUntil: number;
@@ -92,7 +96,7 @@ interface Read {
 /** A stream and the reads that wait for it. */
 interface ServedStream {
   readonly stream: PatternStream;
-  readonly readers: Readers;
+  readonly readers: SelectionReads;
   readonly reads: Set<Read>;
   readonly openedBy: string;
   usedAt: number;
@@ -100,11 +104,11 @@ interface ServedStream {
   isShared: boolean;
   /** When the rounds so far would have ended at the pace of `ROUNDS`; null while the stream is not rate-limited. */
   pacedUntil: number | null;
-  isThrottled: boolean;
+  hasThrottleTimer: boolean;
 }
 
-/** The reads and streams of one selection. */
-interface Readers {
+/** The reads and streams of one selection: a pattern, or a list of channels. */
+interface SelectionReads {
   readonly selection: Selection;
   readonly served: Set<ServedStream>;
   /** Reads that no stream can serve yet. Invariant: an unanswered read is either here or in the `reads` of exactly one stream. */
@@ -119,12 +123,12 @@ export class PatternReads {
   readonly #scans: Pick<PatternScans, 'streamCount'>;
   readonly #shares = new FairShares(LIMITS.patternStreamsMax);
   /** By the key of their selection. */
-  readonly #readers = new Map<string, Readers>();
+  readonly #readers = new Map<string, SelectionReads>();
   /** By stream id. Invariant: each is also in the `served` of its readers, and counts once in `#shares`. */
   readonly #served = new Map<number, ServedStream>();
   /** Selections with a new read or a finished round. */
-  readonly #due = new Set<Readers>();
-  readonly #serveDue: (budget?: number) => void;
+  readonly #due = new Set<SelectionReads>();
+  readonly #serveDue: () => void;
   #lastStreamId = 0;
   #isStopped = false;
 
@@ -137,15 +141,16 @@ export class PatternReads {
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   read(
-    { choice, after, limit, waitMs, isAlone = false, user = '' }: PatternQuery,
+    { choice, after, limit, waitMs, isAlone = false, user = APP }: PatternQuery,
     answer: ResultCallback<PatternPage>,
   ): () => void {
     const { now } = this.#parts.slices;
-    const place = after === 'now' ? null : after === 'start' ? START : parsePlace(after);
+    const place = placeOf(after);
     if (place !== null && place.stamp / STAMPS_PER_MS > this.#parts.clock.at(now) + CLOCKS_DIFFER_MS)
       throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
     const readers = this.#readersOf(new Selection(choice));
     const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
+    // a read whose wait is over gets time for its empty page before it fails
     const failsAt = Math.max(waitsUntil + 2 * CHECK_MS, now + TIMEOUTS.readMs);
     const read = {
       after: place,
@@ -169,8 +174,8 @@ export class PatternReads {
     };
   }
 
-  #readersOf(selection: Selection): Readers {
-    const readers: Readers = this.#readers.get(selection.key) ?? {
+  #readersOf(selection: Selection): SelectionReads {
+    const readers: SelectionReads = this.#readers.get(selection.key) ?? {
       selection,
       served: new Set(),
       parked: new Set(),
@@ -182,8 +187,9 @@ export class PatternReads {
 
   onWake(id: number): void {
     const served = this.#served.get(id);
-    served?.stream.onWake();
-    if (served !== undefined) this.#schedule(served.readers);
+    if (served === undefined) return;
+    served.stream.onWake();
+    this.#schedule(served.readers);
   }
 
   /** A table or a link has changed, so the owners have ended the streams. Their reads get new ones. */
@@ -203,9 +209,9 @@ export class PatternReads {
   }
 
   /** The work waits for the end of the turn, so that readers which come together begin one stream. */
-  #schedule(readers: Readers): void {
+  #schedule(readers: SelectionReads): void {
     this.#due.add(readers);
-    this.#serveDue(0);
+    this.#serveDue();
   }
 
   *#serveAll(): Generator<number, void> {
@@ -223,14 +229,14 @@ export class PatternReads {
     }
   }
 
-  #assignParked(readers: Readers): void {
+  #assignParked(readers: SelectionReads): void {
     const { parked, served } = readers;
-    const assign = (read: Read, at: ServedStream): void => {
-      read.round = at.stream.roundsBegun + 1;
+    const assign = (read: Read, target: ServedStream): void => {
+      read.round = target.stream.roundsBegun + 1;
       parked.delete(read);
-      at.reads.add(read);
-      at.isShared ||= !read.isAlone && !read.isNow;
-      if (at.isShared && at.reads.size >= ROUNDS.readers) at.pacedUntil ??= 0;
+      target.reads.add(read);
+      target.isShared ||= !read.isAlone && !read.isNow;
+      if (target.isShared && target.reads.size >= ROUNDS.readers) target.pacedUntil ??= 0;
     };
     // the most advanced stream is preferred, so that the streams behind it become idle and close
     const streams = [...served].sort((a, b) => (b.stream.window?.upTo ?? 0) - (a.stream.window?.upTo ?? 0));
@@ -240,23 +246,28 @@ export class PatternReads {
     }
     // a stream that has just opened may be able to serve the parked reads after its first round
     const isOpening = streams.some(({ stream, reads }) => stream.roundsDone === 0 && reads.size > 0);
-    if (parked.size === 0 || isOpening || !this.#makeRoom(readers)) return;
+    if (parked.size === 0 || isOpening) return;
+    if (served.size >= STREAMS_PER_PATTERN) {
+      const idle = [...served].find((one) => this.#isIdle(one, IDLE_MS.ifNeeded));
+      if (idle === undefined) return;
+      this.#close(idle);
+    }
     this.#refuseHeavyUsers(parked);
     if (parked.size === 0) return;
     const first = [...parked].reduce((a, b) => (isEarlier(b.after, a.after) ? b : a));
-    assign(first, this.#open(readers, first.after === null ? 0 : stampBefore(first.after), first.user));
+    assign(first, this.#open(readers, first.after === null ? FROM_NOW : stampBefore(first.after), first.user));
   }
 
   /** Owners do not know the users, so the reader's node decides who may open a stream. The app is only limited by the owners. */
   #refuseHeavyUsers(parked: Set<Read>): void {
     const streams = Math.max(this.#served.size, this.#scans.streamCount);
     for (const read of [...parked]) {
-      if (read.user === '' || this.#shares.admits(read.user, 1, streams)) continue;
+      if (read.user === APP || this.#shares.admits(read.user, 1, streams)) continue;
       if (parked.delete(read)) read.answer({ ok: false, error: SHARE_USED });
     }
   }
 
-  #open(readers: Readers, after: number, openedBy: string): ServedStream {
+  #open(readers: SelectionReads, after: number, openedBy: string): ServedStream {
     assert(readers.served.size < STREAMS_PER_PATTERN, 'a pattern has a limited number of streams');
     const { placement, clock, slices } = this.#parts;
     const stream = new PatternStream(this.#requests, {
@@ -276,19 +287,12 @@ export class PatternReads {
       usedAt: slices.now,
       isShared: false,
       pacedUntil: null,
-      isThrottled: false,
+      hasThrottleTimer: false,
     };
     readers.served.add(served);
     this.#served.set(stream.id, served);
     this.#shares.add(openedBy, 1);
     return served;
-  }
-
-  #makeRoom({ served }: Readers): boolean {
-    if (served.size < STREAMS_PER_PATTERN) return true;
-    const idle = [...served].find((one) => this.#isIdle(one, IDLE_MS.ifNeeded));
-    if (idle !== undefined) this.#close(idle);
-    return idle !== undefined;
   }
 
   #isIdle({ reads, usedAt }: ServedStream, ms: number): boolean {
@@ -312,7 +316,8 @@ export class PatternReads {
   *#serve(served: ServedStream): Generator<number, void> {
     const { stream, reads } = served;
     for (const read of [...reads]) {
-      const page = reads.has(read) && stream.roundsDone >= read.round ? this.#pageFor(read, stream) : null;
+      if (!reads.has(read) || stream.roundsDone < read.round) continue;
+      const page = this.#pageFor(read, stream);
       if (page === null) continue;
       reads.delete(read);
       served.usedAt = this.#parts.slices.now;
@@ -324,8 +329,10 @@ export class PatternReads {
     const places = [...reads].flatMap(({ after }) => after ?? []);
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
     if (!needsRound && !stream.hasNews) return;
-    const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
-    if (!(wantsItems && stream.isCatchingUp) && this.#throttle(served)) return;
+    const hasReadOfNow = places.length < reads.size;
+    const wantsItems = hasReadOfNow || places.some((place) => !window?.hasAfter(place));
+    const isUrgent = wantsItems && stream.isCatchingUp;
+    if (!isUrgent && this.#throttle(served)) return;
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     const slowest = places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window?.upTo ?? 0));
     window?.trim(bytesMax, slowest);
@@ -340,12 +347,12 @@ export class PatternReads {
       served.pacedUntil = Math.max(served.pacedUntil, now) + ROUNDS.everyMs;
       return false;
     }
-    if (!served.isThrottled)
+    if (!served.hasThrottleTimer)
       this.#parts.timers.after(RETRY_MS, () => {
-        served.isThrottled = false;
+        served.hasThrottleTimer = false;
         this.#schedule(served.readers);
       });
-    served.isThrottled = true;
+    served.hasThrottleTimer = true;
     return true;
   }
 
@@ -353,7 +360,7 @@ export class PatternReads {
   #pageFor(read: Read, stream: PatternStream): PatternPage | null {
     const window = stream.window!;
     if (read.isNow) {
-      // the position is later than all entries so far, and all owners must have closed it
+      // the position is later than all entries so far, and all owners must have promised higher stamps for later entries
       if (!stream.isCatchingUp) read.after ??= placeAfter(stream.closedUpTo);
       return read.after !== null && read.after.stamp <= stream.agreedUpTo
         ? { items: [], position: formatPlace(read.after), hasMore: false }
@@ -361,7 +368,7 @@ export class PatternReads {
     }
     const page = window.page(read.after!, read.limit);
     // a reader from `start` asks only for what is still stored, so it gets no gaps for all channels
-    const items = read.isStart ? page.items.filter(({ channel }) => channel !== '') : page.items;
+    const items = read.isStart ? page.items.filter(({ channel }) => channel !== ALL_CHANNELS) : page.items;
     const end = stream.positionAt(page.end);
     if (items.length === 0) read.after = end;
     const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
@@ -370,12 +377,12 @@ export class PatternReads {
   }
 
   /** The time is rounded up, because a check visits all reads of the selection. */
-  #checkLater(readers: Readers, at: number): void {
+  #checkLater(readers: SelectionReads, at: number): void {
     readers.check.setAtLatest(Math.ceil(at / CHECK_MS) * CHECK_MS);
   }
 
   /** Ends the reads and streams whose time is over. */
-  #check(readers: Readers, now: number): void {
+  #check(readers: SelectionReads, now: number): void {
     let nextAt = now + IDLE_MS.always;
     for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
       for (const read of reads) {
@@ -400,6 +407,11 @@ export class PatternReads {
   }
 }
 
+function placeOf(after: string): PatternPlace | null {
+  if (after === 'now') return null;
+  return after === 'start' ? START : parsePlace(after);
+}
+
 function failAll(reads: Set<Read>, error: ErrorBody): void {
   for (const read of [...reads]) if (reads.delete(read)) read.answer({ ok: false, error });
 }
@@ -411,7 +423,8 @@ function canServe(stream: PatternStream, { after: place, lastStreamId }: Read): 
   if (place?.via !== undefined && place.via !== stream.name && stream.id <= lastStreamId) return false;
   if (window === null) return place === null;
   if (place === null) return !isCatchingUp;
-  return window.reaches(place) && (place.stamp <= window.upTo + 1 || (!isCatchingUp && roundsDone > 0));
+  const isAtPresent = !isCatchingUp && roundsDone > 0;
+  return window.reaches(place) && (place.stamp <= window.upTo + 1 || isAtPresent);
 }
 
 /** Null stands for `now`, which is later than any place. */
@@ -421,5 +434,5 @@ function isEarlier(place: PatternPlace | null, than: PatternPlace | null): boole
 
 /** The stamp after which a stream must begin to have all that follows the place. */
 function stampBefore(place: PatternPlace): number {
-  return comparePlaces(place, placeAfter(place.stamp)) === 0 ? place.stamp : Math.max(1, place.stamp - 1);
+  return comparePlaces(place, placeAfter(place.stamp)) === 0 ? place.stamp : Math.max(START.stamp, place.stamp - 1);
 }

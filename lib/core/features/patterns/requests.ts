@@ -1,4 +1,4 @@
-/** On both sides: requests and replies about patterns and groups. A message to this node itself is handled later in the turn. */
+/** Requests and replies about patterns and groups. A message to this node itself is handled later in the turn. */
 
 import { plainError } from '../../../base/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
@@ -30,7 +30,7 @@ const ANSWER_TYPES = {
 } as const;
 
 type RequestType = keyof typeof ANSWER_TYPES;
-export type PatternRequest = WithoutNumber<PatternMessageOf<RequestType>>;
+export type PatternRequest = WithoutReq<PatternMessageOf<RequestType>>;
 export type AnswerTo<R extends PatternRequest> = PatternMessageOf<(typeof ANSWER_TYPES)[R['type']]>;
 
 /** The caller should ask again after `RETRY_MS`, because a table or a link has changed. */
@@ -46,12 +46,13 @@ export interface RequestParts extends BaseParts {
 }
 
 type AnyAnswer = AnswerTo<PatternRequest> | PatternMessageOf<'pattern-refusal'>;
-type WithoutNumber<M> = M extends unknown ? Omit<M, 'req'> : never;
+/** Omits the request's number from each member of a union. */
+type WithoutReq<M> = M extends unknown ? Omit<M, 'req'> : never;
 
 /** The way back to the node that has sent a request. Once the request's link has ended, it sends nothing. */
 export interface PatternReply {
   readonly to: NodeId;
-  send(answer: WithoutNumber<AnyAnswer>): void;
+  send(answer: WithoutReq<AnyAnswer>): void;
   /** By default the other node asks again. */
   refuse(error?: Pick<ErrorBody, 'code' | 'message'>): void;
 }
@@ -66,7 +67,6 @@ export class PatternRequests {
     this.#onOwnMessage = onOwnMessage;
   }
 
-  /** The nodes that own slots. */
   owners(): NodeId[] {
     return this.#parts.placement.table.members.filter(({ live }) => live).map(({ id }) => id);
   }
@@ -75,18 +75,17 @@ export class PatternRequests {
   refusal(): ErrorBody | null {
     const owners = this.owners();
     if (owners.length === 0) return plainError('starting').toBody();
+    // a node's wire version is unknown until it has had a link, which is no reason to refuse
     const old = owners.find((id) => (this.#parts.network.wireOf(id) ?? WIRE_WITH_PATTERNS) < WIRE_WITH_PATTERNS);
     if (old === undefined) return null;
-    return new HalodError(
-      'not-upgraded',
-      `node ${old} runs a release without patterns and groups; upgrade it`,
-    ).toBody();
+    const text = `node ${old} runs a release without patterns and groups; upgrade it`;
+    return new HalodError('not-upgraded', text).toBody();
   }
 
   /** `done` is called once, and not before this returns. It gets `ASK_AGAIN` if the link breaks or the node fails. */
   ask<R extends PatternRequest>(to: NodeId, request: R, done: ResultCallback<AnswerTo<R>>): void {
     const { requests, timers } = this.#parts;
-    if (!this.#understands(to)) return void timers.after(RETRY_MS, () => done({ ok: false, error: ASK_AGAIN }));
+    if (!this.#supportsPatterns(to)) return void timers.after(RETRY_MS, () => done({ ok: false, error: ASK_AGAIN }));
     const numbered: PeerRequest<AnyAnswer> = {
       send: (_, req) => this.send(to, { ...request, req } as PatternMessage),
       answerTypes: [ANSWER_TYPES[request.type], 'pattern-refusal'],
@@ -124,21 +123,19 @@ export class PatternRequests {
   }
 
   send(to: NodeId, message: PatternMessage): void {
-    if (!this.#understands(to)) return;
+    if (!this.#supportsPatterns(to)) return;
     if (to !== this.#parts.self) return this.#parts.network.send(to, encodePattern(message));
     this.#toSelf.push(message);
     if (this.#toSelf.length === 1) this.#parts.slices.add(this.#handleOwn());
   }
 
   /** An older release closes the link when it gets an unknown message. A node that has had no link yet may run such a release. */
-  #understands(node: NodeId): boolean {
+  #supportsPatterns(node: NodeId): boolean {
     return node === this.#parts.self || (this.#parts.network.wireOf(node) ?? 0) >= WIRE_WITH_PATTERNS;
   }
 
   replyTo(to: NodeId, req: number): PatternReply {
-    const send = this.#parts.requests.replyTo(to, (answer: WithoutNumber<AnyAnswer>) =>
-      this.send(to, { ...answer, req }),
-    );
+    const send = this.#parts.requests.replyTo(to, (answer: WithoutReq<AnyAnswer>) => this.send(to, { ...answer, req }));
     return { to, send, refuse: ({ code, message } = ASK_AGAIN) => send({ type: 'pattern-refusal', code, message }) };
   }
 

@@ -2,12 +2,13 @@
  * On the owner: the scan that feeds one stream. It answers each pull with the next items: first from the history, and then from a buffer
  * of entries that were just delivered. If that buffer overflows, the scan returns to the history.
  */
+
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { Channels } from '../../log/channels.js';
 import { PatternBacklog } from './backlog.js';
-import { bytesOfItem, fieldsOf, RANKS } from './items.js';
+import { ALL_CHANNELS, bytesOfItem, FROM_NOW, fieldsOf, RANKS } from './items.js';
 import type { LateEntries } from './late-entries.js';
 import type { Selection } from './selection.js';
 
@@ -20,7 +21,7 @@ export class PatternScan {
   readonly selection: Selection;
   readonly #channels: Channels;
   readonly #late: LateEntries;
-  /** All items up to this stamp were sent. 0 for a stream that begins now, until its first page. */
+  /** All items up to this stamp were sent. It may be `FROM_NOW` until the first page. */
   #sentUpTo: number;
   #backlog: PatternBacklog | null = null;
   /** Invariant: `#recent` has all unsent items above this stamp. While it is null, nothing is buffered. */
@@ -43,13 +44,13 @@ export class PatternScan {
     return this.#deletions.length > DELETIONS_MAX;
   }
 
-  /** Call it with each closed stamp, before `read`. */
+  /** This node has closed the stamp, so all later entries get higher ones. Call it before each `read`. */
   onClosed(stamp: number): void {
-    if (this.#sentUpTo === 0) this.#sentUpTo = stamp;
+    if (this.#sentUpTo === FROM_NOW) this.#sentUpTo = stamp;
     if (this.#backlog === null) this.#recentAfter = Math.min(this.#recentAfter ?? stamp, stamp);
   }
 
-  /** Buffers an item that was just delivered. `isLate`: readers get it at another place instead (late-entries.ts). */
+  /** Buffers an item that was just delivered. `isLate`: readers get it at a later position instead (late-entries.ts). */
   add(item: PatternItem, isLate: boolean): void {
     if (fieldsOf(item)?.isDeletion && !this.isOverrun) this.#deletions.push(item);
     if (isLate || this.#recentAfter === null || item.stamp <= this.#recentAfter) return;
@@ -65,7 +66,8 @@ export class PatternScan {
   *read(closed: number, limit: number, now: number): Generator<number, ScanPage> {
     const after = this.#sentUpTo;
     let next = { items: [] as PatternItem[], upTo: after };
-    if (limit > 0 && this.#backlog === null && (this.#recentAfter === null || this.#recentAfter > after)) {
+    const isAllBuffered = this.#recentAfter !== null && this.#recentAfter <= after;
+    if (limit > 0 && this.#backlog === null && !isAllBuffered) {
       this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#recentAfter ?? closed));
       yield* this.#backlog.find(this.selection, after);
     }
@@ -92,7 +94,7 @@ export class PatternScan {
     if (upTo === backlog.upTo) this.#backlog = null;
     const evicted = Math.min(this.#evictedUpTo(now), backlog.upTo);
     this.#gapsUpTo = Math.max(this.#gapsUpTo, backlog.gapsUpTo, evicted);
-    if (evicted > this.#sentUpTo && evicted <= upTo) items.push(gapItem(evicted, RANKS.ofAll, '', 'size'));
+    if (evicted > this.#sentUpTo && evicted <= upTo) items.push(gapItem(evicted, RANKS.ofAll, ALL_CHANNELS, 'size'));
     return { items, upTo };
   }
 

@@ -1,4 +1,4 @@
-/** On the owner: keeps a scan for each stream, answers the requests of readers' nodes, and wakes those nodes when there are new items. */
+/** On the owner: answers the nodes that read patterns, and wakes them when there are new items. Each of their streams has a scan here. */
 
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -10,7 +10,7 @@ import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
 import type { Channels } from '../../log/channels.js';
 import type { Channel } from '../../log/storage/channel.js';
-import { COST, type Work } from '../../runtime/slices.js';
+import { COST, COST_PER_SHARE, type Work } from '../../runtime/slices.js';
 import { visitChannels } from './backlog.js';
 import { RANKS } from './items.js';
 import { LateEntries } from './late-entries.js';
@@ -39,7 +39,7 @@ interface Stream {
   isAwake: boolean;
 }
 
-/** A pull that waits until this node can close a stamp, and then until all entries up to that stamp are delivered. */
+/** A request for a page. It waits until this node can close a stamp (rule out new entries up to it), and has delivered the earlier ones. */
 interface WaitingPull {
   readonly request: PatternMessageOf<'pattern-pull'>;
   readonly reply: PatternReply;
@@ -132,7 +132,7 @@ export class PatternScans {
     if (stream !== undefined) this.#drop(stream);
   }
 
-  /** The reader's node learns of it from the refusal of its waiting or next pull. */
+  /** The reader's node learns that the stream has ended from the refusal of its waiting or next pull. */
   #drop(stream: Stream): void {
     this.#waiting.get(stream)?.reply.refuse();
     this.#waiting.delete(stream);
@@ -171,7 +171,8 @@ export class PatternScans {
       }
       if (uncommittedFrom <= pull.closed) continue;
       this.#waiting.delete(stream);
-      slices.start(this.#answerPull(stream, pull, pull.closed), this.#waiting.size === 0 ? undefined : 0);
+      // only the last pull begins at once, so that many pulls do not make this turn long
+      slices.start(this.#answerPull(stream, pull, pull.closed), this.#waiting.size === 0 ? COST_PER_SHARE : 0);
     }
   }
 
@@ -217,7 +218,9 @@ export class PatternScans {
     const { store } = this.#parts.channels;
     let count = 0;
     yield* visitChannels(store, selection, stamp - 1, (channel) => {
-      count += channel.length - store.entries.indexOfStamp(channel, channel.slot.number > rank ? stamp : stamp + 1);
+      // equal stamps are ordered by slot
+      const firstStamp = channel.slot.number > rank ? stamp : stamp + 1;
+      count += channel.length - store.entries.indexOfStamp(channel, firstStamp);
     });
     return count;
   }

@@ -1,4 +1,4 @@
-/** On both sides: a selection is the set of channels that a pattern or a list names. Owners find a channel's selections in an index. */
+/** A choice names channels by a pattern or a list, and a selection is its compiled form. Owners find a channel's selections in an index. */
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import { matchesParts } from '../../../wire/wildcards.js';
 import { isForApps, isOfSource } from '../../delivery/grants.js';
@@ -7,14 +7,14 @@ export class Selection {
   readonly choice: ChannelChoice;
   /** The same for equal choices. */
   readonly key: string;
-  readonly #parts: readonly string[];
+  readonly #textsBetweenStars: readonly string[];
   readonly #names: ReadonlySet<string> | null;
 
   constructor({ names, isLiteral }: ChannelChoice) {
     this.choice = { names, isLiteral };
     this.key = `${isLiteral}\n${names.join('\n')}`;
     this.#names = isLiteral ? new Set(names) : null;
-    this.#parts = this.pattern.split('*');
+    this.#textsBetweenStars = this.pattern.split('*');
   }
 
   /** The pattern, or the first name. */
@@ -25,8 +25,8 @@ export class Selection {
   /** As in tokens, a private channel matches only a pattern with its prefix: `@*` includes `@alice`, but `*` does not. */
   includes(channel: string): boolean {
     if (this.#names !== null) return this.#names.has(channel);
-    const prefix = this.#parts[0]!;
-    if (!matchesParts(this.#parts, channel)) return false;
+    const prefix = this.#textsBetweenStars[0]!;
+    if (!matchesParts(this.#textsBetweenStars, channel)) return false;
     if (prefix === '' && (isForApps(channel) || channel.startsWith('@'))) return false;
     return isOfSource(channel) === isOfSource(prefix);
   }
@@ -35,7 +35,7 @@ export class Selection {
 interface TrieNode<T> {
   /** By the code of the next character. */
   readonly children: Map<number, TrieNode<T>>;
-  /** The child for `*`. */
+  /** The child for `*`. It is also in `children`, but this field saves a look-up for each character. */
   star: TrieNode<T> | undefined;
   /** The values whose pattern or name ends here. */
   readonly values: Set<T>;
@@ -57,12 +57,12 @@ const newNode = <T>(): TrieNode<T> => ({ children: new Map(), star: undefined, v
 /** A trie over the patterns and names of selections, so that a message costs the same however many of them it does not match. */
 export class SelectionIndex<T extends { readonly selection: Selection }> {
   readonly #root = newNode<T>();
-  #added = 0;
-  #search = 0;
+  #addedEver = 0;
+  #searchNumber = 0;
   #found: Set<T> | null = null;
 
   add(value: T): void {
-    this.#added++;
+    this.#addedEver++;
     for (const name of value.selection.choice.names) {
       let node = this.#root;
       for (let i = 0; i < name.length; i++) {
@@ -81,12 +81,12 @@ export class SelectionIndex<T extends { readonly selection: Selection }> {
 
   /** The values whose selection includes the channel; null if there are none, as for most channels. */
   find(channel: SearchedChannel): Set<T> | null {
-    if (channel.selectionsChecked === this.#added) return null;
-    this.#search++;
+    if (channel.selectionsChecked === this.#addedEver) return null;
+    this.#searchNumber++;
     this.#follow(this.#root, channel.name, 0);
     const found = this.#found;
     this.#found = null;
-    if (found === null) channel.selectionsChecked = this.#added;
+    if (found === null) channel.selectionsChecked = this.#addedEver;
     return found;
   }
 
@@ -100,8 +100,8 @@ export class SelectionIndex<T extends { readonly selection: Selection }> {
 
   #followStar(star: TrieNode<T>, channel: string, from: number): void {
     // the first visit has the lowest index, and so covers all later ones
-    if (star.search === this.#search) return;
-    star.search = this.#search;
+    if (star.search === this.#searchNumber) return;
+    star.search = this.#searchNumber;
     if (star.children.size === 0) return this.#collect(star, channel);
     for (let at = from; at <= channel.length; at++) this.#follow(star, channel, at);
   }

@@ -10,7 +10,7 @@ import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/patt
 import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
-import { entryOf, RANKS } from './items.js';
+import { ALL_CHANNELS, entryOf, FROM_NOW, RANKS } from './items.js';
 import { gather, type PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
 
@@ -20,11 +20,11 @@ const OWNER_ITEMS_MIN = 50;
 
 export interface StreamSettings {
   readonly id: number;
-  /** Unique in the cluster. */
+  /** Unique in the cluster, whereas `id` is only unique on this node. */
   readonly name: string;
   readonly iteration: string;
   readonly choice: ChannelChoice;
-  /** The stamp after which the stream begins; 0 for now, as in `pattern-pull`. */
+  /** The stamp after which the stream begins, or `FROM_NOW`. */
   readonly after: number;
   /** The stamp at which the cluster began with an empty history. */
   readonly clusterBeganAt: number;
@@ -44,11 +44,11 @@ export class PatternStream {
   readonly #requests: PatternRequests;
   readonly #settings: StreamSettings;
   readonly #owners: readonly Owner[];
-  /** The places of entries that are left out, because they come again at a later place. */
+  /** The places (positions in the pattern's order) of entries that are left out, because they come again at a later place. */
   readonly #supersededPlaces = new Set<string>();
   /** Null for a stream that begins now, until its first round has found out when that is. */
   #window: ItemWindow | null;
-  #gapsUpTo = 0;
+  #lastGapStamp = 0;
   /** Readers get a gap for all channels at this stamp. */
   #missedUpTo: number;
   #isWoken = false;
@@ -62,7 +62,7 @@ export class PatternStream {
     this.#settings = settings;
     this.#missedUpTo = settings.clusterBeganAt;
     this.#owners = requests.owners().map((id) => ({ id, pending: [], upTo: 0, hasMore: true }));
-    this.#window = settings.after === 0 ? null : new ItemWindow(settings.after);
+    this.#window = settings.after === FROM_NOW ? null : new ItemWindow(settings.after);
   }
 
   get id(): number {
@@ -78,8 +78,9 @@ export class PatternStream {
    * an older stream, which may have only some of the removed messages and no gap.
    */
   positionAt<P extends PatternPlace>(place: P): P {
-    const isPastGaps = comparePlaces(place, placeAfter(this.#gapsUpTo)) >= 0;
-    return isPastGaps && place.via === undefined ? place : { ...place, via: isPastGaps ? undefined : this.name };
+    const isPastGaps = comparePlaces(place, placeAfter(this.#lastGapStamp)) >= 0;
+    if (!isPastGaps) return { ...place, via: this.name };
+    return place.via === undefined ? place : { ...place, via: undefined };
   }
 
   get window(): ItemWindow | null {
@@ -94,7 +95,7 @@ export class PatternStream {
     return this.#roundsDone;
   }
 
-  /** The highest stamp that any owner has closed. */
+  /** The highest stamp that any owner has closed, which means that its new entries get higher stamps. */
   get closedUpTo(): number {
     return Math.max(...this.#owners.map(({ upTo }) => upTo));
   }
@@ -157,7 +158,7 @@ export class PatternStream {
       owner.pending = owner.pending.concat(page.items);
       owner.upTo = page.upTo;
       owner.hasMore = page.hasMore;
-      this.#gapsUpTo = Math.max(this.#gapsUpTo, page.gapsUpTo);
+      this.#lastGapStamp = Math.max(this.#lastGapStamp, page.gapsUpTo);
       this.#missedUpTo = Math.max(this.#missedUpTo, page.missedUpTo);
       for (const deletion of page.deletions) this.#window.addDeletion(deletion);
       for (const supersededPlace of page.supersededPlaces) this.#supersededPlaces.add(formatPlace(supersededPlace));
@@ -173,7 +174,7 @@ export class PatternStream {
       owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
     }
     const stamp = this.#missedUpTo;
-    if (stamp > after && stamp <= upTo) items.push(gapItem(stamp, RANKS.ofAll, '', 'unknown'));
+    if (stamp > after && stamp <= upTo) items.push(gapItem(stamp, RANKS.ofAll, ALL_CHANNELS, 'unknown'));
     items.sort(compareItems);
     // several nodes may report the same gap, or the same retry of a late entry
     const isDuplicate = (item: PatternItem, i: number): boolean =>
@@ -181,6 +182,6 @@ export class PatternStream {
     const isSuperseded = (item: PatternItem): boolean =>
       this.#supersededPlaces.size > 0 && this.#supersededPlaces.has(formatPlace(item));
     const merged = items.filter((item, i) => !isDuplicate(item, i) && !isSuperseded(item));
-    window.append(this.#gapsUpTo < after ? merged : merged.map((item) => this.positionAt(item)), upTo);
+    window.append(this.#lastGapStamp < after ? merged : merged.map((item) => this.positionAt(item)), upTo);
   }
 }

@@ -7,16 +7,18 @@ import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { bytesOfItem, fieldsOf } from './items.js';
 
-/** A page ends at `all` bytes, or at `each` times its limit of items if that is more. */
-const PAGE_BYTES = { all: 1024 * 1024, each: 1024 } as const;
+/** A page may have `perItem` bytes for each item of its limit, but at least `min`. */
+const PAGE_BYTES = { min: 1024 * 1024, perItem: 1024 } as const;
+/** The message id under which the clearing of a channel is recorded. */
+const ALL_IDS = '';
 
 export class ItemWindow {
-  /** Invariant: `#items` has all items after `#from` and up to the stamp `#upTo`, sorted by place. Both bounds only rise. */
+  /** Invariant: `#items` has all items after `#from` and up to the stamp `#upTo`, sorted by stamp and rank. Both bounds only rise. */
   #from: PatternPlace;
   #upTo: number;
   readonly #items = new Deque<PatternItem>();
   #bytes = 0;
-  /** The stamps of deletions that may apply to items here, by channel and message id. The id '' means that the channel was cleared. */
+  /** The stamps of deletions that may apply to items here, by channel and message id. A repeated one moves to the end. */
   readonly #deletions = new Map<string, number>();
 
   constructor(after: number) {
@@ -33,7 +35,6 @@ export class ItemWindow {
     return comparePlaces(this.#from, place) <= 0;
   }
 
-  /** Whether an item follows the place. */
   hasAfter(place: PatternPlace): boolean {
     const last = this.#items.at(this.#items.end - 1);
     return last !== undefined && comparePlaces(last, place) > 0;
@@ -69,7 +70,7 @@ export class ItemWindow {
     const entry = fieldsOf(item);
     const id = entry && idToDelete(entry);
     if (id === undefined) return;
-    const name = `${channel}\n${id ?? ''}`;
+    const name = `${channel}\n${id ?? ALL_IDS}`;
     this.#deletions.delete(name);
     this.#deletions.set(name, stamp);
   }
@@ -77,7 +78,7 @@ export class ItemWindow {
   /** Up to `limit` items that follow the place, and the place after them. */
   page(after: PatternPlace, limit: number): { readonly items: PatternItem[]; readonly end: PatternPlace } {
     const items: PatternItem[] = [];
-    const bytesMax = Math.max(PAGE_BYTES.all, limit * PAGE_BYTES.each);
+    const bytesMax = Math.max(PAGE_BYTES.min, limit * PAGE_BYTES.perItem);
     let bytes = 0;
     for (let i = this.#indexAfter(after); i < this.#items.end; i++) {
       if (items.length >= limit || bytes >= bytesMax) return { items, end: items.at(-1)! };
@@ -105,7 +106,7 @@ export class ItemWindow {
     if (entry === undefined || entry.isDeletion) return item;
     const isDeletedBy = (id: string): boolean =>
       entry.valueStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
-    if (!isDeletedBy('') && !isDeletedBy(entry.deletedAs)) return item;
+    if (!isDeletedBy(ALL_IDS) && !isDeletedBy(entry.deletedAs)) return item;
     if (entry.tagged?.key === undefined) return null;
     const erased = { ...entryItem(item.stamp, item.rank, item.channel, entry), via: item.via };
     fieldsOf(erased)!.erase();

@@ -14,7 +14,6 @@ export function isVisibleClient(reader: object): reader is ClientReader {
   return 'session' in reader && !(reader as ClientReader).session.isHidden;
 }
 
-/** What a node knows of the readers of a channel at one moment. */
 export interface ReadersNow {
   readonly connected: readonly object[];
   readonly betweenPolls: readonly EndedReader[];
@@ -58,7 +57,7 @@ export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number
   for (const node of nodes) {
     for (const member of node.users) {
       const known = byName.get(member.user);
-      if (known === undefined || known === null || known.stateAt < member.stateAt) byName.set(member.user, member);
+      if (!known || known.stateAt < member.stateAt) byName.set(member.user, member);
       yield COST.check;
     }
     for (const user of node.others) {
@@ -78,13 +77,14 @@ export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number
 /** The first `count` names in alphabetical order. It never sorts more than twice as many at once. */
 function* firstInOrder(names: Iterable<string>, count: number): Generator<number, string[]> {
   const first: string[] = [];
-  let last: string | undefined;
+  let cutoff: string | undefined;
   for (const name of names) {
-    if (last === undefined || name < last) first.push(name);
+    if (cutoff === undefined || name < cutoff) first.push(name);
     const isFull = first.length === 2 * count;
     if (isFull) {
-      first.sort().length = count;
-      last = first.at(-1);
+      first.sort();
+      first.length = count;
+      cutoff = first.at(-1);
     }
     yield isFull ? count * COST.check : COST.check;
   }

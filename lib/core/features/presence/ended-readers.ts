@@ -1,6 +1,6 @@
 /**
- * Readers whose connection has just ended. A long-poll may be over before the owner's `track` or a query arrives, and its user must
- * still be reported.
+ * Readers whose connection has just ended. A long-poll may be over before a query or the owner's `track` (its request for reports)
+ * arrives, and its user must still be reported.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -22,7 +22,7 @@ export interface EndedReader {
 export class EndedReaders {
   /** By channel, then by user, earliest first. Anonymous readers count as one, which keeps the channel occupied. */
   readonly #channels = new Map<string, Map<string, EndedReader>>();
-  /** Invariant: each reader in `#channels` counts once for its user here, and no channel there is empty. */
+  /** Keeps one user from filling the limit. Invariant: each reader in `#channels` counts once here, and no channel there is empty. */
   readonly #shares = new FairShares(ENDED_READERS_MAX);
 
   get size(): number {

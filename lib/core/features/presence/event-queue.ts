@@ -12,10 +12,10 @@ import type { Timers } from '../../runtime/timers.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { BatchOutcome, EventBatch, SlotEvent, Snapshot } from './types.js';
 
-/** A refused event is offered this many times, over about four minutes. After that only a snapshot corrects the app. */
+/** A refused event is offered this many times, over about four minutes. After that only a snapshot (a slot's full list) helps. */
 const OFFERS_MAX = 9;
 
-/** `subject`: the user in `channel` that the event is about, or '' for whether the channel is occupied. */
+/** `subject`: the user in `channel` that the event is about, or `OCCUPANCY` for whether the channel is occupied. */
 export interface SubjectEvent extends SlotEvent {
   readonly channel: string;
   readonly subject: string;
@@ -53,7 +53,7 @@ export class EventQueue {
   /** Set after the app has not accepted a snapshot. */
   #snapshotsPausedUntil: number | null = null;
   #snapshotFailures = 0;
-  #isFailing = false;
+  #hasLastSendFailed = false;
   readonly #retry: Timer;
 
   constructor(timers: Timers, ports: EventQueuePorts) {
@@ -75,7 +75,8 @@ export class EventQueue {
       queued.isCorrection = true;
     }
     const subjects = this.#unconfirmed.get(event.channel) ?? new Map<string, QueuedEvent[]>();
-    this.#unconfirmed.set(event.channel, subjects.set(event.subject, [...this.#eventsAbout(queued), queued]));
+    subjects.set(event.subject, [...this.#eventsAbout(queued), queued]);
+    this.#unconfirmed.set(event.channel, subjects);
     this.#waiting.add(queued);
     this.#ports.onWaiting();
   }
@@ -85,8 +86,7 @@ export class EventQueue {
     if (this.#slotsToSnapshot.size > 0) this.#ports.onWaiting();
   }
 
-  /** The slots of the events that the receiver has not accepted. */
-  slots(): Set<Slot> {
+  unconfirmedSlots(): Set<Slot> {
     const events = [...this.#waiting, ...this.#refused.keys(), ...this.#batches.flatMap((batch) => batch.events)];
     return new Set(events.map(({ slot }) => slot));
   }
@@ -97,9 +97,8 @@ export class EventQueue {
     return oldest?.time ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The last attempt to send events has failed. */
   get isFailing(): boolean {
-    return this.#isFailing;
+    return this.#hasLastSendFailed;
   }
 
   hasEventsOf(channel: string): boolean {
@@ -113,8 +112,8 @@ export class EventQueue {
 
   /** Another node owns the channel now. Events from here could arrive after newer ones from there. */
   dropChannel(channel: string): void {
-    if (!this.hasEventsOf(channel)) return;
-    for (const queued of [...(this.#unconfirmed.get(channel)?.values() ?? [])].flat()) this.#remove(queued);
+    const subjects = this.#unconfirmed.get(channel);
+    if (subjects !== undefined) for (const queued of [...subjects.values()].flat()) this.#remove(queued);
   }
 
   #offerAgain(now: number): void {
@@ -147,21 +146,22 @@ export class EventQueue {
       const snapshots = batch.snapshots.filter(({ slot }) => this.#ports.serves(slot));
       const size = events.length + snapshots.length;
       if (size === batch.events.length + batch.snapshots.length) return batch;
-      this.#batches.splice(0, 1, ...(size === 0 ? [] : [{ events, snapshots }]));
+      if (size === 0) this.#batches.shift();
+      else this.#batches[0] = { events, snapshots };
     }
   }
 
-  /** Call it once after each batch. */
+  /** Reports the outcome of the batch from `next`. A batch of events that has failed stays first in line. */
   settle(outcome: BatchOutcome, now: number): void {
     assert(this.#batches[0] !== undefined, 'a receiver settles only a batch that it has taken');
     const { events, snapshots } = this.#batches[0];
-    this.#isFailing = outcome === 'failed' && events.length > 0;
-    if (this.#isFailing) return;
+    this.#hasLastSendFailed = outcome === 'failed' && events.length > 0;
+    if (this.#hasLastSendFailed) return;
     this.#batches.shift();
     if (snapshots.length > 0) this.#onSnapshotsAnswered(snapshots, outcome, now);
     else if (outcome === 'accepted') for (const queued of events) this.#remove(queued);
     else if (events.length === 1) this.#onRefused(events[0]!, now);
-    // if the app refuses one event, it must still get the others
+    // the batch is split into single events, so that the app still gets those to which it does not object
     else this.#batches.unshift(...events.map((queued) => ({ events: [queued], snapshots: [] })));
   }
 

@@ -11,12 +11,12 @@ import { Deque } from '../../runtime/memory/deque.js';
 import { isVisibleClient } from './count-readers.js';
 import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
-import type { ClientReader, ConnectionEnd } from './types.js';
+import { type ClientReader, type ConnectionEnd, NO_REPORT } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
 
 /** A report of more users is sent in parts of this size, between which other channels are served. */
-const PART = LIMITS.presenceReportUsers;
+const USERS_PER_PART = LIMITS.presenceReportUsers;
 
 interface LocalUser {
   /** The user's connections that read the channel. Empty while the user may still come back. */
@@ -27,7 +27,7 @@ interface LocalUser {
 
 export class LocalReaders {
   readonly channel: string;
-  /** The owner that has asked for reports, and until when. */
+  /** The owner that has asked for reports with `track`. `trackFor` sets both fields before the first report. */
   #owner = '' as NodeId;
   #trackedUntil = 0;
   readonly #states: ReaderStates;
@@ -39,19 +39,17 @@ export class LocalReaders {
   #unsent: Iterator<string> | null = null;
   /** When each user counts as gone, earliest first. Invariant: these are exactly the `#users` without a connection. */
   readonly #leaving = new Map<string, number>();
-  /** Number of anonymous readers with a connection. */
   #connectedAnonymous = 0;
   /** When each anonymous reader without a connection counts as gone. A new anonymous reader is assumed to be the earliest of them. */
   readonly #leavingAnonymous = new Deque<number>();
-  /** An anonymous reader has moved to another node. Until this time at least one is reported, so that the channel stays occupied. */
-  #movedUntil: number | null = null;
+  /** An anonymous reader has moved to another node. Until this time at least one anonymous reader is reported. */
+  #staysOccupiedUntil: number | null = null;
   /** No reader without a connection counts as gone before this time. */
   #keepsLeavingUntil = 0;
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
   #version: number;
   #lastCompleteVersion: number | null = null;
-  /** The version that the owner named in its last `track`. */
-  #namedVersion = 0;
+  #versionInLastTrack = NO_REPORT;
   /** Users who have come, changed or gone since the last report. */
   readonly #changed = new Set<string>();
   #reportedAnonymous = 0;
@@ -80,7 +78,8 @@ export class LocalReaders {
 
   /** Number of anonymous readers, including those that may still come back. */
   get #anonymousCount(): number {
-    return Math.max(this.#connectedAnonymous + this.#leavingAnonymous.length, this.#movedUntil === null ? 0 : 1);
+    const min = this.#staysOccupiedUntil === null ? 0 : 1;
+    return Math.max(this.#connectedAnonymous + this.#leavingAnonymous.length, min);
   }
 
   add(reader: ClientReader): void {
@@ -106,7 +105,7 @@ export class LocalReaders {
   remove(reader: ClientReader): void {
     const { user } = reader.session;
     if (user === '') this.#connectedAnonymous--;
-    else if (this.#removeReader(reader)) this.#delete(user);
+    else if (this.#removeReader(reader)) this.#markLeft(user);
   }
 
   /** The connection has ended, but the reader may come back with another one. */
@@ -118,7 +117,7 @@ export class LocalReaders {
       return;
     }
     this.#connectedAnonymous--;
-    if (ending === 'moved') this.#movedUntil = goneAt;
+    if (ending === 'moved') this.#staysOccupiedUntil = goneAt;
     else this.#leavingAnonymous.push(goneAt);
   }
 
@@ -144,8 +143,7 @@ export class LocalReaders {
     return readers.length === 0;
   }
 
-  /** The client has changed its state. */
-  update({ session: { user } }: ClientReader): void {
+  onStateChange({ session: { user } }: ClientReader): void {
     if (this.#users.has(user)) this.#changed.add(user);
   }
 
@@ -154,9 +152,9 @@ export class LocalReaders {
     return this.#uncounted.length > 0 || this.#unsent !== null || this.#changed.size > 0;
   }
 
-  /** Whether `report` must be called again later. */
-  get isPending(): boolean {
-    return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0 || this.#movedUntil !== null;
+  /** Some readers may still come back, so `report` must be called again when their time is over. */
+  get hasLeaving(): boolean {
+    return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0 || this.#staysOccupiedUntil !== null;
   }
 
   /** Sends the changes since the last report, or the next part of a complete one. Returns how many users it has handled. */
@@ -177,8 +175,8 @@ export class LocalReaders {
     // The owner's `track` may have crossed later reports on the link. If they were lost, its next `track` names the same version.
     const hasComplete = this.#lastCompleteVersion !== null && version >= this.#lastCompleteVersion;
     const lacksOnlyChanges = hasComplete && version < this.#version;
-    const mayHaveCrossed = lacksOnlyChanges && version !== this.#namedVersion;
-    this.#namedVersion = version;
+    const mayHaveCrossed = lacksOnlyChanges && version !== this.#versionInLastTrack;
+    this.#versionInLastTrack = version;
     if (version === this.#version || mayHaveCrossed) return;
     this.#countNextPart();
     this.#changed.clear();
@@ -192,7 +190,7 @@ export class LocalReaders {
 
   /** Returns how many readers it has taken from `#uncounted`. */
   #countNextPart(): number {
-    const readers = this.#uncounted.splice(-PART);
+    const readers = this.#uncounted.splice(-USERS_PER_PART);
     for (const reader of readers) {
       if (!isVisibleClient(reader)) continue;
       // an anonymous reader that has left meanwhile was already subtracted, so it must still be added
@@ -209,16 +207,18 @@ export class LocalReaders {
     const take = (user: string): void => {
       this.#changed.delete(user);
       const localUser = this.#users.get(user);
-      if (localUser === undefined) left.push(user);
-      else users.push(this.#refresh(user, localUser));
+      if (localUser === undefined) return void left.push(user);
+      // a user who may come back keeps the last state
+      if (localUser.readers.length > 0) localUser.member = this.#states.describe(user, localUser.readers);
+      users.push(localUser.member);
     };
-    while (this.#unsent !== null && users.length < PART) {
+    while (this.#unsent !== null && users.length < USERS_PER_PART) {
       const { done, value } = this.#unsent.next();
       if (done) this.#unsent = null;
       else take(value);
     }
     for (const user of this.#changed) {
-      if (users.length + left.length >= PART) break;
+      if (users.length + left.length >= USERS_PER_PART) break;
       take(user);
     }
     return { users, left };
@@ -227,29 +227,23 @@ export class LocalReaders {
   /** Begins the next version, and returns the fields that both kinds of report have. */
   #nextHead(): { channel: string; version: number; anonymous: number; hasMore?: true } {
     this.#version = this.#nextVersion();
-    this.#reportedAnonymous = Math.max(0, this.#anonymousCount);
+    this.#reportedAnonymous = this.#anonymousCount;
     const head = { channel: this.channel, version: this.#version, anonymous: this.#reportedAnonymous };
     return this.#unsent === null ? head : { ...head, hasMore: true };
-  }
-
-  #refresh(user: string, localUser: LocalUser): PresentUser {
-    // a user who may come back keeps the last state
-    if (localUser.readers.length > 0) localUser.member = this.#states.describe(user, localUser.readers);
-    return localUser.member;
   }
 
   #removeExpired(now: number): void {
     if (now < this.#keepsLeavingUntil) return;
     for (const [user, goneAt] of this.#leaving) {
-      if (now < goneAt || this.#changed.size > PART) break;
+      if (now < goneAt || this.#changed.size > USERS_PER_PART) break;
       this.#leaving.delete(user);
-      this.#delete(user);
+      this.#markLeft(user);
     }
     while (this.#leavingAnonymous.length > 0 && this.#leavingAnonymous.peek()! <= now) this.#leavingAnonymous.shift();
-    if (this.#movedUntil !== null && now >= this.#movedUntil) this.#movedUntil = null;
+    if (this.#staysOccupiedUntil !== null && now >= this.#staysOccupiedUntil) this.#staysOccupiedUntil = null;
   }
 
-  #delete(user: string): void {
+  #markLeft(user: string): void {
     this.#users.delete(user);
     this.#changed.add(user);
   }

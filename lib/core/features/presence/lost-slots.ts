@@ -11,26 +11,17 @@ import { PRESENCE_TIMES } from './times.js';
 /** What the app knows about the channels of one slot. */
 export type AppState = Extract<PresenceMessage, { type: 'app-state' }>;
 
-/** Stops the events of the slot, and returns what the app knows of it. */
+/** Stops the slot's events. `prepared` is the new owner if it has followed the slot: kept its user lists up to date in advance. */
 type GiveUp = (slot: Slot, lostAt: number, prepared: NodeId | undefined) => AppState;
-
-interface Loss {
-  readonly at: number;
-  /** The new owner, if it has followed the slot. */
-  readonly prepared: NodeId | undefined;
-}
 
 export class LostSlots {
   readonly #parts: PresenceParts;
   readonly #giveUp: GiveUp;
-  readonly #toGiveUp = new Map<Slot, Loss>();
-  /**
-   * Messages for the new owners. They wait until the table is stable, because it may change several times. `prepared`: if that node
-   * then owns the slot, it needs no message, because it has followed the slot.
-   */
+  readonly #toGiveUp = new Map<Slot, { readonly at: number; readonly prepared: NodeId | undefined }>();
+  /** Messages for the new owners. They wait until the table is stable, because it may change several times. */
   readonly #toHandOver: { readonly appState: AppState; readonly prepared?: NodeId }[] = [];
   /** Messages that were sent a moment ago. They are sent again if their link breaks. */
-  #handedOver: { readonly appState: AppState; readonly to: NodeId; readonly until: number }[] = [];
+  #handedOver: { readonly appState: AppState; readonly to: NodeId; readonly expiresAt: number }[] = [];
   readonly #giveUpRest: () => void;
 
   constructor(parts: PresenceParts, giveUp: GiveUp) {
@@ -39,7 +30,6 @@ export class LostSlots {
     this.#giveUpRest = parts.slices.job(() => this.#giveUpInSteps());
   }
 
-  /** `isPrepared`: the new owner has followed the slot. */
   add(slot: Slot, { isPrepared }: { isPrepared: boolean }, now: number): void {
     this.giveUpIfLost(slot);
     this.#toGiveUp.set(slot, { at: now, prepared: isPrepared ? this.#parts.placement.ownerOf(slot) : undefined });
@@ -70,12 +60,12 @@ export class LostSlots {
       const to = this.#parts.placement.ownerOf(appState.slot) ?? this.#parts.self;
       if (to === prepared) continue;
       this.#parts.send(to, appState);
-      this.#handedOver.push({ appState, to, until: now + PRESENCE_TIMES.ttlMs });
+      this.#handedOver.push({ appState, to, expiresAt: now + PRESENCE_TIMES.ttlMs });
     }
   }
 
   expire(now: number): void {
-    this.#handedOver = this.#handedOver.filter(({ until }) => now < until);
+    this.#handedOver = this.#handedOver.filter(({ expiresAt }) => now < expiresAt);
   }
 
   *#giveUpInSteps(): Generator<number, void> {
@@ -85,7 +75,7 @@ export class LostSlots {
   #passOn(appState: AppState, prepared: NodeId | undefined): void {
     if (prepared === undefined) return void this.#toHandOver.push({ appState });
     if (appState.channels.length > 0) this.#toHandOver.push({ appState, prepared });
-    // the follower's last `follow` may be older than the last events, so it gets their subjects now
+    // the last `follow` message to the new owner may be older than the last events, so another one names what the app has not accepted
     for (const { channel, unconfirmed: subjects } of appState.channels) {
       if (subjects.length > 0)
         this.#parts.send(prepared, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });

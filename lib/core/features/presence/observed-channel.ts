@@ -1,4 +1,4 @@
-/** One channel as the app should see it. Turns the lists and changes of its roster into events. */
+/** One channel as the app should see it. Turns the lists and changes of its roster (user list) into events. */
 
 import type { Slot } from '../../../wire/ids.js';
 import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
@@ -17,16 +17,16 @@ export class ObservedChannel implements RosterReader {
   readonly slot: Slot;
   /** A roster view sends to the `session` of each reader. This reader is its own session. */
   readonly session = this;
-  /** While another node owns the channel, this node follows it until this time. Each `follow` extends the time. */
+  /** While another node owns the channel, this node keeps its list until this time. Each `follow` from the owner extends the time. */
   followedUntil = 0;
-  /** Since when the channel has had no readers and no unconfirmed subjects; null while it may have some. */
+  /** Since when the channel has had no readers and nothing that the app has yet to learn; null while it may be needed. */
   unneededSince: number | null = null;
   readonly #listener: ChannelListener;
   readonly #members = new Map<string, PresentMember>();
   #isOccupied = false;
   /** The channel has too many users to list, so `#members` stays as it was. */
   isUnlisted = false;
-  #list: 'none' | 'incomplete' | 'complete' = 'none';
+  #bestListSoFar: 'none' | 'incomplete' | 'complete' = 'none';
   /** The users in the first list were there before the app asked for events. */
   readonly #beginsSilently: boolean;
 
@@ -47,7 +47,7 @@ export class ObservedChannel implements RosterReader {
 
   /** Without a complete list, a user who is not listed may still be there. */
   get hasCompleteList(): boolean {
-    return this.#list === 'complete' && !this.isUnlisted;
+    return this.#bestListSoFar === 'complete' && !this.isUnlisted;
   }
 
   get users(): Iterable<string> {
@@ -58,7 +58,7 @@ export class ObservedChannel implements RosterReader {
     return this.#members.has(user);
   }
 
-  /** The users, and `OCCUPANCY` if there is any reader. */
+  /** What events can be about: the users, and `OCCUPANCY` if there is any reader. */
   get subjects(): string[] {
     return [...(this.#isOccupied ? [OCCUPANCY] : []), ...this.#members.keys()];
   }
@@ -67,7 +67,7 @@ export class ObservedChannel implements RosterReader {
   eventAbout(lastSeen: PresentMember): PresenceEvent | null {
     const { channel } = this;
     if (lastSeen.user === OCCUPANCY) {
-      // for `@user`, `connect` and `disconnect` replace these
+      // for `@user`, `connect` and `disconnect` replace `occupied` and `vacated`
       return channel.startsWith('@') ? null : { type: this.#isOccupied ? 'occupied' : 'vacated', channel };
     }
     const present = this.#members.get(lastSeen.user);
@@ -85,16 +85,16 @@ export class ObservedChannel implements RosterReader {
       const namesAll = m.complete && m.members !== null;
       const left = namesAll ? [...this.#members.keys()].filter((user) => !present.has(user)) : [];
       this.#apply(m.members ?? [], left, m.count + m.anonymous);
-      if (this.#list !== 'complete') this.#list = m.complete ? 'complete' : 'incomplete';
+      if (this.#bestListSoFar !== 'complete') this.#bestListSoFar = m.complete ? 'complete' : 'incomplete';
     } else if (m.type === 'members-changed') {
       this.#apply([...m.joined, ...m.updated], m.left, m.count + m.anonymous);
     }
   }
 
-  #apply(present: readonly PresentMember[], left: readonly string[], readers: number): void {
+  #apply(present: readonly PresentMember[], left: readonly string[], readerCount: number): void {
     this.#listener.beforeChange(this);
     const wasOccupied = this.#isOccupied;
-    this.#isOccupied = readers > 0;
+    this.#isOccupied = readerCount > 0;
     if (this.#isOccupied && !wasOccupied) this.#notify({ user: OCCUPANCY });
     for (const member of present) {
       const isNew = !this.#members.has(member.user);
@@ -103,13 +103,14 @@ export class ObservedChannel implements RosterReader {
     }
     for (const user of left) {
       const member = this.#members.get(user);
-      if (this.#members.delete(user)) this.#notify(member!);
+      this.#members.delete(user);
+      if (member !== undefined) this.#notify(member);
     }
     if (!this.#isOccupied && wasOccupied) this.#notify({ user: OCCUPANCY });
   }
 
   #notify(member: PresentMember): void {
-    const isInFirstList = this.#list === 'none';
+    const isInFirstList = this.#bestListSoFar === 'none';
     if (!(isInFirstList && this.#beginsSilently)) this.#listener.onChange(this, member, isInFirstList);
   }
 }

@@ -3,7 +3,9 @@
  * docs/design/presence.md says how the app's list is corrected after each kind of fault. The terms:
  *
  *   subject       what an event is about: a user in a channel, or whether the channel is occupied
- *   follow        to keep the roster of a channel that this node may own next. The owner asks for that by announcing the channel
+ *   follow        to keep the roster (user list) of a channel that this node may own next
+ *   announce      to send `follow`, which asks the possible next owners to follow a channel
+ *   serve         to own a slot and have finished taking it over
  *   unconfirmed   a subject about which the app may be wrong: its event is still queued, or a former owner's event may be lost
  *   repair        once the table is stable, the owner emits the current state of the unconfirmed subjects that have no event
  */
@@ -24,12 +26,11 @@ import type { RosterViews } from './roster-views.js';
 import type { Rosters } from './rosters.js';
 import { SlotAnnouncements } from './slot-announcements.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { Snapshot } from './types.js';
+import { NO_VERSION, type Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
 
-/** Further channels are announced in the next step. */
-const CHANNELS_PER_STEP = 200;
+const ANNOUNCED_PER_STEP = 200;
 
 export interface ObserverParts extends PresenceParts {
   readonly views: RosterViews;
@@ -39,12 +40,12 @@ export interface ObserverParts extends PresenceParts {
 export class PresenceObserver {
   readonly #parts: ObserverParts;
   readonly #queues: EventQueue[] = [];
-  readonly #slots = new Map<Slot, Map<string, ObservedChannel>>();
+  readonly #channelsBySlot = new Map<Slot, Map<string, ObservedChannel>>();
   /** The unconfirmed subjects that wait for a repair, by channel and subject, each with the member as it was last seen. */
   readonly #toCorrect = new Map<ObservedChannel, Map<string, PresentMember>>();
   /** Channels about which the next owners need a new `follow`. */
-  readonly #toAnnounce = new Set<ObservedChannel>();
-  readonly #announcements: SlotAnnouncements;
+  readonly #changedChannels = new Set<ObservedChannel>();
+  readonly #slotAnnouncements: SlotAnnouncements;
   #served = new Set<Slot>();
   /** Slots with followed channels that this node owns, but does not serve yet. Invariant: none of them is in `#served`. */
   #takingOver = new Set<Slot>();
@@ -57,7 +58,7 @@ export class PresenceObserver {
   #preparedIteration: string | undefined;
   /** How many batches of rosters for next owners wait in the backlog. */
   #unsentRosters = 0;
-  #announceAt = 0;
+  #announceChangesAt = 0;
   /** When the next repair is due. Invariant: it is null exactly while `#repairTimer` is not set. */
   #repairAt: number | null = null;
   readonly #repairTimer: Timer;
@@ -68,27 +69,27 @@ export class PresenceObserver {
     this.#lost = new LostSlots(parts, (...loss) => this.#giveUp(...loss));
     this.#repairTimer = timers.create((now) => this.#repair(now));
     timers.whenDue(
-      () => (this.#hasNewPlan ? slices.now : NEVER),
+      () => (this.#hasNewNextTable ? slices.now : NEVER),
       () => this.#prepareNextOwners(),
     );
-    this.#announcements = new SlotAnnouncements(timers, {
-      channelCount: (slot) => this.#slots.get(slot)?.size ?? 0,
+    this.#slotAnnouncements = new SlotAnnouncements(timers, {
+      channelCount: (slot) => this.#channelsBySlot.get(slot)?.size ?? 0,
       announce: (slots) => void this.#announce(slots.flatMap((slot) => [...this.#channelsOf(slot)])),
       sendRostersToNextOwner: (slot) => this.#sendRostersToNextOwner(slot),
     });
     timers.whenDue(
-      () => (this.#toAnnounce.size > 0 ? this.#announceAt : NEVER),
+      () => (this.#changedChannels.size > 0 ? this.#announceChangesAt : NEVER),
       (now) => this.#announceChanges(now),
     );
-    this.#snapshotLater();
+    this.#scheduleSnapshots();
   }
 
   /** The next owners of this node's slots have yet to get their rosters. */
   get isPreparing(): boolean {
-    return this.#hasNewPlan || this.#announcements.isPreparing || this.#unsentRosters > 0;
+    return this.#hasNewNextTable || this.#slotAnnouncements.isPreparing || this.#unsentRosters > 0;
   }
 
-  get #hasNewPlan(): boolean {
+  get #hasNewNextTable(): boolean {
     return this.#parts.placement.nextTable?.iteration !== this.#preparedIteration;
   }
 
@@ -106,7 +107,7 @@ export class PresenceObserver {
     const queue = new EventQueue(this.#parts.timers, {
       serves: (slot) => this.#served.has(slot),
       snapshotOf: (slot) => this.#snapshotOf(slot),
-      onConfirmed: (channel) => this.#toAnnounce.add(this.#find(channel)!),
+      onConfirmed: (channel) => this.#changedChannels.add(this.#find(channel)!),
       onWaiting,
     });
     this.#queues.push(queue);
@@ -116,7 +117,7 @@ export class PresenceObserver {
   /** Observes a channel that this node owns. `emitsPresent`: also emits events for users who are already there. */
   observe(channel: string, { emitsPresent } = { emitsPresent: true }): void {
     const known = this.#find(channel);
-    if (known === undefined) this.#toAnnounce.add(this.#follow(channel, { emitsPresent }));
+    if (known === undefined) this.#changedChannels.add(this.#addChannel(channel, { emitsPresent }));
     else known.unneededSince = null;
   }
 
@@ -127,12 +128,12 @@ export class PresenceObserver {
     const subjectsByChannel = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects]));
     for (const channel of channels) {
       const slot = this.#parts.placement.slotOf(channel);
-      const known = this.#channelsIn(slot)?.get(channel);
+      const known = this.#channelMapOf(slot)?.get(channel);
       if (known !== undefined) this.#parts.views.askIfMoved(channel);
-      const observed = known ?? this.#follow(channel);
+      const observed = known ?? this.#addChannel(channel);
       observed.followedUntil = now + PRESENCE_TIMES.ttlMs;
       const earlier = this.#toCorrect.get(observed);
-      // The owner's list replaces a follower's. If this node is the owner by now, the sender's list is outdated and only adds to it.
+      // A follower replaces its unconfirmed subjects with the owner's. If this node serves the slot by now, it keeps its own too.
       if (this.#served.has(slot)) this.#repairSoon(now);
       else this.#toCorrect.delete(observed);
       for (const user of subjectsByChannel.get(channel) ?? [])
@@ -143,14 +144,17 @@ export class PresenceObserver {
   /** Comes from a former owner that this node did not follow. Each subject that differs from this node's list is unconfirmed. */
   onAppState({ slot, channels }: AppState, now: number): void {
     for (const { channel, unconfirmed } of channels) {
-      const observed = this.#find(channel) ?? this.#follow(channel);
+      const observed = this.#find(channel) ?? this.#addChannel(channel);
       observed.followedUntil = now + PRESENCE_TIMES.ttlMs;
       for (const user of unconfirmed) this.#correctLater(observed, { user });
     }
     const knownToApp = new Map(channels.map(({ channel, subjects }) => [channel, subjects]));
     for (const observed of this.#channelsOf(slot)) {
       const differing = new Set(knownToApp.get(observed.channel));
-      for (const subject of observed.subjects) if (!differing.delete(subject)) differing.add(subject);
+      for (const subject of observed.subjects) {
+        if (differing.has(subject)) differing.delete(subject);
+        else differing.add(subject);
+      }
       for (const user of differing) this.#correctLater(observed, { user });
     }
     if (this.#served.has(slot)) this.#toRepair.add(slot);
@@ -161,14 +165,13 @@ export class PresenceObserver {
     if (this.#lost.onPeerReset(peer)) this.#repairSoon(now);
   }
 
-  /** This node has taken these slots over. */
   onServed(slots: readonly Slot[], now: number): void {
     for (const slot of slots) {
       this.#onSlotGained(slot);
       this.#served.add(slot);
       this.#takingOver.delete(slot);
     }
-    this.#announceLater(slots);
+    this.#announceSlotsLater(slots);
     this.#planRepair(now + PRESENCE_TIMES.repairMs);
     this.#parts.backlog.add(this.#askOwnRosters(slots));
   }
@@ -190,12 +193,12 @@ export class PresenceObserver {
     // if a slot moves on before this node has served it, no node has prepared its new owner
     for (const slot of this.#takingOver) if (!this.#owns(slot)) this.#lose(slot, { isPrepared: false }, now);
     // queued events of lost slots are dropped at once, because they must not reach the app after those of the new owner
-    for (const queue of this.#queues) for (const slot of queue.slots()) this.#lost.giveUpIfLost(slot);
-    this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
+    for (const queue of this.#queues) for (const slot of queue.unconfirmedSlots()) this.#lost.giveUpIfLost(slot);
+    this.#takingOver = new Set([...this.#channelsBySlot.keys()].filter((slot) => this.#isTakingOver(slot)));
     this.#expectedOwners = new Set(this.#parts.placement.presentAndNextOwners());
     this.#planRepair(now + PRESENCE_TIMES.repairMs);
     // the next owners may be other nodes now
-    this.#announceLater(this.#served);
+    this.#announceSlotsLater(this.#served);
   }
 
   #owns(slot: Slot): boolean {
@@ -214,7 +217,7 @@ export class PresenceObserver {
 
   #onSlotLost(slot: Slot, now: number): void {
     const owner = this.#parts.placement.ownerOf(slot);
-    const lacksRosters = this.#announcements.delete(slot);
+    const lacksRosters = this.#slotAnnouncements.delete(slot);
     this.#lose(slot, { isPrepared: !lacksRosters && this.#expectedOwners.has(owner!) }, now);
   }
 
@@ -242,17 +245,17 @@ export class PresenceObserver {
 
   // time
 
-  #snapshotLater(): void {
+  #scheduleSnapshots(): void {
     this.#parts.timers.after(PRESENCE_TIMES.snapshotMs, () => {
       for (const queue of this.#queues) queue.addSnapshots(this.#served);
-      this.#snapshotLater();
+      this.#scheduleSnapshots();
     });
   }
 
   /** Asks the next owners again to follow this node's channels, and deletes the channels that have expired. */
   *renew(now: number): Generator<number, void> {
     this.#lost.expire(now);
-    for (const [slot, channels] of this.#slots) {
+    for (const [slot, channels] of this.#channelsBySlot) {
       for (const observed of this.#channelsOf(slot)) {
         if (this.#hasExpired(observed)) {
           channels.delete(observed.channel);
@@ -261,8 +264,8 @@ export class PresenceObserver {
         }
         yield COST.update;
       }
-      if (channels.size === 0) this.#slots.delete(slot);
-      else if (this.#served.has(slot)) this.#announcements.add(slot);
+      if (channels.size === 0) this.#channelsBySlot.delete(slot);
+      else if (this.#served.has(slot)) this.#slotAnnouncements.add(slot);
     }
   }
 
@@ -283,7 +286,7 @@ export class PresenceObserver {
     this.#preparedIteration = placement.nextTable?.iteration;
     for (const node of placement.presentAndNextOwners()) this.#expectedOwners.add(node);
     for (const slot of this.#served)
-      if (this.#slots.has(slot) && this.#nextOwnerOf(slot) !== self) this.#announcements.prepare(slot);
+      if (this.#channelsBySlot.has(slot) && this.#nextOwnerOf(slot) !== self) this.#slotAnnouncements.prepare(slot);
   }
 
   #nextOwnerOf(slot: Slot): NodeId {
@@ -297,7 +300,7 @@ export class PresenceObserver {
     if (owner === self) return;
     const channels = [...this.#channelsOf(slot)];
     const watchAll = (): void => {
-      for (const { channel } of channels) rosters.onWatch(owner, { channel, version: '' }, slices.now);
+      for (const { channel } of channels) rosters.onWatch(owner, { channel, version: NO_VERSION }, slices.now);
       this.#unsentRosters--;
     };
     this.#unsentRosters++;
@@ -305,25 +308,25 @@ export class PresenceObserver {
     backlog.addStep(watchAll, COST.channel * channels.length);
   }
 
-  #announceLater(slots: Iterable<Slot>): void {
-    for (const slot of slots) if (this.#slots.has(slot)) this.#announcements.add(slot);
+  #announceSlotsLater(slots: Iterable<Slot>): void {
+    for (const slot of slots) if (this.#channelsBySlot.has(slot)) this.#slotAnnouncements.add(slot);
   }
 
   #announceChanges(now: number): void {
     const channels: ObservedChannel[] = [];
-    for (const observed of this.#toAnnounce) {
-      this.#toAnnounce.delete(observed);
+    for (const observed of this.#changedChannels) {
+      this.#changedChannels.delete(observed);
       channels.push(observed);
-      if (channels.length === CHANNELS_PER_STEP) break;
+      if (channels.length === ANNOUNCED_PER_STEP) break;
     }
     const subjectCount = this.#announce(channels);
-    this.#announceAt = now + subjectCount * PRESENCE_TIMES.announcePerUserMs;
+    this.#announceChangesAt = now + subjectCount * PRESENCE_TIMES.announcePerUserMs;
   }
 
   /** Sends `follow` to the possible next owners. Returns how many subjects it names. */
   #announce(channels: readonly ObservedChannel[]): number {
-    type Items = { channel: string; subjects: string[] }[];
-    const messages = new Map<NodeId, { type: 'follow'; channels: string[]; unconfirmed: Items }>();
+    type Unconfirmed = { channel: string; subjects: string[] }[];
+    const messages = new Map<NodeId, { type: 'follow'; channels: string[]; unconfirmed: Unconfirmed }>();
     let subjectCount = 0;
     for (const observed of channels) {
       if (!this.#served.has(observed.slot)) continue;
@@ -366,7 +369,7 @@ export class PresenceObserver {
       else this.#repairSoon(now);
     }
     for (const queue of this.#queues) queue.addSnapshots(this.#toRepair);
-    this.#announceLater(this.#toRepair);
+    this.#announceSlotsLater(this.#toRepair);
     this.#toRepair.clear();
   }
 
@@ -387,7 +390,7 @@ export class PresenceObserver {
     const toCorrect = this.#toCorrect.get(observed);
     const isCorrection = toCorrect?.delete(member.user) ?? false;
     if (toCorrect?.size === 0) this.#toCorrect.delete(observed);
-    this.#toAnnounce.add(observed);
+    this.#changedChannels.add(observed);
     const event = observed.eventAbout(member);
     if (event === null) return;
     const subjectEvent = { event, slot, time: this.#parts.ports.wallNow(), channel, subject: member.user };
@@ -396,7 +399,8 @@ export class PresenceObserver {
 
   #correctLater(observed: ObservedChannel, member: PresentMember): void {
     const toCorrect = this.#toCorrect.get(observed) ?? new Map<string, PresentMember>();
-    if (!toCorrect.has(member.user)) this.#toCorrect.set(observed, toCorrect.set(member.user, member));
+    this.#toCorrect.set(observed, toCorrect);
+    if (!toCorrect.has(member.user)) toCorrect.set(member.user, member);
   }
 
   /** The subjects that wait for a repair, and those of events that a receiver has not accepted yet. */
@@ -417,7 +421,9 @@ export class PresenceObserver {
   }
 
   #snapshotOf(slot: Slot): Snapshot {
-    const [connected, occupied, joined]: [string[], string[], { channel: string; user: string }[]] = [[], [], []];
+    const connected: string[] = [];
+    const occupied: string[] = [];
+    const joined: { channel: string; user: string }[] = [];
     for (const observed of this.#channelsOf(slot)) {
       const { channel } = observed;
       // until the room is listed again, the app keeps the users that earlier owners have named
@@ -426,8 +432,8 @@ export class PresenceObserver {
       for (const user of observed.subjects) {
         const event = observed.eventAbout({ user });
         if (event?.type === 'connect') connected.push(user);
-        else if (event?.type === 'occupied') occupied.push(event.channel);
-        else if (event?.type === 'join') joined.push({ channel: event.channel, user });
+        else if (event?.type === 'occupied') occupied.push(channel);
+        else if (event?.type === 'join') joined.push({ channel, user });
       }
     }
     return { slot, connected, occupied, joined };
@@ -436,24 +442,25 @@ export class PresenceObserver {
   // channels
 
   #find(channel: string): ObservedChannel | undefined {
-    return this.#channelsIn(this.#parts.placement.slotOf(channel))?.get(channel);
+    return this.#channelMapOf(this.#parts.placement.slotOf(channel))?.get(channel);
   }
 
   /** The slot may be lost between two steps of the caller, so each channel is looked up when its turn comes. */
   *#channelsOf(slot: Slot): Generator<ObservedChannel> {
-    for (const channel of this.#slots.get(slot)?.keys() ?? []) yield this.#channelsIn(slot)!.get(channel)!;
+    for (const channel of this.#channelsBySlot.get(slot)?.keys() ?? []) yield this.#channelMapOf(slot)!.get(channel)!;
   }
 
   /** All access to channels goes through here. A lost slot is given up first, so that no caller changes what the app knew at its loss. */
-  #channelsIn(slot: Slot): Map<string, ObservedChannel> | undefined {
+  #channelMapOf(slot: Slot): Map<string, ObservedChannel> | undefined {
     this.#lost.giveUpIfLost(slot);
-    return this.#slots.get(slot);
+    return this.#channelsBySlot.get(slot);
   }
 
-  #follow(channel: string, { emitsPresent } = { emitsPresent: true }): ObservedChannel {
+  #addChannel(channel: string, { emitsPresent } = { emitsPresent: true }): ObservedChannel {
     const slot = this.#parts.placement.slotOf(channel);
     const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#listener);
-    this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
+    if (!this.#channelsBySlot.has(slot)) this.#channelsBySlot.set(slot, new Map());
+    this.#channelsBySlot.get(slot)!.set(channel, observed);
     if (this.#isTakingOver(slot)) this.#takingOver.add(slot);
     this.#parts.views.watch(observed, ANY_LIST);
     return observed;

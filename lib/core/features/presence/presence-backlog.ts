@@ -7,10 +7,10 @@ import { COST_PER_SHARE, type Slices } from '../../runtime/slices.js';
 
 /**
  * Work that has waited this long is done even if that makes turns long. If a node were further behind, its peers would send it whole
- * rosters and reports again with every renewal, and a joining node would give up waiting for it (`prepareMs` in core/lifecycle.ts).
+ * user lists and reports again with every renewal, and a joining node would give up waiting for it (`prepareMs` in core/lifecycle.ts).
  */
 const WAIT_MAX_MS = 10_000;
-/** Slices grow by their usual length each time that the oldest work has waited this much longer. */
+/** Slices are twice as long once the oldest work has waited this long, three times as long after twice this time, and so on. */
 const STRETCH_AFTER_MS = 250;
 
 export class PresenceBacklog {
@@ -51,7 +51,7 @@ export class PresenceBacklog {
   }
 
   *#runAll(): Generator<number, void> {
-    for (; !this.isEmpty; this.#queue.shift()) {
+    while (!this.isEmpty) {
       const { steps, since } = this.#queue.peek()!;
       for (const cost of steps) {
         this.#afterStep();
@@ -59,6 +59,7 @@ export class PresenceBacklog {
         yield cost;
       }
       this.#afterStep();
+      this.#queue.shift();
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Asks all nodes who reads a channel now, because its owner keeps a roster only while a node watches it. There is a result
+ * Asks all nodes who reads a channel now, because its owner keeps a user list only while a node watches it. There is a result
  * only if each node has answered, failed or left, since a silent node may well have readers. The work grows with the room, so a
  * channel has one query at a time, and the result for a large room is given to all who ask for a while.
  */
@@ -36,8 +36,7 @@ export class PresenceQueries {
   readonly #betweenPolls: EndedReaders;
   /** Queries that wait for peers, or whose result is being computed. Invariant: a channel has at most one. */
   readonly #byChannel = new Map<string, Query>();
-  /** Results for large rooms, which all callers get for a while. */
-  readonly #shared = new Map<string, PresenceResult>();
+  readonly #largeRoomResults = new Map<string, PresenceResult>();
 
   constructor(parts: PresenceParts, betweenPolls: EndedReaders) {
     this.#parts = parts;
@@ -46,7 +45,7 @@ export class PresenceQueries {
 
   ask(channel: string, answer: Asker, now: number): void {
     if (!this.#parts.lifecycle.hasJoined) return answer(failure(plainError('starting')));
-    const shared = this.#shared.get(channel);
+    const shared = this.#largeRoomResults.get(channel);
     if (shared !== undefined) return answer({ ok: true, value: shared });
     const running = this.#byChannel.get(channel);
     if (running !== undefined) return void running.lateAskers.push(answer);
@@ -105,8 +104,9 @@ export class PresenceQueries {
     const { sharedPerReaderMs, sharedMaxMs } = PRESENCE_TIMES;
     this.#byChannel.delete(channel);
     if (isShared) {
-      this.#shared.set(channel, value);
-      this.#parts.timers.after(Math.min(sharedMaxMs, readers * sharedPerReaderMs), () => this.#shared.delete(channel));
+      this.#largeRoomResults.set(channel, value);
+      const sharedMs = Math.min(sharedMaxMs, readers * sharedPerReaderMs);
+      this.#parts.timers.after(sharedMs, () => this.#largeRoomResults.delete(channel));
     } else if (lateAskers.length > 0) this.#begin(channel, lateAskers, now);
     for (const answer of isShared ? [...askers, ...lateAskers] : askers) {
       answer({ ok: true, value });

@@ -74,25 +74,25 @@ export class ChannelPresence {
   /** Like `openFeed`, for listeners in this process, which accept every event at once. */
   observe(emit: (event: PresenceEvent, slot: number) => void, now: number, onSnapshot?: (one: Snapshot) => void): void {
     const takeAll = this.#parts.slices.job(function* () {
-      for (let batch = feed.next(); batch !== null; batch = feed.next()) {
+      for (let batch = queue.next(); batch !== null; batch = queue.next()) {
         for (const { event, slot } of batch.events) emit(event, slot);
         for (const snapshot of batch.snapshots) onSnapshot?.(snapshot);
-        feed.settle('accepted', now);
+        queue.settle('accepted', now);
         yield batch.snapshots.length > 0 ? COST_PER_SHARE : batch.events.length * COST.check;
       }
     });
-    const feed: EventQueue = this.openFeed(() => takeAll(COST_PER_SHARE), now);
+    const queue: EventQueue = this.openFeed(() => takeAll(COST_PER_SHARE), now);
   }
 
   /** Adds a receiver for the events of the channels that this node owns. Users who are already there cause no `join`. */
   openFeed(onWaiting: () => void, now: number): EventQueue {
     if (this.#observer !== null) return this.#observer.addReceiver(onWaiting);
     this.#observer = new PresenceObserver({ ...this.#parts, views: this.#views, rosters: this.#rosters });
-    const feed = this.#observer.addReceiver(onWaiting);
+    const queue = this.#observer.addReceiver(onWaiting);
     this.#observer.onTable(now);
     for (const channel of this.#parts.feeds.channels()) this.#observeIfServed(channel, { emitsPresent: false });
     this.#handleOwnMessages();
-    return feed;
+    return queue;
   }
 
   /** The time of the oldest event that waits for the app; Infinity if there is none. `includesFailing`: also if the app is down. */
@@ -142,7 +142,7 @@ export class ChannelPresence {
     this.#reports.onStateChange(reader);
   }
 
-  /** From now on the client gets the members of the channel. `knownVersion`: the version of the list that it has; '' for none. */
+  /** From now on the client gets the members of the channel. `knownVersion`: the version of the list that it has, or `NO_VERSION`. */
   watch(reader: ClientReader, knownVersion: string): void {
     if (!ruleOf(this.#parts.options.channels, reader.channel).hasPresence) return;
     this.#views.watch(reader, knownVersion);
@@ -167,7 +167,7 @@ export class ChannelPresence {
     return presence === 'present' || this.#parts.backlog.handledUpTo >= reportsUntil ? presence : 'unknown';
   }
 
-  /** Whether the channel's feed must find a new owner soon, because the owner only asks nodes with a stream who reads there. */
+  /** Whether the channel's feed must reconnect soon after a move, because an owner only asks the nodes that it feeds for their readers. */
   isTracked(channel: string): boolean {
     return this.#observer !== null || this.#reports.isTracked(channel);
   }
@@ -185,7 +185,8 @@ export class ChannelPresence {
     if (m.type === 'track' || m.type === 'readers-ask' || m.type === 'readers-answer') return this.#handle(from, m);
     const cost = costOf(m);
     // a backlog that is far behind must shrink, so for each new message, old work of twice its cost is done at once
-    this.#parts.backlog.addStep(() => this.#handle(from, m), cost, this.#parts.backlog.isOverdue ? 2 * cost : 0);
+    const budget = this.#parts.backlog.isOverdue ? 2 * cost : 0;
+    this.#parts.backlog.addStep(() => this.#handle(from, m), cost, budget);
   }
 
   /** Another node has begun to read the channel from this one. `isResumed`: it had a stream of the channel before. */
@@ -203,7 +204,6 @@ export class ChannelPresence {
     this.#observer?.onPeerReset(peer, now);
   }
 
-  /** Messages from other nodes wait to be handled. */
   get hasBacklog(): boolean {
     return !this.#parts.backlog.isEmpty;
   }
@@ -245,7 +245,6 @@ export class ChannelPresence {
 
   // slots that move
 
-  /** The next owners of this node's slots have yet to get their rosters. */
   get isPreparingNextOwners(): boolean {
     return this.#observer?.isPreparing ?? false;
   }
@@ -255,7 +254,6 @@ export class ChannelPresence {
     return !this.isPreparingNextOwners && (this.#observer?.expects(joiner) ?? true);
   }
 
-  /** This node has taken these slots over. */
   onServed(slots: readonly Slot[], now: number): void {
     this.#rosters.onServed(now);
     this.#observer?.onServed(slots, now);
@@ -266,15 +264,15 @@ export class ChannelPresence {
     // the observer comes first, because it needs the rosters of the slots that were lost
     this.#observer?.onTable(now);
     this.#rosters.onTable(now);
-    this.#parts.backlog.add(this.#followTable());
+    this.#parts.backlog.add(this.#adaptToTable());
   }
 
-  *#followTable(): Generator<number, void> {
+  *#adaptToTable(): Generator<number, void> {
     yield* this.#views.askNewOwners();
     if (this.#observer === null) return;
     const { feeds } = this.#parts;
     yield* visitInSteps({ size: feeds.size, values: () => feeds.channels() }, (channel) => {
-      // if this node did not follow the channel before, the app gets a join for each user, because a duplicate is better than a loss
+      // if the channel is new to the observer, the app gets a join for each user, because a duplicate is better than a loss
       this.#observeIfServed(channel);
       return COST.check;
     });
@@ -285,7 +283,7 @@ export class ChannelPresence {
   #sendBatch(now: number): void {
     const wasStalled = now - this.#lastBatchAt >= PRESENCE_TIMES.batchMs + PRESENCE_TIMES.stallMs;
     this.#lastBatchAt = now;
-    // timers run before sockets are read, so after a stall a user's next poll may be waiting in one
+    // timers run before sockets are read, so after a stall a user's next poll may still be unread
     if (wasStalled) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
     this.#reports.sendChanges();
     if (this.#isSendingDue) return;
@@ -315,7 +313,8 @@ export class ChannelPresence {
 }
 
 function costOf(m: PresenceMessage): number {
-  const users = 'users' in m ? (m.users?.length ?? 0) : 0;
   if ('items' in m) return COST.channel * Math.max(1, m.items.length);
-  return 'channels' in m ? COST.channel * Math.max(1, m.channels.length) : COST.channel + COST.item * users;
+  if ('channels' in m) return COST.channel * Math.max(1, m.channels.length);
+  const users = 'users' in m ? (m.users?.length ?? 0) : 0;
+  return COST.channel + COST.item * users;
 }

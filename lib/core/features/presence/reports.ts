@@ -52,7 +52,7 @@ export class Reports {
       if (local !== undefined) this.#changed.add(local);
       states.delete(reader);
     };
-    // If this node keeps the roster, a report that the user is on another node may wait in the backlog. It must come first.
+    // If this node owns the channel, a report that the user is on another node may wait in the backlog, and must be handled first.
     if (local?.owner === self && !backlog.isEmpty) backlog.addStep(remove, COST.item, 0);
     else remove();
   }
@@ -67,7 +67,7 @@ export class Reports {
 
   onStateChange(reader: ClientReader): void {
     const local = this.#tracked.get(reader.channel);
-    local?.update(reader);
+    local?.onStateChange(reader);
     if (local !== undefined) this.#changed.add(local);
   }
 
@@ -81,21 +81,21 @@ export class Reports {
       local = new LocalReaders(channel, feeds.readersOf(channel), states, this.#nextVersion);
       this.#tracked.set(channel, local);
       for (const ended of this.#ended.take(channel, slices.now)) local.addEnded(ended);
-      if (local.isPending) this.#changed.add(local);
+      if (local.hasLeaving) this.#changed.add(local);
     }
     // A user between two long-polls may send the next one to another node, which a new owner only hears of with that poll.
-    // So this node goes on reporting such users until the new owner's roster has settled.
+    // So this node goes on reporting such users until the new owner has had time to hear from all nodes.
     if (version === NO_REPORT) local.keepLeavingUntil(tableChangedAt + PRESENCE_TIMES.settleMs);
     local.trackFor(from, slices.now + PRESENCE_TIMES.ttlMs);
     local.syncOwner(version, send);
-    this.#finishLater(local);
+    this.#scheduleIfUnfinished(local);
   }
 
   keepLeavingUntil(until: number): void {
     for (const local of this.#changed) local.keepLeavingUntil(until);
   }
 
-  /** Reports skip the backlog. Otherwise the owner would meanwhile treat a user who has moved here as gone. */
+  /** Reports do not wait in the backlog, because the owner would meanwhile treat a user who has moved here as gone. */
   sendChanges(): void {
     this.#sendChanged(COST_PER_SHARE);
   }
@@ -117,13 +117,13 @@ export class Reports {
     // as in `onUnsubscribe`, a user's departure from the owner's own node must not overtake the reports in its backlog
     const now = local.owner === self ? backlog.handledUpTo : slices.now;
     const users = local.report(now, send);
-    if (!local.isPending) this.#changed.delete(local);
-    this.#finishLater(local);
+    if (!local.hasLeaving) this.#changed.delete(local);
+    this.#scheduleIfUnfinished(local);
     handleOwnMessages();
-    return (local.isPending ? COST.check : COST.channel) + COST.item * users;
+    return (local.hasLeaving ? COST.check : COST.channel) + COST.item * users;
   }
 
-  #finishLater(local: LocalReaders): void {
+  #scheduleIfUnfinished(local: LocalReaders): void {
     if (!local.hasWork) return;
     this.#unfinished.add(local);
     this.#sendUnfinished();

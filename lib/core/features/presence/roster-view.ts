@@ -7,7 +7,7 @@ import type { NodeId } from '../../../wire/ids.js';
 import type { PresentMember, ServerMessage } from '../../../wire/messages.js';
 import type { PresenceMessage, PresentUser } from '../../../wire/peer/presence.js';
 import { Audience, type FanOut } from '../../delivery/audience.js';
-import type { PresenceResult } from './types.js';
+import { NO_VERSION, type PresenceResult } from './types.js';
 
 type RosterMessage = Extract<PresenceMessage, { type: 'roster' }>;
 type RosterChanges = Extract<PresenceMessage, { type: 'roster-changed' }>;
@@ -34,18 +34,17 @@ export const ANY_LIST = INCOMPLETE_SUFFIX;
 
 export class RosterView {
   readonly channel: string;
-  /** Version of the owner's roster; '' before there is one. */
-  version = '';
+  /** Version of the owner's roster. */
+  version = NO_VERSION;
   /** The node that sent the roster. */
   owner: NodeId | undefined;
   /** The channel has moved since `owner` sent the roster. So `owner` has deleted the roster, even if it owns the channel again. */
   hasMoved = false;
-  /** When the roster was last requested. */
   askedAt = Number.NEGATIVE_INFINITY;
-  /** The version of each reader's last list; '' for none. Invariant: `#audience` has the same readers. */
+  /** The version of each reader's last list. Invariant: `#audience` has the same readers. */
   readonly #readers = new Map<RosterReader, string>();
   readonly #audience: Audience<RosterReader>;
-  /** A client without any list has come, and so waits for `#firstList` to be good. */
+  /** A client without any list has come, so `#firstList` has to be checked. */
   #hadNewcomer = false;
   /** null if the channel has too many users to list. */
   #users: Map<string, PresentUser> | null = new Map();
@@ -55,9 +54,9 @@ export class RosterView {
   #isSettled = false;
   /**
    * Whether the list may be a client's first one, which must not be empty just because the owner lacks reports. An unsettled list is
-   * checked against a query to all nodes. This field keeps the query's result until the list has all its readers, and is then `good`.
+   * checked against a query to all nodes. This field keeps the query's result until the list has all its readers, and is then `verified`.
    */
-  #firstList: 'unchecked' | 'asking' | PresenceResult | 'good' = 'unchecked';
+  #firstList: 'unchecked' | 'asking' | PresenceResult | 'verified' = 'unchecked';
   /** The message for new clients, created once for all of them. */
   #listMessage: Members | null = null;
 
@@ -76,8 +75,8 @@ export class RosterView {
   }
 
   /** Returns true, once, if clients wait for their first list and the nodes should be asked directly. */
-  takeNeedToAsk(): boolean {
-    if (this.#firstList !== 'unchecked' || this.version === '' || !this.#hadNewcomer) return false;
+  beginCheckIfNeeded(): boolean {
+    if (this.#firstList !== 'unchecked' || this.version === NO_VERSION || !this.#hadNewcomer) return false;
     this.#firstList = 'asking';
     return true;
   }
@@ -93,17 +92,18 @@ export class RosterView {
     const hasUsers =
       this.#count >= expected.count && expected.members.every(({ user }) => this.#users?.has(user) ?? true);
     if (!hasUsers || this.#anonymous < expected.anonymous) return;
-    this.#firstList = 'good';
-    this.#sendList((listVersion) => listVersion === '');
+    this.#firstList = 'verified';
+    this.#sendList(isMissing);
   }
 
-  /** `knownVersion`: the version of the list that the client already has; '' for none. */
   add(reader: RosterReader, knownVersion: string): void {
     this.#readers.set(reader, knownVersion);
-    this.#audience.add(reader, reader.isObserver !== true);
-    this.#hadNewcomer ||= knownVersion === '';
-    const lacksList = this.version !== '' && knownVersion !== this.#clientVersion;
-    if (lacksList && (knownVersion !== '' || this.#firstList === 'good')) this.#giveList(reader, this.#list());
+    const mayWait = reader.isObserver !== true;
+    this.#audience.add(reader, mayWait);
+    this.#hadNewcomer ||= knownVersion === NO_VERSION;
+    const lacksList = this.version !== NO_VERSION && knownVersion !== this.#clientVersion;
+    const mayGetList = knownVersion !== NO_VERSION || this.#firstList === 'verified';
+    if (lacksList && mayGetList) this.#giveList(reader, this.#wholeList());
   }
 
   remove(reader: RosterReader): void {
@@ -112,10 +112,10 @@ export class RosterView {
 
   onRoster({ version, settled, users, count, anonymous }: RosterMessage): void {
     const oldUsers = this.#users;
-    const isFirst = this.version === '';
+    const isFirst = this.version === NO_VERSION;
     this.version = version;
     this.#isSettled = settled;
-    if (settled) this.#firstList = 'good';
+    if (settled) this.#firstList = 'verified';
     if (this.#staysUnlisted) {
       this.#apply([], [], count, anonymous);
       return this.#checkFirstList();
@@ -161,7 +161,8 @@ export class RosterView {
       else if (old.state !== member.state || old.info !== member.info) updated.push(toPresentMember(member));
       current!.set(member.user, member);
     }
-    const gone = left.filter((user) => current?.delete(user));
+    const gone: string[] = [];
+    for (const user of left) if (current?.delete(user)) gone.push(user);
     const counts = this.#staysUnlisted
       ? { count: Math.max(count, this.#count), anonymous: Math.max(anonymous, this.#anonymous) }
       : { count: current?.size ?? count, anonymous };
@@ -173,7 +174,7 @@ export class RosterView {
     // one object for all readers, which is encoded once
     const message: ServerMessage = { ...head, joined, updated, left: gone, ...counts };
     // A reader that is about to get a whole list gets no change before it: it would ignore a list with the version of that change.
-    const getsList = this.#isSettled ? isIncomplete : (listVersion: string): boolean => listVersion === '';
+    const getsList = this.#isSettled ? isIncomplete : isMissing;
     const bytes = bytesOf(users) + MEMBER_BYTES * gone.length;
     this.#audience.send((reader) => {
       if (!getsList(this.#readers.get(reader)!)) reader.session.send(message);
@@ -184,12 +185,14 @@ export class RosterView {
     return this.#isSettled ? this.version : this.version + INCOMPLETE_SUFFIX;
   }
 
-  /** Sends the whole list to each reader for whose present version `matches` is true. A reader without a list waits for a good one. */
+  /** Sends the whole list to each reader for whose present version `matches` is true. A reader without a list waits for `#firstList`. */
   #sendList(matches: (listVersion: string) => boolean): void {
-    const isGood = this.#firstList === 'good';
-    const needsList = (listVersion: string): boolean => (isGood || listVersion !== '') && matches(listVersion);
+    const isVerified = this.#firstList === 'verified';
+    const needsList = (listVersion: string): boolean =>
+      (isVerified || listVersion !== NO_VERSION) && matches(listVersion);
+    // the readers of a large audience are only checked later, in slices
     if (!this.#audience.isLarge && ![...this.#readers.values()].some(needsList)) return;
-    const list = this.#list();
+    const list = this.#wholeList();
     const bytes = bytesOf(this.#users?.values() ?? []);
     this.#audience.send((reader) => {
       if (needsList(this.#readers.get(reader)!)) this.#giveList(reader, list);
@@ -201,7 +204,7 @@ export class RosterView {
     reader.session.send(list);
   }
 
-  #list(): Members {
+  #wholeList(): Members {
     const list = this.#listMessage ?? {
       type: 'members',
       channel: this.channel,
@@ -216,8 +219,12 @@ export class RosterView {
   }
 }
 
+function isMissing(listVersion: string): boolean {
+  return listVersion === NO_VERSION;
+}
+
 function isIncomplete(listVersion: string): boolean {
-  return listVersion === '' || listVersion.endsWith(INCOMPLETE_SUFFIX);
+  return listVersion === NO_VERSION || listVersion.endsWith(INCOMPLETE_SUFFIX);
 }
 
 function bytesOf(users: Iterable<PresentUser>): number {

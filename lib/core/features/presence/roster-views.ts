@@ -1,4 +1,5 @@
 /** The rosters (user lists) that the clients and the observer of this node see. Asks their owners for them with `watch`. */
+
 import type { NodeId } from '../../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../../wire/peer/presence.js';
 import type { FanOut } from '../../delivery/audience.js';
@@ -9,8 +10,7 @@ import type { PresenceParts } from './parts.js';
 import type { PresenceQueries } from './presence-queries.js';
 import { type RosterReader, RosterView } from './roster-view.js';
 import { PRESENCE_TIMES } from './times.js';
-
-type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>;
+import { NO_VERSION } from './types.js';
 
 export class RosterViews {
   readonly #parts: PresenceParts;
@@ -32,7 +32,6 @@ export class RosterViews {
     return this.#unanswered.size > 0;
   }
 
-  /** `knownVersion`: the version of the list that the client already has; '' for none. */
   watch(reader: RosterReader, knownVersion: string): void {
     const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel, this.#fanOut);
     this.#views.set(reader.channel, view);
@@ -42,9 +41,9 @@ export class RosterViews {
     this.#askNodesIfNeeded(view);
   }
 
-  /** Checks a roster that has not settled against a query to all nodes. If that fails, new clients wait until the roster has settled. */
+  /** Checks a roster that may still lack users against a query to all nodes. If the query fails, new clients wait for a complete roster. */
   #askNodesIfNeeded(view: RosterView): void {
-    if (!view.takeNeedToAsk()) return;
+    if (!view.beginCheckIfNeeded()) return;
     const { now } = this.#parts.slices;
     this.#queries.ask(view.channel, (result) => void (result.ok && view.onNodesAnswered(result.value)), now);
   }
@@ -53,13 +52,13 @@ export class RosterViews {
     if (this.#views.size > 0) this.#views.get(reader.channel)?.remove(reader);
   }
 
-  onMessage(from: NodeId, m: FromOwner): void {
+  onMessage(from: NodeId, m: Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>): void {
     const view = this.#views.get(m.channel);
     if (view === undefined) return;
     const isFromOwner = this.#ownerOf(view) === from;
     // The first roster may come from any node: if this node will soon own the channel, it may not know the current owner yet.
     // A former owner's messages count until the new owner has sent its roster, because the former one may still emit events.
-    if (!isFromOwner && view.version !== '' && view.owner !== from) return;
+    if (!isFromOwner && view.version !== NO_VERSION && view.owner !== from) return;
     if (m.type === 'roster') {
       view.owner = from;
       view.onRoster(m);
@@ -71,7 +70,7 @@ export class RosterViews {
     } else if (!view.onChanges(m)) this.#ask(view);
   }
 
-  /** Asks the new owners for the rosters of moved channels. A view that is only followed waits for the next `follow` or renewal. */
+  /** Asks the new owners for the rosters of moved channels. Views for which no client or app waits are asked for later. */
   askNewOwners(): Iterable<number, void> {
     return visitInSteps(this.#views, (view) => {
       view.hasMoved = this.#hasMoved(view);
@@ -108,7 +107,8 @@ export class RosterViews {
       cost: COST.update,
       visit: (view, add) => {
         const owner = this.#ownerOf(view);
-        if (this.#unused.delete(view)) {
+        if (this.#unused.has(view)) {
+          this.#unused.delete(view);
           this.#views.delete(view.channel);
           this.#unanswered.delete(view);
           if (owner !== undefined) this.#parts.send(owner, { type: 'unwatch', channel: view.channel });
@@ -142,7 +142,6 @@ export class RosterViews {
     if (this.#onlyFollows(view)) this.#unanswered.delete(view);
     else this.#unanswered.set(view, { askAgainAt: now + waitMs, waitMs });
     const { channel } = view;
-    // without a version the owner sends the whole roster
-    if (owner !== undefined) this.#parts.send(owner, { type: 'watch', items: [{ channel, version: '' }] });
+    if (owner !== undefined) this.#parts.send(owner, { type: 'watch', items: [{ channel, version: NO_VERSION }] });
   }
 }

@@ -21,7 +21,7 @@ export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers
 /** A user as one node last reported it. */
 interface UserReport {
   readonly node: NodeId;
-  /** The roster's `#round` when the report came. */
+  /** `Roster.#round` when the report came, by which outdated reports are recognised. */
   readonly round: number;
   readonly member: PresentUser;
 }
@@ -36,16 +36,17 @@ interface RosterUser {
 interface NodeReport {
   readonly version: number;
   readonly anonymous: number;
-  /** Its complete report has further parts. */
+  /** The node's complete report has further parts. */
   readonly hasMore: boolean;
-  /** Once the last part has come, this node's reports of users from before this round are outdated. 0 if it has none. */
-  readonly replacesBefore: number;
+  /** Once the last part has come, the node's reports from before this round are outdated. Null if there are none to replace. */
+  readonly replacesBefore: number | null;
 }
 
 /** A room that was too large to list is listed again below this share of the limit. */
 const LIST_AGAIN_BELOW = 0.9;
 /** Beyond this many changes, watchers get the whole list or only numbers, so the changes themselves are dropped. */
 const CHANGES_MAX = 2 * LIMITS.presenceListedMax;
+const LEFT_USERS_MAX = CHANGES_MAX;
 
 export interface RosterParts extends Pick<PresenceParts, 'slices' | 'backlog' | 'send'> {
   newVersion(): string;
@@ -61,8 +62,8 @@ export class Roster {
   readonly #watchers = new Map<NodeId, number>();
   /** Nodes that were asked for their readers and have not answered. */
   readonly #asked = new Set<NodeId>();
-  /** Keys that are removed when their user leaves need the roster until this time, even if no node watches it; null without such keys. */
-  #neededUntil: number | null = null;
+  /** A key of the channel may last only while its user is present. Such keys need the roster until this time; null if there are none. */
+  #neededByKeysUntil: number | null = null;
   readonly #epoch: OwnershipEpoch;
   readonly #parts: RosterParts;
   /** The nodes that report readers, each with its last report. */
@@ -72,13 +73,12 @@ export class Roster {
   readonly #changed = new Set<string>();
   /** Some changes were applied without being sent. */
   #hasSkippedChanges = false;
-  /** Rises whenever all earlier reports of a node become outdated. `#sweep` recognises those reports by their lower round. */
+  /** Rises whenever all earlier reports of a node become outdated. `#sweep` then removes them in slices. */
   #round = 0;
-  /** How many searches for outdated reports are under way. */
-  #sweeps = 0;
+  #runningSweeps = 0;
   /** Users of a lost node, and until when watchers go on seeing them unchanged, earliest first. */
   readonly #lost = new Map<string, number>();
-  /** Users whose nodes have recently reported that they left. They are only recorded once `#neededUntil` is set. */
+  /** Users who have certainly left, as opposed to being missing after a fault. Only recorded once `#neededByKeysUntil` is set. */
   #left: Set<string> | null = null;
   /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
   #anonymousMin = { count: 0, until: 0 };
@@ -92,20 +92,20 @@ export class Roster {
   #nextChangesAt = 0;
   /** The first roster waits until then for the nodes in `#asked`. */
   readonly #gatherUntil: number;
-  readonly #settledAt: number;
+  readonly #settlesAtEarliest: number;
   /** A node that has not answered by this time counts as having no readers. */
-  readonly #settledAtLatest: number;
+  readonly #settlesAtLatest: number;
   /** All nodes with readers have reported, or had time to. Until then, missing users may still be there. */
   #isSettled = false;
 
-  /** `settledAt`: before this time, nodes with readers may not have found this owner yet. */
-  constructor(channel: string, epoch: OwnershipEpoch, parts: RosterParts, now: number, settledAt: number) {
+  /** `settlesAt`: before this time, nodes with readers may not have found this owner yet. */
+  constructor(channel: string, epoch: OwnershipEpoch, parts: RosterParts, now: number, settlesAt: number) {
     this.channel = channel;
     this.#epoch = epoch;
     this.#parts = parts;
     this.#gatherUntil = now + PRESENCE_TIMES.gatherMs;
-    this.#settledAt = settledAt;
-    this.#settledAtLatest = Math.max(settledAt, now + PRESENCE_TIMES.settleMs);
+    this.#settlesAtEarliest = settlesAt;
+    this.#settlesAtLatest = Math.max(settlesAt, now + PRESENCE_TIMES.settleMs);
   }
 
   /** This node has lost the slot. The roster sends nothing more, even if the slot comes back. */
@@ -114,11 +114,12 @@ export class Roster {
   }
 
   isNeeded(now: number): boolean {
-    return !this.hasEnded && (this.#watchers.size > 0 || (this.#neededUntil !== null && now < this.#neededUntil));
+    const isNeededByKeys = this.#neededByKeysUntil !== null && now < this.#neededByKeysUntil;
+    return !this.hasEnded && (this.#watchers.size > 0 || isNeededByKeys);
   }
 
   keepUntil(until: number): void {
-    this.#neededUntil = until;
+    this.#neededByKeysUntil = until;
   }
 
   expireWatchers(now: number): void {
@@ -137,8 +138,7 @@ export class Roster {
     this.#asked.add(node);
   }
 
-  /** Nodes that report readers. */
-  get reporting(): Iterable<NodeId> {
+  get reportingNodes(): Iterable<NodeId> {
     return this.#sources.keys();
   }
 
@@ -169,16 +169,18 @@ export class Roster {
     // a complete report replaces all that the node has reported before
     const isReplacement = m.type === 'readers' && previous !== undefined;
     if (isReplacement) this.#round++;
-    const replacesBefore = isReplacement ? this.#round : (previous?.replacesBefore ?? 0);
+    const replacesBefore = isReplacement ? this.#round : (previous?.replacesBefore ?? null);
     if (m.type === 'readers-changed') for (const user of m.left) this.#remove(from, user);
     for (const member of m.users) this.#add(from, member);
     if (m.hasMore) {
+      // the node may not have counted all its readers yet, so its previous count stays
       const anonymous = previous?.anonymous ?? 0;
       this.#sources.set(from, { version: m.version, anonymous, hasMore: true, replacesBefore });
     } else {
-      this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: 0 });
+      this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: null });
       this.#asked.delete(from);
-      if (replacesBefore > 0) this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#onLeft(user)));
+      if (replacesBefore !== null)
+        this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#onLeft(user)));
     }
     if (this.#version === '') this.sendDue(now);
     return true;
@@ -190,10 +192,11 @@ export class Roster {
     const wasAsked = this.#asked.delete(node);
     if (!this.#sources.has(node)) return wasAsked;
     const until = now + PRESENCE_TIMES.lostMs;
-    this.#anonymousMin = { count: this.#anonymous(now), until };
+    this.#anonymousMin = { count: this.#countAnonymous(now), until };
     this.#sources.delete(node);
     const onRemoved = (user: string): void => {
       if (this.#users.get(user)!.shown === null) return;
+      // deleting first moves the user to the end, which keeps the map sorted
       this.#lost.delete(user);
       this.#lost.set(user, until);
     };
@@ -205,14 +208,14 @@ export class Roster {
   /** Removes the node's reports from before this round. */
   *#sweep(node: NodeId, round: number, onRemoved: (user: string) => void): Work {
     const isOutdated = (report: UserReport): boolean => report.node === node && report.round < round;
-    this.#sweeps++;
+    this.#runningSweeps++;
     yield* visitInSteps(entriesOf(this.#users), ([user, rosterUser]) => {
       if (!rosterUser.reports.some(isOutdated)) return COST.check;
       rosterUser.reports = withoutNode(rosterUser.reports, node);
       onRemoved(user);
       return COST.check;
     });
-    this.#sweeps--;
+    this.#runningSweeps--;
   }
 
   /** Returns true if `sendDue` must be called later. */
@@ -227,23 +230,25 @@ export class Roster {
   /** Sends changes that are due. Returns true if it must be called again later. */
   sendDue(calledAt: number): boolean {
     if (this.hasEnded) return false;
+    // no wait may end while the report that it waits for is still in the backlog
     const now = Math.min(calledAt, this.#parts.backlog.handledUpTo);
-    this.#endLost(now);
+    this.#expireLostUsers(now);
     const isFirst = this.#version === '';
     if (isFirst && this.#asked.size > 0 && now < this.#gatherUntil) return true;
     const wasSettled = this.#isSettled;
     this.#isSettled = this.#isSettledAt(now);
     const needsWholeList = isFirst || this.#isSettled !== wasSettled || (this.#hasSkippedChanges && this.#isListed);
-    if (needsWholeList) this.#sendAll(now);
+    if (needsWholeList) this.#broadcastRoster(now);
     else if (now >= this.#nextChangesAt) this.#sendChanges(now);
     const hasChanges =
-      this.#changed.size > 0 || this.#hasSkippedChanges || this.#anonymous(now) !== this.#shownAnonymous;
-    const expectsChanges = this.#sweeps > 0 || this.#lost.size > 0 || now < this.#anonymousMin.until;
+      this.#changed.size > 0 || this.#hasSkippedChanges || this.#countAnonymous(now) !== this.#shownAnonymous;
+    const expectsChanges = this.#runningSweeps > 0 || this.#lost.size > 0 || now < this.#anonymousMin.until;
     return !this.#isSettled || hasChanges || expectsChanges;
   }
 
   #isSettledAt(now: number): boolean {
-    if (now < (this.#asked.size === 0 ? this.#settledAt : this.#settledAtLatest)) return false;
+    const settlesAt = this.#asked.size === 0 ? this.#settlesAtEarliest : this.#settlesAtLatest;
+    if (now < settlesAt) return false;
     return this.#isSettled || (!this.#awaitsParts && now >= this.#parts.streamsComeUntil());
   }
 
@@ -257,7 +262,7 @@ export class Roster {
     else rosterUser.reports = rosterUser.reports.map((other) => (other.node === from ? report : other));
     this.#lost.delete(user);
     this.#left?.delete(user);
-    this.#change(user);
+    this.#markChanged(user);
   }
 
   #remove(from: NodeId, user: string): void {
@@ -270,13 +275,13 @@ export class Roster {
   /** One of the user's nodes no longer reports the user. */
   #onLeft(user: string): void {
     const isElsewhere = this.#users.get(user)!.reports.length > 0;
-    this.#change(user);
-    if (this.#neededUntil === null || isElsewhere || this.#parts.hasRecentFault()) return;
+    this.#markChanged(user);
+    if (this.#neededByKeysUntil === null || isElsewhere || this.#parts.hasRecentFault()) return;
     this.#left = (this.#left ?? new Set<string>()).add(user);
-    if (this.#left.size > CHANGES_MAX) this.#left.delete(this.#left.values().next().value!);
+    if (this.#left.size > LEFT_USERS_MAX) this.#left.delete(this.#left.values().next().value!);
   }
 
-  #change(user: string): void {
+  #markChanged(user: string): void {
     this.#changed.add(user);
     if (this.#changed.size <= CHANGES_MAX) return;
     this.#takeChanges();
@@ -284,17 +289,17 @@ export class Roster {
   }
 
   /** Ends the wait for users of lost nodes, a limited number at a time. It pauses while a report has parts to come, which may name them. */
-  #endLost(now: number): void {
+  #expireLostUsers(now: number): void {
     let allowed = this.#awaitsParts ? 0 : CHANGES_MAX;
     for (const [user, goneAt] of this.#lost) {
       if (now < goneAt || allowed === 0) break;
       allowed--;
       this.#lost.delete(user);
-      this.#change(user);
+      this.#markChanged(user);
     }
   }
 
-  #anonymous(now: number): number {
+  #countAnonymous(now: number): number {
     let count = 0;
     for (const { anonymous } of this.#sources.values()) count += anonymous;
     const min = this.#anonymousMin;
@@ -310,12 +315,13 @@ export class Roster {
     for (const user of this.#changed) {
       const rosterUser = this.#users.get(user);
       if (rosterUser === undefined || this.#lost.has(user)) continue;
+      const { shown } = rosterUser;
       const member = latestOf(rosterUser.reports);
       if (member === null) {
         this.#users.delete(user);
-        if (rosterUser.shown !== null) left.push(user);
-      } else if (rosterUser.shown === null || !isSame(member, rosterUser.shown)) {
-        if (rosterUser.shown === null) this.#shownUsers++;
+        if (shown !== null) left.push(user);
+      } else if (shown === null || member.state !== shown.state || member.info !== shown.info) {
+        if (shown === null) this.#shownUsers++;
         rosterUser.shown = member;
         users.push(member);
       }
@@ -328,16 +334,16 @@ export class Roster {
 
   #sendChanges(now: number): void {
     const anonymousBefore = this.#shownAnonymous;
-    this.#shownAnonymous = this.#anonymous(now);
+    this.#shownAnonymous = this.#countAnonymous(now);
     const { users, left } = this.#takeChanges();
-    const hasOtherUsers = users.length > 0 || left.length > 0 || this.#hasSkippedChanges;
-    if (!hasOtherUsers && this.#shownAnonymous === anonymousBefore) return;
+    const haveUsersChanged = users.length > 0 || left.length > 0 || this.#hasSkippedChanges;
+    if (!haveUsersChanged && this.#shownAnonymous === anonymousBefore) return;
     this.#hasSkippedChanges = false;
     const { changesMs, changesPerUserMs } = PRESENCE_TIMES;
     this.#nextChangesAt = now + Math.max(changesMs, changesPerUserMs * (this.#shownUsers + this.#shownAnonymous));
     const max = LIMITS.presenceListedMax;
     const isListed = this.#shownUsers <= (this.#isListed ? max : max * LIST_AGAIN_BELOW);
-    if (isListed !== this.#isListed) return this.#sendAll(now);
+    if (isListed !== this.#isListed) return this.#broadcastRoster(now);
     const after = this.#version;
     this.#version = this.#parts.newVersion();
     const changes = isListed ? { users, left } : { users: [], left: [] };
@@ -346,11 +352,10 @@ export class Roster {
     for (const node of this.#watchers.keys()) this.#parts.send(node, { ...message, ...changes, ...counts });
   }
 
-  /** Sends the whole roster to all watchers. */
-  #sendAll(now: number): void {
+  #broadcastRoster(now: number): void {
     this.#takeChanges();
     this.#hasSkippedChanges = false;
-    this.#shownAnonymous = this.#anonymous(now);
+    this.#shownAnonymous = this.#countAnonymous(now);
     this.#isListed = this.#shownUsers <= LIMITS.presenceListedMax;
     this.#version = this.#parts.newVersion();
     this.#sendRoster(this.#watchers.keys());
@@ -380,8 +385,4 @@ function latestOf(reports: readonly UserReport[]): PresentUser | null {
   let latest: PresentUser | null = null;
   for (const { member } of reports) if (latest === null || member.stateAt > latest.stateAt) latest = member;
   return latest;
-}
-
-function isSame(a: PresentUser, b: PresentUser): boolean {
-  return a.state === b.state && a.info === b.info;
 }

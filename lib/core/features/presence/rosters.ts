@@ -21,7 +21,7 @@ export class Rosters {
   readonly #rosterParts: RosterParts;
   /** When slots last moved. Nodes with readers then take a while to find the new owners. */
   #movedAt = Number.NEGATIVE_INFINITY;
-  #tableAt = Number.NEGATIVE_INFINITY;
+  #tableChangedAt = Number.NEGATIVE_INFINITY;
   #streamsComeUntil = Number.NEGATIVE_INFINITY;
   readonly #epochs = new OwnershipEpochs();
 
@@ -81,7 +81,8 @@ export class Rosters {
     // While the backlog is behind, changes are rarely sent. So earlier ones go first, or a user's join and leave would cancel out.
     const isBehind = this.#parts.backlog.handledUpTo < now - PRESENCE_TIMES.changesMs;
     if (isBehind && this.#pending.has(roster)) roster.sendDue(now);
-    if (!roster.onReport(from, m, now)) this.#askForCompleteReport(roster, from);
+    const isInSequence = roster.onReport(from, m, now);
+    if (!isInSequence) this.#askForCompleteReport(roster, from);
     this.#pending.add(roster);
   }
 
@@ -91,10 +92,10 @@ export class Rosters {
     if (roster !== undefined) this.#askForCompleteReport(roster, from);
   }
 
-  /** Nodes ask a busy new owner for streams slowly (delivery/feed/feed-queue.ts). While such requests come, no roster may settle. */
+  /** Nodes ask a busy new owner for streams slowly (delivery/feed/feed-queue.ts). While such requests come, new rosters stay incomplete. */
   onStreamResumed(now: number): void {
     const { queueMs, queuePauseMs } = FEED_TIMES;
-    if (now < this.#tableAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
+    if (now < this.#tableChangedAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
   }
 
   onPeerReset(peer: NodeId, now: number): Iterable<number, void> {
@@ -110,7 +111,7 @@ export class Rosters {
 
   /** The rosters of lost slots end here, and `renew` frees their memory. */
   onTable(now: number): void {
-    this.#tableAt = now;
+    this.#tableChangedAt = now;
     this.#movedAt = now;
     this.#epochs.end('moved', (slot) => !this.#parts.channels.serves(slot));
   }
@@ -131,8 +132,11 @@ export class Rosters {
       cost: COST.update,
       visit: (roster, add) => {
         roster.expireWatchers(handledAt);
-        if (!roster.isNeeded(now)) return this.#delete(roster);
-        for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting]))
+        if (!roster.isNeeded(now)) {
+          this.#rosters.delete(roster.channel);
+          return void this.#pending.delete(roster);
+        }
+        for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reportingNodes]))
           add(node, { channel: roster.channel, version: roster.reportVersionOf(node) });
       },
       send: (node, items) => this.#parts.send(node, { type: 'track', items }),
@@ -151,11 +155,6 @@ export class Rosters {
     this.#rosters.set(channel, roster);
     for (const node of this.#nodesReading(channel)) this.#askForCompleteReport(roster, node);
     return roster;
-  }
-
-  #delete(roster: Roster): void {
-    this.#rosters.delete(roster.channel);
-    this.#pending.delete(roster);
   }
 
   #nodesReading(channel: string): NodeId[] {

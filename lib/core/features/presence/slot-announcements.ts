@@ -1,5 +1,5 @@
 /**
- * Decides when an owner announces its channels to the nodes that should follow them. A new channel costs a follower far more than its
+ * Decides when an owner announces its channels to followers (possible next owners). A new channel costs a follower far more than its
  * announcement costs the owner, and a joining node hears from all owners at once. So slots are announced in steps, at a steady pace.
  */
 
@@ -21,7 +21,7 @@ export interface SlotAnnouncementsPorts {
 
 export class SlotAnnouncements {
   readonly #ports: SlotAnnouncementsPorts;
-  /** Slots whose next owner has yet to get the rosters. They come first. */
+  /** Slots whose next owner has yet to get the rosters (user lists). These slots come first. */
   readonly #toPrepare = new Set<Slot>();
   readonly #toAnnounce = new Set<Slot>();
   /** How many slots a step needs, so that all waiting ones are announced in time; 0 while none waits. */
@@ -55,7 +55,8 @@ export class SlotAnnouncements {
   }
 
   #step(now: number): void {
-    const steps = this.#slotsPerStep === 0 ? 1 : Math.min(LATE_STEPS_MAX, 1 + (now - this.#stepAt) / STEP_MS);
+    const wasIdle = this.#slotsPerStep === 0;
+    const steps = wasIdle ? 1 : Math.min(LATE_STEPS_MAX, 1 + (now - this.#stepAt) / STEP_MS);
     this.#stepAt = now + STEP_MS;
     this.#slotsPerStep = Math.max(this.#slotsPerStep, (this.#size * STEP_MS) / PRESENCE_TIMES.announceAllMs);
     const { isPreparing } = this;

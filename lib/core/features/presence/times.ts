@@ -32,8 +32,8 @@ export const PRESENCE_TIMES = {
   /** The pause before something that the app refused is offered again. It doubles with each refusal. */
   refusedMs: 1_000,
   snapshotPauseMaxMs: 60_000,
-  /** An owner takes about this long, at most, to announce all its channels to their followers. Less than `renewMs`. */
+  /** An owner takes about this long, at most, to announce all its channels to the possible next owners. Less than `renewMs`. */
   announceAllMs: 4_000,
-  /** After naming unconfirmed users to the next owners, an owner pauses this long for each, so it names at most 20,000 per second. */
+  /** An owner pauses this long for each user that it has named in a `follow` message, so it names at most 20,000 per second. */
   announcePerUserMs: 0.05,
 } as const;

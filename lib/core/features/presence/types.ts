@@ -4,6 +4,8 @@ import type { PresentUser } from '../../../wire/peer/presence.js';
 
 /** The version that an owner names in `track` if it has no report of the node, or needs a complete one. */
 export const NO_REPORT = 0;
+/** The version that a client or a node names if it has no user list, or needs the whole list. */
+export const NO_VERSION = '';
 
 /** A client's subscription to a channel. */
 export interface ClientReader {
@@ -11,6 +13,7 @@ export interface ClientReader {
   /** `gone` once the subscription has ended. */
   readonly state: string;
   readonly session: {
+    /** '' for an anonymous reader. */
     readonly user: string;
     readonly info: string;
     readonly isHidden: boolean;
@@ -21,7 +24,6 @@ export interface ClientReader {
 /** Why a connection has ended. `moved`: this node has sent the client to another. `answered`: its next long-poll will follow. */
 export type ConnectionEnd = 'closed' | 'moved' | 'answered';
 
-/** The readers of a channel on one node. */
 export interface NodeReaders {
   readonly users: readonly PresentUser[];
   /** Further users, by name only. */
