@@ -1,4 +1,4 @@
-/** What the connections to all queues have in common: the parameters of their URLs, TLS, and the choice of a server. */
+/** What the connections to all queues (PostgreSQL, Redis, Kafka) share: URL parameters, TLS, and the choice of a server. */
 import { readFileSync } from 'node:fs';
 import type { ConnectionOptions } from 'node:tls';
 import { suggestion } from '../base/nearest.js';
@@ -27,7 +27,6 @@ export function parameterOf({ parameters }: SourceUrl, ...names: readonly string
   return names.map((name) => parameters.get(name)).find(Boolean);
 }
 
-/** Warns of each parameter that is not among the `known` ones. */
 export function checkParameters({ url, warn }: QueueSettings, known: readonly string[]): void {
   for (const name of url.parameters.keys()) {
     if (known.includes(name)) continue;
@@ -46,6 +45,7 @@ export function tlsOptionsOf(url: SourceUrl, mode = parameterOf(url, 'sslmode'))
   for (const part of ['ca', 'cert', 'key'] as const) {
     const file = parameterOf(url, ...TLS_FILES[part]);
     try {
+      // as in libpq, `system` stands for the default authorities
       if (file !== undefined && file !== 'system') options[part] = readFileSync(file);
     } catch (cause) {
       throw new Error(`cannot read the ${TLS_FILES[part][0]} of the URL`, { cause });

@@ -13,10 +13,10 @@ export type EntryContent = Pick<SourceEntry, 'json' | 'fields'>;
 export const SAMPLE_ENTRIES = 100;
 
 export class FieldCheck {
-  #unseen: readonly string[];
+  #unseenFields: readonly string[];
 
   constructor(channel: string) {
-    this.#unseen = fieldsIn(channel);
+    this.#unseenFields = fieldsIn(channel);
   }
 
   /** `known`: names to suggest, besides the fields of the entries. @throws Error if no recent entry has a field that is needed */
@@ -26,7 +26,7 @@ export class FieldCheck {
     known: readonly string[] = [],
   ): Promise<void> {
     const missingField = (): string | undefined =>
-      this.#unseen.find((field) => entries.some((entry) => hasField(entry, field) === false));
+      this.#unseenFields.find((field) => entries.some((entry) => hasField(entry, field) === false));
     this.#markSeenFields(entries);
     if (missingField() === undefined) return;
     this.#markSeenFields(await readNewest());
@@ -38,7 +38,7 @@ export class FieldCheck {
   }
 
   #markSeenFields(entries: readonly EntryContent[]): void {
-    this.#unseen = this.#unseen.filter((field) => !entries.some((entry) => hasField(entry, field)));
+    this.#unseenFields = this.#unseenFields.filter((field) => !entries.some((entry) => hasField(entry, field)));
   }
 }
 

@@ -17,18 +17,16 @@ export interface Mark {
 }
 
 /**
- * What a queue has at the place of a mark. `gone`: nothing, but a clean-up explains that. `other`: a different entry,
- * or nothing although no clean-up could have removed it.
+ * `same`: the queue has the marked entry. `gone`: it has nothing there, which a clean-up explains. `other`: it has a different entry, or
+ * nothing although no clean-up could have removed it.
  */
 export type MarkFinding = 'same' | 'gone' | 'other';
 
 export interface Fork {
-  /** The marks before the fork. */
-  readonly kept: Marks;
-  /** The fork lies after this mark: the last one that is still valid. */
+  readonly validMarks: Marks;
+  /** The fork lies after this mark, the last valid one, and before the mark `firstInvalid`. */
   readonly after: Mark | undefined;
-  /** The fork lies before this mark: the first one that the queue contradicts. */
-  readonly before: Mark;
+  readonly firstInvalid: Mark;
   /** How many entries were read between those two marks. They may be on either side of the fork. */
   readonly unsure: number;
 }
@@ -67,16 +65,15 @@ export function reportOfFork(queue: string, resumesAfter: string | undefined, re
 export class Marks {
   readonly #list: Mark[];
   readonly #length: number;
-  /** How many entries were read. */
-  readonly #count: number;
-  #text: { readonly bytesMax: number; readonly text: string } | undefined;
+  readonly #entriesRead: number;
+  #cachedText: { readonly bytesMax: number; readonly text: string } | undefined;
 
   /** `count`: the entries that were read without marks. */
   static empty(count = 0): Marks {
     return new Marks([], count);
   }
 
-  /** Accepts both forms, because a stored position has the text, and one in memory has the instance. */
+  /** Accepts both forms, because a stored position has the text (see `wordOf`), and one in memory has the instance. */
   static from(saved: Marks | string): Marks {
     if (saved instanceof Marks) return saved;
     const [count, ...words] = saved.split(' ');
@@ -93,7 +90,7 @@ export class Marks {
   private constructor(list: Mark[], count: number) {
     this.#list = list;
     this.#length = list.length;
-    this.#count = count;
+    this.#entriesRead = count;
   }
 
   /** Oldest first. */
@@ -107,10 +104,10 @@ export class Marks {
 
   /** `step`: how many entries were read since the last mark, this one included. */
   with(place: string, fingerprint: string, step = 1): Marks {
-    const isShared = this.#list.length === this.#length && this.#length < MARKS_MAX;
-    const list = isShared ? this.#list : thinned(this.all, DENSE_MARKS);
-    list.push({ n: this.#count + step, place, fingerprint });
-    return new Marks(list, this.#count + step);
+    const canAppendInPlace = this.#list.length === this.#length && this.#length < MARKS_MAX;
+    const list = canAppendInPlace ? this.#list : thinned(this.all, DENSE_MARKS);
+    list.push({ n: this.#entriesRead + step, place, fingerprint });
+    return new Marks(list, this.#entriesRead + step);
   }
 
   /**
@@ -128,18 +125,20 @@ export class Marks {
       score += { other: 1, gone: 0, same: -1 }[findings[i]!];
       if (findings[i] === 'other' && score > 0 && score >= best) [at, best] = [i, score];
     }
-    const [after, before] = [all[at - 1], all[at]];
-    if (before === undefined) return null;
-    return { kept: new Marks(all.slice(0, at), before.n - 1), after, before, unsure: before.n - (after?.n ?? 0) - 1 };
+    const [lastValid, firstInvalid] = [all[at - 1], all[at]];
+    if (firstInvalid === undefined) return null;
+    const unsure = firstInvalid.n - (lastValid?.n ?? 0) - 1;
+    return { validMarks: new Marks(all.slice(0, at), firstInvalid.n - 1), after: lastValid, firstInvalid, unsure };
   }
 
   /** Serializes the marks. Leaves out as many as needed to fit into `bytesMax`, but never the newest. */
   toText(bytesMax: number): string {
-    if (this.#text?.bytesMax === bytesMax) return this.#text.text;
+    if (this.#cachedText?.bytesMax === bytesMax) return this.#cachedText.text;
     for (let list = this.all, dense = DENSE_MARKS; ; dense /= 2) {
-      list = list.length > 2 || dense >= 1 ? thinned(list, dense) : list.slice(-1);
-      const text = [this.#count, ...list.map((mark, i) => wordOf(mark, list[i - 1]))].join(' ');
-      this.#text = { bytesMax, text };
+      const canThin = list.length > 2 || dense >= 1;
+      list = canThin ? thinned(list, dense) : list.slice(-1);
+      const text = [this.#entriesRead, ...list.map((mark, i) => wordOf(mark, list[i - 1]))].join(' ');
+      this.#cachedText = { bytesMax, text };
       if (text.length <= bytesMax || list.length <= 1) return text;
     }
   }
@@ -149,7 +148,7 @@ export class Marks {
   }
 }
 
-/** How many entries apart marks may be at this distance from the newest entry. */
+/** How many entries apart marks may be at this age, if the newest `dense` entries all have one. */
 function stepAt(age: number, dense: number): number {
   return age < dense ? 1 : (age * DENSE_MARKS) / (AGE_PER_STEP * dense);
 }
@@ -159,6 +158,7 @@ function thinned(list: readonly Mark[], dense: number): Mark[] {
   const kept = list.slice(-1);
   for (let i = list.length - 2; i >= 0; i--) {
     const age = kept[0]!.n - list[i]!.n;
+    // a mark stays if its neighbours would be too far apart without it
     if (i === 0 || kept.at(-1)!.n - list[i - 1]!.n > stepAt(age, dense)) kept.push(list[i]!);
   }
   return kept.reverse();

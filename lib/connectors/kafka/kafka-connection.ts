@@ -15,7 +15,6 @@ type KafkaLibrary = typeof import('@platformatic/kafka');
 
 export type Fetched = fetchV17.FetchResponsePartition;
 
-/** A partition as the metadata shows it. */
 export interface TopicPartition {
   readonly topicId: string;
   readonly index: number;
@@ -46,10 +45,7 @@ const METADATA_AGE_MS = 1_000;
 /** The timeout once fetches cannot shrink any further, because a broker always sends at least one whole batch. */
 const PATIENT_TIMEOUT_MS = 6 * ANSWER_TIMEOUT_MS;
 
-/**
- * Returns a function that connects. The connection is closed when its signal is aborted. `isPatient`: fetches are
- * already as small as they can be, so the connection may use the longer timeout.
- */
+/** Returns a function that connects. Aborting its signal closes the connection. `isPatient` allows `PATIENT_TIMEOUT_MS`. */
 export async function kafkaConnector(
   topic: string,
   settings: QueueSettings,
@@ -145,7 +141,7 @@ export class TopicConnection {
   }
 }
 
-/** The library refuses the metadata of a topic if one partition has no leader, which would hold up all the others. */
+/** Patches the library, which refuses a topic's metadata if one partition has no leader, and so would hold up all the others. */
 function acceptLeaderless(consumer: Consumer, { findErrorBy, kMetadata }: KafkaLibrary): void {
   type Failure = Error & { response?: metadataV12.MetadataResponse };
   type Request = (options: object, callback: (error: Failure | null, metadata?: ClusterMetadata) => void) => void;
@@ -190,12 +186,8 @@ async function loadKafka(): Promise<KafkaLibrary> {
     throw libraryError('Kafka', PACKAGE_RANGE, `needs Node 22.22 or later, not ${process.versions.node}`);
   const manifest = new URL('../package.json', import.meta.resolve(PACKAGE));
   const { version } = JSON.parse(await readFile(manifest, 'utf8')) as { version: string };
-  if (isBelow(version, 2, 15))
-    throw libraryError(
-      'Kafka',
-      PACKAGE_RANGE,
-      `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`,
-    );
+  const problem = `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`;
+  if (isBelow(version, 2, 15)) throw libraryError('Kafka', PACKAGE_RANGE, problem);
   return import('@platformatic/kafka');
 }
 

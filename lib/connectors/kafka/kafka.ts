@@ -19,30 +19,32 @@ interface TopicPosition {
 interface Progress {
   /** A topic that is created again has another id. */
   readonly topicId: string;
-  /** How often any partition has forked. It is part of message ids, so that a reused offset gets a new id. */
+  /** How often any partition's log was cut back; not a leader epoch. It is part of message ids, so that a reused offset gets a new id. */
   readonly epoch: number;
   readonly partitions: readonly PartitionPosition[];
 }
 
 /** A fetch asks for this many bytes times the page size. */
 const BYTES_PER_ENTRY = 1_024;
-/** The bytes of the position that all partitions share for their marks. */
+/** The bytes of the position that all partitions share for their marks (fingerprints of records, see marks.ts). */
 const ALL_MARKS_BYTES = 9_000;
 /** With more partitions, not even one mark per partition fits into the position. */
 const MARKED_PARTITIONS_MAX = 250;
+const NEVER_READ = '';
 
 export async function topicReader(topic: string, settings: QueueSettings): Promise<Source['read']> {
   const connect = await kafkaConnector(topic, settings);
   const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(settings.channel)];
   return async function* (saved, signal) {
     const progress = progressOf(saved as TopicPosition | undefined);
-    const reader = new TopicReader(connect(signal, pageSize.size === 1), progress, pageSize, fieldCheck);
+    const isPatient = pageSize.size === 1;
+    const reader = new TopicReader(connect(signal, isPatient), progress, pageSize, fieldCheck);
     for (;;) yield await reader.next();
   };
 }
 
 function progressOf(saved: TopicPosition | undefined): Progress {
-  if (saved?.topicId === undefined) return { topicId: '', epoch: 0, partitions: [] };
+  if (saved?.topicId === undefined) return { topicId: NEVER_READ, epoch: 0, partitions: [] };
   const { topicId, offsets, epoch = 0, marks } = saved;
   const partitions = offsets.map((offset, i) => ({ offset, marks: Marks.from(marks?.[i] ?? String(offset)) }));
   return { topicId, epoch, partitions };
@@ -82,7 +84,7 @@ class TopicReader {
     const leaderless = all.filter(({ leader }) => leader < 0).map(({ index }) => index);
     const noLeader =
       leaderless.length > 0 ? `partition ${leaderless.slice(0, 10).join(', ')} has no leader` : undefined;
-    const isSameTopic = all[0]!.topicId === before.topicId || before.topicId === '';
+    const isSameTopic = all[0]!.topicId === before.topicId || before.topicId === NEVER_READ;
     if (withLeader.length === 0 || (noLeader !== undefined && !isSameTopic)) throw new Error(noLeader);
     const lost = isSameTopic ? await this.#checkPartitions(all) : await this.#checkReplaced(all);
     this.#askIdleBrokers(withLeader);
@@ -90,18 +92,17 @@ class TopicReader {
     this.#fetches.delete(broker);
     const entries = fetched.flatMap((partition) => this.#entriesOf(partition));
     await this.#fieldCheck.check(entries, () => this.#readNewest(withLeader));
-    const lag = this.#progress.partitions.reduce(
-      (sum, { offset }, i) => sum + Math.max(0, (this.#ends.get(i) ?? 0) - offset),
-      0,
-    );
+    let lag = 0;
+    for (const [i, { offset }] of this.#progress.partitions.entries())
+      lag += Math.max(0, (this.#ends.get(i) ?? 0) - offset);
     const tooMany = `cannot check more than ${MARKED_PARTITIONS_MAX} partitions for a log that was cut back and has grown again`;
     const caveat = noLeader ?? (all.length > MARKED_PARTITIONS_MAX ? tooMany : undefined);
     return { entries, lag, lost, caveat, ...(this.#progress !== before && { position: positionOf(this.#progress) }) };
   }
 
   /**
-   * Checks the partitions that are new or have a new leader, and returns a report of what was lost. Fetching an offset
-   * that Kafka no longer has fails, so the reconnect that follows leads here too.
+   * Checks the partitions that are new or have a new leader, and returns a report of what was lost. It also finds offsets
+   * that Kafka has dropped, because fetching one fails, and a new connection checks all partitions.
    */
   async #checkPartitions(all: readonly TopicPartition[]): Promise<string | undefined> {
     const due = all.filter(
@@ -116,7 +117,7 @@ class TopicReader {
     for (const [{ index, leaderEpoch }, log] of await this.#logsOf(due)) {
       const { offset, marks, lost, hasForked } = await log.check(partitions[index]!);
       partitions[index] = { offset, marks };
-      if (this.#progress.topicId !== '') losses.push(...lost);
+      if (this.#progress.topicId !== NEVER_READ) losses.push(...lost);
       if (hasForked) epoch++;
       this.#checkedEpochs.set(index, leaderEpoch);
     }
@@ -202,7 +203,7 @@ class RecordEntry implements SourceEntry<TopicPosition> {
   readonly json: Uint8Array | string;
   readonly #record: KafkaRecord;
   readonly #before: Progress;
-  readonly #index: number;
+  readonly #partitionIndex: number;
   readonly #after: PartitionPosition;
 
   constructor(record: KafkaRecord, before: Progress, index: number, after: PartitionPosition) {
@@ -211,12 +212,12 @@ class RecordEntry implements SourceEntry<TopicPosition> {
     this.json = record.value ?? 'null';
     this.#record = record;
     this.#before = before;
-    this.#index = index;
+    this.#partitionIndex = index;
     this.#after = after;
   }
 
   get position(): TopicPosition {
-    return positionOf(movedTo(this.#before, this.#index, this.#after));
+    return positionOf(movedTo(this.#before, this.#partitionIndex, this.#after));
   }
 
   get fields(): Record<string, Buffer | null> {

@@ -4,11 +4,9 @@ import type pg from 'pg';
 import { addressOf, type QueueAddress, type SourceUrl } from '../../config/source-url.js';
 import { ANSWER_TIMEOUT_MS, parameterOf, TLS_PARAMETERS, tlsOptionsOf } from '../connection.js';
 
-/** The values of a row, as text. */
 export type Row = readonly (string | null)[];
 
-/** Parameters that are passed to `pg` unchanged. */
-const PASSED_ON = [
+const PASSED_TO_PG = [
   'application_name',
   'fallback_application_name',
   'idle_in_transaction_session_timeout',
@@ -19,7 +17,7 @@ export const SCHEMA_PARAMETERS = ['schema', 'currentSchema', 'search_path'];
 export const PARAMETERS = [
   ...['host', 'port', 'user', 'password', 'dbname', 'ssl', 'uselibpqcompat', 'target_session_attrs'],
   ...SCHEMA_PARAMETERS,
-  ...PASSED_ON,
+  ...PASSED_TO_PG,
   ...TLS_PARAMETERS,
 ];
 /** The server must time out before this client does, because a session that waits for a lock does not notice a disconnect. */
@@ -85,6 +83,7 @@ export class PostgresConnection {
     this.#socket.setTimeout(ANSWER_TIMEOUT_MS);
     try {
       const results = await this.#client.query({ text: SET_TIMEOUTS + text, rowMode: 'array', types: AS_TEXT });
+      // with several statements `pg` returns a result for each, which its types do not say
       return (results as unknown as pg.QueryArrayResult[]).at(-1)!.rows;
     } catch (error) {
       throw 'code' in (error as Error) ? error : (this.#failure ?? error);
@@ -111,7 +110,7 @@ export class PostgresConnection {
 function configOf(url: SourceUrl, { host, port }: QueueAddress): pg.ClientConfig {
   return {
     application_name: 'halod',
-    ...Object.fromEntries([...url.parameters].filter(([name]) => PASSED_ON.includes(name))),
+    ...Object.fromEntries([...url.parameters].filter(([name]) => PASSED_TO_PG.includes(name))),
     host,
     port,
     user: parameterOf(url, 'user') ?? url.user,

@@ -1,6 +1,4 @@
-/**
- * Detects with marks (marks.ts) whether an outbox still has the history that was read. The app may also delete and update rows.
- */
+/** Detects with marks (fingerprints of rows, see marks.ts) whether an outbox still has the history that was read. */
 
 import { agesOfMarks, type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from '../marks.js';
 import { isWithin, type ReadIds } from './id-gaps.js';
@@ -16,7 +14,7 @@ export interface OutboxPosition extends ReadIds {
   /** Identifies the run of the server in which the marks were last checked: `OutboxPage.life` and `statisticsSince`. */
   readonly life: string | undefined;
   /**
-   * `ServerIdentity.origin`. While it is unchanged, a row from another transaction is a new row, even if its data is
+   * Identifies the table across failovers. While it is unchanged, a row from another transaction is a new row, even if its data is
    * the same. Null forever once the app has updated a row, because an update changes the row's transaction too.
    */
   readonly origin: string | null | undefined;
@@ -34,26 +32,17 @@ export type SavedPosition = Pick<OutboxPosition, 'table' | 'last' | 'gaps' | 'fi
 
 /** Caps the distance between two marks, so that the count of entries stays a safe integer. */
 const STEP_MAX = 1e9;
-
-const WRITER_DIGITS = 2;
+const XMIN_DIGITS = 2;
 
 /** The fingerprint for a row's mark. It ends with the last digits of the row's transaction id. */
 export function markOf({ fingerprint, xmin }: RowFingerprints): string {
-  return fingerprint + Number(xmin).toString(36).padStart(WRITER_DIGITS, '0').slice(-WRITER_DIGITS);
+  return fingerprint + Number(xmin).toString(36).padStart(XMIN_DIGITS, '0').slice(-XMIN_DIGITS);
 }
 
 export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPosition {
   const fields = String(table.fields);
-  const beginning = {
-    last: '0',
-    gaps: [],
-    file: '',
-    digest: '',
-    life: undefined,
-    origin: undefined,
-    top: '0',
-    swept: '0',
-  };
+  const nothingRead = { last: '0', gaps: [], file: '', digest: '' };
+  const beginning = { ...nothingRead, life: undefined, origin: undefined, top: '0', swept: '0' };
   if (saved?.table !== table.name || saved.last === '0')
     return { ...beginning, table: table.name, fields, marks: Marks.empty() };
   const position = { ...beginning, top: saved.last, ...saved };
@@ -62,14 +51,14 @@ export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPos
   return { ...position, fields: undefined, marks: Marks.empty(1).with(saved.last, fingerprintOf([saved.digest])) };
 }
 
-/** Compares a position with a page that was read from it. */
+/** Compares a position with a page that was read from it. Rows that the app has deleted or updated are not a fork of the history. */
 export class HistoryCheck {
   readonly #table: OutboxTable;
   readonly #position: OutboxPosition;
   readonly #page: OutboxPage;
   readonly #origin: string | null;
-  readonly #file: string;
-  readonly #top: bigint;
+  readonly #filenode: string;
+  readonly #topId: bigint;
   readonly #isSameServerRun: boolean;
   /** A row has appeared among ids that were already read and deleted. */
   readonly #hasRefilled: boolean;
@@ -85,20 +74,27 @@ export class HistoryCheck {
     this.#position = position;
     this.#page = page;
     this.#origin = origin;
-    this.#file = page.life.split(' ')[0]!;
-    this.#top = BigInt(top);
-    this.#isSameServerRun = position.life === undefined ? position.file === this.#file : position.life === page.life;
-    this.#hasRefilled = this.#top > BigInt(position.top) && !isWithin([top, top], position.gaps);
+    this.#filenode = page.life.split(' ')[0]!;
+    this.#topId = BigInt(top);
+    this.#isSameServerRun =
+      position.life === undefined ? position.file === this.#filenode : position.life === page.life;
+    this.#hasRefilled = this.#topId > BigInt(position.top) && !isWithin([top, top], position.gaps);
   }
 
   /** `isFirstCheck`: the table was not watched since the position was saved. If the result has `lost`, the read must be repeated. */
   async run(isFirstCheck: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
     const { marks: former, origin: formerOrigin } = this.#position;
     // without rows up to the position, there is nothing that could be new
-    const fork = this.#top === 0n ? null : await former.findFork((marks) => this.#lookUp(marks));
+    const fork = this.#topId === 0n ? null : await former.findFork((marks) => this.#lookUp(marks));
     const isUpdated = formerOrigin === null || (this.#isSameServerRun && !this.#hasRefilled && this.#hasOtherWriters);
     const origin = isUpdated ? null : this.#origin;
-    const checked = { ...this.#position, file: this.#file, life: this.#page.life, origin, top: String(this.#top) };
+    const checked = {
+      ...this.#position,
+      file: this.#filenode,
+      life: this.#page.life,
+      origin,
+      top: String(this.#topId),
+    };
     if (fork === null) {
       const position = await this.#withMarks(checked);
       if (!this.#mayBeReplaced || !isFirstCheck) return { position };
@@ -109,7 +105,7 @@ export class HistoryCheck {
     const lost = reportOfFork(this.#table.name, last === '0' ? undefined : `the id ${last}`, repeated);
     const gaps = checked.gaps.filter(([, to]) => BigInt(to) < BigInt(last));
     const digest = (await this.#table.fingerprintsOf([last])).get(last)?.digest ?? '';
-    const marks = last === '0' ? Marks.empty() : fork.kept;
+    const marks = last === '0' ? Marks.empty() : fork.validMarks;
     return { position: await this.#withMarks({ ...checked, last, gaps, digest, top: last, swept: last, marks }), lost };
   }
 
@@ -117,7 +113,7 @@ export class HistoryCheck {
     const rows = await this.#table.fingerprintsOf(marks.map(({ place }) => place));
     const sequence = await this.#table.lastOfSequence();
     const isLostByFork = (id: bigint): boolean => {
-      if (id <= this.#top) return false;
+      if (id <= this.#topId) return false;
       if (this.#hasRefilled) return true;
       if (typeof sequence === 'bigint') return id > sequence;
       // a clean-up is unlikely to remove the newest rows, leave older ones, and coincide with a restart
@@ -128,7 +124,7 @@ export class HistoryCheck {
       if (row === undefined) return isLostByFork(BigInt(place)) ? 'other' : 'gone';
       if (this.#position.fields === undefined) return fingerprint === fingerprintOf([row.digest]) ? 'same' : 'other';
       if (fingerprint === markOf(row)) return 'same';
-      if (fingerprint.slice(0, -WRITER_DIGITS) !== row.fingerprint) return 'other';
+      if (fingerprint.slice(0, -XMIN_DIGITS) !== row.fingerprint) return 'other';
       this.#hasOtherWriters = true;
       const isSameOrigin = this.#origin !== null && this.#origin === this.#position.origin;
       return !this.#isSameServerRun && isSameOrigin ? 'other' : 'same';
@@ -139,26 +135,27 @@ export class HistoryCheck {
     // a server that has not restarted loses no rows, so rows that differ were updated, unless all were replaced after a `setval`
     this.#hasUpdatedRows = findings.includes('other');
     this.#mayBeReplaced = this.#hasUpdatedRows && !findings.includes('same');
-    if (this.#mayBeReplaced && this.#top < BigInt(this.#position.top)) return findings;
+    if (this.#mayBeReplaced && this.#topId < BigInt(this.#position.top)) return findings;
     return findings.map((finding) => (finding === 'other' ? 'gone' : finding));
   }
 
   /** The id after which to read on after a fork, and how many rows may then be delivered twice. */
-  async #resumptionAt({ kept, after, before, unsure }: Fork): Promise<{ last: string; repeated: number }> {
+  async #resumptionAt(fork: Fork): Promise<{ last: string; repeated: number }> {
+    const { validMarks, after: lastValid, firstInvalid, unsure } = fork;
     const { last, file, top } = this.#position;
-    if (after === undefined && unsure > 0) {
+    if (lastValid === undefined && unsure > 0) {
       // No mark lies before the fork, so this is a guess: if the sequence is the same, and the table reaches beyond
       // half of the ids read, its rows are taken as read.
-      const isSameTable = file === this.#file && 2n * this.#top > BigInt(last);
-      return isSameTable ? { last: String(this.#top), repeated: 0 } : { last: '0', repeated: Number(this.#top) };
+      const isSameTable = file === this.#filenode && 2n * this.#topId > BigInt(last);
+      return isSameTable ? { last: String(this.#topId), repeated: 0 } : { last: '0', repeated: Number(this.#topId) };
     }
-    const known = kept.all.map(({ place }) => BigInt(place));
-    if (this.#isSameServerRun && this.#hasRefilled) known.push(BigInt(top));
+    const validIds = validMarks.all.map(({ place }) => BigInt(place));
+    if (this.#isSameServerRun && this.#hasRefilled) validIds.push(BigInt(top));
     // a failover keeps or loses a transaction as a whole, so the rest of the last valid mark's transaction is valid too
-    if (after !== undefined && unsure > 0)
-      known.push(BigInt((await this.#table.endOfTransaction(after.place, before.place)) ?? 0));
-    const resumed = known.toSorted((a, b) => Number(a - b)).at(-1) ?? 0n;
-    const unknownUpTo = this.#top < BigInt(before.place) ? this.#top : BigInt(before.place) - 1n;
+    if (lastValid !== undefined && unsure > 0)
+      validIds.push(BigInt((await this.#table.endOfTransaction(lastValid.place, firstInvalid.place)) ?? 0));
+    const resumed = validIds.toSorted((a, b) => Number(a - b)).at(-1) ?? 0n;
+    const unknownUpTo = this.#topId < BigInt(firstInvalid.place) ? this.#topId : BigInt(firstInvalid.place) - 1n;
     return { last: String(resumed), repeated: Math.min(unsure, Number(unknownUpTo - resumed)) };
   }
 
@@ -168,6 +165,7 @@ export class HistoryCheck {
     if (position.fields !== undefined && !isOutdated) return position;
     const top = BigInt(position.top);
     const ids = Array.from(agesOfMarks(Number(top) - 1), (age) => String(top - BigInt(age)));
+    // if all rows that were read are deleted, a mark that matches no row shows when the last id is used again
     let marks = top === 0n && position.last !== '0' ? Marks.empty().with(position.last, '') : Marks.empty();
     for (const [id, row] of await this.#table.fingerprintsOf(ids)) {
       const step = marks.newest === undefined ? 1 : Number(BigInt(id) - BigInt(marks.newest.place));

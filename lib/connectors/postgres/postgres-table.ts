@@ -23,7 +23,7 @@ export interface OutboxRow extends RowFingerprints, Required<EntryContent> {
 export interface OutboxPage {
   /** The next unread rows, in the order of their ids. */
   readonly rows: readonly OutboxRow[];
-  /** Identifies this run of the server. It changes when the server or the sequence is restarted or replaced. */
+  /** `<filenode of the sequence> <start time of the server>`. It changes when the server or the sequence is restarted or replaced. */
   readonly life: string;
   /** 0 if the table is empty. */
   readonly newestId: bigint;
@@ -34,10 +34,7 @@ export interface OutboxPage {
 export interface ServerIdentity {
   /** Changes when the server recovers from the crash of one of its processes, which does not count as a restart. */
   readonly statisticsSince: string;
-  /**
-   * Identifies the table: the same in a standby or a copy of the files, but not after restoring a dump. Null without
-   * the privilege.
-   */
+  /** Identifies the table: the same in a standby or a copy of the files, but not in a restored dump. Null without the privilege. */
   readonly origin: string | null;
 }
 
@@ -92,6 +89,7 @@ const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*")| /g;
 /** Stored positions have digests, so this must never change. */
 const DIGEST = `hashtextextended(coalesce(left(data::text, 65537), 'null'), 0)`;
 const NO_FIELDS = {};
+const FACT_COLUMNS = 4;
 const LOCK_NOT_AVAILABLE = '55P03';
 /** The class of errors that a value causes, such as bytes that are not valid in UTF-8. */
 const DATA_EXCEPTION = '22';
@@ -104,13 +102,13 @@ export class OutboxTable {
   readonly name: string;
   readonly sequence: string;
   readonly columns: readonly string[];
-  /** The fields of the channel that are columns. */
+  /** The `{field}` placeholders of the source's `channel` that are columns. */
   readonly fields: readonly string[];
   readonly #connection: PostgresConnection;
   readonly #isJsonb: boolean;
   readonly #literals: { readonly table: string; readonly sequence: string };
-  readonly #values: readonly string[];
-  readonly #fingerprints: string;
+  readonly #fieldsSql: readonly string[];
+  readonly #hashesSql: string;
 
   /** @throws Error if the table cannot be read without missing rows */
   static async open(connection: PostgresConnection, table: string, fields: readonly string[]): Promise<OutboxTable> {
@@ -134,8 +132,8 @@ export class OutboxTable {
     this.#connection = connection;
     this.#isJsonb = facts.is_jsonb;
     this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
-    this.#values = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
-    this.#fingerprints = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#values})::text)`}`;
+    this.#fieldsSql = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
+    this.#hashesSql = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#fieldsSql})::text)`}`;
   }
 
   /**
@@ -146,8 +144,8 @@ export class OutboxTable {
     const { table, sequence } = this.#literals;
     const wanted = last === ID_MAX ? gaps : [...gaps, [String(BigInt(last) + 1n), ID_MAX]];
     const [lows, highs] = [0, 1].map((end) => bigints(wanted.map((range) => range[end]!)));
-    const values = unreadable === undefined ? [JSON_TEXT, ...this.#values] : [];
-    // the outer join returns the facts even without rows
+    const values = unreadable === undefined ? [JSON_TEXT, ...this.#fieldsSql] : [];
+    // the outer join returns the facts even without rows, and `offset 0` keeps the planner from inlining their subquery
     const rows = await this.#query(`
       select facts.*, page.* from (
         select concat(pg_relation_filenode(${sequence}), ' ', extract(epoch from pg_postmaster_start_time())),
@@ -155,7 +153,7 @@ export class OutboxTable {
           (select concat(id, ' ', xmin) from ${this.name} where id <= ${BigInt(last)} order by id desc limit 1)
         offset 0
       ) facts left join (
-        select ${['t.id::bigint', this.#fingerprints, ...values]}
+        select ${['t.id::bigint', this.#hashesSql, ...values]}
         from (
           select t.* from unnest(${lows}, ${highs}) wanted (low, high) cross join lateral (
             select xmin, * from ${this.name} where id between wanted.low and wanted.high order by id limit ${limit}
@@ -164,13 +162,13 @@ export class OutboxTable {
       ) page (id) on true
       order by page.id`);
     const [life, hasPolicies, newestId, top, firstId] = rows[0]!;
-    if (hasPolicies === 't' && (await this.#value(seesAllRows(table))) !== 't')
+    if (hasPolicies === 't' && (await this.#queryValue(seesAllRows(table))) !== 't')
       throw new Error(
         `row-level security hides rows of ${this.name}; give the role BYPASSRLS, or a policy FOR SELECT USING (true)`,
       );
     const [id, xmin] = top?.split(' ') ?? [];
     return {
-      rows: firstId === null ? [] : rows.map((row) => this.#rowOf(row.slice(4), unreadable)),
+      rows: firstId === null ? [] : rows.map((row) => this.#rowOf(row.slice(FACT_COLUMNS), unreadable)),
       life: life!,
       newestId: BigInt(newestId!),
       top: id === undefined ? undefined : { id, xmin: xmin! },
@@ -180,7 +178,7 @@ export class OutboxTable {
   /** False if the row has a value that the server cannot send, such as text in an invalid encoding. */
   async canSend(id: string): Promise<boolean> {
     try {
-      await this.#query(`select ${[JSON_TEXT, ...this.#values]} from ${this.name} t where id = ${BigInt(id)}`);
+      await this.#query(`select ${[JSON_TEXT, ...this.#fieldsSql]} from ${this.name} t where id = ${BigInt(id)}`);
       return true;
     } catch (error) {
       if (isDataException(error)) return false;
@@ -205,33 +203,31 @@ export class OutboxTable {
   }
 
   async hasRowBefore(id: string): Promise<boolean> {
-    return (await this.#value(`select min(id) < ${BigInt(id)} from ${this.name}`)) === 't';
+    return (await this.#queryValue(`select min(id) < ${BigInt(id)} from ${this.name}`)) === 't';
   }
 
   /** The fingerprints of those rows that exist, in the order of their ids. */
   async fingerprintsOf(ids: readonly string[]): Promise<Map<string, RowFingerprints>> {
-    const query = `select id, ${this.#fingerprints} from ${this.name} t where id = any(${bigints(ids)}) order by id`;
+    const query = `select id, ${this.#hashesSql} from ${this.name} t where id = any(${bigints(ids)}) order by id`;
     const rows = await this.#query(query);
     return new Map(rows.map(([id, ...fingerprints]) => [id!, fingerprintsOf(fingerprints)]));
   }
 
   /** The highest id below `before` that was written by the same transaction as the row `id`. */
   async endOfTransaction(id: string, before: string): Promise<string | null> {
-    return this.#value(`
+    return this.#queryValue(`
       select max(id) from ${this.name}
       where id >= ${BigInt(id)} and id < ${BigInt(before)} and xmin = (select xmin from ${this.name} where id = ${BigInt(id)} limit 1)`);
   }
 
-  /**
-   * The last id that the sequence handed out. `unused`: none since it was created or restarted. `hidden`: no privilege
-   * to read it.
-   */
+  /** The last id that the sequence handed out. `unused`: none since it was created or restarted. `hidden`: no privilege to read it. */
   async lastOfSequence(): Promise<bigint | 'unused' | 'hidden'> {
     const { sequence } = this.#literals;
-    const value = await this.#value(`
+    const value = await this.#queryValue(`
       select case when has_sequence_privilege(${sequence}::text, 'select, usage')
         then pg_sequence_last_value(${sequence})::text else 'hidden' end`);
-    return value === null ? 'unused' : value === 'hidden' ? value : BigInt(value);
+    if (value === null) return 'unused';
+    return value === 'hidden' ? value : BigInt(value);
   }
 
   async identity(): Promise<ServerIdentity> {
@@ -240,20 +236,19 @@ export class OutboxTable {
     const origin = `
       select concat_ws(' ', system_identifier, d.oid, ${this.#literals.table}::regclass::oid)
       from pg_control_system(), pg_database d where datname = current_database()`;
-    return { statisticsSince: row![0] ?? '', origin: row![1] === 't' ? await this.#value(origin) : null };
+    const [resetTime, hasPrivilege] = row!;
+    return { statisticsSince: resetTime ?? '', origin: hasPrivilege === 't' ? await this.#queryValue(origin) : null };
   }
 
-  /**
-   * Whether rows may have been updated. Always true for a partitioned table, whose statistics omit the updates of its partitions.
-   */
+  /** Always true for a partitioned table, whose statistics omit the updates of its partitions. */
   async mayHaveUpdates(): Promise<boolean> {
     const query = `
       select relhassubclass or pg_stat_get_tuples_updated(oid) > 0 from pg_class where oid = ${this.#literals.table}::regclass`;
-    return (await this.#value(query)) === 't';
+    return (await this.#queryValue(query)) === 't';
   }
 
-  #rowOf([id, xmin, digest, ofFields, text, ...values]: Row, unreadable: Error | undefined): OutboxRow {
-    const row = { id: id!, ...fingerprintsOf([xmin!, digest!, ofFields!]), json: text!, fields: NO_FIELDS };
+  #rowOf([id, xmin, digest, fieldsHash, text, ...values]: Row, unreadable: Error | undefined): OutboxRow {
+    const row = { id: id!, ...fingerprintsOf([xmin!, digest!, fieldsHash!]), json: text!, fields: NO_FIELDS };
     if (unreadable !== undefined) return { ...row, json: new Unreadable(unreadable.message) };
     if (this.fields.length > 0) row.fields = Object.fromEntries(this.fields.map((field, i) => [field, values[i]]));
     if (this.#isJsonb && Buffer.byteLength(row.json) > PUBLIC_LIMITS.dataBytesMax)
@@ -261,7 +256,7 @@ export class OutboxTable {
     return row;
   }
 
-  async #value(query: string): Promise<string | null> {
+  async #queryValue(query: string): Promise<string | null> {
     return (await this.#query(query))[0]![0]!;
   }
 
@@ -284,8 +279,8 @@ async function queryTable(connection: PostgresConnection, table: string, text: s
   }
 }
 
-function fingerprintsOf([xmin, digest, ofFields]: Row): RowFingerprints {
-  return { xmin: xmin!, digest: digest!, fingerprint: fingerprintOf([digest! + ofFields]) };
+function fingerprintsOf([xmin, digest, fieldsHash]: Row): RowFingerprints {
+  return { xmin: xmin!, digest: digest!, fingerprint: fingerprintOf([digest! + fieldsHash]) };
 }
 
 function bigints(ids: readonly string[]): string {

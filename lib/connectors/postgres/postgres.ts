@@ -1,7 +1,7 @@
 /**
  * Reads a PostgreSQL outbox: a table with a serial `id` and a column `data`. It needs no trigger, extra column or replication slot.
  *
- * Ids commit out of order, so the position lists the ids that were missing when later ones were read, and each poll looks for them
+ * Ids commit out of order, so the position lists the ids that were missing when later ones were read (gaps), and each poll looks for them
  * again. A transaction that takes an id holds a lock on the sequence until it ends. So once all holders of that lock
  * have ended, the ids that were missing before, and still are, will never come. An open transaction does not hold up
  * other rows.
@@ -24,10 +24,7 @@ import {
   type ServerIdentity,
 } from './postgres-table.js';
 
-/**
- * An attempt to close gaps. It waits for the transactions in `writers`; once they have ended, no row can appear in the
- * gaps up to the id `upTo`.
- */
+/** An attempt to close gaps. Once the transactions in `writers` have ended, no row can appear in the gaps up to the id `upTo`. */
 interface Sweep {
   readonly upTo: bigint;
   /** The gaps that need not be watched after that. */
@@ -38,9 +35,7 @@ interface Sweep {
 const POLL_INTERVAL_MS = 15;
 /** With this many gaps, reading waits until some are closed. 300 gaps of the longest ids take 14 KB of the position. */
 const GAPS_MAX = 300;
-/**
- * A row with an explicit id leaves a gap that the sequence has yet to fill. So the widest such gaps, up to this many, stay open.
- */
+/** A row with an explicit id leaves a gap that the sequence has yet to fill. This many of the widest such gaps stay open. */
 const WATCHED_GAPS = 20;
 const SWEEP_INTERVAL_MS = 100;
 const TABLE_CHECK_MS = 1_000;
@@ -98,11 +93,10 @@ class OutboxReader {
   readonly #pageSize: PageSize;
   readonly #fieldCheck: FieldCheck;
   #position: OutboxPosition;
-  /** The server's identity at the first read. */
-  #server: ({ readonly life: string } & ServerIdentity) | undefined;
+  #firstServer: ({ readonly life: string } & ServerIdentity) | undefined;
   /** The id and transaction that the highest row up to the position should have; undefined until the history is checked. */
   #expectedTop: string | undefined;
-  #sequence: bigint | 'unused' | 'hidden' = 'unused';
+  #lastOfSequence: bigint | 'unused' | 'hidden' = 'unused';
   #caveat: string | undefined;
   #sweep: Sweep | null = null;
   #nextSweepAt = 0;
@@ -126,23 +120,23 @@ class OutboxReader {
     const before = this.#position;
     const sweep = await this.#advanceSweep();
     const { page, isFull } = await this.#read();
-    this.#server ??= { life: page.life, ...(await this.#table.identity()) };
-    if (page.life !== this.#server.life) return null;
-    const life = `${page.life} ${this.#server.statisticsSince}`;
+    this.#firstServer ??= { life: page.life, ...(await this.#table.identity()) };
+    if (page.life !== this.#firstServer.life) return null;
+    const life = `${page.life} ${this.#firstServer.statisticsSince}`;
     await this.#checkTable(page.newestId);
     const caveat = this.#caveat;
     this.#hasMore = false;
     // only its rows will show whether an empty table is a new one, or is being restored
     if (page.newestId === 0n && before.last !== '0' && before.life !== life) return { entries: [], lag: 0, caveat };
-    const fork = await this.#checkHistory({ ...page, life }, this.#server.origin);
-    if (fork !== undefined) return { entries: [], position: this.#position, lost: fork, caveat };
+    const forkReport = await this.#checkHistory({ ...page, life }, this.#firstServer.origin);
+    if (forkReport !== undefined) return { entries: [], position: this.#position, lost: forkReport, caveat };
     const { rows, newestId } = page;
     await this.#fieldCheck.check(rows, () => this.#table.readNewest(), this.#table.columns);
     const entries: SourceEntry<OutboxPosition>[] = [];
     for (const row of rows) {
       const ids = withId(this.#position, row.id);
       if (ids.gaps.length > GAPS_MAX) break;
-      entries.push(this.#entryOf(row, ids));
+      entries.push(this.#advancePast(row, ids));
     }
     const isComplete = entries.length === rows.length && !isFull;
     // the read has shown all rows below the first one that it did not return
@@ -174,16 +168,14 @@ class OutboxReader {
     }
   }
 
-  /** Checks the marks on the first read, and whenever the highest row that was read has changed. Returns the report of a fork. */
+  /** Returns a report if the table has gone back in its history. It checks at the first read, and when the highest read row changes. */
   async #checkHistory(page: OutboxPage, origin: string | null): Promise<string | undefined> {
     const top = `${page.top?.id} ${page.top?.xmin}`;
     if (top === this.#expectedTop) return undefined;
     const check = new HistoryCheck(this.#table, this.#position, page, origin);
     const { position, lost } = await check.run(this.#expectedTop === undefined);
-    const isChanged = (['life', 'origin', 'top', 'marks'] as const).some(
-      (key) => position[key] !== this.#position[key],
-    );
-    if (isChanged) this.#position = position;
+    const compared = ['life', 'origin', 'top', 'marks'] as const;
+    if (compared.some((key) => position[key] !== this.#position[key])) this.#position = position;
     if (lost !== undefined) this.#sweep = null;
     this.#expectedTop = lost === undefined ? top : undefined;
     return lost;
@@ -200,7 +192,7 @@ class OutboxReader {
       this.#position = { ...this.#position, origin: null };
     const { sequence, name } = this.#table;
     const value = await this.#table.lastOfSequence();
-    this.#sequence = value;
+    this.#lastOfSequence = value;
     if (value === 'hidden')
       this.#caveat = `cannot check whether the sequence is behind the ids of ${name}; run: GRANT SELECT ON SEQUENCE ${sequence} TO the role of the source`;
     else if (value !== 'unused' && value < newestId)
@@ -208,7 +200,7 @@ class OutboxReader {
     else this.#caveat = undefined;
   }
 
-  #entryOf(row: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
+  #advancePast(row: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
     const { id, xmin, json, digest, fingerprint, fields } = row;
     const before = this.#position;
     const isTop = id === ids.last || BigInt(id) > BigInt(before.top);
@@ -231,7 +223,8 @@ class OutboxReader {
     if (gaps.length === 0 || this.#expectedTop === undefined) return null;
     if (performance.now() < this.#nextSweepAt && gaps.length < GAPS_MAX) return null;
     this.#nextSweepAt = performance.now() + SWEEP_INTERVAL_MS;
-    const isPassed = ([, to]: IdGap): boolean => typeof this.#sequence === 'bigint' && BigInt(to) <= this.#sequence;
+    const isPassed = ([, to]: IdGap): boolean =>
+      typeof this.#lastOfSequence === 'bigint' && BigInt(to) <= this.#lastOfSequence;
     const ahead = gaps.filter((gap) => !isPassed(gap));
     const closing = [...gaps.filter(isPassed), ...withoutWidest(ahead, WATCHED_GAPS)];
     if (closing.length === 0 && BigInt(gaps.at(-1)![1]) <= BigInt(swept)) return null;
@@ -239,17 +232,18 @@ class OutboxReader {
     const sweep = this.#sweep ?? { upTo: BigInt(last), closing, writers };
     // wait for all prepared transactions, because a transaction gets another name when it is prepared
     sweep.writers = writers.filter((writer) => writer === 'prepared' || sweep.writers.includes(writer));
-    this.#sweep = sweep.writers.length > 0 ? sweep : null;
-    return this.#sweep === null ? sweep : null;
+    const haveWritersEnded = sweep.writers.length === 0;
+    this.#sweep = haveWritersEnded ? null : sweep;
+    return haveWritersEnded ? sweep : null;
   }
 
   /** Returns a report if rows may have been deleted before they were read. */
   async #closeGaps(sweep: Sweep, shownUpTo: bigint): Promise<string | undefined> {
     const { gaps, swept } = this.#position;
     const upTo = sweep.upTo < shownUpTo ? sweep.upTo : shownUpTo;
-    const final = gaps.filter(([, to]) => BigInt(to) <= upTo);
-    const closed = new Set(final.filter((gap) => isWithin(gap, sweep.closing)));
-    const first = final.find(([, to]) => BigInt(to) > BigInt(swept));
+    const unfillable = gaps.filter(([, to]) => BigInt(to) <= upTo);
+    const closed = new Set(unfillable.filter((gap) => isWithin(gap, sweep.closing)));
+    const first = unfillable.find(([, to]) => BigInt(to) > BigInt(swept));
     if (closed.size === 0 && first === undefined) return undefined;
     const open = gaps.filter((gap) => !closed.has(gap));
     this.#position = { ...this.#position, gaps: open, swept: first === undefined ? swept : String(upTo) };

@@ -39,11 +39,7 @@ export async function redisConnector(
   if (Number(parameterOf(url, 'db') ?? databaseOf(url)) !== databaseOf(url))
     warn('the parameter db of the URL is ignored, because its path names another database');
   const servers = new QueueServers(url.addresses);
-  const open = async (
-    address: QueueAddress,
-    signal: AbortSignal,
-    followsRedirect: boolean,
-  ): Promise<RedisConnection> => {
+  const open = async (address: QueueAddress, signal: AbortSignal, isRedirected = false): Promise<RedisConnection> => {
     const connection = new RedisConnection(library, url, address);
     signal.addEventListener('abort', () => connection.close());
     try {
@@ -52,11 +48,11 @@ export async function redisConnector(
     } catch (error) {
       connection.close();
       const [, host, port] = MOVED.exec((error as Error).message) ?? [];
-      if (port === undefined || !followsRedirect || signal.aborted) throw error;
-      return open({ host: host || address.host, port: Number(port) }, signal, false);
+      if (port === undefined || isRedirected || signal.aborted) throw error;
+      return open({ host: host || address.host, port: Number(port) }, signal, true);
     }
   };
-  return (signal) => servers.connect(signal, (address) => open(address, signal, true));
+  return (signal) => servers.connect(signal, (address) => open(address, signal));
 }
 
 export class RedisConnection {
@@ -69,12 +65,12 @@ export class RedisConnection {
     const limits = { reconnectStrategy: false, connectTimeout: ANSWER_TIMEOUT_MS, socketTimeout: ANSWER_TIMEOUT_MS };
     // Node sends no server name (SNI) unless it is given one
     const tls = url.isSecure && { tls: true, ...tlsOptionsOf(url), servername: isIP(host) === 0 ? host : undefined };
-    const place = host.startsWith('/') ? { path: host } : { host: host || 'localhost', port, ...tls };
+    const endpoint = host.startsWith('/') ? { path: host } : { host: host || 'localhost', port, ...tls };
     const username = url.user || parameterOf(url, 'username', 'user');
     const password = url.password || parameterOf(url, 'password');
     this.#client = createClient({
       RESP: 2,
-      socket: { ...limits, ...place } as object,
+      socket: { ...limits, ...endpoint } as object,
       database: databaseOf(url),
       ...(username && { username }),
       ...(password && { password }),

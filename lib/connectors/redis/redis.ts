@@ -17,11 +17,9 @@ interface StreamPosition {
   readonly id: string;
   /** How many entries had been added up to that one; null while that is not known. */
   readonly count: number | null;
-  /**
-   * How often the app's own ids have started over. It is part of message ids, so that a reused entry id gets a new message id.
-   */
+  /** How often the app's own ids have started over. It is part of message ids, so that a reused entry id gets a new one. */
   readonly epoch: number;
-  /** The highest id that was read before a fork. A server whose clock is behind may choose the ids up to it again. */
+  /** The highest id that was read before the stream lost its end (a fork). A server whose clock is behind may reuse ids up to it. */
   readonly peak: string | undefined;
   readonly marks: Marks;
 }
@@ -106,15 +104,16 @@ class StreamReader {
     }
     const info = await this.#info();
     const from = this.#position;
-    const isBehind = info.added < (from.count ?? 0) || (info !== NO_STREAM && isBefore(info.lastId, from.id));
-    const isAhead = isBefore(from.id, info.lastId);
+    const hasGoneBack = info.added < (from.count ?? 0) || (info !== NO_STREAM && isBefore(info.lastId, from.id));
+    const hasUnread = isBefore(from.id, info.lastId);
     const [{ page, isFull }, newest] = await Promise.all([
-      isAhead ? this.#readPage(info) : { page: [], isFull: false },
+      hasUnread ? this.#readPage(info) : { page: [], isFull: false },
       // the stream may have been replaced without a new connection
-      isAhead ? this.#entryAt(from.marks.newest?.place ?? BEFORE_ALL) : undefined,
+      hasUnread ? this.#entryAt(from.marks.newest?.place ?? BEFORE_ALL) : undefined,
     ]);
-    const hasChanged = isAhead && from.marks.newest && findingOf(from.marks.newest, newest, info) === 'other';
-    const reset = !this.#isHistoryChecked || isBehind || hasChanged ? await this.#checkHistory(info, isBehind) : null;
+    const hasChanged = hasUnread && from.marks.newest && findingOf(from.marks.newest, newest, info) === 'other';
+    const mustCheck = !this.#isHistoryChecked || hasGoneBack || hasChanged;
+    const reset = mustCheck ? await this.#checkHistory(info, hasGoneBack) : null;
     const batch = reset ?? batchOf(from, info, page, isFull);
     await this.#fieldCheck.check(batch.entries, () => this.#readNewest());
     this.#position = batch.position ?? batch.entries.at(-1)?.position ?? from;
@@ -153,15 +152,15 @@ class StreamReader {
   }
 
   /** Returns a batch that moves the position, or null if the history is the same. */
-  async #checkHistory(info: StreamInfo, isBehind: boolean): Promise<QueueBatch<StreamPosition> | null> {
+  async #checkHistory(info: StreamInfo, hasGoneBack: boolean): Promise<QueueBatch<StreamPosition> | null> {
     const from = this.#position;
     // a stream that is missing may yet be restored, so it is checked once it is back
     this.#isHistoryChecked = info !== NO_STREAM;
-    const isReplica = isBehind && (await this.#connection.role()) === 'replica';
+    const isReplica = hasGoneBack && (await this.#connection.role()) === 'replica';
     const fork = info === NO_STREAM ? null : await from.marks.findFork((marks) => this.#lookUp(marks, isReplica));
     if (fork !== null) return afterFork(from, fork, info);
     if (isReplica) throw new Error('the server is a replica that lacks entries that were read; use the primary');
-    if (!isBehind) return null;
+    if (!hasGoneBack) return null;
     const hasTimestampIds = isTimestampId(from.id) && (info === NO_STREAM || isTimestampId(info.lastId));
     const id = info !== NO_STREAM && isBefore(info.lastId, from.id) ? info.lastId : from.id;
     const position = hasTimestampIds ? { ...from, id, count: null } : beginningOf(from.stream, from.epoch + 1);
@@ -202,26 +201,24 @@ function findingOf({ place, fingerprint }: Mark, entry: StreamEntry | undefined,
     return fingerprint === ANY_FINGERPRINT || fingerprint === fingerprintOf(entry[1]) ? 'same' : 'other';
   if (isBefore(info.lastId, place)) return 'other';
   const isTrimmed = info.firstId === undefined || isBefore(place, info.firstId);
-  return isTrimmed || !isBefore(info.lastDeletedId, place) ? 'gone' : 'other';
+  const mayBeDeleted = !isBefore(info.lastDeletedId, place);
+  return isTrimmed || mayBeDeleted ? 'gone' : 'other';
 }
 
 function afterFork(from: StreamPosition, fork: Fork, { lastId }: StreamInfo): QueueBatch<StreamPosition> {
-  const { kept, after, before, unsure } = fork;
+  const { validMarks, after: lastValid, firstInvalid, unsure } = fork;
   const hasTimestampIds = isTimestampId(from.id) && isTimestampId(lastId);
   // entries with a timestamp before that of the first lost entry have already been read
-  const idByTime = isBefore(lastId, before.place) ? lastId : before.place;
-  const id = hasTimestampIds && unsure > 0 ? idByTime : after?.place;
+  const idByTime = isBefore(lastId, firstInvalid.place) ? lastId : firstInvalid.place;
+  const id = hasTimestampIds && unsure > 0 ? idByTime : lastValid?.place;
   const peak = from.peak !== undefined && isBefore(from.id, from.peak) ? from.peak : from.id;
   const position = {
     ...beginningOf(from.stream, hasTimestampIds ? from.epoch : from.epoch + 1),
-    ...(id !== undefined && { id, marks: kept }),
+    ...(id !== undefined && { id, marks: validMarks }),
     ...(hasTimestampIds && { peak }),
   };
-  return {
-    entries: [],
-    position,
-    lost: reportOfFork('the stream', id, hasTimestampIds || id === undefined ? 0 : unsure),
-  };
+  const repeated = hasTimestampIds || id === undefined ? 0 : unsure;
+  return { entries: [], position, lost: reportOfFork('the stream', id, repeated) };
 }
 
 function batchOf(
@@ -230,6 +227,7 @@ function batchOf(
   page: readonly StreamEntry[],
   isFull: boolean,
 ): QueueBatch<StreamPosition> {
+  // how many entries were added before the page; a page that is not full ends with the stream's last entry
   const count = isFull ? countBefore(from, info) : info.added - page.length;
   const missing = count === null || from.count === null ? 0 : count - from.count;
   const { stream, epoch } = from;
@@ -240,12 +238,9 @@ function batchOf(
     if (peak !== undefined && isBefore(peak, id)) peak = undefined;
     const position = { stream, id, count: count === null ? null : count + i + 1, epoch, peak, marks };
     const { json, fields } = contentOf(bytes);
-    return {
-      id: `${id}${epoch === 0 ? '' : `.${epoch}`}${peak === undefined ? '' : `.${fingerprint}`}`,
-      json,
-      fields,
-      position,
-    };
+    const epochSuffix = epoch === 0 ? '' : `.${epoch}`;
+    const reuseSuffix = peak === undefined ? '' : `.${fingerprint}`;
+    return { id: `${id}${epochSuffix}${reuseSuffix}`, json, fields, position };
   });
   return {
     entries,
@@ -263,13 +258,11 @@ function contentOf(list: readonly Buffer[]): Required<EntryContent> {
   const pairs: [string, string][] = [];
   for (let at = 0; at < list.length; at += 2) pairs.push([list[at]!.toString(), list[at + 1]!.toString()]);
   const fields = Object.fromEntries(pairs);
-  // as text, different invalid bytes would look the same, so they are passed on and the entry is skipped
+  // as text, different invalid bytes would look the same, so they are passed on as bytes, for which the node skips the entry
   return { json: list.find((part) => !isUtf8(part)) ?? fields['data'] ?? JSON.stringify(fields), fields };
 }
 
-/**
- * How many entries were ever added before the first unread entry that the stream still has; null if that is unknown.
- */
+/** How many entries were ever added before the first unread entry that the stream still has; null if that is unknown. */
 function countBefore({ id, count }: StreamPosition, { added, length, firstId }: StreamInfo): number | null {
   return isBefore(id, firstId!) ? added - length : count;
 }

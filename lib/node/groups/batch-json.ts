@@ -1,6 +1,6 @@
 /**
  * Writes a batch of messages as JSON, from the bytes of their entries. Making a string of each field, and bytes of those again, would
- * take a quarter of the time of a group's owner. The text is that of `entryJson`, which also writes all messages that are not ordinary.
+ * take a quarter of the time of a group's owner. The text is that of `entryJson`, which also writes special messages, such as binary ones.
  */
 import { isUtf8 } from 'node:buffer';
 import { ByteWriter, bufferOver } from '../../wire/bytes.js';
@@ -12,6 +12,7 @@ import { EntryReader } from '../../wire/entry/entry-reader.js';
 const DIGITS = '0123456789abcdefghijklmnopqrstuvwxyz';
 /** Room for the names of the fields, for the numbers, and for the publisher a second time. */
 const EXTRA_BYTES = 256;
+const LOG_ID_BYTES = 8;
 
 class BatchWriter extends ByteWriter {
   readonly #entry = new EntryReader();
@@ -46,9 +47,10 @@ class BatchWriter extends ByteWriter {
     this.#ascii('","data":');
     this.at += buffer.copy(this.buffer, this.at, entry.dataAt, entry.start + entry.length);
     this.#ascii(',"position":"1~');
-    this.#bytes(buffer, entry.logAt, 8);
+    this.#bytes(buffer, entry.logAt, LOG_ID_BYTES);
     this.#number('.', entry.s, 36);
-    if (entry.time !== this.#time) [this.#time, this.#timeJson] = [entry.time, `","time":${entry.time}`];
+    if (entry.time !== this.#time) this.#timeJson = `","time":${entry.time}`;
+    this.#time = entry.time;
     this.#ascii(this.#timeJson);
     if (entry.hasUser && !entry.isOfUser(ANONYMOUS)) {
       this.#ascii(',"user":"');

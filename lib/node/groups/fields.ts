@@ -1,7 +1,4 @@
-/**
- * Validates the fields of requests about groups, and converts them to arguments for the core. Invalid fields throw a
- * HalodError.
- */
+/** Converts the fields of requests about groups to arguments for the core. Invalid fields throw a HalodError. */
 
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
@@ -12,16 +9,15 @@ import type { GroupSettings } from '../../core/features/groups/storage.js';
 
 const LEASE_S = { min: 1, max: 3_600 } as const;
 const DEFAULT_LIMIT = 100;
-/**
- * `<the core's receipt>.<number of items>[.<bit mask of the gaps, in hex>]`. In `abc.3.2`, the second of three items is
- * a gap.
- */
+/** `<the core's receipt>.<number of items>[.<hex bit mask of the gaps>]`. In `abc.3.2`, the second of three items is a gap. */
 const RECEIPT = /^([\w-]+)\.(\d{1,4})(?:\.([\da-f]{1,250}))?$/;
 
+/** Without `lease`, `leaseMs` is 0, which keeps the group's present lease or the default. */
 export function settingsFrom(fields: object): GroupSettings {
   const { match, channels, lease } = knownFields(fields, ['match', 'channels', 'lease']);
-  const names = match === undefined ? channels : channels === undefined && [match];
-  if (!Array.isArray(names) || names.some((name) => typeof name !== 'string'))
+  const hasBoth = match !== undefined && channels !== undefined;
+  const names = match === undefined ? channels : [match];
+  if (hasBoth || !Array.isArray(names) || names.some((name) => typeof name !== 'string'))
     refuse('a group reads either match, a pattern such as "order:*", or channels, a list of names');
   if (lease !== undefined && !(typeof lease === 'number' && lease >= LEASE_S.min && lease <= LEASE_S.max))
     refuse(`lease must be a number of seconds from ${LEASE_S.min} to ${LEASE_S.max}`);
@@ -29,7 +25,7 @@ export function settingsFrom(fields: object): GroupSettings {
   return { choice, leaseMs: Math.round(1_000 * (lease ?? 0)) };
 }
 
-/** The core lowers both to their maximums. */
+/** The core lowers `limit` and `waitMs` to their maximums. */
 export function nextFrom(fields: object): { limit: number; waitMs: number } {
   const { limit = DEFAULT_LIMIT, wait = TIMEOUTS.pollWaitMs / 1_000 } = knownFields(fields, ['limit', 'wait']);
   if (typeof limit !== 'number' || !Number.isInteger(limit) || limit < 1)
@@ -38,10 +34,7 @@ export function nextFrom(fields: object): { limit: number; waitMs: number } {
   return { limit, waitMs: Math.round(1_000 * wait) };
 }
 
-/**
- * A worker's indexes count only messages, but the core's also count gaps. The receipt says where the gaps are, so that
- * any node can convert the indexes.
- */
+/** A worker's indexes count only messages, the core's also gaps. The receipt says where the gaps are, so any node can convert them. */
 export function receiptOf({ receipt, items }: WorkBatch): string {
   const gaps = items.reduce((bits, { gap }, i) => (gap === undefined ? bits : bits | (1n << BigInt(i))), 0n);
   return `${receipt}.${items.length}${gaps === 0n ? '' : `.${gaps.toString(16)}`}`;

@@ -25,8 +25,7 @@ interface ServiceContext extends CoreAccess {
 }
 
 export class GroupService {
-  /** The workers in this process. */
-  readonly #consumers = new Set<Consumer>();
+  readonly #localWorkers = new Set<Consumer>();
   readonly #context: () => ServiceContext;
   /** For each call of `next` that waits, the function that withdraws it. */
   readonly #waiting = new Set<() => void>();
@@ -88,29 +87,28 @@ export class GroupService {
     return (await Promise.all(names.map((name) => this.info(name).catch(unlessDeleted)))).flat();
   }
 
-  /** `served` resolves once the node serves. */
   consume(
     name: string,
     reads: GroupChannels,
     handler: WorkHandler<never>,
     options: ConsumeOptions,
-    served: () => Promise<void>,
+    untilNodeServes: () => Promise<void>,
   ): Consumer {
     if (this.#isLeaving) throw new HalodError('draining', 'the node was closed');
     const link: GroupLink = {
-      put: (settings) => served().then(() => this.put(name, settings)),
+      put: (settings) => untilNodeServes().then(() => this.put(name, settings)),
       ack: (request) => this.ack(name, request),
       next: async (request, signal) => {
         const batch = await this.next(name, request, signal);
         return { ...batch, messages: batch.messages.map((item) => wireMessageOf(entryOf(item)!)) };
       },
     };
-    return new Consumer(name, link, reads, handler, options, this.#consumers);
+    return new Consumer(name, link, reads, handler, options, this.#localWorkers);
   }
 
-  /** Sends waiting workers to other nodes, and gives those of this process some seconds to finish; returns undefined if this process has no workers. */
+  /** Sends waiting workers to other nodes. If this process has workers, returns a promise that gives them some seconds to finish. */
   leave(): Promise<void> | undefined {
-    const closed = [...this.#consumers].map((consumer) => consumer.close());
+    const closed = [...this.#localWorkers].map((consumer) => consumer.close());
     this.#isLeaving = true;
     for (const withdraw of this.#waiting) withdraw();
     return closed.length === 0 ? undefined : waitAtMost(TIMEOUTS.lastAnswersMs, Promise.all(closed));

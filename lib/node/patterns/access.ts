@@ -8,10 +8,7 @@ import { askAll } from '../auth/authorizer.js';
 import type { PatternDecisions } from '../auth/pattern-decisions.js';
 import type { NodeContext } from '../node-context.js';
 
-/**
- * Resolves with those of the channels that the client may read now.
- * @throws HalodError if it may not read the pattern
- */
+/** Those of the channels that the client may read now. @throws HalodError if it may not read the pattern */
 export async function allowedOf(
   client: ClientAccess,
   match: string,
@@ -22,6 +19,7 @@ export async function allowedOf(
   const allowed = new Set(channels);
   const { decisions } = client.grants;
   let decided = client;
+  // the client's rights come from the app's `authorize` hook, whose answers are cached
   if (decisions instanceof AppDecisions) {
     if (permissions.hasOutdatedDecisions(withDecisions(client, decisions.patterns))) decisions.forgetPatterns();
     const { patterns } = decisions;
@@ -34,6 +32,7 @@ export async function allowedOf(
         if (!(await patterns.allowsChannel(channel))) allowed.delete(channel);
       });
     decided = withDecisions(client, patterns);
+    // the cached answers may have been revoked while the app was being asked
     if (patterns !== decisions.patterns || permissions.hasOutdatedDecisions(decided))
       throw new HalodError('unavailable', 'the application has to be asked again; try again');
   }

@@ -1,8 +1,5 @@
-/**
- * Turns the items of a page into messages and gaps. Readers that get the same items at about the same time share the
- * messages, whose JSON is then encoded once.
- */
-import { bytesOfItem, entryOf } from '../../core/features/patterns/items.js';
+/** Turns the items of a page into messages and gaps. Readers share recent messages, so that their JSON is encoded once. */
+import { ALL_CHANNELS, bytesOfItem, entryOf } from '../../core/features/patterns/items.js';
 import { HistoryMessage } from '../../wire/client/codec-json.js';
 import type { PatternGap } from '../../wire/messages.js';
 import type { PatternItem } from '../../wire/peer/pattern-items.js';
@@ -18,23 +15,20 @@ interface PageContent {
 /** Only the latest messages are cached, because keeping more would slow the garbage collector down. */
 const SHARED_BYTES_MAX = 2 * 1024 * 1024;
 let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
-/**
- * The last page. Readers that keep up are at the same position and are answered one after the other, so they get the
- * same page.
- */
-let last: PageContent | undefined;
+/** Readers that keep up are at the same position and are answered in turn, so they get the same page. */
+let lastPage: PageContent | undefined;
 
 export function contentOf(items: readonly PatternItem[]): PageContent {
-  if (last?.items.length === items.length && last.items.every((item, i) => item === items[i])) return last;
+  if (lastPage?.items.length === items.length && lastPage.items.every((item, i) => item === items[i])) return lastPage;
   if (shared.bytes > SHARED_BYTES_MAX) shared = { messages: new Map(), bytes: 0 };
   const content = { items, channels: new Set<string>(), messages: [] as HistoryMessage[], gaps: [] as PatternGap[] };
   for (const item of items) {
     const { channel, gap } = item;
-    if (channel !== '') content.channels.add(channel);
+    if (channel !== ALL_CHANNELS) content.channels.add(channel);
     if (gap === undefined) content.messages.push(messageOf(item));
     else content.gaps.push({ channel, reason: gap, position: formatPlace(item) });
   }
-  last = content;
+  lastPage = content;
   return content;
 }
 

@@ -1,9 +1,10 @@
-/** Reads a page of a pattern, or of its state, for a client or the app, and leaves out what the reader may not see. */
+/** Reads a page of a pattern, or of its state (the values of its keys), and leaves out what the reader may not see. */
 
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import type { ClientAccess } from '../../core/clients/access/revocations.js';
 import { accountOf } from '../../core/delivery/grants.js';
+import { ALL_CHANNELS } from '../../core/features/patterns/items.js';
 import type { PatternStatePage } from '../../core/features/patterns/questions.js';
 import type { PatternPage } from '../../core/features/patterns/reads.js';
 import { HistoryMessage } from '../../wire/client/codec-json.js';
@@ -58,11 +59,13 @@ export async function readPage(
   const { context, client, match } = reading;
   checkPattern(match);
   await allowedOf(client, match, [], context);
+  // the core answers `now` at once, so a reader that wants to wait needs a second read from that position
   const from = after === 'now' && waitMs > 0 ? (await readItems(reading, after, 0, 1)).position : after;
   const { items, position } = await readItems(reading, from, waitMs, Math.min(limit, LIMITS.patternPageMax));
   const all = contentOf(items);
   const allowed = await allowedOf(client, match, all.channels, context);
-  const isAllowed = ({ channel }: { readonly channel: string }): boolean => channel === '' || allowed.has(channel);
+  const isAllowed = ({ channel }: { readonly channel: string }): boolean =>
+    channel === ALL_CHANNELS || allowed.has(channel);
   const messages = allowed.size === all.channels.size ? all.messages : all.messages.filter(isAllowed);
   const gaps = all.gaps.filter(isAllowed);
   context.stats.deliveries += messages.length;
@@ -101,12 +104,12 @@ export async function readStatePage(reading: PatternReading, after: string): Pro
     const { entries, next } = await query<PatternStatePage>(context, (core, answer, now) =>
       core.readPatternState(choice, cursor, answer, now),
     );
-    const named = CURSOR_CHANNEL.exec(next ?? '')?.slice(1) ?? [];
-    const allowed = await allowedOf(client, match, [...entries.map(({ channel }) => channel), ...named], context);
+    const inCursor = CURSOR_CHANNEL.exec(next ?? '')?.slice(1) ?? [];
+    const allowed = await allowedOf(client, match, [...entries.map(({ channel }) => channel), ...inCursor], context);
     for (const entry of entries) if (allowed.has(entry.channel)) shown.push(new HistoryMessage(entry));
     if (next === undefined) return { messages: shown, position: '', gap: false };
     // a cursor must not tell the reader the name of a channel that it may not read
-    if (named.every((channel) => allowed.has(channel)))
+    if (inCursor.every((channel) => allowed.has(channel)))
       return { messages: shown, position: `state-${next}`, gap: false, more: true };
     cursor = next;
   }

@@ -19,7 +19,7 @@ export class SocketReads {
   readonly #session: Session;
   readonly #connection: ClientConnection;
   readonly #waits = new Waits();
-  /** By pattern and position of the last answers: since when the client has read without a break. Only older messages count towards its quota. */
+  /** Since when the client has read without a break, by pattern and next position. Only older messages count towards its quota. */
   readonly #readingSince = new Map<string, number>();
   readonly #unanswered = new Set<Request>();
   /** By pattern, the time of the last answer. */

@@ -14,7 +14,7 @@ const RETRY_MS = 250;
 
 export class PatternEventStream extends StreamConnection {
   readonly #reading: PatternReading;
-  readonly #since = Date.now();
+  readonly #openedAt = Date.now();
 
   constructor(
     response: ServerResponse,
@@ -23,8 +23,8 @@ export class PatternEventStream extends StreamConnection {
     reading: PatternReading,
   ) {
     const noChannels = { positions: new StreamPositions([]), starts: new Map(), presence: new Map() };
-    const place = { after: 'now', hasMismatchedPosition: false, relay: true, movable: false };
-    super(response, { ...request, ...noChannels, ...place }, allowance, reading.context);
+    const start = { after: 'now', hasMismatchedPosition: false, relay: true, movable: false };
+    super(response, { ...request, ...noChannels, ...start }, allowance, reading.context);
     this.#reading = reading;
   }
 
@@ -43,12 +43,12 @@ export class PatternEventStream extends StreamConnection {
   async run(after: string, first: ReadPage): Promise<void> {
     const position = after === 'now' ? first.position : after;
     this.#write('subscribed', position, JSON.stringify({ type: 'subscribed', match: this.#reading.match, position }));
-    let written = this.#writePage(first, position);
+    let writtenUpTo = this.#writePage(first, position);
     while (!this.isClosed) {
       await setTimeout(PATTERN_PACE_MS);
       if (this.isBehind || this.isInDebt) continue;
       try {
-        written = this.#writePage(await readPage(this.#reading, written, PATTERN_WAIT_S * 1_000), written);
+        writtenUpTo = this.#writePage(await readPage(this.#reading, writtenUpTo, PATTERN_WAIT_S * 1_000), writtenUpTo);
       } catch (error) {
         const refusal = this.context.boundary.handleError(error);
         if (refusal.retry) await setTimeout(RETRY_MS, undefined, { ref: false });
@@ -66,7 +66,7 @@ export class PatternEventStream extends StreamConnection {
     const { position, messages, gap } = page;
     if (messages.length === 0 && !gap && position !== after)
       this.#write('position', position, JSON.stringify({ type: 'position', position }));
-    this.chargeAnswer(bytesBefore(page, this.#since));
+    this.chargeAnswer(bytesBefore(page, this.#openedAt));
     return position;
   }
 

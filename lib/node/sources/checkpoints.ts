@@ -20,7 +20,6 @@ export interface NumberedMessage extends SourceMessage {
   readonly seq: number;
 }
 
-/** How far a source has been read. */
 export interface SourceProgress {
   readonly position?: unknown;
   readonly skipped: number;
@@ -43,6 +42,7 @@ const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
 export const MESSAGES_BYTES_MAX = LIMITS.entryDataBytesMax - POSITION_BYTES_MAX - 4 * 1024;
 const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;
+const REMOVED = 'null';
 
 /** Another node has run the source meanwhile, or runs it now. */
 export class Replaced extends Error {}
@@ -67,11 +67,8 @@ export class Checkpoints {
   readonly #context: NodeContext;
   readonly #channel: string;
   #term = 0;
-  /**
-   * The channel's position after this run's first write, without the number of that entry. If it differs after a later
-   * write, another node has written.
-   */
-  #logs: string | null = null;
+  /** Which logs the channel had at this run's first write. Each owner writes a log of its own, so a change shows another writer. */
+  #firstLogs: string | null = null;
   #formerKeys: string[] = [];
   #last: Checkpoint | undefined;
 
@@ -89,14 +86,14 @@ export class Checkpoints {
     this.#formerKeys = [...keys.keys()].filter((key) => key !== KEY.status);
     const termOf = (key: string): number => Number(key.slice(key.indexOf('.') + 1));
     this.#term = Math.max(0, ...this.#formerKeys.map(termOf)) + 1;
-    const newest = Math.max(0, ...this.#formerKeys.filter((key) => key.startsWith(KEY.checkpoint)).map(termOf));
-    if (newest === 0) return undefined;
-    const stored = JSON.parse(keys.get(KEY.checkpoint + newest) as string);
+    const newestTerm = Math.max(0, ...this.#formerKeys.filter((key) => key.startsWith(KEY.checkpoint)).map(termOf));
+    if (newestTerm === 0) return undefined;
+    const stored = JSON.parse(keys.get(KEY.checkpoint + newestTerm) as string);
     const messages = (stored.messages as StoredMessage[]).map(([channel, id, seq, json]) => ({
       channel,
       id,
       seq,
-      json: json ?? (keys.get(KEY.large + newest) as string),
+      json: json ?? (keys.get(KEY.large + newestTerm) as string),
     }));
     return { ...stored, messages };
   }
@@ -117,7 +114,7 @@ export class Checkpoints {
     );
     await this.#write(KEY.checkpoint + this.#term, JSON.stringify({ ...checkpoint, messages: stored }));
     this.#last = checkpoint;
-    for (const key of this.#formerKeys.splice(0)) await this.#write(key, 'null');
+    for (const key of this.#formerKeys.splice(0)) await this.#write(key, REMOVED);
   }
 
   saveStatus(status: SourceStatus): Promise<void> {
@@ -126,10 +123,10 @@ export class Checkpoints {
 
   async #write(key: string, data: Data): Promise<void> {
     const position = await writeKey(this.#context, this.#channel, key, data);
-    // each owner writes a log of its own, so the rest of the position changes only if another node has written
+    // removes the number of the new entry from the position
     const logs = position.replace(/\.\w+/, '');
-    this.#logs ??= logs;
-    if (logs !== this.#logs) throw new Replaced();
+    this.#firstLogs ??= logs;
+    if (logs !== this.#firstLogs) throw new Replaced();
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Publishes the messages of a checkpoint. They are numbered within each channel, so the owner stores each one once and
- * in order, however often it is sent, and whether or not the history still holds it (R4 in docs/design/channels.md).
+ * in order, however often it is sent, and whether or not the history still holds it ("Publishers in order" in docs/design/channels.md).
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ERRORS } from '../../base/errors.js';
@@ -11,9 +11,7 @@ import type { NodeContext } from '../node-context.js';
 import type { Checkpoint, NumberedMessage } from './checkpoints.js';
 import type { SourceMessage } from './message.js';
 
-/**
- * Owners drop a publisher's state 15 minutes after its last message in a channel, so the publisher's name is replaced well before that.
- */
+/** Owners drop a publisher's state 15 minutes after its last message in a channel, so its name is replaced well before that. */
 const NAME_LIFETIME_MS = 5 * 60_000;
 const NAME_BYTES = 9;
 const CHANNELS_PER_NAME_MAX = 100_000;
@@ -36,8 +34,7 @@ export class NumberedPublisher {
   #name = '';
   /** Null if the next batch needs a new name. */
   #nameExpiresAt: number | null = null;
-  /** The last number, by channel. */
-  #numbers = new Map<string, number>();
+  #lastSeqs = new Map<string, number>();
 
   constructor(context: NodeContext, listener: PublisherListener, signal: AbortSignal) {
     this.#context = context;
@@ -45,25 +42,23 @@ export class NumberedPublisher {
     this.#signal = signal;
   }
 
-  /** Assigns sequence numbers. Must only be called when all earlier messages are published. */
-  number(messages: readonly SourceMessage[]): Pick<Checkpoint, 'publisher' | 'messages'> {
+  /** Must only be called when all earlier messages are published. */
+  assignNumbers(messages: readonly SourceMessage[]): Pick<Checkpoint, 'publisher' | 'messages'> {
     const now = this.#context.now();
-    if (this.#nameExpiresAt === null || now >= this.#nameExpiresAt || this.#numbers.size > CHANNELS_PER_NAME_MAX) {
+    if (this.#nameExpiresAt === null || now >= this.#nameExpiresAt || this.#lastSeqs.size > CHANNELS_PER_NAME_MAX) {
       this.#name = this.#context.random.name(NAME_BYTES);
       this.#nameExpiresAt = now + NAME_LIFETIME_MS;
-      this.#numbers = new Map();
+      this.#lastSeqs = new Map();
     }
     const numbered = messages.map(({ channel, id, json }) => {
-      const seq = (this.#numbers.get(channel) ?? 0) + 1;
-      this.#numbers.set(channel, seq);
+      const seq = (this.#lastSeqs.get(channel) ?? 0) + 1;
+      this.#lastSeqs.set(channel, seq);
       return { channel, id, json, seq };
     });
     return { publisher: this.#name, messages: numbered };
   }
 
-  /**
-   * Retries until done or aborted. Returns the messages that need new numbers, because their owners cannot continue the sequence.
-   */
+  /** Retries until done or aborted. Returns the messages that need new numbers, because their owners cannot continue the sequence. */
   async publish({ publisher, messages }: Checkpoint): Promise<SourceMessage[]> {
     const firstTriedAt = this.#context.now();
     const toRenumber: SourceMessage[] = [];
@@ -75,10 +70,7 @@ export class NumberedPublisher {
       this.#signal.throwIfAborted();
       const results = await this.#send(publisher, unanswered, firstTriedAt);
       const toRetry: NumberedMessage[] = [];
-      /**
-       * For each channel, `toRetry` or `toRenumber`. Later messages go to the same list as the first failure, to keep
-       * their order.
-       */
+      /** By channel, `toRetry` or `toRenumber`. Later messages follow the channel's first failure, to keep their order. */
       const listOf = new Map<string, SourceMessage[]>();
       const isOverdue = this.#context.now() - firstTriedAt > ORDER_TIMEOUT_MS;
       for (const [i, result] of results.entries()) {
@@ -89,12 +81,14 @@ export class NumberedPublisher {
         if (!listOf.has(channel)) {
           const isHolePermanent = code === 'order' && (isOverdue || withHole.has(channel));
           if (code === 'publisher-unknown' || isHolePermanent) listOf.set(channel, toRenumber);
-          else if (ERRORS[code]?.retry) listOf.set(channel, toRetry);
-          else withHole.add(channel);
-          // `deleted`: it was stored by an earlier attempt, and the app has deleted it since
-          if (!listOf.has(channel) && code !== 'deleted') this.#listener.onRefused(message, result.message);
-          if (toRetry.length === 0 && listOf.get(channel) === toRetry && waitMs === RETRY_DELAY_MAX_MS)
-            this.#listener.onWaiting(result.message);
+          else if (ERRORS[code]?.retry) {
+            listOf.set(channel, toRetry);
+            if (toRetry.length === 0 && waitMs === RETRY_DELAY_MAX_MS) this.#listener.onWaiting(result.message);
+          } else {
+            withHole.add(channel);
+            // `deleted`: an earlier attempt has stored the message, and the app has deleted it since
+            if (code !== 'deleted') this.#listener.onRefused(message, result.message);
+          }
         }
         listOf.get(channel)?.push(message);
       }

@@ -7,12 +7,9 @@ import { type Template, templateOf } from '../../config/source-fields.js';
 import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
 import { messageOf, type SourceMessage } from './message.js';
 
-/**
- * What was read, in the order of the source. `lost`: the source reports missing entries. `moved`: only the position has
- * advanced.
- */
+/** What was read. `lost`: the source reports missing entries. `moved`: only the position has advanced. */
 export type Item = {
-  /** The position after this item. Only that of a checkpoint's last item is read, so a source may compute it in a getter. */
+  /** The position after this item. It is read only for the last item of a checkpoint, so a source may compute it in a getter. */
   readonly after: { readonly position?: unknown };
   readonly bytes: number;
 } & (
@@ -24,8 +21,7 @@ export type Item = {
 
 /** Reading pauses while this much waits to be published. */
 const AHEAD_BYTES_MAX = 4 * MESSAGES_BYTES_MAX;
-/** The size at which an item without a message is counted. */
-const ITEM_BYTES = 64;
+const NOTICE_BYTES = 64;
 const FIRST_RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 2_000;
 
@@ -62,6 +58,7 @@ export class ReadAhead {
     return this.#failure;
   }
 
+  /** A warning that does not stop the source, such as a check that it cannot make. */
   get caveat(): string | undefined {
     return this.#caveat;
   }
@@ -118,14 +115,14 @@ export class ReadAhead {
     this.#hasAnswered = true;
     this.#failure = null;
     this.#caveat = caveat;
-    if (lost !== undefined) this.#add({ type: 'lost', text: lost, after: this.#last, bytes: ITEM_BYTES });
+    if (lost !== undefined) this.#add({ type: 'lost', text: lost, after: this.#last, bytes: NOTICE_BYTES });
     for (const [i, entry] of entries.entries()) {
       this.#unread = lag === undefined ? null : lag + entries.length - i;
       while (this.#bytes > AHEAD_BYTES_MAX) await once(this.#changes, 'taken', { signal: this.#signal });
       this.#add(this.#itemOf(entry));
     }
     this.#unread = lag ?? null;
-    if (position !== undefined) this.#add({ type: 'moved', after: { position }, bytes: ITEM_BYTES });
+    if (position !== undefined) this.#add({ type: 'moved', after: { position }, bytes: NOTICE_BYTES });
     // a source that never waits for anything would keep the event loop from running
     if (entries.length === 0) await nextTurn();
     while (this.#bytes > AHEAD_BYTES_MAX) await once(this.#changes, 'taken', { signal: this.#signal });
@@ -138,7 +135,7 @@ export class ReadAhead {
       return { type: 'message', message, after: entry, bytes: storedBytesOf(message) };
     } catch (error) {
       const id = `${this.#source.name}:${entry.id}`;
-      return { type: 'skipped', id, why: (error as Error).message, after: entry, bytes: ITEM_BYTES };
+      return { type: 'skipped', id, why: (error as Error).message, after: entry, bytes: NOTICE_BYTES };
     }
   }
 

@@ -43,9 +43,10 @@ function secretsOf(source: SourceOptions): string[] {
   try {
     const { user, password, addresses, path, parameters } = parseSourceUrl(url);
     const isSecret = ([name]: [string, string]): boolean => name.endsWith('password');
-    const open = JSON.stringify([user, addresses, path, others, [...parameters].filter((pair) => !isSecret(pair))]);
+    const otherParameters = [...parameters].filter((pair) => !isSecret(pair));
+    const notSecret = JSON.stringify([user, addresses, path, others, otherParameters]);
     return [password, ...[...parameters].filter(isSecret).map(([, value]) => value)]
-      .filter((text) => text !== '' && !asWord(text).test(`password user ${open}`))
+      .filter((text) => text !== '' && !asWord(text).test(`password user ${notSecret}`))
       .flatMap((text) => [text, encodeURIComponent(text)]);
   } catch {
     // an app's own source may have any field

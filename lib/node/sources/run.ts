@@ -1,5 +1,5 @@
 /**
- * One run of a source on this node. Each batch is first stored in the cluster, together with the position after it, and
+ * One run of a source on this node. Each batch is first stored in the cluster as a checkpoint, together with the position after it, and
  * only then published. So wherever this run stops, the next one can finish the batch without the source, and with the
  * same sequence numbers.
  */
@@ -53,8 +53,9 @@ export class SourceRun {
   get status(): SourceStatus {
     const { failure, hasAnswered, lag, caveat } = this.#reader;
     const { skipped, losses, notice } = this.#progress;
-    const state =
-      this.#waitsFor !== null ? 'waiting' : failure !== null ? 'retrying' : hasAnswered ? 'running' : 'starting';
+    let state: SourceStatus['state'] = hasAnswered ? 'running' : 'starting';
+    if (this.#waitsFor !== null) state = 'waiting';
+    else if (failure !== null) state = 'retrying';
     const remarks = caveat === undefined ? notice : [notice, caveat].filter(Boolean).join('. ');
     const error = this.#waitsFor ?? (failure === null ? remarks : this.#listener.describe(failure));
     const node = this.#context.core.id;
@@ -93,12 +94,12 @@ export class SourceRun {
 
   async #keepPublishing(first: Checkpoint): Promise<never> {
     await this.#publish(first);
-    for (let isComplete = false; ; ) {
+    for (let isLastCheckpointEmpty = false; ; ) {
       const items = await this.#reader.take(IDLE_MS);
-      if (items.length === 0 && isComplete) continue;
+      if (items.length === 0 && isLastCheckpointEmpty) continue;
       const messages = this.#advance(items);
       await this.#publish(this.#checkpointOf(messages));
-      isComplete = messages.length === 0;
+      isLastCheckpointEmpty = messages.length === 0;
     }
   }
 
@@ -115,17 +116,17 @@ export class SourceRun {
   }
 
   #checkpointOf(messages: readonly SourceMessage[]): Checkpoint {
-    return { ...this.#progress, ...this.#publisher.number(messages) };
+    return { ...this.#progress, ...this.#publisher.assignNumbers(messages) };
   }
 
   async #publish(checkpoint: Checkpoint): Promise<void> {
     this.#stopped.signal.throwIfAborted();
     this.#inFlight = checkpoint.messages.length;
     await this.#checkpoints.save(checkpoint);
-    const rest = await this.#publisher.publish(checkpoint);
+    const toRenumber = await this.#publisher.publish(checkpoint);
     this.#inFlight = 0;
     this.#waitsFor = null;
-    if (rest.length > 0) await this.#publish(this.#checkpointOf(rest));
+    if (toRenumber.length > 0) await this.#publish(this.#checkpointOf(toRenumber));
   }
 
   #onSkipped(id: string, why: string): void {
@@ -135,6 +136,7 @@ export class SourceRun {
   #report(text: string, counter: 'skipped' | 'losses'): void {
     const notice = this.#listener.describe(text);
     this.#progress = { ...this.#progress, notice, [counter]: this.#progress[counter] + 1 };
+    // each distinct loss is logged, but skipped entries count as repetitions of one warning
     this.#listener.warn(notice, counter === 'losses' ? notice : counter);
   }
 

@@ -13,15 +13,12 @@ const OWNER_CHECK_MS = 50;
 /** The delay before the next run, so that two nodes that both consider themselves the owner have time to agree. */
 const RESTART_DELAY_MS = 500;
 
-/** Emits a warning, unless one with the same key was emitted a moment ago. */
-type Warn = (text: string, key: string) => void;
-
 export class Sources implements SourceList {
   readonly #supervisors: readonly Supervisor[];
   #timer: NodeJS.Timeout | undefined;
 
-  /** @throws OptionError if the client library of a source is missing */
-  static async load(context: NodeContext, warn: Warn): Promise<Sources> {
+  /** `warn` leaves out repetitions with the same key. @throws OptionError if the client library of a source is missing */
+  static async load(context: NodeContext, warn: (text: string, key: string) => void): Promise<Sources> {
     const supervise = async (options: SourceOptions): Promise<Supervisor> => {
       const listener: RunListener = {
         describe: (error) => describeFailure(error, options),
@@ -96,7 +93,7 @@ class Supervisor {
       const { localStatus } = this;
       if (localStatus !== undefined) return localStatus;
       const stored = await readStatus(this.#context, name);
-      // a former owner may have stored it, or an earlier process of this node
+      // a former owner may have stored the status, or an earlier process of this node
       const isCurrent = stored?.node === node && node !== this.#context.core.id;
       return isCurrent ? stored : { ...unknown, ...stored, node, state: 'starting', lag: null };
     } catch (error) {
