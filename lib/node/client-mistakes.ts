@@ -18,10 +18,9 @@ export class ClientMistakes {
   readonly #stats: Stats;
   readonly #warn: (text: string) => void;
   readonly #seenNames = new Set<string>();
-  /** Refusals since `#refusalsSince`. */
-  #refusals = 0;
-  #hasSeenStar = false;
-  #refusalsSince = Number.NEGATIVE_INFINITY;
+  #hasWarnedOfPattern = false;
+  #windowStart = Number.NEGATIVE_INFINITY;
+  #refusalsInWindow = 0;
 
   constructor(stats: Stats, warn: (text: string) => void) {
     this.#stats = stats;
@@ -32,32 +31,34 @@ export class ClientMistakes {
   readonly onRefusal = (user: string, { code, message }: HalodError): void => {
     this.#stats[code === 'too-many' ? 'refusedLimits' : 'refusedChannels']++;
     const now = performance.now();
-    if (now - this.#refusalsSince > REFUSALS_WINDOW_MS) [this.#refusals, this.#refusalsSince] = [0, now];
-    this.#refusals++;
-    if (this.#refusals > REFUSALS_MAX) return;
+    if (now - this.#windowStart > REFUSALS_WINDOW_MS) {
+      this.#windowStart = now;
+      this.#refusalsInWindow = 0;
+    }
+    this.#refusalsInWindow++;
+    if (this.#refusalsInWindow > REFUSALS_MAX) return;
     const who = user === '' ? 'an anonymous client' : `user ${JSON.stringify(user)}`;
-    const rest = this.#refusals === REFUSALS_MAX ? ' (further refusals of this minute are only counted)' : '';
+    const rest = this.#refusalsInWindow === REFUSALS_MAX ? ' (further refusals of this minute are only counted)' : '';
     this.#warn(`refused ${who}: ${message}${rest}`);
   };
 
   /**
-   * Like `checkForTypos`, and warns once of each other misspelling. Those are not refused, because earlier releases accept them.
+   * Refuses the typos that `checkForTypos` finds. Others only cause a warning, because earlier releases accept them.
    * @throws HalodError `bad-request`
    */
   readonly checkNames = (kind: string, names: readonly string[], known: readonly string[]): void => {
     checkForTypos(kind, names, known);
-    this.noteNames(kind, names, known);
+    this.warnOfMisspellings(kind, names, known);
   };
 
   /** Warns of the first subscription to a name that looks like a pattern. */
   noteChannel(channel: string): void {
-    if (this.#hasSeenStar || !channel.includes('*')) return;
-    this.#hasSeenStar = true;
+    if (this.#hasWarnedOfPattern || !channel.includes('*')) return;
+    this.#hasWarnedOfPattern = true;
     this.#warn(starHint(channel));
   }
 
-  /** Warns once of each misspelling. */
-  noteNames(kind: string, names: readonly string[], known: readonly string[]): void {
+  warnOfMisspellings(kind: string, names: readonly string[], known: readonly string[]): void {
     for (const name of names) {
       if (known.includes(name) || COMMON_NAMES.includes(name) || name.length > NAME_LENGTH_MAX) continue;
       const key = `${kind} ${name} ${known}`;

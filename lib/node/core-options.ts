@@ -20,7 +20,10 @@ import { VERSION } from './version.js';
 
 /** The cluster asks for more nodes at this share of the clients that file descriptors allow, before any are refused. */
 const CLIENTS_SHARE = 0.8;
-/** Sources and groups keep their positions as keys. They need no history, and the app's limits must not apply to them. */
+/**
+ * The internal channels in which sources (such as Kafka) and groups of workers store their positions as keys. They need
+ * no history, and the app's limits must not apply to them.
+ */
 const SOURCE_CHANNELS = {
   pattern: `${SOURCE_PREFIX}*`,
   history: { messages: 1, bytes: LIMITS.entryDataBytesMax, ageMs: 60_000 },
@@ -91,12 +94,12 @@ function seedsOf(
   sharesPort: boolean,
 ): Pick<MembershipOptions, 'seeds' | 'omitsOwnSeed'> {
   const urls = new Set(seeds.map((seed) => nodeUrlOf(seed, tlsCert !== '')));
-  const isOwnSeed = urls.size > 0 && urls.delete(nodeUrlOf(url));
+  const isOwnSeed = urls.size > 0 && urls.has(nodeUrlOf(url));
+  if (isOwnSeed) urls.delete(nodeUrlOf(url));
   if (sharesPort || (isOwnSeed && advertise !== '')) return { seeds: [...urls, url] };
   return { seeds: [...urls], omitsOwnSeed: isOwnSeed };
 }
 
-/** What the handshake with other nodes needs to know about this node. */
 export function localNode(
   options: NodeOptions,
   identity: Identity,

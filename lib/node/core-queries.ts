@@ -38,7 +38,7 @@ export function query<T>(context: CoreAccess, ask: CoreCall<T>): Promise<T> {
   });
 }
 
-/** Makes one attempt to store a message. Resolves with a refusal too, because callers retry many of them. */
+/** Makes one attempt to store a message. A refusal does not reject the promise, because callers often retry. */
 export function append(
   context: CoreAccess,
   message: Omit<AppendRequest, 'done' | 'firstTriedAt'>,
@@ -82,10 +82,12 @@ export async function readState(
   quotas: readonly Quota[] = [],
 ): Promise<HistoryResult> {
   const values = new Map<string, Entry>();
+  // a page of the state ignores the limit of messages, and `state-<version>` asks for the page after that version
   const first = await readHistory(context, channel, 'state', 1, quotas);
   for (let page = first; ; ) {
     for (const entry of page.entries) {
-      if (entry.data === 'null') values.delete(entry.key!);
+      const isRemoval = entry.data === 'null';
+      if (isRemoval) values.delete(entry.key!);
       else values.set(entry.key!, entry);
     }
     if (!page.hasMore) return { ...first, entries: [...values.values()], hasMore: false };

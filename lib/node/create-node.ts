@@ -24,8 +24,7 @@ export interface CreateNodeOptions extends GivenOptions, Embedding {
   readonly env?: boolean;
 }
 
-/** The options that only `createNode` has. */
-const OWN_OPTIONS: readonly (keyof CreateNodeOptions)[] = [
+const CREATE_NODE_ONLY_OPTIONS: readonly (keyof CreateNodeOptions)[] = [
   'env',
   'server',
   'path',
@@ -57,7 +56,7 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
   const isMounted = server !== undefined;
   const complete = isMounted
     ? mountedOptions(given, checkPath(path), server)
-    : completeOptions(given, authenticate !== undefined, OWN_OPTIONS);
+    : completeOptions(given, authenticate !== undefined, CREATE_NODE_ONLY_OPTIONS);
   // anyone may reach the app's server, so if the node cannot check who a client is, all clients are anonymous
   const canIdentify = !isMounted || complete.insecure || usesTokens(complete) || complete.authUrl !== '';
   const identify = authenticate ?? (canIdentify ? undefined : () => null);
@@ -80,7 +79,7 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
     { isApp: true, failover: mayFailOver ? { usesCookies } : undefined },
   );
   const started = node.start();
-  // the start may fail while the server is being waited for
+  // a failure is handled below, and must not count as an unhandled rejection until then
   started.catch(() => undefined);
   if (server === undefined || (await listensSoon(server))) {
     await started;
@@ -115,7 +114,7 @@ function mountedOptions(given: GivenOptions, path: string, server: AppServer): N
   const defaults = { console: false, relay: given.advertise === undefined };
   // a client that the app does not identify is anonymous, so the options need no API key or tokens
   const appIdentifiesClients = true;
-  const complete = completeOptions({ ...defaults, ...given }, appIdentifiesClients, OWN_OPTIONS);
+  const complete = completeOptions({ ...defaults, ...given }, appIdentifiesClients, CREATE_NODE_ONLY_OPTIONS);
   checkSeeds(complete);
   return { ...complete, seeds: complete.seeds.map((seed) => seedUrl(seed, path, hasTls(server))) };
 }

@@ -1,13 +1,14 @@
 /**
- * Failover between app servers that have no load balancer in front. A node in an app relays, because it cannot know
- * whether clients can reach the other servers. But a client that has reached this server directly can probably reach
- * the others too, so it receives their URLs.
+ * Failover between app servers that have no load balancer in front. A node in an app does not redirect clients, because
+ * it cannot know whether they can reach the other servers. But a client that has reached this server directly can
+ * probably reach the others too, so it receives their URLs.
  */
 import type { IncomingMessage } from 'node:http';
 import { LIMITS } from '../base/limits.js';
 import { isLoopback } from '../config/complete.js';
 import type { DirectUrlOf } from '../core/clients/session/types.js';
 
+const NO_USABLE_URL = '';
 const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip'];
 
 export class DirectUrls {
@@ -26,31 +27,31 @@ export class DirectUrls {
   /** Undefined if the request may have come through a proxy. */
   for({ headers, socket }: IncomingMessage): DirectUrlOf | undefined {
     if (PROXY_HEADERS.some((name) => headers[name] !== undefined)) return undefined;
-    const asked = this.#parseKnown(`${this.#own.protocol}//${headers.host}`);
+    const asked = this.#parseIfKnownHost(`${this.#own.protocol}//${headers.host}`);
     const defaultPort = this.#own.protocol === 'https:' ? 443 : 80;
     if (asked === null || Number(asked.port || defaultPort) !== socket.localPort) return undefined;
     // a proxy may have replaced the host, but not the address of the page
     const page = headers.origin ?? headers.referer;
-    if (page !== undefined && this.#parseKnown(page) === null) return undefined;
+    if (page !== undefined && this.#parseIfKnownHost(page) === null) return undefined;
     return this.#translatorFor(asked.hostname);
   }
 
   #translatorFor(askedHost: string): DirectUrlOf {
     return (nodeUrl) => {
-      if (!URL.canParse(nodeUrl)) return '';
+      if (!URL.canParse(nodeUrl)) return NO_USABLE_URL;
       const url = new URL(nodeUrl);
-      if (url.host === this.#own.host) return '';
+      if (url.host === this.#own.host) return NO_USABLE_URL;
       // another port of this machine, under the name that the client's cookies belong to
       if (url.hostname === this.#own.hostname) url.hostname = askedHost;
       // the other machine would not know the user, or would refuse a page of this machine's loopback address
-      else if (this.#usesCookies || isLoopback(askedHost) !== isLoopback(url.hostname)) return '';
+      else if (this.#usesCookies || isLoopback(askedHost) !== isLoopback(url.hostname)) return NO_USABLE_URL;
       return url.href.replace(/\/$/, '');
     };
   }
 
-  #parseKnown(text: string): URL | null {
-    const start = text.slice(0, LIMITS.urlBytesMax);
-    const url = URL.canParse(start) ? new URL(start) : null;
+  #parseIfKnownHost(text: string): URL | null {
+    const truncated = text.slice(0, LIMITS.urlBytesMax);
+    const url = URL.canParse(truncated) ? new URL(truncated) : null;
     return url !== null && (this.#hosts.has(url.hostname) || isLoopback(url.hostname)) ? url : null;
   }
 }

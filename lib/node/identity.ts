@@ -48,7 +48,7 @@ export async function loadIdentity(files: IdentityFiles): Promise<Identity> {
 }
 
 async function loadFrom(files: IdentityFiles): Promise<Identity> {
-  // the identity is the first thing that a starting node writes
+  // the format of the directory is checked here, because the identity is the first thing that a node writes to it
   if (files.data !== '') checkFormat(files.data);
   const keyFile = files.keyFile || (files.data && join(files.data, 'identity.key'));
   const key = await loadKey(keyFile);
@@ -67,9 +67,8 @@ export function idOfKey(publicKey: Uint8Array): NodeId {
   const hash = createHash('sha256').update(publicKey).digest('hex');
   const digits = BigInt(`0x${hash.slice(0, ID_BITS / 4)}`).toString(32);
   // `toString` writes the digits as 0 to 9 and a to v
-  return Array.from(digits.padStart(ID_BITS / 5, '0'), (digit) => BASE32[Number.parseInt(digit, 32)]).join(
-    '',
-  ) as NodeId;
+  const letters = Array.from(digits.padStart(ID_BITS / 5, '0'), (digit) => BASE32[Number.parseInt(digit, 32)]);
+  return letters.join('') as NodeId;
 }
 
 /** Also returns false if the key is not a point of the curve. */
@@ -88,8 +87,8 @@ function jwkOf(publicKey: Uint8Array): JsonWebKey {
 
 function makeIdentity(key: KeyPair, generation: Generation, generationFile: string | undefined): Identity {
   const publicKey = key.slice(KEY_BYTES);
-  const d = Buffer.from(key.subarray(0, KEY_BYTES)).toString('base64url');
-  const privateKey = createPrivateKey({ key: { ...jwkOf(publicKey), d }, format: 'jwk' });
+  const secret = Buffer.from(key.subarray(0, KEY_BYTES)).toString('base64url');
+  const privateKey = createPrivateKey({ key: { ...jwkOf(publicKey), d: secret }, format: 'jwk' });
   return {
     id: idOfKey(publicKey),
     generation,
@@ -115,9 +114,9 @@ async function loadKey(file: string): Promise<KeyPair> {
   }
   try {
     const key = privateKeyFromProtobuf(Buffer.from(text.trim(), 'base64'));
-    // reading does not check that the two halves belong together, but a signature does
-    const half = key.raw.subarray(KEY_BYTES);
-    if (key.type === 'Ed25519' && verifySignature(half, half, await key.sign(half))) return key.raw;
+    // parsing does not check that the public key belongs to the private one, so sign some bytes and verify them
+    const publicKey = key.raw.subarray(KEY_BYTES);
+    if (key.type === 'Ed25519' && verifySignature(publicKey, publicKey, await key.sign(publicKey))) return key.raw;
   } catch {
     // reported below
   }

@@ -28,7 +28,7 @@ function outsideAddress(allowsV6: boolean): string {
   return found?.address ?? '127.0.0.1';
 }
 
-/** Empty in a sandbox that forbids the question, so that such a node can still run with `--advertise`. */
+/** Empty in a sandbox that forbids listing the interfaces, so that such a node can still run with `--advertise`. */
 function ownAddresses(): NetworkInterfaceInfo[] {
   try {
     return Object.values(networkInterfaces()).flatMap((ofInterface) => ofInterface ?? []);

@@ -25,11 +25,11 @@ export function createLog(nodeId: string, onAlarm: (text: string) => void): Log 
   return (topic, text) => {
     let current = topics.get(topic);
     if (!current) {
-      const write = createDebug(`halod:${topic}`);
+      const debug = createDebug(`halod:${topic}`);
       const prefix = ALARM_PREFIXES[topic];
       current = {
-        isOn: () => prefix !== undefined || write.enabled,
-        write: prefix === undefined ? (line) => write('%s', `${label} ${line}`) : (line) => onAlarm(prefix + line),
+        isOn: () => prefix !== undefined || debug.enabled,
+        write: prefix === undefined ? (line) => debug('%s', `${label} ${line}`) : (line) => onAlarm(prefix + line),
         second: 0,
         lines: 0,
       };

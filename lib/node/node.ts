@@ -51,9 +51,7 @@ export type CreateCore = (options: NodeOptions, identity: Identity, url: string,
 export interface Starter {
   /** Messages then name options as an app writes them, instead of flags. */
   readonly isApp?: boolean;
-  /**
-   * If present, clients that reach this relaying node without a proxy may fail over to other nodes (direct-urls.ts).
-   */
+  /** If present, clients that come without a proxy may fail over to other nodes (direct-urls.ts). */
   readonly failover?: { readonly usesCookies: boolean } | undefined;
   /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
@@ -62,9 +60,7 @@ export interface Starter {
 }
 
 export interface Reloadable {
-  /**
-   * Cannot turn a check on or off: an option that has secrets must keep at least one, and an empty one must stay empty.
-   */
+  /** An option that has secrets must keep at least one, and an empty one must stay empty. */
   replaceSecrets(secrets: Pick<NodeOptions, SecretOption>): void;
   /** These two resolve with whether there was a change. If they reject, the old values stay in use. */
   reloadKeySet(): Promise<boolean>;
@@ -72,8 +68,8 @@ export interface Reloadable {
 }
 
 /**
- * If other nodes report a later generation of this node within this time after its start, its own generation was too low, and
- * it starts over with a higher one. After this time, a report means that another process has replaced this one.
+ * Other nodes may report a later generation of this node than its own. Soon after a start, that means that the node
+ * chose too low a generation, so it starts over. After this time, it means that another process has replaced this one.
  */
 const GENERATION_CHECK_MS = 10_000;
 /** A node that is still waiting for other nodes this long after its start emits a warning. */
@@ -97,7 +93,8 @@ export class Node extends AppCalls {
   readonly #unreached: Unreached;
   readonly #webhooks: Webhooks | undefined;
   readonly #starter: Starter;
-  readonly #isWorker: boolean;
+  readonly #sharesPort: boolean;
+  // `start` sets the fields with `!`. Code that may run earlier casts them to `| undefined`.
   #identity!: Identity;
   #url = '';
   #core!: Core;
@@ -108,7 +105,7 @@ export class Node extends AppCalls {
   #boundary!: Boundary;
   #context!: NodeContext;
   /** The links read this list at each handshake, so a reload changes it in place. */
-  #secrets!: Uint8Array[];
+  #linkSecrets!: Uint8Array[];
   #disk: Disk | null = null;
   #sources: Sources | null = null;
   #failure: Error | null = null;
@@ -116,9 +113,10 @@ export class Node extends AppCalls {
   #hasStartedOver = false;
   #wasReplaced = false;
   #draining: Promise<void> | null = null;
-  /** When a graceful stop began, during which the node still sends the events that it owes the app. */
-  #closingSince: number | null = null;
-  #mayEndDrain: Promise<void> | null = null;
+  /** Null unless the node stops gracefully, in which case it still sends its pending webhooks. */
+  #gracefulStopSince: number | null = null;
+  #otherWorkersEnded: Promise<void> | null = null;
+  /** Called once the ports and `--data` are free for another process. */
   readonly #onFreed: (() => void)[] = [];
   #stopping: Promise<void> | null = null;
 
@@ -127,7 +125,7 @@ export class Node extends AppCalls {
     this.options = options;
     this.#createCore = createCore;
     this.#starter = starter;
-    this.#isWorker = sharesPort(embedding);
+    this.#sharesPort = sharesPort(embedding);
     this.#scheduler = new Scheduler(
       () => this.#flush(),
       (now) => this.#stopOnFailure(() => this.#core.tick(now)),
@@ -154,8 +152,8 @@ export class Node extends AppCalls {
       () => this.#scheduler.requestFlush(),
       () => this.#core.slices,
     );
-    // Node loads `fetch` with its first use, which would stop a serving node for about 50 ms
-    if (options.eventsUrl + options.authUrl + options.publishUrl !== '') new Headers();
+    // `Headers` makes Node load `fetch` now, which at its first use would block a serving node for about 50 ms
+    if (options.eventsUrl !== '' || options.authUrl !== '' || options.publishUrl !== '') new Headers();
     const webhooks = options.eventsUrl === '' ? undefined : new Webhooks(this, options, () => this.#context);
     this.#webhooks = webhooks;
     this.#unreached = new Unreached(this, () => this.#context, webhooks?.sendUnreached.bind(webhooks));
@@ -207,11 +205,9 @@ export class Node extends AppCalls {
     this.#listeners.acceptSocket(socket);
   }
 
-  /**
-   * Delays the end of a drain until the promise resolves, so that the worker for which `halod drain` waits ends last.
-   */
+  /** Delays the end of a drain, so that the worker for which `halod drain` waits ends last. */
   endDrainAfter(othersHaveEnded: Promise<void>): void {
-    this.#mayEndDrain = othersHaveEnded;
+    this.#otherWorkersEnded = othersHaveEnded;
   }
 
   /** @throws Error, for example if the port is taken or a file cannot be read */
@@ -222,7 +218,7 @@ export class Node extends AppCalls {
       const [identity, url] = await Promise.all([loadIdentity(options), listening]);
       this.#identity = identity;
       this.#url = url;
-      this.#secrets = linkSecrets(options);
+      this.#linkSecrets = linkSecrets(options);
       this.#log = createLog(identity.id, (text) => this.#warnings.alarm(text, identity.id));
       this.#boundary = new Boundary(this.stats, this.#log, (error) => this.#onFailure(error));
       this.#disk = await Disk.open(options, this.stats, {
@@ -265,10 +261,10 @@ export class Node extends AppCalls {
   async close({ drain = true }: CloseOptions = {}): Promise<void> {
     const state = (this.#core as Core | undefined)?.state;
     if (drain && (state === 'serving' || state === 'draining') && this.#hasPeers()) return this.drain();
-    if (!drain) this.#closingSince = null;
+    if (!drain) this.#gracefulStopSince = null;
     // a lone node has no peer to hand over to, and only answers the publishes that have arrived
     if (drain && state === 'serving') {
-      this.#closingSince ??= performance.now();
+      this.#gracefulStopSince ??= performance.now();
       await Promise.all([this.groupService.leave(), this.#listeners.finishRequests()]);
     }
     return this.#stop();
@@ -279,8 +275,8 @@ export class Node extends AppCalls {
     // the parts that call the app read their secret from the options for each call
     Object.assign(this.options, { clusterSecret, apiKey, tokenSecret, eventsSecret });
     this.#context.authenticator.replaceSecrets(this.options);
-    this.#secrets.splice(0, this.#secrets.length, ...linkSecrets(this.options));
-    // a copy, because the settings recognise an outdated digest by the object from which it was made
+    this.#linkSecrets.splice(0, this.#linkSecrets.length, ...linkSecrets(this.options));
+    // a copy, because `MemberSettings` notices new options by comparing the objects
     this.#settings.renew({ ...this.options });
   }
 
@@ -306,8 +302,7 @@ export class Node extends AppCalls {
     const slowStart = setTimeout(() => {
       const former = this.#disk!.ports.savedMembership?.read()?.members ?? [];
       if (this.#stopping === null) this.#linkWarnings.warnIfWaiting(former.map(({ url }) => url));
-    }, SLOW_START_MS);
-    slowStart.unref();
+    }, SLOW_START_MS).unref();
     await serving.finally(() => clearTimeout(slowStart));
   }
 
@@ -359,10 +354,7 @@ export class Node extends AppCalls {
     };
   }
 
-  /**
-   * Runs a step of the core, unless the node has stopped. It requests the flush, because `act` may call a part of the
-   * core directly.
-   */
+  /** `act` may call a part of the core that does not request a flush itself, so every step requests one. */
   #step(act: (now: number) => void): void {
     if (this.#stopping !== null || this.#failure !== null) return;
     this.#stopOnFailure(() => act(this.#scheduler.now()));
@@ -370,7 +362,8 @@ export class Node extends AppCalls {
   }
 
   #createSettings(): MemberSettings {
-    const self = { id: this.id, generation: this.#identity.generation, url: this.#isWorker ? '' : this.#url };
+    // a shared URL is left out, because a later node at the same URL would count as this node's replacement
+    const self = { id: this.id, generation: this.#identity.generation, url: this.#sharesPort ? '' : this.#url };
     return new MemberSettings(this.options, self, {
       core: this.#core,
       disk: this.#disk!,
@@ -383,8 +376,8 @@ export class Node extends AppCalls {
 
   #createLinks(): PeerLinks {
     const step = this.#step.bind(this);
-    const self = localNode(this.options, this.#identity, this.#url, this.#secrets);
-    const warnings = new LinkWarnings(self, this.options.bootstrap, this.#isWorker, {
+    const self = localNode(this.options, this.#identity, this.#url, this.#linkSecrets);
+    const warnings = new LinkWarnings(self, this.options.bootstrap, this.#sharesPort, {
       core: () => this.#core,
       warn: (text, key) => this.#warnings.warnOfCluster(text, key),
       onRefused: (refusal) => this.#starter.onRefused?.(refusal),
@@ -394,10 +387,10 @@ export class Node extends AppCalls {
       self,
       {
         tls: () => this.#listeners.certificate.clientOptions,
-        onUp: (peer, dialled) => {
-          warnings.onUp(peer, dialled);
+        onUp: (peer, dialledSeed) => {
+          warnings.onUp(peer, dialledSeed);
           this.#settings.onLinkUp(peer);
-          step((now) => this.#core.onLinkUp(peer.id, peer.generation, now, dialled, peer.wire));
+          step((now) => this.#core.onLinkUp(peer.id, peer.generation, now, dialledSeed, peer.wire));
         },
         announcement: () => this.#settings.announcement(),
         onAnnouncement: (peer, announcement) => this.#settings.onAnnouncement(peer, announcement),
@@ -492,8 +485,8 @@ export class Node extends AppCalls {
 
   async #drainNow(): Promise<void> {
     if (this.state === 'starting') return this.#stop();
-    this.#closingSince ??= performance.now();
-    // workers in this process can only acknowledge while the node is a member
+    this.#gracefulStopSince ??= performance.now();
+    // the app's group workers must finish first, because they can only acknowledge while the node is a member
     const finishing = this.groupService.leave();
     if (finishing !== undefined) await finishing;
     if (this.#stopping !== null) return this.#stopping;
@@ -502,7 +495,7 @@ export class Node extends AppCalls {
     this.#core.drain(this.#scheduler.now());
     if (this.#core.state !== 'left') await left;
     await this.#listeners.finishRequests();
-    await this.#mayEndDrain;
+    await this.#otherWorkersEnded;
     await this.#stop();
   }
 
@@ -522,13 +515,13 @@ export class Node extends AppCalls {
     (this.#links as PeerLinks | undefined)?.stop();
     (this.#linkWarnings as LinkWarnings | undefined)?.stop();
     (this.#settings as MemberSettings | undefined)?.stop();
-    // a drain has closed the ports already, and keeps the connections until it can tell `halod drain` that --data is unlocked
+    // after a drain the connections are closed last, because `halod drain` waits on one until --data is unlocked
     const wasDrained = this.#draining !== null;
     if (!wasDrained) await this.#listeners.close();
     await this.#disk?.close();
     this.#unreached.reportAll();
-    if (this.#closingSince !== null)
-      await this.#webhooks?.finish(this.#closingSince + this.options.drainTimeoutMs + TIMEOUTS.lastWebhooksMs);
+    if (this.#gracefulStopSince !== null)
+      await this.#webhooks?.finish(this.#gracefulStopSince + this.options.drainTimeoutMs + TIMEOUTS.lastWebhooksMs);
     for (const report of this.#onFreed) report();
     if (wasDrained) await this.#listeners.close();
     this.#pinger.stop();
@@ -555,7 +548,6 @@ export class Node extends AppCalls {
     });
   }
 
-  /** A later process runs with this identity, so this one stops. */
   #onReplaced(generation: Generation): void {
     if (this.#stopping !== null) return;
     this.#log('alarm', `replaced by a later process of this node (generation ${generation})`);
@@ -566,7 +558,7 @@ export class Node extends AppCalls {
   /** Other nodes remember a later generation of this node. If this process has just started, it starts over with a higher one. */
   #onLaterGeneration(generation: Generation): void {
     if (this.#stopping !== null) return;
-    // if other nodes report one again, another process with this identity is running and raises its generation too
+    // a second report means that another process with this identity is running, and raises its generation too
     if (this.#hasStartedOver || this.#scheduler.now() - this.#startedAt > GENERATION_CHECK_MS)
       return this.#onReplaced(generation);
     this.#hasStartedOver = true;

@@ -6,6 +6,7 @@
 import { TIMEOUTS } from '../base/timeouts.js';
 import type { Slices, Work } from '../core/runtime/slices.js';
 
+const NEVER = Number.POSITIVE_INFINITY;
 const STALL_CHECK_INTERVAL_MS = 1_000;
 
 export class Scheduler {
@@ -14,14 +15,14 @@ export class Scheduler {
   readonly #tick: (now: number) => void;
   readonly #onStall: (stalledMs: number) => void;
   #timer: NodeJS.Timeout | null = null;
-  #timerAt = Number.POSITIVE_INFINITY;
+  #timerAt = NEVER;
   #stallTimer: NodeJS.Timeout | null = null;
   /** When the event loop was last known to run. If it does not stall, this is updated every `STALL_CHECK_INTERVAL_MS`. */
   #lastRunAt = 0;
   #flushRequested = false;
   #running = false;
 
-  /** Monotonic milliseconds, which also advance while the process is stopped. */
+  /** Monotonic milliseconds, which also advance while the process is suspended. */
   readonly now: () => number;
 
   constructor(
@@ -39,12 +40,10 @@ export class Scheduler {
   start(): void {
     this.#running = true;
     this.#lastRunAt = this.now();
-    this.#stallTimer = setInterval(() => this.#recordRun(), STALL_CHECK_INTERVAL_MS);
-    this.#stallTimer.unref();
+    this.#stallTimer = setInterval(() => this.#recordRun(), STALL_CHECK_INTERVAL_MS).unref();
     this.requestFlush();
   }
 
-  /** Flushes at the end of this turn. */
   requestFlush(): void {
     if (this.#flushRequested || !this.#running) return;
     this.#flushRequested = true;
@@ -58,7 +57,7 @@ export class Scheduler {
     if (this.#timer !== null) clearTimeout(this.#timer);
     if (this.#stallTimer !== null) clearInterval(this.#stallTimer);
     this.#timer = null;
-    this.#timerAt = Number.POSITIVE_INFINITY;
+    this.#timerAt = NEVER;
   }
 
   readonly #onImmediate = (): void => {
@@ -70,7 +69,7 @@ export class Scheduler {
 
   readonly #onTimer = (): void => {
     this.#timer = null;
-    this.#timerAt = Number.POSITIVE_INFINITY;
+    this.#timerAt = NEVER;
     if (!this.#running) return;
     this.#recordRun();
     this.#tick(this.now());
@@ -79,7 +78,7 @@ export class Scheduler {
 
   /** Sets the timer, unless it already fires earlier: firing too early does no harm. */
   #arm(wakeAt: number): void {
-    if (wakeAt >= this.#timerAt || wakeAt === Number.POSITIVE_INFINITY) return;
+    if (wakeAt >= this.#timerAt) return;
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timerAt = wakeAt;
     this.#timer = setTimeout(this.#onTimer, Math.max(1, Math.ceil(wakeAt - this.now())));
@@ -104,10 +103,7 @@ export class Scheduler {
   }
 }
 
-/**
- * Lets asynchronous work take part in slices: charges the cost of its last step, and resolves when it may take the
- * next.
- */
+/** For asynchronous work in slices: charges the cost of its last step, and resolves when it may take the next. */
 export function nextSlice(slices: Slices, cost: number): Promise<void> {
   return new Promise((resolve) => {
     function* wait(): Work {

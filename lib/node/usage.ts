@@ -9,7 +9,7 @@ export class Usage {
   #readAt = performance.now();
   #cpuUsage = process.cpuUsage();
   #bytesSent = 0;
-  #loop = performance.eventLoopUtilization();
+  #lastUtilization = performance.eventLoopUtilization();
 
   constructor(stats: Pick<Stats, 'bytesOut' | 'frameBytesOut'>) {
     this.#stats = stats;
@@ -23,13 +23,13 @@ export class Usage {
     const at = performance.now();
     const cpu = process.cpuUsage();
     const bytesSent = this.#stats.bytesOut + this.#stats.frameBytesOut;
-    const ms = Math.max(1, at - this.#readAt);
+    const elapsedMs = Math.max(1, at - this.#readAt);
     const busyMs = (cpu.user + cpu.system - this.#cpuUsage.user - this.#cpuUsage.system) / 1_000;
-    const usage = { cpu: busyMs / ms / this.#availableCpu, traffic: ((bytesSent - this.#bytesSent) * 1_000) / ms };
+    const traffic = ((bytesSent - this.#bytesSent) * 1_000) / elapsedMs;
     this.#readAt = at;
     this.#cpuUsage = cpu;
     this.#bytesSent = bytesSent;
-    return usage;
+    return { cpu: busyMs / elapsedMs / this.#availableCpu, traffic };
   }
 
   get idleMs(): number {
@@ -38,9 +38,9 @@ export class Usage {
 
   /** The share of the time since the last call in which the event loop worked, or waited for a processor. */
   busyShare(): number {
-    const before = this.#loop;
-    this.#loop = performance.eventLoopUtilization();
-    return performance.eventLoopUtilization(this.#loop, before).utilization;
+    const before = this.#lastUtilization;
+    this.#lastUtilization = performance.eventLoopUtilization();
+    return performance.eventLoopUtilization(this.#lastUtilization, before).utilization;
   }
 }
 
@@ -51,6 +51,7 @@ export class Usage {
 export function availableCpu(cpuMax: string): number {
   const [quota, period] = cpuMax.trim().split(' ').map(Number);
   const share = quota! / period!;
+  // the share is NaN for `max`
   return share > 0 && share < 1 ? share : 1;
 }
 

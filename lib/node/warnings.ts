@@ -6,8 +6,7 @@ import type { NodeEvents } from './events.js';
 
 /** The same warning is emitted again only after this time. */
 const REPEAT_INTERVAL_MS = 30_000;
-/** Maximum number of warnings that are remembered to recognise repetitions. */
-const TEXTS_MAX = 100;
+const REMEMBERED_WARNINGS_MAX = 100;
 const FLAG = /(?<![\w-])--[a-z][a-z-]*[a-z]/g;
 
 export class Warnings {
@@ -29,9 +28,7 @@ export class Warnings {
     });
   }
 
-  /**
-   * During the start the app cannot have added a listener yet, so the warning then falls back to `process.emitWarning`.
-   */
+  /** Falls back to `process.emitWarning` during the start, when the app cannot have added a listener yet. */
   warn(text: string): void {
     this.#emit(text, text, { mustBeSeen: !this.#hasServed });
   }
@@ -48,7 +45,7 @@ export class Warnings {
     const now = this.#now();
     const emittedAt = this.#emittedAt.get(key);
     if (emittedAt !== undefined && now - emittedAt < REPEAT_INTERVAL_MS) return;
-    if (this.#emittedAt.size > TEXTS_MAX) this.#emittedAt.clear();
+    if (this.#emittedAt.size > REMEMBERED_WARNINGS_MAX) this.#emittedAt.clear();
     this.#emittedAt.set(key, now);
     this.#log(text);
     // a warning may quote a name that a user has chosen
@@ -77,7 +74,7 @@ export function withOptionNames(text: string): string {
   });
 }
 
-/** For an error of `createNode`, whose text apps may rely on: a suffix that names the options for its flags; '' without flags. */
+/** A suffix that names the options for the flags in an error. The text itself must stay, as apps may rely on it. */
 export function optionNamesFor(text: string): string {
   const keys = new Set(text.match(FLAG)?.flatMap((flag) => optionOf(flag) ?? []));
   return keys.size === 0 ? '' : ` (in createNode: ${[...keys].join(', ')})`;

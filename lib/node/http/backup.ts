@@ -22,15 +22,16 @@ export async function sendBackup(response: ServerResponse, { core, options, sett
   const closed = once(response, 'close');
   for (const record of core.channels.backup()) {
     if (!response.write(frameOf(record))) await Promise.race([once(response, 'drain'), closed]);
-    // `drain` comes within the same turn if the client is fast
+    // waiting for `drain` would not free the event loop, because for a fast client it comes within the same turn
     await nextSlice(core.slices, COPY_STEP_COST);
     if (response.destroyed) return;
   }
+  // the end mark lists the nodes whose history this backup lacks
   const others = core.membership.members().filter((member) => member.id !== id && member.state !== 'left');
   const lacks = [...others.map(({ id, record }) => ({ id, url: record.url, reason: 'was not asked' })), ...lost];
-  const inForce = storageOptionsOf({ ...options, ...settings.retentionOptions() });
-  const stated = { options: [inForce], revocations: core.revocations.all };
-  response.end(frameOf(endMarkOf({ lacks, isWhole: lacks.length === 0, ...stated })));
+  const appliedOptions = storageOptionsOf({ ...options, ...settings.retentionOptions() });
+  const forRestore = { options: [appliedOptions], revocations: core.revocations.all };
+  response.end(frameOf(endMarkOf({ lacks, isWhole: lacks.length === 0, ...forRestore })));
 }
 
 function isHandingOver({ channels: { store, copies } }: Core): boolean {
@@ -50,6 +51,7 @@ export function lostNodes({ membership }: Pick<Core, 'membership'>, copies: numb
   const failed = [...membership.forgotten()].filter(
     ({ record }) => record.state !== 'left' && !hasSuccessor(record, members),
   );
+  // `failed` is in the order of time, so look at each run of `copies` nodes
   const together = failed.flatMap(({ forgottenAt }, i) => {
     const group = failed.slice(i, i + copies);
     return group.length === copies && group.at(-1)!.forgottenAt - forgottenAt < FAILED_TOGETHER_MS ? group : [];

@@ -4,9 +4,9 @@
  */
 import type { ORIGIN_PROOF_PARAMETER } from '../auth/origin-proof.js';
 
-export interface Schema {
-  readonly [keyword: string]: unknown;
-}
+export type Schema = { readonly [keyword: string]: unknown };
+/** The schema of a JSON body, or the media types of any other. */
+export type BodySpec = Schema | { readonly media: readonly string[] };
 
 export interface CallSpec {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
@@ -15,11 +15,10 @@ export interface CallSpec {
   readonly query?: readonly QueryName[];
   /** `channel` in the query is not a list, and is required unless the call also takes `match`. */
   readonly hasOneChannel?: true;
-  readonly body?: CallSpec['answer'];
+  readonly body?: BodySpec;
   /** The HTTP status of success; 200 if absent. */
   readonly status?: 101 | 202;
-  /** The schema of a JSON answer, or the media types of any other. */
-  readonly answer: Schema | { readonly media: readonly string[] };
+  readonly answer: BodySpec;
   /** Only served at the admin port, if there is one. */
   readonly operator?: true;
 }
@@ -68,7 +67,7 @@ function list(items: Schema): Schema {
   return { type: 'array', items };
 }
 
-const PACKET = { media: ['application/octet-stream'] } as const;
+const BINARY = { media: ['application/octet-stream'] } as const;
 const END: Schema = { anyOf: [FLAG, { type: 'string', enum: ['error'] }] };
 const KEY_OR_EDIT = {
   'key?': { ...TEXT, description: 'data is the value of this key in the state of the channel; null removes the key' },
@@ -107,7 +106,7 @@ const OUTGOING_FIELDS = {
   'ifAbsent?': { ...FLAG, description: 'fail with `exists` if the key has a value' },
 };
 const OUTGOING = object({ channel: TEXT, ...OUTGOING_FIELDS });
-const TO_MANY = object({ channels: list(TEXT), ...OUTGOING_FIELDS });
+const OUTGOING_TO_MANY = object({ channels: list(TEXT), ...OUTGOING_FIELDS });
 const STORED = object({ id: TEXT, channel: TEXT, position: TEXT, copies: COUNT });
 export const FAILURE = object({ error: object({ code: TEXT, message: TEXT, retry: FLAG }) });
 const MEMBER = object({ user: TEXT, 'info?': ANYTHING, 'state?': ANYTHING });
@@ -144,8 +143,8 @@ const GROUP = object({
   leased: { ...COUNT, description: 'messages that workers have now' },
   setAside: { ...COUNT, description: 'messages that kept failing, and were published to #failed:NAME' },
 });
-const NEXT: Schema = { type: ['string', 'null'], description: 'the `after` for the next page' };
-const MISSING = list(object({ node: TEXT, why: { ...TEXT, description: 'silent or not-upgraded' } }));
+const NEXT_PAGE: Schema = { type: ['string', 'null'], description: 'the `after` for the next page' };
+const MISSING_NODES = list(object({ node: TEXT, why: { ...TEXT, description: 'silent or not-upgraded' } }));
 const CHANNEL_FIGURES = { channel: TEXT, readers: COUNT, rate: NUMBER, messages: COUNT, bytes: COUNT, keys: COUNT };
 const USER_EVENTS = list(
   object({
@@ -189,7 +188,7 @@ const POLLED = {
   'next?': list(TEXT),
   'spreadMs?': COUNT,
 };
-const CHANNELS = list(object({ channel: TEXT, 'after?': QUERY.after, 'presence?': ANYTHING }));
+const SUBSCRIPTIONS = list(object({ channel: TEXT, 'after?': QUERY.after, 'presence?': ANYTHING }));
 
 const CALLS_BY_PATH = {
   publish: {
@@ -197,7 +196,7 @@ const CALLS_BY_PATH = {
     path: '/v1/publish',
     summary: 'publish a message, or several; answered when they are stored',
     query: ['author'],
-    body: { anyOf: [OUTGOING, object({ messages: list(OUTGOING) }), TO_MANY] },
+    body: { anyOf: [OUTGOING, object({ messages: list(OUTGOING) }), OUTGOING_TO_MANY] },
     answer: { anyOf: [STORED, object({ results: list({ anyOf: [STORED, FAILURE] }) })] },
   },
   subscribe: {
@@ -219,14 +218,14 @@ const CALLS_BY_PATH = {
     path: '/v1/subscribe',
     summary: 'read many channels as a stream, each from its own position',
     query: ['moves'],
-    body: object({ channels: CHANNELS }),
+    body: object({ channels: SUBSCRIPTIONS }),
     answer: STREAM,
   },
   pollByBody: {
     method: 'POST',
     path: '/v1/poll',
     summary: 'wait for messages of many channels, each from its own position',
-    body: object({ channels: CHANNELS, 'waitMs?': COUNT }),
+    body: object({ channels: SUBSCRIPTIONS, 'waitMs?': COUNT }),
     answer: object({ ...POLLED, positions: list(object({ channel: TEXT, position: TEXT })) }),
   },
   history: {
@@ -303,12 +302,7 @@ const CALLS_BY_PATH = {
       // for each slot an index into `nodes`, or -1 without an owner
       owners: list({ type: 'integer' }),
       // `load`: the nodes that the load alone needs, even if fewer than `copies`; `moves`: the share of clients that would move
-      wanted: object({
-        nodes: COUNT,
-        why: TEXT,
-        load: object({ nodes: COUNT, why: TEXT }),
-        moves: { type: 'number' },
-      }),
+      wanted: object({ nodes: COUNT, why: TEXT, load: object({ nodes: COUNT, why: TEXT }), moves: NUMBER }),
     }),
   },
   sources: {
@@ -377,7 +371,7 @@ const CALLS_BY_PATH = {
     path: '/v1/channels',
     summary: 'list channels by name, rate, readers, bytes or keys',
     query: ['match', 'sort', 'limit', 'after'],
-    answer: object({ channels: list(object(CHANNEL_FIGURES)), total: COUNT, next: NEXT, missing: MISSING }),
+    answer: object({ channels: list(object(CHANNEL_FIGURES)), total: COUNT, next: NEXT_PAGE, missing: MISSING_NODES }),
     operator: true,
   },
   channelInfo: {
@@ -391,7 +385,7 @@ const CALLS_BY_PATH = {
       lastPublished: { type: ['integer', 'null'] },
       retention: { anyOf: [object({ messages: COUNT, bytes: COUNT, ageMs: COUNT, keys: COUNT }), { type: 'null' }] },
       holders: list(NODE_ADDRESS),
-      missing: MISSING,
+      missing: MISSING_NODES,
     }),
     operator: true,
   },
@@ -404,8 +398,8 @@ const CALLS_BY_PATH = {
       users: list(object({ user: TEXT, connections: COUNT, backlog: COUNT })),
       anonymous: COUNT,
       problems: USER_EVENTS,
-      next: NEXT,
-      missing: MISSING,
+      next: NEXT_PAGE,
+      missing: MISSING_NODES,
     }),
     operator: true,
   },
@@ -419,7 +413,7 @@ const CALLS_BY_PATH = {
       refusals: USER_EVENTS,
       gaps: USER_EVENTS,
       disconnects: USER_EVENTS,
-      missing: MISSING,
+      missing: MISSING_NODES,
     }),
     operator: true,
   },
@@ -429,7 +423,7 @@ const CALLS_BY_PATH = {
     summary: 'learn why the user in `user` does or does not get a channel',
     query: ['channel'],
     hasOneChannel: true,
-    answer: object({ user: TEXT, channel: TEXT, reason: TEXT, message: TEXT, missing: MISSING }),
+    answer: object({ user: TEXT, channel: TEXT, reason: TEXT, message: TEXT, missing: MISSING_NODES }),
     operator: true,
   },
   trends: {
@@ -440,7 +434,7 @@ const CALLS_BY_PATH = {
     answer: object({
       nodes: list(object({ node: TEXT, samples: list(SAMPLE) })),
       marks: list(object({ time: COUNT, node: TEXT, change: TEXT })),
-      missing: MISSING,
+      missing: MISSING_NODES,
     }),
     operator: true,
   },
@@ -448,7 +442,7 @@ const CALLS_BY_PATH = {
     method: 'GET',
     path: '/v1/backup',
     summary: 'copy all history that the node holds',
-    answer: { media: ['application/octet-stream'] },
+    answer: BINARY,
   },
   drain: {
     method: 'POST',
@@ -511,8 +505,8 @@ const CALLS_BY_PATH = {
     path: '/v1/socket/{name}',
     summary: 'send a packet of a resumable byte stream, and get one back',
     query: ['node'],
-    body: PACKET,
-    answer: PACKET,
+    body: BINARY,
+    answer: BINARY,
   },
   openapi: {
     method: 'GET',
@@ -543,7 +537,7 @@ const CALLS_BY_PATH = {
   },
 } as const satisfies Record<string, CallSpec>;
 
-/** The same call with its names in the query, because a URL cannot have `.` or `..` in its path. */
+/** The same call with its channel and id in the query, because a URL cannot have `.` or `..` in its path. */
 function byQuery(spec: CallSpec, ...more: QueryName[]): CallSpec {
   return {
     ...spec,

@@ -28,7 +28,8 @@ import { checkServing } from './subscribe.js';
 const FRAGMENTS_MAX = 256;
 const CHUNKS_MAX = 4_096;
 const CLOSE_TIMEOUT_MS = 5_000;
-const SOCKET_PATH = '/v1/socket/';
+/** Below this path are the tunnels of `--socket`: byte streams between clients and TCP services. */
+const TUNNEL_PATH = '/v1/socket/';
 /** Monitoring must get an answer even without room for more clients. */
 const MONITORING_PATHS = /^\/(?:livez|readyz|metrics)\b/;
 
@@ -46,17 +47,16 @@ interface EndpointParts {
   readonly context: NodeContext;
   readonly links: Pick<PeerLinks, 'accept'>;
   readonly router: Router;
-  readonly sockets: SocketGateway | null;
+  readonly gateway: SocketGateway | null;
 }
 
 export class HttpEndpoint {
-  /** Used when the node stops. */
   readonly lastAnswers: LastAnswers;
   readonly #pipelining = new Pipelining();
   readonly #ports: EndpointPorts;
   /** By path. */
   readonly #protocols = new Map<string, { readonly protocol: WebSocketProtocol; readonly server: WebSocketServer }>();
-  readonly #peerSockets: WebSocketServer;
+  readonly #peerServer: WebSocketServer;
   /** null until the node knows its address. */
   #parts: EndpointParts | null = null;
   /** Requests that arrived before the node was ready; null once it is. */
@@ -66,7 +66,7 @@ export class HttpEndpoint {
     this.#ports = ports;
     this.lastAnswers = new LastAnswers(ports.fastPath);
     this.open(HALOD_PROTOCOL);
-    this.#peerSockets = createWebSocketServer({
+    this.#peerServer = createWebSocketServer({
       // raised once the link is up
       maxPayload: NEW_LINK_PAYLOAD_MAX,
       handleProtocols: (offered) => (offered.has(PEER_SUBPROTOCOL) ? PEER_SUBPROTOCOL : false),
@@ -89,16 +89,12 @@ export class HttpEndpoint {
     context: NodeContext,
     links: Pick<PeerLinks, 'accept'>,
     scope: Scope = 'all',
-    sockets: SocketGateway | null = null,
+    gateway: SocketGateway | null = null,
   ): Promise<void> {
     const protocols = Array.from(this.#protocols.values(), ({ protocol }) => protocol);
-    this.#parts = {
-      context,
-      links,
-      sockets,
-      router: new Router(context, scope, sockets, this.#ports.keeper, protocols),
-    };
-    await this.#parts.router.files.check();
+    const router = new Router(context, scope, gateway, this.#ports.keeper, protocols);
+    this.#parts = { context, links, gateway, router };
+    await router.files.check();
   }
 
   /** Null until requests are answered. */
@@ -115,7 +111,7 @@ export class HttpEndpoint {
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {
     if (!this.#pipelining.admits(response)) return;
-    // only the first of pipelined requests marks the connection as recently used
+    // `release` marks the connection as recently used; a pipelined request has no socket yet, and does not count
     if (response.socket !== null) this.#ports.keeper.release(request.socket);
     this.lastAnswers.onRequest(request, response);
     const isAdmitted = this.#ports.hasRoom() || MONITORING_PATHS.test(request.url ?? '');
@@ -128,7 +124,7 @@ export class HttpEndpoint {
     const upgrade = (): void => this.#upgradeOrRefuse(request, socket, head);
     this.#whenServing(() => {
       const { quotas } = this.#parts!.context;
-      // requests take turns by address, but `runInTurn` would count all nodes in a private network as one
+      // addresses share the event loop fairly, but `runInTurn` would count all nodes in a private network as one
       if (request.url?.startsWith(PEER_PATH)) quotas.turnBudget.run(addressOf(request), upgrade);
       else quotas.runInTurn(request, upgrade);
     });
@@ -153,24 +149,24 @@ export class HttpEndpoint {
     endWithTimeout(socket, rawError(boundary.handleError(error)));
   }
 
-  /** For a connection that gets no session. @throws HalodError `too-many` */
+  /** A tunnel has no session, but counts towards the limit of clients. @throws HalodError `too-many` */
   #countAsClient({ socket }: IncomingMessage): void {
-    const { context } = this.#parts!;
-    const { balance } = context.core;
+    const { balance } = this.#parts!.context.core;
     if (balance.isFull) throw balance.refusal();
     if (socket.destroyed) return;
     this.#ports.keeper.keep(socket);
-    socket.once('close', balance.addClientWithoutSession());
+    const removeClient = balance.addClientWithoutSession();
+    socket.once('close', removeClient);
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const { context, links, sockets } = this.#parts!;
+    const { context, links, gateway } = this.#parts!;
     const target = readTarget(request.url ?? '/');
     if (target.path === PEER_PATH) {
       this.#ports.checkNode(request);
       // only browsers send an origin, and a web page is not a node
       if (request.headers.origin !== undefined) throw new HalodError('forbidden', 'this path is for other nodes');
-      this.#peerSockets.handleUpgrade(request, socket, head, (ws) => {
+      this.#peerServer.handleUpgrade(request, socket, head, (ws) => {
         socket.off('error', destroy);
         rememberSocket(ws, request.socket);
         this.#ports.keeper.keep(request.socket);
@@ -178,15 +174,15 @@ export class HttpEndpoint {
       });
       return;
     }
-    const name = target.path.startsWith(SOCKET_PATH) ? target.path.slice(SOCKET_PATH.length) : null;
+    const tunnelName = target.path.startsWith(TUNNEL_PATH) ? target.path.slice(TUNNEL_PATH.length) : null;
     const registered = this.#protocols.get(target.path);
-    if (registered === undefined && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
+    if (registered === undefined && tunnelName === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
     if (!this.#ports.hasRoom()) throw connectionLimitError();
     context.origins.check(request);
-    if (name !== null) {
-      if (sockets === null) throw noSuchSocket(name);
+    if (tunnelName !== null) {
+      if (gateway === null) throw noSuchSocket(tunnelName);
       this.#countAsClient(request);
-      const upgraded = sockets.onUpgrade({ request, name, query: target.query }, socket, head);
+      const upgraded = gateway.onUpgrade({ request, name: tunnelName, query: target.query }, socket, head);
       return void upgraded.catch((error: unknown) => this.#refuse(socket, error));
     }
     checkServing(context);
@@ -205,7 +201,7 @@ export class HttpEndpoint {
     socket.uncork();
     // `handleUpgrade` has already called back, unless it refused the handshake
     if (connection === undefined) return allowance.release();
-    // `flush` has counted the corked bytes as unread
+    // measure again, because `flush` has counted the corked bytes as the backlog of a slow client
     context.backlog.update(connection);
   }
 }

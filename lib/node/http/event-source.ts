@@ -36,7 +36,8 @@ export function isEventSource(request: IncomingMessage): boolean {
  */
 export function refuseWithEvent(response: ServerResponse, error: HalodError): boolean {
   const { req: request } = response;
-  if (!error.retry || !(error.status >= 500 ? asksOnlyForEvents(request) : isEventSource(request))) return false;
+  const mayBeEventSource = error.status >= 500 ? asksOnlyForEvents(request) : isEventSource(request);
+  if (!error.retry || !mayBeEventSource) return false;
   // with jitter, so that the readers of a busy node do not all come back together
   const retryMs = Math.round(RETRY_MS * (1 + Math.random()));
   const event = sseBlock('refused', '', JSON.stringify({ type: 'error', error: error.toBody() }));

@@ -11,15 +11,15 @@ import { type PublishCall, readPublishBody } from '../../wire/client/codec-json.
 import type { Access } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';
 import { publishAs } from '../pipeline/requests.js';
-import { answerOf } from './publish.js';
 import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom, joined } from './request.js';
-import { destroy, endWithTimeout } from './respond.js';
+import { destroy, endWithTimeout, publishResultOf } from './respond.js';
 import { ROUTES } from './routes.js';
 import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from './simple-http.js';
 import type { SocketKeeper } from './sockets.js';
 
 /** Like `node:http`, a connection stays open a little longer than its answers say, for a request that is on its way. */
 const IDLE_EXTRA_MS = 1_000;
+const ADDRESS_WITHOUT_LIMITS = '';
 const NO_QUERY = new URLSearchParams();
 
 export interface FastPathPorts {
@@ -27,7 +27,7 @@ export interface FastPathPorts {
   /** How long a connection may be idle between two requests. */
   readonly idleMs: number;
   /** How long to wait for the first bytes, or for the rest of a body. Only then do the time limits of `node:http` begin. */
-  readonly patienceMs: number;
+  readonly handOverAfterMs: number;
   /** Null until the node answers requests. */
   context(): NodeContext | null;
   onUpgrade(request: IncomingMessage, socket: Socket, rest: Buffer): void;
@@ -53,7 +53,7 @@ export class FastPath {
     return [...this.connections].some(({ state }) => state === 'reading' || state === 'storing');
   }
 
-  /** `timeout` says that the request may have had its effect. */
+  /** The error `timeout` tells the client that its request may have had its effect. */
   timeOutUnanswered(): void {
     for (const connection of this.connections) connection.answer(plainError('timeout'));
   }
@@ -79,14 +79,14 @@ class FastConnection {
   /** `ended`: the connection closes, or `node:http` or ws has taken it over. */
   state: 'new' | 'reading' | 'storing' | 'idle' | 'ended' = 'new';
   readonly #parent: FastPath;
-  #arriving: IncomingPublish | null = null;
+  #incoming: IncomingPublish | null = null;
   #hasAddressLimits: boolean | undefined;
 
   constructor(socket: Socket, parent: FastPath) {
     this.socket = socket;
     this.#parent = parent;
-    socket.on('data', this.#onData).on('end', this.#onEnd).on('timeout', this.#onTimeout).on('close', this.#end);
-    socket.on('error', destroy).setTimeout(parent.ports.patienceMs);
+    socket.on('data', this.#onData).on('end', this.#onInputEnded).on('timeout', this.#onTimeout).on('close', this.#end);
+    socket.on('error', destroy).setTimeout(parent.ports.handOverAfterMs);
   }
 
   readonly #onData = (chunk: Buffer): void => {
@@ -97,18 +97,19 @@ class FastConnection {
     const context = ports.context();
     // `node:http` limits the memory for answers that a client does not read
     if (context === null || this.socket.writableLength > 0) return this.#handOver(chunk);
-    if (this.#arriving !== null) return this.#receive(this.#arriving, chunk, context);
+    if (this.#incoming !== null) return this.#receive(this.#incoming, chunk, context);
     const head = readSimpleHead(chunk);
     if (head?.kind === 'upgrade') return this.#upgrade(head, chunk);
     const access = head === null ? null : this.#accessOf(head, context);
     if (head === null || access === null) return this.#handOver(chunk);
+    // only an API key protects a connection from being closed to make room
     if (context.authenticator.trustsEveryone) ports.keeper.release(this.socket);
     else ports.keeper.keep(this.socket);
     if (this.state === 'new') this.socket.setTimeout(ports.idleMs + IDLE_EXTRA_MS);
     this.state = 'reading';
     const bodyEnd = head.length + announcedBytes(head);
-    this.#arriving = { bodyStart: head.length, bodyEnd, access, chunks: [], bytes: 0, timer: undefined };
-    this.#receive(this.#arriving, chunk, context);
+    this.#incoming = { bodyStart: head.length, bodyEnd, access, chunks: [], bytes: 0, timer: undefined };
+    this.#receive(this.#incoming, chunk, context);
   };
 
   /** Null unless the sender is an app to which no quota and no publish hook applies. */
@@ -123,6 +124,7 @@ class FastConnection {
         this.#hasAddressLimits ??= quotas.limitsAddressOf({ socket: this.socket, headers });
         if (this.#hasAddressLimits || !origins.allowsHost(head)) return null;
       } else if (!authenticator.isApiKey(credentials.bearer)) return null;
+      // the result is not a promise, because neither of these callers has a token to verify
       const access = authenticator.authenticate(credentials) as Access;
       authenticator.checkCaller(access, ROUTES.publish.allow);
       return publishHook.appliesTo(access) ? null : access;
@@ -131,19 +133,20 @@ class FastConnection {
     }
   }
 
-  #receive(arriving: IncomingPublish, chunk: Buffer, context: NodeContext): void {
-    arriving.chunks.push(chunk);
-    arriving.bytes += chunk.length;
+  #receive(incoming: IncomingPublish, chunk: Buffer, context: NodeContext): void {
+    incoming.chunks.push(chunk);
+    incoming.bytes += chunk.length;
     // bytes beyond the body are a pipelined request
-    if (arriving.bytes > arriving.bodyEnd) return this.#handOver();
-    if (arriving.bytes < arriving.bodyEnd) {
-      arriving.timer ??= setTimeout(() => this.#handOver(), this.#parent.ports.patienceMs);
+    if (incoming.bytes > incoming.bodyEnd) return this.#handOver();
+    if (incoming.bytes < incoming.bodyEnd) {
+      incoming.timer ??= setTimeout(() => this.#handOver(), this.#parent.ports.handOverAfterMs);
       return;
     }
-    clearTimeout(arriving.timer);
+    clearTimeout(incoming.timer);
     this.state = 'storing';
-    if (context.authenticator.trustsEveryone) context.quotas.turnBudget.run('', () => this.#store(arriving, context));
-    else this.#store(arriving, context);
+    if (!context.authenticator.trustsEveryone) return this.#store(incoming, context);
+    // without API keys the sender may be any client, so it has to share the event loop fairly
+    context.quotas.turnBudget.run(ADDRESS_WITHOUT_LIMITS, () => this.#store(incoming, context));
   }
 
   #store({ bodyStart, access, chunks }: IncomingPublish, context: NodeContext): void {
@@ -152,11 +155,11 @@ class FastConnection {
     if (context.wasStalled()) return void this.socket.destroy();
     const call = tryRead(joined(chunks).subarray(bodyStart), context);
     if (call === null) return this.#handOver();
-    this.#arriving = null;
+    this.#incoming = null;
     context.stats.httpRequests++;
     try {
       const { single, items } = call;
-      publishAs(access, items, context, (outcomes) => this.answer(answerOf(single, outcomes)));
+      publishAs(access, items, context, (outcomes) => this.answer(publishResultOf(single, outcomes)));
     } catch (error) {
       context.stats.httpErrors++;
       this.answer(context.boundary.handleError(error));
@@ -171,21 +174,21 @@ class FastConnection {
     ports.keeper.release(socket);
     if (!socket.writable) return this.#end();
     // the rest of a body that was not read must not be taken for a request
-    if (this.#arriving !== null || (closesAfterAnswers && !hasNextRequest)) {
+    if (this.#incoming !== null || (closesAfterAnswers && !hasNextRequest)) {
       this.#end();
-      return endWithTimeout(socket.resume(), publishAnswer(answer, null));
+      return endWithTimeout(socket.resume(), publishAnswer(answer, 'close'));
     }
     this.state = 'idle';
     socket.write(publishAnswer(answer, ports.idleMs));
     if (hasNextRequest) this.#handOver();
   };
 
-  readonly #onEnd = (): void => {
+  readonly #onInputEnded = (): void => {
     if (this.state === 'reading') this.answer(new HalodError('bad-request', 'the body is shorter than its length'));
     else this.socket.end();
   };
 
-  /** The other states have time limits of their own: `patienceMs`, and the deadline of a publish. */
+  /** The other states have time limits of their own: `handOverAfterMs`, and the deadline of a publish. */
   readonly #onTimeout = (): void => {
     if (this.state === 'new') this.#handOver();
     else if (this.state === 'idle') this.socket.destroy();
@@ -201,9 +204,9 @@ class FastConnection {
 
   #handOver(...newChunks: Buffer[]): void {
     const { socket } = this;
-    // nothing can be put back after the end, and no answer could be sent
+    // once the client has ended its side, `unshift` is not allowed, and no answer could be sent
     if (socket.readableEnded) return void socket.destroy();
-    const unread = joined([...(this.#arriving?.chunks ?? []), ...newChunks]);
+    const unread = joined([...(this.#incoming?.chunks ?? []), ...newChunks]);
     this.#stopListening();
     this.#parent.ports.handOver(socket);
     socket.resume();
@@ -212,13 +215,13 @@ class FastConnection {
 
   #stopListening(): void {
     this.#end();
-    this.socket.off('data', this.#onData).off('end', this.#onEnd).off('timeout', this.#onTimeout);
+    this.socket.off('data', this.#onData).off('end', this.#onInputEnded).off('timeout', this.#onTimeout);
     this.socket.off('close', this.#end).off('error', destroy);
   }
 
   readonly #end = (): void => {
-    clearTimeout(this.#arriving?.timer);
-    this.#arriving = null;
+    clearTimeout(this.#incoming?.timer);
+    this.#incoming = null;
     this.state = 'ended';
     this.#parent.connections.delete(this);
   };

@@ -57,7 +57,7 @@ const FILES_MAX = 2_000;
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Pages may connect to other nodes, but may not load files from elsewhere, run inline scripts or be framed. */
-const POLICY = [
+const CONTENT_SECURITY_POLICY = [
   "default-src 'self'",
   "script-src 'self' 'wasm-unsafe-eval'",
   'connect-src * ws: wss:',
@@ -69,26 +69,26 @@ const POLICY = [
 ].join('; ');
 
 export class StaticFiles {
-  readonly #hasConsole: boolean;
+  readonly #servesClientModules: boolean;
   readonly #hasConsolePage: boolean;
-  readonly #assets: string;
+  readonly #assetsDirectory: string;
   /** Read at the first request, and then kept. */
   #files: Promise<ReadonlyMap<string, StaticFile>> | null = null;
-  #pageFiles: Promise<ReadonlyMap<string, StaticFile>> | null = null;
+  #consoleFiles: Promise<ReadonlyMap<string, StaticFile>> | null = null;
 
   /** `hasConsolePage`: false if `/console` is only at the admin port. The client module is served here either way. */
   constructor(options: { readonly console: boolean; readonly assets: string }, hasConsolePage: boolean) {
     this.#hasConsolePage = options.console && hasConsolePage;
-    this.#hasConsole = options.console;
-    this.#assets = options.assets;
+    this.#servesClientModules = options.console;
+    this.#assetsDirectory = options.assets;
   }
 
   /** @throws OptionError if the directory of assets cannot be read */
   async check(): Promise<void> {
-    if (this.#assets === '') return;
-    const found = await stat(this.#assets).catch((error: Error) => error);
+    if (this.#assetsDirectory === '') return;
+    const found = await stat(this.#assetsDirectory).catch((error: Error) => error);
     if (!(found instanceof Error) && found.isDirectory()) return;
-    const why = found instanceof Error ? found.message : `${this.#assets} is not a directory`;
+    const why = found instanceof Error ? found.message : `${this.#assetsDirectory} is not a directory`;
     throw new OptionError('--assets', `--assets: ${why}`);
   }
 
@@ -96,9 +96,9 @@ export class StaticFiles {
   async send({ path, search }: Target, response: ServerResponse): Promise<boolean> {
     const name = nameOf(path);
     const isConsolePage = this.#hasConsolePage && /^\/console(?:\/?$|\/assets\/)/.test(name);
-    if (isConsolePage) this.#pageFiles ??= loadConsolePage();
+    if (isConsolePage) this.#consoleFiles ??= loadConsolePage();
     else this.#files ??= this.#load();
-    const files = await (isConsolePage ? this.#pageFiles : this.#files)!;
+    const files = await (isConsolePage ? this.#consoleFiles : this.#files)!;
     const file = files.get(name) ?? (name.endsWith('/') ? files.get(`${name}index.html`) : undefined);
     if (file === undefined) {
       // links in a directory's page need the slash; the location is relative, because the node may be below a path
@@ -108,32 +108,29 @@ export class StaticFiles {
     }
     response.setHeader('etag', file.etag);
     response.setHeader('cache-control', 'no-cache');
-    response.setHeader('content-security-policy', POLICY);
+    response.setHeader('content-security-policy', CONTENT_SECURITY_POLICY);
     response.setHeader('x-content-type-options', 'nosniff');
     response.setHeader('referrer-policy', 'no-referrer');
-    if (file.gzipped) {
-      response.setHeader('access-control-allow-origin', '*').setHeader('vary', 'accept-encoding');
-    }
+    const isClientScript = file.gzipped !== undefined;
+    if (isClientScript) response.setHeader('access-control-allow-origin', '*').setHeader('vary', 'accept-encoding');
     if (matchesEtag(response.req.headers['if-none-match'], file.etag)) {
-      response.writeHead(304);
-      response.end();
+      response.writeHead(304).end();
       return true;
     }
     // `gzip;q=0` means that the client does not accept gzip
-    const gzipped =
-      /\bgzip\b(?!;\s*q=0(?![.\d]*[1-9]))/.test(response.req.headers['accept-encoding'] ?? '') && file.gzipped;
+    const acceptsGzip = /\bgzip\b(?!;\s*q=0(?![.\d]*[1-9]))/.test(response.req.headers['accept-encoding'] ?? '');
+    const gzipped = acceptsGzip ? file.gzipped : undefined;
     if (gzipped) response.setHeader('content-encoding', 'gzip');
-    const bytes = gzipped || file.bytes;
-    response.writeHead(200, { 'content-type': file.type, 'content-length': bytes.length });
-    response.end(bytes);
+    const bytes = gzipped ?? file.bytes;
+    response.writeHead(200, { 'content-type': file.type, 'content-length': bytes.length }).end(bytes);
     return true;
   }
 
   async #load(): Promise<ReadonlyMap<string, StaticFile>> {
     const files = new Map<string, StaticFile>();
-    if (this.#assets !== '') await addDirectory(files, this.#assets, '');
+    if (this.#assetsDirectory !== '') await addDirectory(files, this.#assetsDirectory, '');
     await addClientScripts(files);
-    if (this.#hasConsole) {
+    if (this.#servesClientModules) {
       // the client's modules, and those that they import
       for (const part of ['client', 'reader', 'wire', 'base'])
         await addDirectory(files, compiledPath(part), `/console/${part}`);

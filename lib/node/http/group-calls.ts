@@ -20,13 +20,15 @@ export async function callGroups(
   if (rest === null) return JSON.stringify({ groups: await groups.list() });
   const { method } = response.req;
   const [, encoded, action] = /^([^/]*)(?:\/(next|ack))?$/.exec(rest) ?? [];
-  if (encoded === undefined || (method === 'POST') !== (action !== undefined))
+  const fitsMethod = method === 'POST' ? action !== undefined : action === undefined;
+  if (encoded === undefined || !fitsMethod)
     throw new HalodError(
       'not-found',
       'a group takes PUT, GET and DELETE at /v1/groups/NAME, and POST at its /next and /ack',
     );
   const name = decoded(encoded, 'group');
   const isRead = method === 'GET' || method === 'HEAD';
+  // only a limited key has `rights`; the API key may do everything
   const { rights } = access;
   if (rights !== undefined && !rights.group.includes(name) && !(isRead && rights.inspect.length > 0))
     throw lacksRight(`the right group:${name.slice(0, LIMITS.groupNameBytesMax)}`);
@@ -34,17 +36,17 @@ export async function callGroups(
   if (isRead) return JSON.stringify(await groups.info(name));
   const fields = parseObject((await readBody(response.req)) || '{}');
   if (method === 'PUT') {
-    if (rights !== undefined) await checkMayPut(groups, access, name, fields);
+    if (rights !== undefined) await checkMayCreate(groups, access, name, fields);
     await groups.put(name, fields);
     return JSON.stringify(await groups.info(name));
   }
   if (action === 'ack') return groups.ack(name, fields).then(() => '{}');
-  const gone = new AbortController();
-  if (response.destroyed) gone.abort();
+  const disconnected = new AbortController();
+  if (response.destroyed) disconnected.abort();
   response.once('close', () => {
-    if (!response.writableEnded) gone.abort();
+    if (!response.writableEnded) disconnected.abort();
   });
-  const { messages, ...others } = await groups.next(name, fields, gone.signal);
+  const { messages, ...others } = await groups.next(name, fields, disconnected.signal);
   return batchJson(messages, others);
 }
 
@@ -52,7 +54,7 @@ export async function callGroups(
  * The caller that creates a group chooses what its workers read. So a limited key must either be allowed to read those channels,
  * or repeat those of the existing group, as every worker does when it starts.
  */
-async function checkMayPut(groups: GroupService, { grants }: Access, name: string, fields: object): Promise<void> {
+async function checkMayCreate(groups: GroupService, { grants }: Access, name: string, fields: object): Promise<void> {
   const { names, isLiteral } = settingsFrom(fields).choice;
   const unreadable = names.find((channel) => !maySubscribe(grants, '', channel));
   if (unreadable === undefined) return;

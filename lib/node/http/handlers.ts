@@ -5,7 +5,7 @@ import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { presenceCost, rateError } from '../../core/clients/session/request-costs.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
-import { HistoryMessage, historyJson } from '../../wire/client/codec-json.js';
+import { HistoryMessage, historyJson, readPublishBody } from '../../wire/client/codec-json.js';
 import { historyPlace } from '../../wire/position/after.js';
 import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
@@ -13,8 +13,8 @@ import { readHistory, readPresence, readState } from '../core-queries.js';
 import { Inspector } from '../inspection/inspector.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
-import { allowReading, checkMayRead } from '../pipeline/requests.js';
-import { outlastsRefusals } from '../pipeline/stale.js';
+import { allowReading, checkMayRead, publishAs } from '../pipeline/requests.js';
+import { mustRefuseAsStale } from '../pipeline/stale.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { sendBackup } from './backup.js';
 import { callGroups } from './group-calls.js';
@@ -23,9 +23,17 @@ import type { InspectionCall } from './inspection-calls.js';
 import type { Metrics } from './metrics.js';
 import { openApiOf } from './openapi.js';
 import { servePattern } from './patterns.js';
-import { publish as publishBody } from './publish.js';
-import { afterFrom, channelFrom, channelsFrom, deletionFrom, readBody, type Target, wholeNumber } from './request.js';
-import { noSuchSocket, sendJson } from './respond.js';
+import {
+  afterFrom,
+  announcedBytes,
+  channelFrom,
+  channelsFrom,
+  deletionFrom,
+  readBody,
+  type Target,
+  wholeNumber,
+} from './request.js';
+import { noSuchSocket, publishResultOf, sendError, sendJson } from './respond.js';
 import type { RevocationCall } from './revocation-calls.js';
 import type { SocketKeeper } from './sockets.js';
 import { stateJson } from './state.js';
@@ -39,21 +47,17 @@ export interface PortParts {
   readonly sockets: SocketGateway | null;
 }
 
-/** A call whose caller has not been identified. */
-export interface OpenCall {
+export interface UnidentifiedCall {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly target: Target;
-  /**
-   * What follows the path of the route, still percent-encoded: a channel and, to delete one message, its id. Null for a route that
-   * takes no channel in its path.
-   */
+  /** The parameters in the path, still percent-encoded: `a/7` in `/v1/history/a/7`. Null if the route has none. */
   readonly rest: string | null;
   readonly arrivedAt: number;
   readonly port: PortParts;
 }
 
-export interface Call extends OpenCall {
+export interface Call extends UnidentifiedCall {
   readonly access: Access;
   /** What to charge for the call. Empty for apps. */
   readonly quotas: readonly Quota[];
@@ -61,8 +65,9 @@ export interface Call extends OpenCall {
 
 export type Handler<Given = Call> = (call: Given, context: NodeContext) => void | Promise<void>;
 
+/** Answers once every message is stored or has failed. JSON data is passed on as the text that came in. */
 export async function publish(call: Call, context: NodeContext): Promise<void> {
-  const { request, response, access } = call;
+  const { request, response, access, quotas } = call;
   if ((call.target.query.get('author') ?? access.user) !== access.user)
     throw new HalodError('unauthorized', 'the request has the login of another user than its author');
   // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
@@ -73,13 +78,23 @@ export async function publish(call: Call, context: NodeContext): Promise<void> {
     if (dependsOnUser) throw new HalodError('forbidden', `this client may not publish: ${why}`);
     throw new HalodError('unauthorized', 'publishing needs the API key');
   }
-  const body = await readBody(request, call.quotas);
-  if (outlastsRefusals(call.arrivedAt, context)) throw plainError('copies');
-  publishBody(body, access, call.quotas, response, context);
+  const body = await readBody(request, quotas);
+  if (mustRefuseAsStale(call.arrivedAt, context)) throw plainError('copies');
+  const { single, items, repeatedBytes = 0 } = readPublishBody(body, context.mistakes.checkNames);
+  // many requests may have been admitted before the first body was read, so check again, without this request's charge
+  const bytes = announcedBytes(request) || Buffer.byteLength(body);
+  if (quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) throw new HalodError('too-many', 'too many messages');
+  // the request itself already counted as one message
+  for (const quota of quotas) quota.spend(items.length - 1, repeatedBytes);
+  publishAs(access, items, context, (outcomes) => {
+    const result = publishResultOf(single, outcomes);
+    if (result instanceof HalodError) sendError(response, result);
+    else sendJson(response, 200, result);
+  });
 }
 
 export async function stream(call: Call, context: NodeContext): Promise<void> {
-  if (call.target.query.has('match')) return pattern('subscribe', call, context);
+  if (call.target.query.has('match')) return readByPattern('subscribe', call, context);
   subscribe(await readerOf(call, context), context);
 }
 
@@ -96,34 +111,34 @@ function endWhenKeyIsRemoved({ response, access }: Call, { expiry }: NodeContext
 
 export async function poll(call: Call, context: NodeContext): Promise<void> {
   endWhenKeyIsRemoved(call, context);
-  if (call.target.query.has('match')) return pattern('poll', call, context);
+  if (call.target.query.has('match')) return readByPattern('poll', call, context);
   const json = await longPoll(await readerOf(call, context), context);
-  if (json !== null) answer(call, () => json);
+  if (json !== null) chargeAndSend(call, () => json);
 }
 
-export function helloNode({ response }: OpenCall, context: NodeContext): void {
+export function helloNode({ response }: UnidentifiedCall, context: NodeContext): void {
   describeNode(response, context);
 }
 
 export function helloUser(call: Call, context: NodeContext): void {
-  answer(call, () => describeUser(call.request, call.access, context));
+  chargeAndSend(call, () => describeUser(call.request, call.access, context));
 }
 
 export async function history(call: Call, context: NodeContext): Promise<void> {
   const { query } = call.target;
-  if (query.has('match')) return pattern('history', call, context);
+  if (query.has('match')) return readByPattern('history', call, context);
   const channel = await readableChannelOf(call, context);
   const limit = wholeNumber(query, 'limit', LIMITS.historyMessagesMax) ?? LIMITS.historyMessagesDefault;
   if (limit === 0) throw new HalodError('bad-request', 'limit must be a whole number from 1');
-  const place = historyPlace({ after: afterFrom(query), before: query.get('before') ?? undefined });
-  const result = await readHistory(context, channel, place, limit, call.quotas);
+  const start = historyPlace({ after: afterFrom(query), before: query.get('before') ?? undefined });
+  const result = await readHistory(context, channel, start, limit, call.quotas);
   // check again, because the client may have been kicked meanwhile
   checkMayRead(call.access, channel, context);
   sendJson(call.response, 200, historyJson(historyAnswer(result, (entry) => new HistoryMessage(entry))));
 }
 
 export async function state(call: Call, context: NodeContext): Promise<void> {
-  if (call.target.query.has('match')) return pattern('state', call, context);
+  if (call.target.query.has('match')) return readByPattern('state', call, context);
   const channel = await readableChannelOf(call, context);
   const json = await stateJson(await readState(context, channel, call.quotas));
   // check again, because the client may have been kicked meanwhile
@@ -140,26 +155,26 @@ export async function remove(call: Call, context: NodeContext): Promise<void> {
   if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(call.request)))
     throw new HalodError('bad-request', 'DELETE takes no body; name the message in the URL');
   const { copies } = await deleteMessages(context, channel, id, call.request.socket);
-  answer(call, () => JSON.stringify({ channel, id, copies }));
+  chargeAndSend(call, () => JSON.stringify({ channel, id, copies }));
 }
 
 export async function presence(call: Call, context: NodeContext): Promise<void> {
   const found = await readPresence(context, await readableChannelOf(call, context));
-  answer(call, () => JSON.stringify(found));
+  chargeAndSend(call, () => JSON.stringify(found));
   for (const quota of call.quotas) quota.spend(presenceCost(found), 0);
 }
 
 export function locate(call: Call, { core }: NodeContext): void {
-  answer(call, () => JSON.stringify(core.locate(channelFrom(call.rest, call.target.query))));
+  chargeAndSend(call, () => JSON.stringify(core.locate(channelFrom(call.rest, call.target.query))));
 }
 
 /** A client that the app identifies by a cookie does not know its user name, but needs it for its channel `@user`. */
 export function user(call: Call): void {
-  answer(call, () => JSON.stringify({ user: call.access.user }));
+  chargeAndSend(call, () => JSON.stringify({ user: call.access.user }));
 }
 
 export function cluster(call: Call, { core }: NodeContext): void {
-  answer(call, () => JSON.stringify(core.cluster()));
+  chargeAndSend(call, () => JSON.stringify(core.cluster()));
 }
 
 export async function sources({ response }: Call, context: NodeContext): Promise<void> {
@@ -187,7 +202,7 @@ export function drain({ request, response }: Call, context: NodeContext): void {
     sendJson(response, 202, json);
     return context.drainAndStop();
   }
-  // the caller gets the same JSON now, but the end of the answer only when a new process could take the place of this one
+  // with `halod-wait`, the answer only ends when the ports and --data are free for a new process
   request.socket.setTimeout(0);
   response.writeHead(202, { 'content-type': 'application/json', 'x-accel-buffering': 'no' }).write(`${json}\n`);
   context.drainAndStop(() => response.end());
@@ -198,39 +213,38 @@ export function revoking(act: RevocationCall): Handler {
     sendJson(response, 200, JSON.stringify(await act(await readBody(request), revoker)));
 }
 
-export function needsUpgrade({ target }: OpenCall): never {
+export function needsUpgrade({ target }: UnidentifiedCall): never {
   throw new HalodError('bad-request', `${target.path.slice(0, 200)} is for WebSockets`);
 }
 
-export function socketPacket({ request, response, target, rest, port }: OpenCall): void | Promise<void> {
+export function socketPacket({ request, response, target, rest, port }: UnidentifiedCall): void | Promise<void> {
   if (port.sockets === null) throw noSuchSocket(rest!);
   return port.sockets.onRequest({ request, name: rest!, query: target.query }, response);
 }
 
-export function openApi({ response }: OpenCall, { url }: NodeContext): void {
+export function openApi({ response }: UnidentifiedCall, { url }: NodeContext): void {
   sendJson(response, 200, JSON.stringify(openApiOf(url)));
 }
 
-export function live({ response }: OpenCall): void {
+export function live({ response }: UnidentifiedCall): void {
   sendJson(response, 200, '{"live":true}');
 }
 
-export function ready({ response }: OpenCall, { core }: NodeContext): void {
+export function ready({ response }: UnidentifiedCall, { core }: NodeContext): void {
   if (core.state === 'serving') return sendJson(response, 200, '{"ready":true}');
   throw plainError(core.state === 'draining' || core.state === 'left' ? 'draining' : 'starting');
 }
 
 export async function metrics({ response, port }: Call): Promise<void> {
   const { text, type } = await port.metrics.render();
-  response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store' });
-  response.end(text);
+  response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store' }).end(text);
 }
 
 /**
  * A request of a few bytes may ask for megabytes, so the answer counts towards the limits too. It is only created if the
  * caller is still within them, because hundreds of requests may have been accepted before the first was answered.
  */
-function answer({ response, quotas }: Call, makeJson: () => string): void {
+function chargeAndSend({ response, quotas }: Call, makeJson: () => string): void {
   if (areInDebt(quotas)) throw rateError();
   const json = makeJson();
   for (const quota of quotas) quota.spend(0, json.length);
@@ -243,16 +257,17 @@ async function readerOf(call: Call, context: NodeContext): Promise<Reader> {
   const body = request.method === 'POST' ? parseSubscriptions(await readBody(request, quotas), context) : undefined;
   const channels = body === undefined ? channelsFrom(target.query) : [...body.starts.keys()];
   // a long list of channels costs as much as the requests that would be needed to name them all in URLs
-  for (const quota of quotas) quota.spend(Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream), 0);
+  const extraRequests = Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream);
+  for (const quota of quotas) quota.spend(extraRequests, 0);
   await allowReading(access, channels, context);
   return { request, response, target, access, channels, body, keeper: call.port.keeper };
 }
 
-function pattern(kind: Parameters<typeof servePattern>[0], call: Call, context: NodeContext): Promise<void> {
+function readByPattern(kind: Parameters<typeof servePattern>[0], call: Call, context: NodeContext): Promise<void> {
   return servePattern(kind, { ...call, keeper: call.port.keeper }, context);
 }
 
-/** Returns the channel of the call. @throws HalodError `forbidden` if the caller may not read it */
+/** @throws HalodError `forbidden` */
 async function readableChannelOf({ rest, target, access }: Call, context: NodeContext): Promise<string> {
   const channel = channelFrom(rest, target.query);
   await allowReading(access, [channel], context);

@@ -11,7 +11,10 @@ import type { NodeContext } from '../node-context.js';
 import { sendJson } from './respond.js';
 import { checkNotDraining, checkServing } from './subscribe.js';
 
-/** `hello=node`: says whether the page should send its cookies. A browser discards the answer if the page sends cookies that the node has not allowed. */
+/**
+ * `hello=node`: says whether the page should send its cookies. A browser discards the answer if the page sends cookies
+ * that the node has not allowed.
+ */
 export function describeNode(response: ServerResponse, { authorizer, core, options }: NodeContext): void {
   const cookies = authorizer.authenticates && response.hasHeader('access-control-allow-credentials');
   // lets a page of another origin see whether it uses HTTP/2, and so need not save connections
@@ -33,7 +36,8 @@ function digestOfFailed({ membership }: Core): string | undefined {
 export function describeUser(request: IncomingMessage, access: Access, context: NodeContext): string {
   checkServing(context);
   checkNotDraining(context);
-  // the defaults, in case the session is not admitted at once
+  // A session is opened and closed at once, only for the fallback nodes in its `connected` message. These defaults
+  // apply if it is not admitted immediately.
   let fallbacks = { next: [] as readonly string[], spreadMs: 0 };
   const send = (message: ServerMessage): void => {
     if (message.type === 'connected') fallbacks = { next: message.next, spreadMs: message.spreadMs };
@@ -43,5 +47,6 @@ export function describeUser(request: IncomingMessage, access: Access, context: 
   // without a user, the session reads no channel
   const session = { user: '', grants, firstConnectedAt, relay: true, movable: false, hidden: true, directUrlOf };
   context.core.openSession({ send, entry() {}, close() {} }, session, context.now()).onClosed(context.now());
+  // `keys`: this node supports keys and edits
   return JSON.stringify({ user, ...fallbacks, keys: true });
 }

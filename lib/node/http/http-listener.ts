@@ -26,12 +26,12 @@ export interface RequestTimeouts {
 
 export const REQUEST_TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 5_000 };
 const SILENCE_TIMEOUT_MS = 120_000;
-const FAST_PATIENCE_MS = 1_000;
+const FAST_PATH_WAIT_MS = 1_000;
 const HEADERS_MAX = 100;
 const HEADER_BYTES_MAX = 16 * 1024;
 
 export class HttpListener {
-  readonly #server: Server;
+  readonly #httpServer: Server;
   /** Accepts the connections. The HTTP server only gets those that `#fastPath` hands over. */
   #netServer: NetServer = createNetServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
   readonly #sockets: Sockets;
@@ -42,7 +42,7 @@ export class HttpListener {
   #delayed: (() => void)[] | null = null;
 
   constructor(stats: Pick<Stats, 'sockets'>, timeouts: RequestTimeouts) {
-    this.#server = createServer({
+    this.#httpServer = createServer({
       headersTimeout: timeouts.headersMs,
       requestTimeout: timeouts.requestMs,
       connectionsCheckingInterval: timeouts.checkMs,
@@ -50,29 +50,30 @@ export class HttpListener {
       maxHeaderSize: HEADER_BYTES_MAX,
     });
     // closes connections that do not read an answer, or send nothing; streams and polls have their own timeouts
-    this.#server.timeout = SILENCE_TIMEOUT_MS;
-    this.#server.maxHeadersCount = HEADERS_MAX;
+    this.#httpServer.timeout = SILENCE_TIMEOUT_MS;
+    this.#httpServer.maxHeadersCount = HEADERS_MAX;
     this.#sockets = new Sockets(stats);
     this.#fastPath = new FastPath({
       keeper: this.#sockets,
-      idleMs: this.#server.keepAliveTimeout,
-      patienceMs: Math.min(FAST_PATIENCE_MS, timeouts.checkMs),
+      idleMs: this.#httpServer.keepAliveTimeout,
+      handOverAfterMs: Math.min(FAST_PATH_WAIT_MS, timeouts.checkMs),
       context: () => (this.#delayed === null ? this.endpoint.context : null),
       onUpgrade: (request, socket, head) => this.endpoint.onUpgrade(request, socket, head),
-      handOver: (socket) => this.#server.emit('connection', socket),
+      handOver: (socket) => this.#httpServer.emit('connection', socket),
     });
     this.endpoint = new HttpEndpoint({
       keeper: this.#sockets,
       fastPath: this.#fastPath,
+      // `Sockets` makes room by closing another connection
       hasRoom: () => true,
       checkNode: ({ socket }) => this.#tls?.checkNodeCertificate(socket),
     });
-    this.#server.on('clientError', onClientError);
-    this.#server.on('request', (request, response) => {
+    this.#httpServer.on('clientError', onClientError);
+    this.#httpServer.on('request', (request, response) => {
       if (this.#delayed === null) this.endpoint.onRequest(request, response);
       else this.#delayed.push(() => this.endpoint.onRequest(request, response));
     });
-    this.#server.on('upgrade', (request, socket, head) => this.endpoint.onUpgrade(request, socket, head));
+    this.#httpServer.on('upgrade', (request, socket, head) => this.endpoint.onUpgrade(request, socket, head));
   }
 
   /** Resolves with the listener's URL. Rejects if the port is taken. */
@@ -91,7 +92,7 @@ export class HttpListener {
       server.listen({ port, host: bareAddress(host), exclusive: true, backlog: LIMITS.listenBacklog }, () => {
         server.off('error', reject);
         // only from this event on does the HTTP server check its time limits
-        this.#server.emit('listening');
+        this.#httpServer.emit('listening');
         resolve(listenUrl(host, (server.address() as AddressInfo).port, certificate !== null));
       });
     });
@@ -104,13 +105,13 @@ export class HttpListener {
 
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
-    // `acceptSocket` takes any stream
+    // despite its type, it may be any stream that `acceptSocket` was given, and the fast path needs a real socket
     if (socket instanceof Socket) this.#fastPath.accept(socket);
-    else this.#server.emit('connection', socket);
+    else this.#httpServer.emit('connection', socket);
   }
 
   #closeIdle(): void {
-    this.#server.closeIdleConnections();
+    this.#httpServer.closeIdleConnections();
     this.#fastPath.closeIdle();
   }
 
@@ -134,7 +135,7 @@ export class HttpListener {
     return new Promise((resolve) => {
       this.#netServer.close(() => resolve());
       this.#closeIdle();
-      this.#server.close();
+      this.#httpServer.close();
       // give the last bytes time to arrive
       setTimeout(() => this.destroySockets(), 100).unref();
     });
@@ -164,16 +165,14 @@ function onClientError(error: NodeJS.ErrnoException, socket: Duplex): void {
   // the client would take the error for the answer to an earlier request that is still being handled
   const isAnswerPending = (socket as HttpSocket)._httpMessage?.req?.complete === true;
   if (error.code === 'ECONNRESET' || !socket.writable || isAnswerPending) return void socket.destroy();
-  if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') {
-    // the client or this node was too slow, so the request itself may be valid
-    return endWithTimeout(
-      socket,
-      rawError(new HalodError('timeout', 'the request did not arrive in time; send it again')),
-    );
-  }
-  const refusal =
-    error.code === 'HPE_HEADER_OVERFLOW'
-      ? new HalodError('too-large', `the URL and the headers are longer than ${HEADER_BYTES_MAX} bytes`)
-      : new HalodError('bad-request', `invalid HTTP request: ${error.code ?? error.message}`);
-  endWithTimeout(socket, rawError(refusal));
+  endWithTimeout(socket, rawError(refusalOf(error)));
+}
+
+function refusalOf({ code, message }: NodeJS.ErrnoException): HalodError {
+  // the client or this node was too slow, so the request itself may be valid
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
+    return new HalodError('timeout', 'the request did not arrive in time; send it again');
+  if (code === 'HPE_HEADER_OVERFLOW')
+    return new HalodError('too-large', `the URL and the headers are longer than ${HEADER_BYTES_MAX} bytes`);
+  return new HalodError('bad-request', `invalid HTTP request: ${code ?? message}`);
 }

@@ -20,7 +20,7 @@ export const INSPECTION_CALLS = {
   },
 } satisfies Record<string, InspectionCall>;
 
-/** `Inspector` checks `sort`. */
+/** `sort` is cast to `never`, which fits every kind of list, because `Inspector` checks it. */
 function listOptionsFrom(query: URLSearchParams): ListOptions<never> {
   const [match, sort, after] = ['match', 'sort', 'after'].map((name) => query.get(name) || undefined);
   return { match, sort: sort as never, after, limit: wholeNumber(query, 'limit', ROWS_MAX) };

@@ -78,15 +78,15 @@ export class LastAnswers {
 
   /** Resolves when every request is answered. Those that take too long get an error that allows a retry at another node. */
   async allSent(timeoutMs: number = TIMEOUTS.lastAnswersMs): Promise<void> {
-    const end = performance.now() + timeoutMs;
+    const deadline = performance.now() + timeoutMs;
     let quietChecks = 0;
-    while (quietChecks < QUIET_CHECKS && performance.now() < end) {
+    while (quietChecks < QUIET_CHECKS && performance.now() < deadline) {
       await pause(CHECK_INTERVAL_MS);
       quietChecks = this.hasUnanswered ? 0 : quietChecks + 1;
     }
     this.#fastPath?.timeOutUnanswered();
     for (const response of this.#responses) {
-      // `timeout` says that the request may have had its effect
+      // unlike `draining`, `timeout` tells the client that its request may have had its effect
       if (!response.headersSent)
         sendError(response, plainError(response.req.method === 'GET' ? 'draining' : 'timeout'));
     }

@@ -23,9 +23,8 @@ export class Listeners {
   readonly #public: HttpListener | ServerMount;
   readonly #admin: HttpListener | null;
   #adminUrl = '';
-  #sockets: SocketGateway | null = null;
+  #gateway: SocketGateway | null = null;
 
-  /** `warn` logs a warning for operators. */
   constructor(options: NodeOptions, embedding: Embedding, stats: Stats, warn: (text: string) => void) {
     this.#options = options;
     this.#warn = warn;
@@ -45,9 +44,9 @@ export class Listeners {
     return this.#adminUrl;
   }
 
-  /** Null without `--socket`. */
+  /** Serves the tunnels to TCP services; null without `--socket`. */
   get sockets(): SocketGateway | null {
-    return this.#sockets;
+    return this.#gateway;
   }
 
   /** Resolves with the URL for clients and other nodes. Rejects if a port is taken. */
@@ -72,7 +71,7 @@ export class Listeners {
     if (this.#options.sockets.length > 0) {
       const { SocketGateway } = await import('../sockets/gateway.js');
       const tls = (): ConnectionOptions => this.certificate.clientOptions;
-      this.#sockets = await SocketGateway.create(context, {
+      this.#gateway = await SocketGateway.create(context, {
         createServer: createWebSocketServer,
         tls,
         warn: this.#warn,
@@ -82,7 +81,7 @@ export class Listeners {
       const { CENTRIFUGO_PROTOCOL } = await import('../protocols/centrifugo/protocol.js');
       for (const { endpoint } of this.#all) endpoint.open(CENTRIFUGO_PROTOCOL);
     }
-    await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#sockets);
+    await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#gateway);
     await this.#admin?.endpoint.prepare(context, links, 'all');
   }
 
@@ -90,12 +89,10 @@ export class Listeners {
     for (const { endpoint } of this.#all) endpoint.serve();
   }
 
-  /** Serves a connection that arrived at the port that all `--workers` share. */
   acceptSocket(socket: Duplex): void {
     this.#public.acceptSocket(socket);
   }
 
-  /** From now on the last answer on each HTTP connection closes it, so that clients use another node. */
   closeAfterAnswers(): void {
     for (const { endpoint } of this.#all) endpoint.lastAnswers.closeAfterAnswers();
   }
@@ -103,7 +100,7 @@ export class Listeners {
   /** Accepts no more connections. Resolves when the requests that have arrived are answered. */
   async finishRequests(): Promise<void> {
     this.closeAfterAnswers();
-    this.#sockets?.stop();
+    this.#gateway?.stop();
     // first read the requests that have just arrived, because connections that look idle are closed with the port
     await new Promise((resolve) => setImmediate(resolve));
     await Promise.all(this.#all.map((listener) => listener.stopAccepting()));
@@ -112,7 +109,7 @@ export class Listeners {
 
   async close(): Promise<void> {
     this.certificate.close();
-    this.#sockets?.stop();
+    this.#gateway?.stop();
     await Promise.all([this.#public.close(), this.#admin?.close()]);
   }
 

@@ -9,44 +9,45 @@ import type { SourceStatus } from '../sources/status.js';
 import type { Stats } from '../stats.js';
 import { avoidListingConnections } from './process-metrics.js';
 
-type CounterName = { [K in keyof Stats]: Stats[K] extends number ? K : never }[keyof Stats];
+type StatsField = { [K in keyof Stats]: Stats[K] extends number ? K : never }[keyof Stats];
+type CounterRow = readonly [name: string, help: string, from: StatsField, labels?: Record<string, string>];
 
-const COUNTERS: readonly (readonly [name: string, help: string, from: CounterName, labels?: Record<string, string>])[] =
+const COUNTERS: readonly CounterRow[] = [
+  ['halod_published_total', 'Messages received for publishing', 'publishesHttp', { by: 'http' }],
+  ['halod_published_total', 'Messages received for publishing', 'publishesWs', { by: 'websocket' }],
+  ['halod_publishes_refused_total', 'HTTP publishes answered with an error', 'publishesRefused'],
+  ['halod_delivered_total', 'Messages written to persistent connections', 'deliveries'],
+  ['halod_client_bytes_out_total', 'Bytes written to persistent connections', 'bytesOut'],
+  ['halod_connections_accepted_total', 'Persistent client connections accepted', 'clientsAccepted'],
+  ['halod_redirects_total', 'Clients redirected to another node', 'clientsRedirected'],
+  ['halod_cut_off_total', 'Connections closed because the client was slow or silent', 'closedSlow', { why: 'slow' }],
   [
-    ['halod_published_total', 'Messages received for publishing', 'publishesHttp', { by: 'http' }],
-    ['halod_published_total', 'Messages received for publishing', 'publishesWs', { by: 'websocket' }],
-    ['halod_publishes_refused_total', 'HTTP publishes answered with an error', 'publishesRefused'],
-    ['halod_delivered_total', 'Messages written to persistent connections', 'deliveries'],
-    ['halod_client_bytes_out_total', 'Bytes written to persistent connections', 'bytesOut'],
-    ['halod_connections_accepted_total', 'Persistent client connections accepted', 'clientsAccepted'],
-    ['halod_redirects_total', 'Clients redirected to another node', 'clientsRedirected'],
-    ['halod_cut_off_total', 'Connections closed because the client was slow or silent', 'closedSlow', { why: 'slow' }],
-    [
-      'halod_cut_off_total',
-      'Connections closed because the client was slow or silent',
-      'closedSilent',
-      { why: 'silent' },
-    ],
-    ['halod_bad_frames_total', 'Frames of clients that could not be read', 'badFrames'],
-    ['halod_refused_total', 'Requests refused', 'refusedOrigins', { why: 'origin' }],
-    ['halod_refused_total', 'Requests refused', 'refusedTokens', { why: 'token' }],
-    ['halod_refused_total', 'Requests refused', 'refusedKeys', { why: 'key' }],
-    ['halod_refused_total', 'Requests refused', 'refusedChannels', { why: 'channel' }],
-    ['halod_refused_total', 'Requests refused', 'refusedLimits', { why: 'limit' }],
-    ['halod_internal_errors_total', 'Unexpected errors, each of which closed a connection', 'internalErrors'],
-    ['halod_http_requests_total', 'HTTP requests', 'httpRequests'],
-    ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesIn', { direction: 'in' }],
-    ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesOut', { direction: 'out' }],
-    ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesIn', { direction: 'in' }],
-    ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesOut', { direction: 'out' }],
-    ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesIn', { direction: 'in' }],
-    ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesOut', { direction: 'out' }],
-    ['halod_service_failures_total', 'Connections to the services of sockets that failed or broke', 'tunnelFailures'],
-    ['halod_disk_written_bytes_total', 'Bytes of history written to disk', 'diskWritten'],
-  ];
+    'halod_cut_off_total',
+    'Connections closed because the client was slow or silent',
+    'closedSilent',
+    { why: 'silent' },
+  ],
+  ['halod_bad_frames_total', 'Frames of clients that could not be read', 'badFrames'],
+  ['halod_refused_total', 'Requests refused', 'refusedOrigins', { why: 'origin' }],
+  ['halod_refused_total', 'Requests refused', 'refusedTokens', { why: 'token' }],
+  ['halod_refused_total', 'Requests refused', 'refusedKeys', { why: 'key' }],
+  ['halod_refused_total', 'Requests refused', 'refusedChannels', { why: 'channel' }],
+  ['halod_refused_total', 'Requests refused', 'refusedLimits', { why: 'limit' }],
+  ['halod_internal_errors_total', 'Unexpected errors, each of which closed a connection', 'internalErrors'],
+  ['halod_http_requests_total', 'HTTP requests', 'httpRequests'],
+  ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesIn', { direction: 'in' }],
+  ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesOut', { direction: 'out' }],
+  ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesIn', { direction: 'in' }],
+  ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesOut', { direction: 'out' }],
+  ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesIn', { direction: 'in' }],
+  ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesOut', { direction: 'out' }],
+  ['halod_service_failures_total', 'Connections to the services of sockets that failed or broke', 'tunnelFailures'],
+  ['halod_disk_written_bytes_total', 'Bytes of history written to disk', 'diskWritten'],
+];
 
-/** Metrics from the core. Names that end in `_total` are counters, all others gauges. */
-const FROM_CHANNELS: readonly (readonly [name: string, help: string, from: keyof ChannelStats])[] = [
+type ChannelRow = readonly [name: string, help: string, from: keyof ChannelStats];
+
+const CHANNEL_GAUGES: readonly ChannelRow[] = [
   [
     'halod_under_replicated',
     'Messages that fewer nodes than --acks have confirmed, in slots of this node',
@@ -56,6 +57,8 @@ const FROM_CHANNELS: readonly (readonly [name: string, help: string, from: keyof
   ['halod_history_bytes', 'Memory that history takes, as --history-memory counts it, copies included', 'bytes'],
   ['halod_history_channels', 'Channels in memory', 'channels'],
   ['halod_publishers', 'Publisher sessions in memory', 'producers'],
+];
+const CHANNEL_COUNTERS: readonly ChannelRow[] = [
   ['halod_committed_total', 'Messages committed in slots of this node', 'committed'],
   ['halod_evicted_total', 'Messages that retention deleted', 'removed'],
   ['halod_gaps_total', 'Gaps reported to readers and workers', 'gaps'],
@@ -64,6 +67,7 @@ const FROM_CHANNELS: readonly (readonly [name: string, help: string, from: keyof
 ];
 
 type ReadGauge = (context: NodeContext, cluster: ClusterInfo) => number;
+type ReadSource = (status: SourceStatus) => number | null;
 
 const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[] = [
   ['halod_disk_bytes', 'Size of the history files on disk', ({ stats }) => stats.diskBytes],
@@ -103,28 +107,28 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
 ];
 
 /** Only the node that runs a source reports it. */
-const FROM_SOURCES: readonly (readonly [name: string, help: string, from: (status: SourceStatus) => number | null])[] =
+const FROM_SOURCES: readonly (readonly [name: string, help: string, from: ReadSource])[] = [
   [
-    [
-      'halod_source_running',
-      '1 while the source is read and its entries are published',
-      (s) => Number(s.state === 'running'),
-    ],
-    ['halod_source_lag', 'Entries of the source that are not published yet', (s) => s.lag],
-    ['halod_source_skipped_total', 'Entries of the source that could not become messages', (s) => s.skipped],
-    ['halod_source_losses_total', 'How often the source had dropped entries that were not read', (s) => s.losses],
-  ];
+    'halod_source_running',
+    '1 while the source is read and its entries are published',
+    (s) => Number(s.state === 'running'),
+  ],
+  ['halod_source_lag', 'Entries of the source that are not published yet', (s) => s.lag],
+  ['halod_source_skipped_total', 'Entries of the source that could not become messages', (s) => s.skipped],
+  ['halod_source_losses_total', 'How often the source had dropped entries that were not read', (s) => s.losses],
+];
 
+const TABLES = [COUNTERS, CHANNEL_GAUGES, CHANNEL_COUNTERS, GAUGES, FROM_SOURCES, GROUP_METRICS];
 /** The metrics of halod itself, without those of Node.js. */
 export const METRIC_NAMES: readonly string[] = [
-  ...new Set([...COUNTERS, ...FROM_CHANNELS, ...GAUGES, ...FROM_SOURCES, ...GROUP_METRICS].map(([name]) => name)),
+  ...new Set(TABLES.flat().map(([name]) => name)),
   'halod_connections',
   'halod_members',
   'halod_settings_differ',
 ];
 
 // The first increment of any counter changes the `value` of an object that shares its hidden class with the results of
-// iterators. V8 then discards all compiled code that has a `for…of`, so this triggers it before clients connect.
+// iterators. V8 then discards all compiled code that has a `for…of`, so this increment comes before clients connect.
 new Counter({ name: 'first', help: 'Never reported', registers: [] }).inc();
 
 export class Metrics {
@@ -138,7 +142,6 @@ export class Metrics {
     this.#context = context;
   }
 
-  /** The text and its content type. */
   async render(): Promise<{ readonly text: string; readonly type: string }> {
     this.#registry ??= this.#create();
     const registry = this.#registry;
@@ -158,15 +161,11 @@ export class Metrics {
         counters.set(name, new Counter({ name, help, registers, labelNames: Object.keys(labels ?? {}) }));
       }
     }
-    for (const [name, help] of FROM_CHANNELS.filter(([name]) => name.endsWith('_total'))) {
-      counters.set(name, new Counter({ name, help, registers }));
-    }
     const gauge = (name: string, help: string, labelNames: string[] = []): Gauge =>
       new Gauge({ name, help, registers, labelNames });
-    const gauges = new Map(
-      FROM_CHANNELS.filter(([name]) => !counters.has(name)).map(([name, help]) => [name, gauge(name, help)]),
-    );
-    for (const [name, help] of GAUGES) gauges.set(name, gauge(name, help));
+    const gauges = new Map<string, Gauge>();
+    for (const [name, help] of CHANNEL_COUNTERS) counters.set(name, new Counter({ name, help, registers }));
+    for (const [name, help] of [...CHANNEL_GAUGES, ...GAUGES]) gauges.set(name, gauge(name, help));
     const connections = gauge('halod_connections', 'Connections of clients, by transport', ['transport']);
     const members = gauge('halod_members', 'Nodes of the cluster as this node sees them, by state', ['state']);
     this.#addSources(registry);
@@ -178,10 +177,8 @@ export class Metrics {
       for (const counter of counters.values()) counter.reset();
       for (const [name, , from, labels] of COUNTERS) counters.get(name)!.inc(labels ?? {}, stats[from]);
       const channelStats = core.channels.stats();
-      for (const [name, , from] of FROM_CHANNELS) {
-        counters.get(name)?.inc(channelStats[from]);
-        gauges.get(name)?.set(channelStats[from]);
-      }
+      for (const [name, , from] of CHANNEL_COUNTERS) counters.get(name)!.inc(channelStats[from]);
+      for (const [name, , from] of CHANNEL_GAUGES) gauges.get(name)!.set(channelStats[from]);
       counters.get('halod_gaps_total')!.inc(stats.patternGaps);
       connections.set({ transport: 'websocket' }, stats.webSockets);
       connections.set({ transport: 'stream' }, stats.streams);

@@ -1,6 +1,6 @@
 /** `GET /v1/openapi.json`: the table of calls as OpenAPI 3.1. */
 import { VERSION } from '../version.js';
-import { CALLS, type CallSpec, COMMON_QUERY, FAILURE, QUERY, type Schema } from './calls.js';
+import { type BodySpec, CALLS, type CallSpec, COMMON_QUERY, FAILURE, QUERY, type Schema } from './calls.js';
 
 export function openApiOf(url: string): Schema {
   const paths: Record<string, Record<string, unknown>> = {};
@@ -20,7 +20,7 @@ export function openApiOf(url: string): Schema {
   };
 }
 
-function contentOf(spec: CallSpec['answer']): unknown {
+function contentOf(spec: BodySpec): unknown {
   if (!('media' in spec)) return { 'application/json': { schema: spec } };
   return Object.fromEntries((spec['media'] as string[]).map((media) => [media, { schema: { type: 'string' } }]));
 }

@@ -7,7 +7,6 @@ import { rateError } from '../../core/clients/session/request-costs.js';
 import { encodeBase64 } from '../../wire/base64.js';
 import { historyJson } from '../../wire/client/codec-json.js';
 import { PATTERN_WAIT_S } from '../../wire/client/pattern-pages.js';
-import { CLOCK_SKEW_MS } from '../auth/tokens.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import { type PatternReading, readPage, readPageOrState, readStatePage, Waits } from '../patterns/pages.js';
@@ -15,7 +14,9 @@ import { PatternEventStream } from '../patterns/stream.js';
 import { afterFrom, streamStartFrom, wholeNumber } from './request.js';
 import { sendJson } from './respond.js';
 import { checkStateSize } from './state.js';
-import { admit, checkNotDraining, checkServing, framingFor, type Reader } from './subscribe.js';
+import { admit, checkNotDraining, checkServing, framingFor, type Reader, remainingValidMs } from './subscribe.js';
+
+const NO_WAIT_MS = 0;
 
 export interface PatternCall extends Omit<Reader, 'channels' | 'body'> {
   readonly quotas: readonly Quota[];
@@ -30,9 +31,9 @@ export async function servePattern(
   context: NodeContext,
 ): Promise<void> {
   const { request, response, target, access, quotas } = call;
-  const [match = '', ...more] = target.query.getAll('match');
-  const hasOther = ['channel', 'before', 'presence'].some((name) => target.query.has(name));
-  if (more.length > 0 || hasOther || call.rest !== null || request.method === 'POST')
+  const [match = '', ...otherMatches] = target.query.getAll('match');
+  const hasConflictingParameter = ['channel', 'before', 'presence'].some((name) => target.query.has(name));
+  if (otherMatches.length > 0 || hasConflictingParameter || call.rest !== null || request.method === 'POST')
     throw new HalodError(
       'bad-request',
       'match is one pattern, read with GET, and without a channel, before or presence',
@@ -58,8 +59,8 @@ async function stream(call: PatternCall, reading: PatternReading): Promise<void>
   if (context.core.balance.isFull) throw context.core.balance.refusal();
   const allowance = admit(call, 'connection', context);
   response.on('close', () => allowance.release());
-  // before the headers, so that a refusal has its status
-  const first = await readPage(reading, after, 0);
+  // the first page is read before the headers are sent, so that a refusal can still set the HTTP status
+  const first = await readPage(reading, after, NO_WAIT_MS);
   if (!response.destroyed)
     await new PatternEventStream(response, { framing, access }, allowance, reading).run(after, first);
 }
@@ -68,9 +69,7 @@ async function pageJson(kind: 'poll' | 'history', call: PatternCall, reading: Pa
   const { query } = call.target;
   const [defaultS, maxS] =
     kind === 'poll' ? [TIMEOUTS.pollWaitMs / 1_000, TIMEOUTS.pollWaitMaxMs / 1_000] : [0, PATTERN_WAIT_S];
-  // the wait ends when the token expires
-  const validMs = Math.max(0, call.access.grants.expiresAt + CLOCK_SKEW_MS - Date.now());
-  const waitMs = Math.min((wholeNumber(query, 'wait', maxS) ?? defaultS) * 1_000, validMs);
+  const waitMs = Math.min((wholeNumber(query, 'wait', maxS) ?? defaultS) * 1_000, remainingValidMs(call.access));
   const limit = wholeNumber(query, 'limit', LIMITS.patternPageMax);
   if (limit === 0) throw new HalodError('bad-request', 'limit must be a whole number from 1');
   const allowance = admit(call, 'poll', reading.context);
@@ -86,7 +85,7 @@ async function pageJson(kind: 'poll' | 'history', call: PatternCall, reading: Pa
 
 /** The position is taken first, so that a reader which goes on from there misses no change. */
 async function stateJson(reading: PatternReading, quotas: readonly Quota[]): Promise<string> {
-  const { position } = await readPage(reading, 'now', 0);
+  const { position } = await readPage(reading, 'now', NO_WAIT_MS);
   const channels = new Map<string, Map<string, string>>();
   const base64: Record<string, string[]> = Object.create(null);
   let bytes = 0;
@@ -104,7 +103,7 @@ async function stateJson(reading: PatternReading, quotas: readonly Quota[]): Pro
       bytes += channel.length + key.length + json.length;
     }
     checkStateSize(bytes);
-    after = page.more && page.position;
+    after = page.more ? page.position : undefined;
   }
   for (const quota of quotas) quota.spend(0, bytes);
   const state = [...channels]

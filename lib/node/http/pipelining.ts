@@ -17,10 +17,7 @@ interface ParsedSocket {
 /** Replaces the parser's callback for a request. 2 is the result for an upgrade, after which Node parses no more of the input. */
 const stopParsing = (): number => 2;
 
-/**
- * The higher limit after `allowLongPipeline`. It is for an app whose requests are handled one at a time, so that those
- * that wait cost little.
- */
+/** The limit after `allowLongPipeline`, for an app whose requests are handled one at a time and so wait cheaply. */
 const APP_REQUESTS_MAX = 1_024;
 const appSockets = new WeakSet<Socket>();
 

@@ -23,17 +23,17 @@ export function avoidListingConnections(registry: Registry, clientCount: () => n
   for (const [name, labels] of Object.entries(LISTING_GAUGES)) {
     const gauge = registry.getSingleMetric(name) as Collected | undefined;
     if (gauge === undefined) continue;
-    const list = gauge.collect.bind(gauge);
-    let counted = 0;
+    const collectByListing = gauge.collect.bind(gauge);
+    let clientsAtLastScrape = 0;
     gauge.collect = () => {
       const clients = clientCount();
-      if (clients <= LISTED_CLIENTS_MAX) list();
-      else gauge.inc(labels, clients - counted);
-      counted = clients;
+      if (clients <= LISTED_CLIENTS_MAX) collectByListing();
+      else gauge.inc(labels, clients - clientsAtLastScrape);
+      clientsAtLastScrape = clients;
     };
   }
   const descriptors = registry.getSingleMetric('process_open_fds') as Collected | undefined;
-  // it fails if there is no /proc, or no descriptor is free
+  // counting fails if there is no /proc or no free descriptor, and the gauge then keeps its value
   if (descriptors !== undefined)
     descriptors.collect = () =>
       countDescriptors().then(

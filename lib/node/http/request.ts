@@ -16,7 +16,7 @@ import type { Quota } from '../limits/quota.js';
 /** A client that first connected earlier than this counts as one day old. */
 const AGE_MS_MAX = 86_400_000;
 const OPEN_BRACE = 0x7b;
-const SCHEME = 'bearer ';
+const BEARER_PREFIX = 'bearer ';
 const NAMES_IN_QUERY = /[?&](channel|user|id|presence)=([^&]*)/g;
 /** In a query, a percent sign that begins no escape stands for itself. */
 const BARE_PERCENT = /%(?![\da-f]{2})/gi;
@@ -37,15 +37,15 @@ export function readTarget(url: string): Target {
   const search = mark < 0 ? '' : relative.slice(mark);
   if (search.length - 1 > LIMITS.queryBytesMax)
     throw new HalodError('too-large', `the query is longer than ${LIMITS.queryBytesMax} bytes`);
-  // URLSearchParams turns invalid bytes into U+FFFD, which would make another name
+  // `decoded` refuses invalid bytes, which URLSearchParams would turn into U+FFFD and so into another name
   if (search.includes('%'))
     for (const [, name, value] of search.matchAll(NAMES_IN_QUERY)) decoded(value!.replace(BARE_PERCENT, '%25'), name!);
   return { path: mark < 0 ? relative : relative.slice(0, mark), query: new URLSearchParams(search), search };
 }
 
-/** The channel of a call: `rest`, the end of its path, or if that is null `channel` in its query. @throws HalodError */
+/** The channel of a call: from `rest`, the end of its path, or from the query if `rest` is null. @throws HalodError */
 export function channelFrom(rest: string | null, query: URLSearchParams): string {
-  return validChannel(rest === null ? (single(query, 'channel') ?? '') : decoded(rest, 'channel'));
+  return validChannel(rest === null ? (onlyValue(query, 'channel') ?? '') : decoded(rest, 'channel'));
 }
 
 /**
@@ -53,13 +53,13 @@ export function channelFrom(rest: string | null, query: URLSearchParams): string
  * @throws HalodError
  */
 export function deletionFrom(rest: string | null, query: URLSearchParams): { channel: string; id: string | null } {
-  if (rest === null) return { channel: channelFrom(null, query), id: single(query, 'id') };
+  if (rest === null) return { channel: channelFrom(null, query), id: onlyValue(query, 'id') };
   const [channel, id, ...more] = rest.split('/');
   if (more.length > 0) throw new HalodError('bad-request', 'a channel in a path must be percent-encoded');
   return { channel: channelFrom(channel!, query), id: id === undefined ? null : decoded(id, 'id') };
 }
 
-function single(query: URLSearchParams, name: string): string | null {
+function onlyValue(query: URLSearchParams, name: string): string | null {
   if (query.getAll(name).length > 1) throw new HalodError('bad-request', `this call takes only one ${name}`);
   return query.get(name);
 }
@@ -68,7 +68,7 @@ export function decoded(encoded: string, name: string): string {
   try {
     return decodeURIComponent(encoded);
   } catch {
-    const code = name === 'channel' ? 'bad-channel' : name === 'id' ? 'bad-id' : 'bad-request';
+    const code = ({ channel: 'bad-channel', id: 'bad-id' } as const)[name] ?? 'bad-request';
     throw new HalodError(code, `the ${name} in the URL is not percent-encoded UTF-8`);
   }
 }
@@ -84,22 +84,23 @@ export function channelsFrom(query: URLSearchParams): string[] {
 }
 
 /**
- * The assumed `clientAgeMs` of a client that resumes from a position and does not say when it first connected. It is refused if
- * the app has disconnected it since that assumed time.
+ * A client that resumes from a position without `age` is assumed to have first connected this long ago. So it is
+ * refused if the app has disconnected its user within that time.
  */
 const RESUMED_AGE_MS = 5_000;
 
 export function credentialsFrom(request: Pick<IncomingMessage, 'headers'>, query: URLSearchParams): Credentials {
   const bearer = bearerOf(request.headers.authorization ?? '');
   const after = String(request.headers['last-event-id'] ?? query.get('after') ?? '');
-  const clientAgeMs =
-    wholeNumber(query, 'age', AGE_MS_MAX) ?? (after === '' || isStartWord(after) ? 0 : RESUMED_AGE_MS);
+  const isResuming = after !== '' && !isStartWord(after);
+  const clientAgeMs = wholeNumber(query, 'age', AGE_MS_MAX) ?? (isResuming ? RESUMED_AGE_MS : 0);
   return { bearer, token: query.get('token') ?? '', user: query.get('user') ?? '', clientAgeMs };
 }
 
 /** Not a regular expression, because one that allows spaces at both ends takes quadratic time on a header full of them. */
 function bearerOf(header: string): string {
-  return header.slice(0, SCHEME.length).toLowerCase() === SCHEME ? header.slice(SCHEME.length).trim() : '';
+  const { length } = BEARER_PREFIX;
+  return header.slice(0, length).toLowerCase() === BEARER_PREFIX ? header.slice(length).trim() : '';
 }
 
 /** A whole number from the query, lowered to `max` if necessary; undefined if it is absent. @throws HalodError `bad-request` */
@@ -153,15 +154,15 @@ export function announcedBytes({ headers }: Pick<IncomingMessage, 'headers'>): n
  */
 export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []): Promise<string> {
   checkBodyHeaders(request.headers);
-  const announced = announcedBytes(request);
+  const isChunked = announcedBytes(request) === 0;
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let bytes = 0;
     const onData = (chunk: Buffer): void => {
       bytes += chunk.length;
-      if (announced === 0) for (const quota of quotas) quota.spend(0, chunk.length);
+      if (isChunked) for (const quota of quotas) quota.spend(0, chunk.length);
       if (bytes > LIMITS.clientFrameBytesMax) refuse(tooLarge());
-      else if (announced === 0 && quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) refuse(rateError());
+      else if (isChunked && quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) refuse(rateError());
       else chunks.push(chunk);
     };
     const onEnd = (): void => {
@@ -199,6 +200,7 @@ export function checkBodyHeaders(headers: IncomingHttpHeaders): void {
 
 /** A body that was read from a file may begin with a byte order mark, or be UTF-16. @throws if it is not text */
 export function bodyText(body: Buffer): string {
+  // a shortcut for plain UTF-8; in UTF-16, a zero byte would follow the brace
   return body[0] === OPEN_BRACE && body[1] !== 0 && isUtf8(body) ? body.toString() : decodeWhole(body);
 }
 

@@ -2,6 +2,7 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ERRORS, HalodError } from '../../base/errors.js';
+import type { PublishOutcome } from '../../wire/messages.js';
 import { refuseWithEvent } from './event-source.js';
 
 export function sendJson(response: ServerResponse, status: number, json: string | Uint8Array): void {
@@ -54,6 +55,13 @@ export function sendErrorAndLinger(response: ServerResponse, error: HalodError):
   response.req.on('data', discard).on('end', () => response.end());
 }
 
+/** The JSON that answers a publish, or the error if its single message has failed. */
+export function publishResultOf(isSingle: boolean, outcomes: readonly PublishOutcome[]): string | HalodError {
+  if (!isSingle) return `{"results":${JSON.stringify(outcomes)}}`;
+  const first = outcomes[0]!;
+  return 'error' in first ? new HalodError(first.error.code, first.error.message) : JSON.stringify(first);
+}
+
 export function errorJson(error: HalodError): string {
   return JSON.stringify({ error: error.toBody() });
 }
@@ -79,8 +87,7 @@ const CLOSE_TIMEOUT_MS = 5_000;
 /** Destroys the connection after a while, because a client that never closes its side would keep the file descriptor forever. */
 export function endWithTimeout(socket: Duplex, lastBytes?: string): void {
   socket.end(lastBytes);
-  const timer = setTimeout(() => socket.destroy(), CLOSE_TIMEOUT_MS);
-  timer.unref();
+  const timer = setTimeout(() => socket.destroy(), CLOSE_TIMEOUT_MS).unref();
   socket.once('close', () => clearTimeout(timer));
 }
 
@@ -107,7 +114,6 @@ export function allowOrigin(response: ServerResponse, origin: string, allowsCook
   response.setHeader('vary', 'Origin');
 }
 
-/** Answers a browser's CORS preflight request. */
 export function sendPreflight(request: IncomingMessage, response: ServerResponse): void {
   response.setHeader('access-control-allow-methods', 'GET, POST, DELETE, OPTIONS');
   response.setHeader('access-control-allow-headers', 'authorization, content-type, last-event-id');
@@ -115,6 +121,5 @@ export function sendPreflight(request: IncomingMessage, response: ServerResponse
   if (request.headers['access-control-request-private-network'] !== undefined) {
     response.setHeader('access-control-allow-private-network', 'true');
   }
-  response.writeHead(204);
-  response.end();
+  response.writeHead(204).end();
 }

@@ -8,25 +8,15 @@ import { parseObject } from './request.js';
 /** @throws HalodError */
 export type RevocationCall = (body: string, revoker: Revoker) => Promise<RevocationResult>;
 
-export const disconnect: RevocationCall = (body, revoker) => {
-  const { user } = fieldsOf(body, ['user']);
-  return revoker.disconnect(user as string);
-};
-
-/** Asks the app again what the user may do. */
-export const refresh: RevocationCall = (body, revoker) => {
-  const { user } = fieldsOf(body, ['user']);
-  return revoker.refresh(user as string);
-};
-
-export const kick: RevocationCall = (body, revoker) => {
-  const { user, channel, ...options } = fieldsOf(body, ['user', 'channel', 'for']);
-  return revoker.kick(user as string, channel as string, options as KickOptions);
-};
-
-export const revoke: RevocationCall = (body, revoker) => {
-  return revoker.revoke(fieldsOf(body, ['id', 'user', 'before']) as RevokeOptions);
-};
+export const REVOCATION_CALLS = {
+  disconnect: (body, revoker) => revoker.disconnect(fieldsOf(body, ['user'])['user'] as string),
+  refresh: (body, revoker) => revoker.refresh(fieldsOf(body, ['user'])['user'] as string),
+  kick: (body, revoker) => {
+    const { user, channel, ...options } = fieldsOf(body, ['user', 'channel', 'for']);
+    return revoker.kick(user as string, channel as string, options as KickOptions);
+  },
+  revoke: (body, revoker) => revoker.revoke(fieldsOf(body, ['id', 'user', 'before']) as RevokeOptions),
+} satisfies Record<string, RevocationCall>;
 
 /** Returns the fields; the revoker checks their values. Refuses unknown ones: a misspelt `user` could revoke all tokens. */
 function fieldsOf(body: string, allowed: readonly string[]): Record<string, unknown> {

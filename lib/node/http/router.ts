@@ -13,7 +13,7 @@ import { PendingAnswers } from '../transports/backlog.js';
 import type { WebSocketProtocol } from '../transports/websocket.js';
 import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { StaticFiles } from './files.js';
-import type { Call, OpenCall, PortParts } from './handlers.js';
+import type { Call, PortParts, UnidentifiedCall } from './handlers.js';
 import { Metrics } from './metrics.js';
 import { announcedBytes, credentialsFrom, readTarget, type Target } from './request.js';
 import { allowOrigin, connectionLimitError, sendError, sendErrorAndLinger, sendPreflight } from './respond.js';
@@ -29,8 +29,7 @@ export class Router {
   readonly #scope: Scope;
   readonly #port: PortParts;
   readonly #protocols: readonly WebSocketProtocol[];
-  /** By connection: the answers that the client has not read yet. */
-  readonly #pending = new WeakMap<Socket, PendingAnswers>();
+  readonly #unreadAnswers = new WeakMap<Socket, PendingAnswers>();
   /** By the path up to its first parameter, such as `/v1/history/`, then by method. */
   readonly #routes = new Map<string, Map<string, CallName>>();
 
@@ -53,13 +52,12 @@ export class Router {
     }
   }
 
-  /** `isAdmitted`: the node has room for this connection. */
-  handle(request: IncomingMessage, response: ServerResponse, isAdmitted: boolean): void {
+  handle(request: IncomingMessage, response: ServerResponse, hasRoom: boolean): void {
     // if the process was suspended for long, the request may be too old to handle
     if (this.#context.wasStalled()) return void request.destroy();
     this.#context.stats.httpRequests++;
     const { boundary } = this.#context;
-    this.#route(request, response, isAdmitted)
+    this.#route(request, response, hasRoom)
       .catch((error: unknown) => this.#refuse(response, boundary.handleError(error)))
       .then(() => this.#trackBacklog(response))
       .catch((error: unknown) => {
@@ -82,10 +80,10 @@ export class Router {
     const { socket } = response.req;
     if (response.writableLength === 0 || !response.writableEnded || socket.destroyed) return;
     const { backlog } = this.#context;
-    let pending = this.#pending.get(socket);
+    let pending = this.#unreadAnswers.get(socket);
     if (pending === undefined) {
       pending = new PendingAnswers(socket);
-      this.#pending.set(socket, pending);
+      this.#unreadAnswers.set(socket, pending);
       // listen on the socket, because a response gets no event if the connection ends during an earlier one
       socket.once('close', () => backlog.delete(pending!));
     }
@@ -93,12 +91,12 @@ export class Router {
     backlog.update(pending);
   }
 
-  async #route(request: IncomingMessage, response: ServerResponse, isAdmitted: boolean): Promise<void> {
+  async #route(request: IncomingMessage, response: ServerResponse, hasRoom: boolean): Promise<void> {
     const { origins } = this.#context;
     origins.check(request);
     const { origin } = request.headers;
     if (origin !== undefined) allowOrigin(response, origin, origins.allowsCookies(request));
-    if (!isAdmitted) throw connectionLimitError();
+    if (!hasRoom) throw connectionLimitError();
     if (request.method === 'OPTIONS') return sendPreflight(request, response);
     const target = readTarget(request.url ?? '/');
     const found = this.#findRoutes(target.path);
@@ -147,30 +145,30 @@ export class Router {
   }
 
   /** Identifies the caller, and charges the request to its quotas. @throws HalodError unless it is one of `callers` */
-  async #admit(call: OpenCall, callers: AllowedCallers): Promise<Call> {
+  async #admit(call: UnidentifiedCall, callers: AllowedCallers): Promise<Call> {
     const { request, response, target, rest, arrivedAt, port } = call;
     const { authenticator } = this.#context;
     const given = credentialsFrom(request, target.query);
     // in an inspection call, `user` is the user to inspect, not the caller
     const credentials = callers.includes('inspect') ? { ...given, user: '' } : given;
     if (authenticator.isApiKey(credentials.bearer)) keepWhileAnswering(port.keeper, response);
-    const bytes = request.method === 'POST' && callers.includes('client') ? announcedBytes(request) : 0;
-    const { access, quotas } = await admitRequest(request, credentials, bytes, this.#context);
+    const chargedBytes = request.method === 'POST' && callers.includes('client') ? announcedBytes(request) : 0;
+    const { access, quotas } = await admitRequest(request, credentials, chargedBytes, this.#context);
     authenticator.checkCaller(access, callers);
     return { request, response, target, rest, arrivedAt, port, access, quotas };
   }
 }
 
 /** @throws HalodError */
-function routeOf(name: CallName, { request, response, target }: OpenCall): HttpRoute {
+function routeOf(name: CallName, { request, response, target }: UnidentifiedCall): HttpRoute {
   const { path } = CALLS[name];
   // a stream cannot answer a HEAD request
   if (path === CALLS.subscribe.path && request.method === 'HEAD') {
     response.setHeader('allow', 'GET, POST');
     throw new HalodError('method-not-allowed', `${path} takes GET, POST`);
   }
-  const question = path === CALLS.subscribe.path || path === CALLS.poll.path ? target.query.get('hello') : null;
-  const route = question === null ? ROUTES[name] : HELLO_ROUTES.get(question);
+  const hello = path === CALLS.subscribe.path || path === CALLS.poll.path ? target.query.get('hello') : null;
+  const route = hello === null ? ROUTES[name] : HELLO_ROUTES.get(hello);
   if (route === undefined) throw new HalodError('bad-request', 'hello must be node or user');
   return route;
 }

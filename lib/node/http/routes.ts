@@ -3,12 +3,12 @@ import { type AllowedCallers, API_KEY_ONLY, CONNECTING } from '../auth/callers.j
 import type { CallName } from './calls.js';
 import * as handlers from './handlers.js';
 import { INSPECTION_CALLS } from './inspection-calls.js';
-import { disconnect, kick, refresh, revoke } from './revocation-calls.js';
+import { REVOCATION_CALLS } from './revocation-calls.js';
 
-/** `anyone` needs no credential. With `socket-rights`, the rules of sockets/rights.ts decide, as for a socket's WebSocket. */
+/** A route whose caller the router does not identify. With `socket-rights`, sockets/rights.ts does that later. */
 interface OpenRoute {
   readonly allow: 'anyone' | 'socket-rights';
-  readonly handle: handlers.Handler<handlers.OpenCall>;
+  readonly handle: handlers.Handler<handlers.UnidentifiedCall>;
 }
 
 export type HttpRoute = OpenRoute | { readonly allow: AllowedCallers; readonly handle: handlers.Handler };
@@ -17,6 +17,7 @@ export function isOpen(route: HttpRoute): route is OpenRoute {
   return typeof route.allow === 'string';
 }
 
+/** `client` is any admitted client; `read`, `inspect` and so on are rights of limited keys (auth/callers.ts). */
 const READERS: AllowedCallers = ['client', 'read'];
 
 export const ROUTES = {
@@ -60,10 +61,10 @@ export const ROUTES = {
   deleteByQuery: { allow: API_KEY_ONLY, handle: handlers.remove },
   backup: { allow: API_KEY_ONLY, handle: handlers.backup },
   drain: { allow: API_KEY_ONLY, handle: handlers.drain },
-  disconnect: { allow: API_KEY_ONLY, handle: handlers.revoking(disconnect) },
-  kick: { allow: API_KEY_ONLY, handle: handlers.revoking(kick) },
-  revoke: { allow: API_KEY_ONLY, handle: handlers.revoking(revoke) },
-  refresh: { allow: API_KEY_ONLY, handle: handlers.revoking(refresh) },
+  disconnect: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.disconnect) },
+  kick: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.kick) },
+  revoke: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.revoke) },
+  refresh: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.refresh) },
 
   openapi: { allow: 'anyone', handle: handlers.openApi },
   live: { allow: 'anyone', handle: handlers.live },

@@ -27,19 +27,21 @@ const LISTEN_GUESS_MS = 200;
 const PATHS = Symbol.for('halod.paths');
 
 /**
- * Resolves with true once the server listens. Resolves with false if the app has not called `listen`, as it may wait for
- * `createNode` first, or if that call fails. Only Node's internal `_listeningId`, which begins at 1, shows a call that is still under way.
+ * Resolves with true once the server listens. Resolves with false if `listen` fails, or if the app has not called it,
+ * as it may wait for `createNode` first.
  */
 export async function listensSoon(server: EventEmitter & Pick<AppServer, 'listening'>): Promise<boolean> {
-  const { _listeningId: id } = server as { _listeningId?: number };
-  if (server.listening || id === 1) return server.listening;
+  // only this internal counter of Node, which begins at 1, shows a call of `listen` that is still under way
+  const { _listeningId: listeningId } = server as { _listeningId?: number };
+  const wasNeverCalled = listeningId === 1;
+  if (server.listening || wasNeverCalled) return server.listening;
   await new Promise<void>((resolve) => {
     const end = (): void => {
       clearTimeout(timer);
       server.off('listening', end).off(errorMonitor, end);
       resolve();
     };
-    const timer = setTimeout(end, id === undefined ? LISTEN_GUESS_MS : LISTEN_WAIT_MS);
+    const timer = setTimeout(end, listeningId === undefined ? LISTEN_GUESS_MS : LISTEN_WAIT_MS);
     server.on('listening', end).on(errorMonitor, end);
   });
   return server.listening;
@@ -60,8 +62,7 @@ export class ServerMount {
   readonly #busy = new Set<Socket>();
   readonly #stopIntercepting: () => void;
   readonly #mounts: Map<string, ServerMount>;
-  /** Ends the wait for the server. */
-  #stopWaiting: (() => void) | undefined;
+  #abortListen: (() => void) | undefined;
 
   /**
    * `path` begins with a slash and does not end with one. `checkNode` throws if the sender may not connect as a node.
@@ -99,7 +100,7 @@ export class ServerMount {
     if (!server.listening) {
       await new Promise<void>((resolve, reject) => {
         server.once('listening', resolve);
-        this.#stopWaiting = () => {
+        this.#abortListen = () => {
           server.off('listening', resolve);
           reject(new Error('the node was closed before its server listened'));
         };
@@ -110,7 +111,6 @@ export class ServerMount {
     return listenUrl(address.address, address.port, hasTls(server)) + this.#path;
   }
 
-  /** Serves a connection that was accepted elsewhere. */
   acceptSocket(socket: Duplex): void {
     this.#server.emit('connection', socket);
   }
@@ -121,7 +121,7 @@ export class ServerMount {
   /** The server stays open, because it belongs to the app. */
   async close(): Promise<void> {
     this.#stopIntercepting();
-    this.#stopWaiting?.();
+    this.#abortListen?.();
     if (this.#mounts.get(this.#path) === this) this.#mounts.delete(this.#path);
     // give the last bytes time to arrive
     setTimeout(() => this.destroySockets(), 100).unref();
@@ -148,7 +148,7 @@ export class ServerMount {
       if (hasEnded) return;
       hasEnded = true;
       server.off('upgrade', ignore);
-      // otherwise another library has wrapped `emit` since, and still calls this one
+      // if another library has wrapped `emit` since, this wrapper has to stay, and passes every event on
       if (server.emit === emitUnlessOwn) server.emit = emit;
     };
   }
@@ -158,11 +158,11 @@ export class ServerMount {
     if (event !== 'request' && event !== 'upgrade') return false;
     const [request, responseOrSocket, head] = args as [MountedRequest, ServerResponse | Duplex, Buffer];
     const url = request.url ?? '/';
-    if (!url.startsWith(this.#path) || !/^(?:[/?]|$)/.test(url.slice(this.#path.length))) {
-      return event === 'upgrade' && this.#passOnAsRequest(request, responseOrSocket as Socket, head);
-    }
+    const isOwn = url.startsWith(this.#path) && /^(?:[/?]|$)/.test(url.slice(this.#path.length));
+    if (!isOwn) return event === 'upgrade' && this.#passOnAsRequest(request, responseOrSocket as Socket, head);
     request.originalUrl ??= url;
-    request.url = url.slice(this.#path.length).replace(/^(?!\/)/, '/');
+    const rest = url.slice(this.#path.length);
+    request.url = rest.startsWith('/') ? rest : `/${rest}`;
     this.#trackSocket(request.socket, responseOrSocket);
     if (responseOrSocket instanceof ServerResponse) this.endpoint.onRequest(request, responseOrSocket);
     else this.endpoint.onUpgrade(request, responseOrSocket, head);

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { HalodError } from '../../base/errors.js';
 import { errorHeaders, errorJson, jsonHeaders } from './respond.js';
 
-/** Both limits are below those of the server. */
+/** Both limits are below those in http-listener.ts, so the fast path accepts nothing that `node:http` would refuse. */
 const HEAD_BYTES_MAX = 8_192;
 const HEADERS_MAX = 50;
 const REQUEST_LINE = /^(?:POST (\/v1\/publish)|GET (\/[\w!$%&'()*+,./:=?@~-]*)) HTTP\/1\.1\r\n/;
@@ -43,10 +43,10 @@ export function readSimpleHead(bytes: Buffer): SimpleHead | null {
   // `lastIndex` is 0 after a line that does not match
   const length = HEADER_LINE.lastIndex;
   if (length === 0 || headers.host === undefined) return null;
-  const { 1: publishUrl, 2: otherUrl } = requestLine;
+  const { 1: publishUrl, 2: upgradeUrl } = requestLine;
   if (publishUrl !== undefined)
     return isPublish(headers) ? { kind: 'publish', url: publishUrl, headers, rawHeaders, length } : null;
-  return isUpgrade(headers) ? { kind: 'upgrade', url: otherUrl!, headers, rawHeaders, length } : null;
+  return isUpgrade(headers) ? { kind: 'upgrade', url: upgradeUrl!, headers, rawHeaders, length } : null;
 }
 
 /** A simple publish has a body of a known length, and its connection stays open. */
@@ -75,14 +75,14 @@ export function upgradeRequestOf({ url, headers, rawHeaders }: SimpleHead, socke
   return request;
 }
 
-/** The same text as `node:http` would send. `idleMs` is how long the connection stays open, or null if this answer closes it. */
-export function publishAnswer(answer: string | HalodError, idleMs: number | null): string {
+/** The same text as `node:http` would send. `idleMs` is how long the connection stays open, unless this answer closes it. */
+export function publishAnswer(answer: string | HalodError, idleMs: number | 'close'): string {
   const isError = answer instanceof HalodError;
   const [status, json] = isError ? [answer.status, errorJson(answer)] : [200, answer];
   const headers = isError ? { ...errorHeaders(answer), ...jsonHeaders(json) } : jsonHeaders(json);
   let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
   for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
-  const connection = idleMs === null ? 'close' : `keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1_000)}`;
+  const connection = idleMs === 'close' ? 'close' : `keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1_000)}`;
   return `${head}Date: ${date()}\r\nConnection: ${connection}\r\n\r\n${json}`;
 }
 

@@ -24,7 +24,8 @@ export async function stateJson({ entries, position, gap }: HistoryResult): Prom
   let values = '';
   for (const [i, { key, data }] of entries.entries()) {
     if (typeof data !== 'string') base64.push(key!);
-    values += `${i === 0 ? '' : ','}${JSON.stringify(key)}:${typeof data === 'string' ? data : `"${encodeBase64(data)}"`}`;
+    const json = typeof data === 'string' ? data : `"${encodeBase64(data)}"`;
+    values += `${i === 0 ? '' : ','}${JSON.stringify(key)}:${json}`;
     checkStateSize(values.length);
     if ((i + 1) % LIMITS.statePageKeys === 0) await setImmediate();
   }

@@ -9,7 +9,7 @@ import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import { StreamPositions } from '../../core/clients/session/stream-positions.js';
 import { readPresenceQuery } from '../../wire/client/presence-request.js';
-import type { After, PresenceRequest } from '../../wire/messages.js';
+import type { After } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
 import type { Access } from '../auth/authenticator.js';
 import { ORIGIN_PROOF_PARAMETER } from '../auth/origin-proof.js';
@@ -17,7 +17,7 @@ import { CLOCK_SKEW_MS } from '../auth/tokens.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import { poll } from '../transports/poll.js';
-import { StreamConnection } from '../transports/stream.js';
+import { type HttpReading, StreamConnection } from '../transports/stream.js';
 import { isEventSource } from './event-source.js';
 import {
   afterFrom,
@@ -44,34 +44,19 @@ export interface Reader {
   readonly keeper: SocketKeeper;
 }
 
-interface ReadRequest {
-  readonly positions: StreamPositions;
-  /** What the client sent: a word such as `now`, or the position that `positions` was read from. */
-  readonly after: After;
-  /** With POST: what the client sent for each channel. */
-  readonly starts?: ReadonlyMap<string, After>;
-  /** The client's position belongs to other channels, so it gets a gap and starts with new messages. */
-  readonly hasMismatchedPosition: boolean;
-  readonly presence: ReadonlyMap<string, PresenceRequest>;
-}
-
 /** @throws HalodError */
 export function subscribe(reader: Reader, context: NodeContext): void {
   const { request, response, target, access } = reader;
   const framing = framingFor(request.headers.accept);
-  const reading = parseReadRequest(reader, streamStartFrom(request, target.query), context);
+  const reading = parseReading(reader, streamStartFrom(request, target.query), context);
   checkServing(context);
   checkNotDraining(context);
-  if (redirect(reader, context)) return;
+  if (tryRedirect(reader, context)) return;
   const allowance = admit(reader, 'connection', context);
   // if the client understands the message `move`, this node may move it later
   const movable = isSet(target.query, 'moves');
-  new StreamConnection(
-    response,
-    { framing, access, movable, relay: mustRelay(reader, context), ...reading },
-    allowance,
-    context,
-  );
+  const relay = mustRelay(reader, context);
+  new StreamConnection(response, { framing, access, movable, relay, ...reading }, allowance, context);
 }
 
 /** Resolves with the body of the answer; null if the client was redirected. @throws HalodError */
@@ -80,12 +65,10 @@ export async function longPoll(reader: Reader, context: NodeContext): Promise<st
   const { pollWaitMs, pollWaitMaxMs } = TIMEOUTS;
   const wantedMs =
     body?.waitMs ?? (wholeNumber(target.query, 'wait', pollWaitMaxMs / 1_000) ?? pollWaitMs / 1_000) * 1_000;
-  // a poll ends when its token expires, and the next one needs a new token
-  const validMs = Math.max(0, access.grants.expiresAt + CLOCK_SKEW_MS - Date.now());
-  const waitMs = Math.min(wantedMs, pollWaitMaxMs, validMs);
-  const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now', context);
+  const waitMs = Math.min(wantedMs, pollWaitMaxMs, remainingValidMs(access));
+  const reading = parseReading(reader, afterFrom(target.query) ?? 'now', context);
   checkServing(context);
-  if (redirect(reader, context)) return null;
+  if (tryRedirect(reader, context)) return null;
   const allowance = admit(reader, 'poll', context);
   const closed = new AbortController();
   response.on('close', () => {
@@ -95,6 +78,11 @@ export async function longPoll(reader: Reader, context: NodeContext): Promise<st
   const { address } = allowance;
   const directUrlOf = context.directUrls?.for(request);
   return poll({ access, address, waitMs, directUrlOf, ...reading }, context, closed.signal);
+}
+
+/** A poll ends when its token expires, and the next one needs a new token. */
+export function remainingValidMs({ grants }: Access): number {
+  return Math.max(0, grants.expiresAt + CLOCK_SKEW_MS - Date.now());
 }
 
 /** Counts the reader towards the limits of its address and user. @throws HalodError `too-many` */
@@ -115,7 +103,7 @@ export function admit(
   return allowance;
 }
 
-function parseReadRequest(reader: Reader, after: After, { mistakes }: NodeContext): ReadRequest {
+function parseReading(reader: Reader, after: After, { mistakes }: NodeContext): HttpReading {
   const { target, access, body } = reader;
   const channels = [...reader.channels];
   for (const channel of channels) mistakes.noteChannel(channel);
@@ -128,9 +116,9 @@ function parseReadRequest(reader: Reader, after: After, { mistakes }: NodeContex
   }
   const presence = readPresenceQuery(target.query.get('presence'), channels);
   if (after === 'start') positions.startFromOldest();
-  if (isStartWord(after) || positions.resume(after))
-    return { positions, after, hasMismatchedPosition: false, presence };
-  return { positions, after: 'now', hasMismatchedPosition: true, presence };
+  // `resume` loads the position, and returns false if it belongs to other channels
+  const hasMismatchedPosition = !isStartWord(after) && !positions.resume(after);
+  return { positions, after: hasMismatchedPosition ? 'now' : after, hasMismatchedPosition, presence };
 }
 
 /** The default is `text/event-stream`, which curl and browsers can show. */
@@ -162,13 +150,14 @@ export function checkServing(context: NodeContext): void {
  * Redirects the reader if another node should serve it, and returns whether it did.
  * @throws HalodError `too-many` if no node has capacity for the reader
  */
-function redirect(reader: Reader, context: NodeContext): boolean {
+function tryRedirect(reader: Reader, context: NodeContext): boolean {
   const { request, response, target, access, channels } = reader;
   const { balance } = context.core;
-  const leaves = mustRelay(reader, context) ? 'never' : isEventSource(request) ? 'if-busy' : 'freely';
+  const leavesUnlessRelayed = isEventSource(request) ? 'if-busy' : 'freely';
+  const leaves = mustRelay(reader, context) ? 'never' : leavesUnlessRelayed;
   const home = balance.place({ user: access.user, channel: channels[0] ?? '', leaves });
   if (home === 'here') return false;
-  // the connection would take a descriptor from the reserve
+  // an idle connection would use one of the file descriptors that are reserved for other nodes and the app
   if (balance.isFull) response.setHeader('connection', 'close');
   if (home === 'nowhere') throw balance.refusal();
   context.stats.clientsRedirected++;
@@ -181,6 +170,7 @@ function redirect(reader: Reader, context: NodeContext): boolean {
   return true;
 }
 
+/** Whether this node must serve the reader itself, even if another node is its home. */
 function mustRelay(reader: Reader, context: NodeContext): boolean {
   return context.options.relay || isSet(reader.target.query, 'relay') || losesCredentials(reader, context);
 }

@@ -12,7 +12,6 @@ export interface Subscriptions {
   /** Where to start in each channel. */
   readonly starts: ReadonlyMap<string, After>;
   readonly presence: ReadonlyMap<string, PresenceRequest>;
-  /** How long a poll waits. */
   readonly waitMs: number | undefined;
 }
 
@@ -20,7 +19,7 @@ export interface Subscriptions {
 export function parseSubscriptions(body: string, { options, mistakes }: NodeContext): Subscriptions {
   const channelsMax = options.clientChannels;
   const fields = parseObject(body);
-  mistakes.noteNames('field', Object.keys(fields), ['channels', 'waitMs']);
+  mistakes.warnOfMisspellings('field', Object.keys(fields), ['channels', 'waitMs']);
   const { channels, waitMs } = fields;
   // one more for the user's own channel
   if (!Array.isArray(channels) || channels.length > channelsMax + 1) {
@@ -37,6 +36,7 @@ export function parseSubscriptions(body: string, { options, mistakes }: NodeCont
     checkChannel(channel);
     mistakes.checkNames('field', Object.keys(item), ['channel', 'after', 'presence']);
     if (typeof after !== 'string') throw new HalodError('bad-position', 'after must be a string');
+    // only to refuse an invalid position
     parseAfter(after);
     starts.set(channel, after);
     const request = readPresenceRequest(wanted);

@@ -1,6 +1,7 @@
 /**
- * Recognises a node of release 0.1.0. Its listener waits for the dialer's hello, and today's dialer waits for the listener's, so
- * both would only time out. The question goes over a second connection, because it would spoil the handshake with a slow node.
+ * Recognises a node of release 0.1.0. Its listener waits for the dialer's hello, and today's dialer waits for the
+ * listener's, so both would only time out. A silent listener is therefore sent a hello in the old format. That takes a
+ * second connection, because it would spoil the handshake with a current node that is only slow.
  */
 import type { WebSocket } from 'ws';
 import { LIMITS } from '../../base/limits.js';

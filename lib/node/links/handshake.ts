@@ -52,7 +52,7 @@ export type HandshakeStep =
   /** The dialer has accepted the link. */
   | { readonly type: 'complete'; readonly peer: LinkPeer };
 
-/** `at`: the message of the handshake that comes next. */
+/** `at`: the message that comes next. `transcript`: the hash of all earlier messages, which each side signs. */
 type HandshakeState =
   | { readonly at: 'hello' }
   /** Only for a dialer. */
@@ -63,22 +63,17 @@ type HandshakeState =
 export class Handshake {
   readonly #role: Role;
   readonly #self: LocalNode;
-  readonly #secret: Uint8Array;
+  readonly #dialerSecret: Uint8Array;
   readonly #ephemeral = makeEphemeralKeys();
-  readonly #hello: Uint8Array;
+  /** A listener sends it as its first message. */
+  readonly hello: Uint8Array;
   #state: HandshakeState = { at: 'hello' };
 
-  /** `secretIndex`: the index of the secret that a dialer uses. */
   constructor(role: Role, self: LocalNode, secretIndex = 0) {
     this.#role = role;
     this.#self = self;
-    this.#secret = self.secrets[secretIndex]!;
-    this.#hello = encodeHello({ nonce: randomBytes(32), ephemeralKey: this.#ephemeral.publicKey });
-  }
-
-  /** The listener's first message. */
-  get hello(): Uint8Array {
-    return this.#hello;
+    this.#dialerSecret = self.secrets[secretIndex]!;
+    this.hello = encodeHello({ nonce: randomBytes(32), ephemeralKey: this.#ephemeral.publicKey });
   }
 
   /** Encrypts the link. Only available after the last step. */
@@ -96,11 +91,12 @@ export class Handshake {
       case 'hello':
         return this.#role === 'dialer' ? this.#answerHello(bytes) : this.#answerDialer(bytes);
       case 'introduction': {
-        const peer = this.#check(open(state.cipher, bytes), 'listener', state.transcript);
+        const peer = this.#verifyIntroduction(open(state.cipher, bytes), 'listener', state.transcript);
         this.#state = { at: 'acceptance', cipher: state.cipher, peer };
         return { type: 'listener-verified', peer };
       }
       case 'acceptance':
+        // the acceptance is an empty message, which only the dialer sends
         if (this.#role === 'dialer' || open(state.cipher, bytes).length !== 0) {
           throw new HandshakeError('protocol', 'a frame came before the handshake was over');
         }
@@ -122,24 +118,24 @@ export class Handshake {
   /** The dialer answers the listener's hello with its own hello and its introduction. */
   #answerHello(listenerHello: Uint8Array): HandshakeStep {
     const ecdhSecret = computeSharedSecret(this.#ephemeral, decodeHello(listenerHello).ephemeralKey);
-    const transcript = hashTranscript(listenerHello, this.#hello);
-    const cipher = new LinkCipher('dialer', ecdhSecret, transcript, this.#secret);
+    const transcript = hashTranscript(listenerHello, this.hello);
+    const cipher = new LinkCipher('dialer', ecdhSecret, transcript, this.#dialerSecret);
     const introduction = this.#introduce(cipher, transcript);
     // the listener's signature covers the dialer's introduction too
     this.#state = { at: 'introduction', cipher, transcript: hashTranscript(transcript, introduction) };
-    return { type: 'reply', bytes: joinBytes(this.#hello, introduction) };
+    return { type: 'reply', bytes: joinBytes(this.hello, introduction) };
   }
 
   /** Finds the secret that decrypts the dialer's first message, which proves that the dialer knows it. */
   #answerDialer(bytes: Uint8Array): HandshakeStep {
     const { hello, rest } = splitHello(bytes);
     const ecdhSecret = computeSharedSecret(this.#ephemeral, decodeHello(hello).ephemeralKey);
-    const transcript = hashTranscript(this.#hello, hello);
+    const transcript = hashTranscript(this.hello, hello);
     for (const secret of this.#self.secrets) {
       const cipher = new LinkCipher('listener', ecdhSecret, transcript, secret);
       const opened = cipher.open(rest);
       if (opened === null) continue;
-      const peer = this.#check(opened, 'dialer', transcript);
+      const peer = this.#verifyIntroduction(opened, 'dialer', transcript);
       this.#state = { at: 'acceptance', cipher, peer };
       return { type: 'dialer-verified', peer, bytes: this.#introduce(cipher, hashTranscript(transcript, rest)) };
     }
@@ -147,7 +143,7 @@ export class Handshake {
   }
 
   /** @throws HandshakeError if the introduction is not signed with the key in it, or the settings differ */
-  #check(opened: Uint8Array, role: Role, transcript: Uint8Array): LinkPeer {
+  #verifyIntroduction(opened: Uint8Array, role: Role, transcript: Uint8Array): LinkPeer {
     const { signature, introduction } = splitSignature(opened);
     const peer = decodeIntroduction(introduction);
     if (!verifySignature(peer.key, signedBytes(role, transcript, introduction), signature)) {

@@ -15,9 +15,8 @@ import type { LinkEnd, PeerLink } from './link.js';
 const STRANGER_GRACE_MS = 5_000;
 /** After a seed has refused this node, others have this long to accept it. They may still be starting. */
 const ACCEPTANCE_WAIT_MS = 10_000;
-/** The same if no other seed is left to wait for, or if the node would soon start a cluster alone. */
+/** The wait is shorter if no seed is unreachable, or if `bootstrap` would soon make this node a cluster of its own. */
 const SHORT_ACCEPTANCE_WAIT_MS = 1_500;
-/** A warning names at most this many nodes. */
 const URLS_SHOWN_MAX = 5;
 
 /** A seed has refused this node for a reason that retrying would not change, and no node has accepted it. */
@@ -42,7 +41,8 @@ export class LinkWarnings {
   /** Why the last dial of each seed failed. */
   readonly #failures = new Map<string, DialFailure>();
   /** Seeds and URLs of former members at which a server has answered during the start, whether or not it is a node. */
-  readonly #answering = new Set<string>();
+  readonly #answeringUrls = new Set<string>();
+  /** The strangers whose `STRANGER_GRACE_MS` is running. */
   readonly #strangers = new Set<NodeId>();
   readonly #timers = new Set<NodeJS.Timeout>();
   #hasHadLink = false;
@@ -76,16 +76,17 @@ export class LinkWarnings {
   onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void {
     const isRepeated = this.#failures.get(seed) === why;
     this.#failures.set(seed, why);
-    if (why === 'rejected' || why === 'incompatible') return this.#awaitAcceptance(seed, end, isRepeated);
+    if (why === 'rejected' || why === 'incompatible') return this.#reportUnlessAccepted(seed, end, isRepeated);
     if (why === 'self' || (why === 'refused' && seed === this.#self.url)) return;
     const { state, membership } = this.#ports.core();
-    // A seed that has stopped is only reported if it has crashed. One that stays silent may run a cluster of its own.
+    // A seed may have been stopped on purpose, so a closed port only matters while some member has failed. A seed that
+    // keeps timing out may be running a cluster of its own.
     const isWorthWarning =
       why === 'timeout' ? isRepeated : membership.members().some((member) => member.state === 'failed');
     if (state === 'joining' || !this.#hasHadLink || isWorthWarning) this.#warn(`${seed}: ${describe(end)}`);
   }
 
-  /** Reports refusals here, because they also matter if other addresses of the same seed accept this node. */
+  /** Unlike `onDialFailed`, this is called for each address, even if another address of the seed accepts this node. */
   onHandshakeFailed(
     { role, remote, peer }: Pick<PeerLink, 'role' | 'remote' | 'peer'>,
     end: LinkEnd,
@@ -93,14 +94,14 @@ export class LinkWarnings {
   ): void {
     const isJoining = this.#ports.core().state === 'joining';
     if (isJoining && role === 'dialer' && (end.isForeign || end.kind === 'rejected'))
-      this.#answering.add(seed ?? remote);
+      this.#answeringUrls.add(seed ?? remote);
     if (end.code === 'stranger' && peer !== null) return this.#onStranger(peer, role === 'dialer' ? remote : null);
     if (role === 'listener') {
-      // anyone can cause this, so all addresses count as one repetition
+      // anyone can cause this warning, so all addresses share the key `release` by which repetitions are suppressed
       if (isOtherRelease(end) && end.endedByUs) this.#warn(`a node at ${remote} connects, but ${end.text}`, 'release');
       return;
     }
-    // the address of a failed member may have gone to another cluster, which only matters to a node that looks for its own
+    // other refusals are expected, because another cluster may have taken over the address of a failed member
     const matters = seed !== undefined || isOtherRelease(end) || isJoining;
     if (matters && end.kind === 'rejected' && ['secret', 'differs', 'quarantined'].includes(end.code))
       this.#warn(`${seed ?? remote}: ${describe(end)}`);
@@ -117,7 +118,7 @@ export class LinkWarnings {
     );
     const where = missing.length === 0 ? '' : ` (${missing.slice(0, URLS_SHOWN_MAX).join(', ')})`;
     // a cluster may run behind a seed that answers, and a second one beside it would lose messages
-    const answering = missing.find((url) => this.#answering.has(url));
+    const answering = missing.find((url) => this.#answeringUrls.has(url));
     const advice =
       answering === undefined
         ? 'if they are gone for good, the option bootstrap lets it serve without them'
@@ -125,16 +126,16 @@ export class LinkWarnings {
     this.#warn(`this node waits for the other nodes of its cluster${where}; ${advice}`);
   }
 
-  #awaitAcceptance(seed: string, { code, text }: LinkEnd, isRepeated: boolean): void {
+  #reportUnlessAccepted(seed: string, { code, text }: LinkEnd, isRepeated: boolean): void {
     if (isRepeated || (code !== 'secret' && code !== 'differs')) return;
-    const check = (hasWaited: boolean): void => {
+    const check = ({ isLastCheck }: { isLastCheck: boolean }): void => {
       if (this.#hasHadLink || this.#ports.core().state !== 'joining') return;
       const isAnotherUnreachable = [...this.#failures.values()].some((why) => why === 'refused' || why === 'timeout');
-      if (hasWaited || this.#bootstrap || !isAnotherUnreachable)
+      if (isLastCheck || this.#bootstrap || !isAnotherUnreachable)
         this.#ports.onRefused({ seed, code, text: escapeControls(text) });
     };
-    this.#after(SHORT_ACCEPTANCE_WAIT_MS, () => check(false));
-    this.#after(ACCEPTANCE_WAIT_MS, () => check(true));
+    this.#after(SHORT_ACCEPTANCE_WAIT_MS, () => check({ isLastCheck: false }));
+    this.#after(ACCEPTANCE_WAIT_MS, () => check({ isLastCheck: true }));
   }
 
   /** `dialledUrl`: where this node has found the stranger; null if the stranger has found this node. */

@@ -42,6 +42,11 @@ export interface LinkEnd {
   readonly isForeign?: boolean;
 }
 
+/** An end that this node has caused or noticed, without a refusal by either side. */
+export function localEnd(kind: LinkEnd['kind'], text: string): LinkEnd {
+  return { kind, code: '', text, endedByUs: true };
+}
+
 /** Whether the node is certainly not there: nothing listens at its address, or what listens there has refused for good. */
 export function isGone({ kind, code }: LinkEnd): boolean {
   return kind === 'refused' || (kind === 'rejected' && !['busy', 'quarantined', 'timeout'].includes(code));
@@ -87,12 +92,14 @@ export class PeerLink {
   readonly #socket: WebSocket;
   readonly #owner: LinkOwner;
   readonly #isEncrypted: boolean;
+  /** When the handshake is complete, this becomes null and `#cipher` is set. */
   #handshake: Handshake | null;
   #cipher: LinkCipher | null = null;
   #peer: LinkPeer | null = null;
-  #timer: NodeJS.Timeout;
+  #closeTimer: NodeJS.Timeout;
+  /** Only the first cause is kept, because a socket that is being closed reports more errors. */
   #end: LinkEnd | null = null;
-  #isClosed = false;
+  #hasReportedEnd = false;
   #hasSpoken = false;
 
   /** `secretIndex`: the index of the secret that a dialer uses. */
@@ -103,7 +110,7 @@ export class PeerLink {
     this.#owner = owner;
     this.#isEncrypted = self.isEncrypted;
     this.#handshake = new Handshake(role, self, secretIndex);
-    this.#timer = setTimeout(() => this.#timeOut(), LIMITS.handshakeMs);
+    this.#closeTimer = setTimeout(() => this.#timeOut(), LIMITS.handshakeMs);
     socket.on('message', (data: RawData, isBinary: boolean) => this.#onMessage(data as Buffer, isBinary));
     socket.on('upgrade', (response) => rememberSocket(socket, response.socket));
     socket.on('pong', () => {
@@ -111,11 +118,11 @@ export class PeerLink {
     });
     socket.on('unexpected-response', (_request, response) => this.#onHttpAnswer(response));
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code === 'ECONNREFUSED') this.#setEnd('refused', '', 'connection refused');
-      else this.#setEnd('timeout', '', error.message);
+      if (error.code === 'ECONNREFUSED') this.#end ??= localEnd('refused', 'connection refused');
+      else this.#end ??= localEnd('timeout', error.message);
     });
     socket.on('close', (code: number, reason: Buffer) => this.#onClose(code, reason.toString()));
-    if (role === 'listener') this.#send(this.#handshake.hello);
+    if (role === 'listener') this.#write(this.#handshake.hello);
   }
 
   /** The other node; null until it has proved its identity. */
@@ -123,13 +130,12 @@ export class PeerLink {
     return this.#peer;
   }
 
-  /** Whether the other side has sent a message yet. */
   get hasSpoken(): boolean {
     return this.#hasSpoken;
   }
 
   get isUp(): boolean {
-    return this.#handshake === null && !this.#isClosed;
+    return this.#handshake === null && !this.#hasReportedEnd;
   }
 
   /** Something was sent, and nothing has been received since. */
@@ -153,19 +159,20 @@ export class PeerLink {
       this.#awaitingSince = performance.now();
       this.#owner.onAwaitingAnswer();
     }
-    this.#send(this.#isEncrypted ? this.#cipher!.seal(frame) : frame);
+    this.#write(this.#isEncrypted ? this.#cipher!.seal(frame) : frame);
     if (this.#socket.bufferedAmount > LIMITS.peerQueueBytesMax) {
-      this.#setEnd('closed', '', `it reads too slowly: ${this.#socket.bufferedAmount} bytes are queued`);
+      this.#end ??= localEnd('closed', `it reads too slowly: ${this.#socket.bufferedAmount} bytes are queued`);
       this.#socket.terminate();
     }
   }
 
-  /** An announcement is encrypted even if other frames are not, because it has digests of secrets. */
+  /** Settings are encrypted even if other frames are not, because they include digests of secrets. */
   announce(announcement: Announcement): void {
     if (!this.isUp || this.peer!.wire < WIRE_WITH_ANNOUNCEMENTS) return;
     const bytes = encodeAnnouncement(announcement);
-    const frame = joinBytes(Uint8Array.of(ANNOUNCEMENT_MARK), this.#isEncrypted ? bytes : this.#cipher!.seal(bytes));
-    this.#send(this.#isEncrypted ? this.#cipher!.seal(frame) : frame);
+    const mark = Uint8Array.of(ANNOUNCEMENT_MARK);
+    if (this.#isEncrypted) this.#write(this.#cipher!.seal(joinBytes(mark, bytes)));
+    else this.#write(joinBytes(mark, this.#cipher!.seal(bytes)));
   }
 
   ping(): void {
@@ -173,26 +180,26 @@ export class PeerLink {
   }
 
   reject(refusal: Refusal): void {
-    this.#setEnd('rejected', refusal.code, refusal.text);
+    this.#end ??= { kind: 'rejected', code: refusal.code, text: refusal.text, endedByUs: true };
     if (this.#socket.readyState === this.#socket.CONNECTING) return this.#socket.terminate();
     this.#socket.close(CLOSE_CODES[refusal.code] ?? CLOSE.forbidden, refusalReason(refusal));
     // do not wait forever for the other side's close frame
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#socket.terminate(), 1_000);
-    this.#timer.unref();
+    clearTimeout(this.#closeTimer);
+    this.#closeTimer = setTimeout(() => this.#socket.terminate(), 1_000).unref();
   }
 
   terminate(): void {
-    this.#setEnd('closed', '', 'terminated by this node');
+    this.#end ??= localEnd('closed', 'terminated by this node');
     this.#socket.terminate();
   }
 
   /** Bypasses ws if possible, and writes head and payload together, because sending through ws costs a third more. */
-  #send(bytes: Uint8Array): void {
+  #write(bytes: Uint8Array): void {
     const socket = socketOf(this.#socket);
     if (socket === null) return;
     if (!bypassesWs) return this.#socket.send(bytes, { binary: true, compress: false });
-    const head = binaryHead(bytes.length, this.role === 'dialer');
+    const isMasked = this.role === 'dialer';
+    const head = binaryHead(bytes.length, isMasked);
     if (bytes.length <= JOINED_BYTES_MAX) return void socket.write(Buffer.concat([head, bytes]));
     socket.cork();
     socket.write(head);
@@ -221,9 +228,9 @@ export class PeerLink {
   #onHttpAnswer(response: IncomingMessage): void {
     const finish = (body?: Buffer): void => {
       const text = `it answered with HTTP ${response.statusCode}: ${explainHttpAnswer(body)}`;
-      this.#end ??= { kind: 'refused', code: '', text, endedByUs: true, isForeign: true };
+      this.#end ??= { ...localEnd('refused', text), isForeign: true };
       this.#socket.terminate();
-      this.#finish();
+      this.#reportEnd();
     };
     response.once('data', finish).once('close', finish);
     response.on('error', () => undefined);
@@ -232,15 +239,15 @@ export class PeerLink {
   #onStep(step: HandshakeStep): void {
     switch (step.type) {
       case 'reply':
-        return this.#send(step.bytes);
+        return this.#write(step.bytes);
       case 'dialer-verified': {
         const refusal = this.#identify(step.peer);
-        return refusal === null ? this.#send(step.bytes) : this.reject(refusal);
+        return refusal === null ? this.#write(step.bytes) : this.reject(refusal);
       }
       case 'listener-verified': {
         const refusal = this.#identify(step.peer);
         if (refusal !== null) return this.reject(refusal);
-        this.#send(this.#handshake!.accept());
+        this.#write(this.#handshake!.accept());
         return this.#goUp(step.peer);
       }
       case 'complete':
@@ -256,7 +263,7 @@ export class PeerLink {
   }
 
   #goUp(peer: LinkPeer): void {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#closeTimer);
     this.#cipher = this.#handshake!.cipher;
     // until now, only messages as small as those of the handshake were allowed
     limitPayload(this.#socket, LIMITS.peerFrameBytesMax);
@@ -278,6 +285,7 @@ export class PeerLink {
   #onAnnouncement(bytes: Uint8Array): void {
     let announcement: Announcement;
     try {
+      // bytes that cannot be decrypted count as empty, which fails to decode
       announcement = decodeAnnouncement(this.#isEncrypted ? bytes : (this.#cipher!.open(bytes) ?? new Uint8Array(0)));
     } catch {
       return this.reject({ code: 'protocol', text: 'an announcement of settings cannot be read' });
@@ -286,34 +294,29 @@ export class PeerLink {
   }
 
   #timeOut(): void {
-    this.#setEnd('timeout', 'timeout', `no handshake within ${LIMITS.handshakeMs} ms`);
+    this.#end ??= { ...localEnd('timeout', `no handshake within ${LIMITS.handshakeMs} ms`), code: 'timeout' };
     if (this.#socket.readyState === this.#socket.OPEN) this.#socket.close(CLOSE.timeout, 'timeout: no handshake');
     // the close frame needs a moment to be sent
     setTimeout(() => this.#socket.terminate(), 100).unref();
   }
 
-  /** Keeps the first cause, because a socket that is being closed reports more errors. */
-  #setEnd(kind: LinkEnd['kind'], code: RefusalCode | '', text: string, { endedByUs = true } = {}): void {
-    this.#end ??= { kind, code, text, endedByUs };
-  }
-
-  #onClose(code: number, reason: string): void {
-    const { code: refusalCode, text } = parseCloseReason(reason);
+  #onClose(closeCode: number, reason: string): void {
+    const { code, text } = parseCloseReason(reason);
     // WebSocket close codes from 4000 are defined by the application
-    if (code >= 4_000) this.#setEnd('rejected', refusalCode, text, { endedByUs: false });
-    else this.#setEnd('closed', refusalCode, text || `closed with ${code}`, { endedByUs: false });
-    this.#finish();
+    if (closeCode >= 4_000) this.#end ??= { kind: 'rejected', code, text, endedByUs: false };
+    else this.#end ??= { kind: 'closed', code, text: text || `closed with ${closeCode}`, endedByUs: false };
+    this.#reportEnd();
   }
 
-  #finish(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    clearTimeout(this.#timer);
+  #reportEnd(): void {
+    if (this.#hasReportedEnd) return;
+    this.#hasReportedEnd = true;
+    clearTimeout(this.#closeTimer);
     this.#owner.onEnd(this, this.#end!);
   }
 }
 
-/** The message of a node's own error, which fits into the first piece of the body. */
+/** If a node has refused the upgrade, returns its reason. That is short enough to be in the body's first chunk. */
 function explainHttpAnswer(body: Buffer | undefined): string {
   try {
     const { code, message } = JSON.parse(String(body)).error;

@@ -19,7 +19,7 @@ import { NEW_LINK_PAYLOAD_MAX } from '../transports/ws-internals.js';
 import { type Address, peerUrlOf } from './addresses.js';
 import { rejectIfFirstRelease } from './first-release.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
-import { isGone, type LinkEnd, type LinkOwner, PeerLink } from './link.js';
+import { isGone, type LinkEnd, type LinkOwner, localEnd, PeerLink } from './link.js';
 import { SeedDials } from './seed-dials.js';
 import { addressOf, UnprovenLinks } from './unproven-links.js';
 import { ProtocolViolations } from './violations.js';
@@ -27,19 +27,17 @@ import { ProtocolViolations } from './violations.js';
 export interface PeerLinksPorts {
   /** For connections to nodes at https URLs. */
   tls(): ConnectionOptions;
-  /** `dialled`: the seed, if `dial` opened this link. */
-  onUp(peer: LinkPeer, dialled: string | undefined): void;
+  onUp(peer: LinkPeer, dialledSeed: string | undefined): void;
   /** `refused`: the peer is gone from its URL. `idle`: the link was closed on purpose or replaced, so the peer may be fine. */
   onDown(peer: NodeId, why: LinkDownReason): void;
   onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void;
-  /** A link has ended before it was up. `seed`: the one that it was dialled for. */
-  onHandshakeFailed(link: Pick<PeerLink, 'role' | 'remote' | 'peer'>, end: LinkEnd, seed: string | undefined): void;
+  onHandshakeFailed(link: Pick<PeerLink, 'role' | 'remote' | 'peer'>, end: LinkEnd, dialledSeed?: string): void;
   /** Whether a link with `peer` may be used, although it was dialled at `url` to reach another node. */
   belongs(peer: NodeId, url: string): boolean;
   /** The number of live members that have the peer's URL, including the peer; 0 if the peer is not live. */
   countAtUrlOf(peer: NodeId): number;
   onFrame(peer: NodeId, bytes: Uint8Array): void;
-  /** What each new link begins with. Absent if this side has no settings to announce. */
+  /** This node's settings, with which each new link begins. Absent if there are none to announce. */
   announcement?(): Announcement;
   onAnnouncement?(peer: LinkPeer, announcement: Announcement): void;
   /** This node sent the peer something a while ago, and has received nothing since. */
@@ -57,7 +55,6 @@ interface WaitingFrames {
   bytes: number;
   /** The link that is being opened for them. */
   link: PeerLink | null;
-  /** How often another node has answered at the URL. */
   misses: number;
 }
 
@@ -67,11 +64,6 @@ interface Dialled {
   readonly secretIndex: number;
   /** The node that is wanted; undefined for a seed. */
   readonly wanted: NodeId | undefined;
-}
-
-interface Backoff {
-  failures: number;
-  until: number;
 }
 
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
@@ -86,13 +78,15 @@ const CLOSE_AFTER_SILENCE_MS = 600;
 /** How long a failed dial is remembered after its backoff is over. */
 const BACKOFF_MEMORY_MS = 60_000;
 /**
- * If several members share a URL, as workers of `node:cluster` do, a dial reaches any of them. So it is repeated at once, up to
- * this many times for each of them. Even if they are picked at random, a live member is then missed once in 3,000 times.
+ * If several members share a URL, as workers of `node:cluster` do, a dial reaches any of them. A dial that reaches the
+ * wrong one is a miss, and is repeated at once. With random routing, all tries miss once in 3,000 times.
  */
 const MISSES_PER_MEMBER = 8;
 const MISSES_MAX = 256;
 
 const STRANGER_REFUSAL: Refusal = { code: 'stranger', text: 'another node was expected at this address' };
+const STOPPING_REFUSAL: Refusal = { code: 'stopping', text: 'this node is stopping' };
+const DUPLICATE_REFUSAL: Refusal = { code: 'duplicate', text: 'there is a link already' };
 const SELF_REFUSAL: Refusal = { code: 'self', text: 'this is the node itself' };
 
 export class PeerLinks implements LinkOwner {
@@ -106,12 +100,12 @@ export class PeerLinks implements LinkOwner {
   readonly #proven = new Set<PeerLink>();
   readonly #unproven = new UnprovenLinks<PeerLink>();
   readonly #waitingFrames = new Map<NodeId, WaitingFrames>();
-  /** Peers whose link the core has closed. `onDown` is called for them after the core's call has returned, but before `onUp`. */
-  readonly #closing = new Map<NodeId, 'closed' | 'idle'>();
-  readonly #backoff = new Map<NodeId, Backoff>();
+  /** Links that the core has closed. `onDown` must wait until the core has returned, but precede the next `onUp`. */
+  readonly #unreportedCloses = new Map<NodeId, 'closed' | 'idle'>();
+  readonly #backoff = new Map<NodeId, { failures: number; retryAt: number }>();
   readonly #violations = new ProtocolViolations();
   readonly #seeds: SeedDials;
-  readonly #keepAlive: NodeJS.Timeout;
+  readonly #keepAliveTimer: NodeJS.Timeout;
   #silenceTimer: NodeJS.Timeout | undefined;
   #stopped = false;
 
@@ -123,12 +117,11 @@ export class PeerLinks implements LinkOwner {
       ownUrl: self.url,
       open: (address) => (this.#stopped ? null : this.#open({ address, secretIndex: 0, wanted: undefined })),
       isLinked: (id) => id === self.identity.id || this.#up.has(id),
-      failed: (seed, why, end) => {
+      onFailed: (seed, why, end) => {
         if (!this.#stopped) ports.onDialFailed(seed, why, end);
       },
     });
-    this.#keepAlive = setInterval(() => this.#checkKeepAlives(), KEEP_ALIVE_INTERVAL_MS);
-    this.#keepAlive.unref();
+    this.#keepAliveTimer = setInterval(() => this.#checkKeepAlives(), KEEP_ALIVE_INTERVAL_MS).unref();
   }
 
   get count(): number {
@@ -141,7 +134,7 @@ export class PeerLinks implements LinkOwner {
     if (this.#stopped) return;
     let waiting = this.#waitingFrames.get(peer);
     if (waiting === undefined) {
-      if ((this.#backoff.get(peer)?.until ?? 0) > performance.now()) return;
+      if ((this.#backoff.get(peer)?.retryAt ?? 0) > performance.now()) return;
       waiting = { url, frames: [], bytes: 0, link: null, misses: 0 };
       this.#waitingFrames.set(peer, waiting);
       this.#connect(peer, waiting);
@@ -152,7 +145,6 @@ export class PeerLinks implements LinkOwner {
     if (waiting.bytes > WAITING_BYTES_MAX) waiting.link?.terminate();
   }
 
-  /** Sends this node's settings again to all linked peers. */
   announce(announcement: Announcement): void {
     for (const link of this.#up.values()) link.announce(announcement);
   }
@@ -170,7 +162,7 @@ export class PeerLinks implements LinkOwner {
       this.#unproven.delete(excess);
       excess.terminate();
     }
-    if (this.#stopped) link.reject({ code: 'stopping', text: 'this node is stopping' });
+    if (this.#stopped) link.reject(STOPPING_REFUSAL);
   }
 
   close(peer: NodeId, why: 'unneeded' | 'misbehaved', reason: string): void {
@@ -178,9 +170,9 @@ export class PeerLinks implements LinkOwner {
     const link = this.#up.get(peer);
     if (link === undefined) return;
     this.#up.delete(peer);
-    this.#closing.set(peer, why === 'misbehaved' ? 'closed' : 'idle');
-    setImmediate(() => this.#reportClosing(peer));
-    link.reject(why === 'misbehaved' ? { code: 'protocol', text: reason } : { code: 'unneeded', text: reason });
+    this.#unreportedCloses.set(peer, why === 'misbehaved' ? 'closed' : 'idle');
+    setImmediate(() => this.#reportClose(peer));
+    link.reject({ code: why === 'misbehaved' ? 'protocol' : 'unneeded', text: reason });
   }
 
   /** Closes the link if it is silent, so that a new one is opened. Called when other nodes still reach the peer. */
@@ -196,9 +188,9 @@ export class PeerLinks implements LinkOwner {
 
   stop(): void {
     this.#stopped = true;
-    clearInterval(this.#keepAlive);
+    clearInterval(this.#keepAliveTimer);
     clearTimeout(this.#silenceTimer);
-    for (const link of this.#all) link.reject({ code: 'stopping', text: 'this node is stopping' });
+    for (const link of this.#all) link.reject(STOPPING_REFUSAL);
   }
 
   /** Closes all links and ignores what has arrived on them. After a stall of this process, that is too old to handle. */
@@ -212,44 +204,44 @@ export class PeerLinks implements LinkOwner {
     if (this.#violations.isQuarantined(peer.id, performance.now())) {
       return { code: 'quarantined', text: 'this node broke the protocol repeatedly' };
     }
-    const { wanted = peer.id } = this.#dialled.get(link) ?? {};
-    if (wanted !== peer.id && !this.#ports.belongs(peer.id, link.remote)) return STRANGER_REFUSAL;
-    // a listener compares in `onReady`, when it has proved its identity, so that the dialer can trust the refusal
-    const refusal = link.role === 'dialer' ? this.#compareWithExisting(link, peer) : null;
+    const wanted = this.#dialled.get(link)?.wanted;
+    const isMiss = wanted !== undefined && wanted !== peer.id;
+    if (isMiss && !this.#ports.belongs(peer.id, link.remote)) return STRANGER_REFUSAL;
+    // a listener only refuses in `onReady`, because the dialer cannot trust it before it has proved its identity
+    const refusal = link.role === 'dialer' ? this.#conflictWithExisting(link, peer) : null;
     // an older process of the peer is accepted for one frame: the proof that it was replaced
     return refusal?.code === 'superseded' ? null : refusal;
   }
 
   onReady(link: PeerLink, peer: LinkPeer): Refusal | null {
     if (peer.id === this.#self.identity.id) return SELF_REFUSAL;
-    const refusal = this.#compareWithExisting(link, peer);
+    const refusal = this.#conflictWithExisting(link, peer);
     if (refusal?.code === 'superseded') {
       const proof = this.#ports.proofOfSuccessor(peer.id, peer.generation);
       if (proof !== null) link.send(proof);
     }
     if (refusal !== null) return refusal;
-    this.#reportClosing(peer.id);
+    this.#reportClose(peer.id);
     const existing = this.#up.get(peer.id);
     if (existing !== undefined) {
       // the peer's handshake may have begun before `existing` was up
       const bothDialled = existing.role === 'dialer' && performance.now() - existing.upAt! < LIMITS.handshakeMs;
-      if (existing.peer!.generation === peer.generation && bothDialled && this.#self.identity.id < peer.id) {
-        return { code: 'duplicate', text: 'there is a link already' };
-      }
+      const isSameProcess = existing.peer!.generation === peer.generation;
+      if (isSameProcess && bothDialled && this.#self.identity.id < peer.id) return DUPLICATE_REFUSAL;
       this.#up.delete(peer.id);
       this.#ports.onDown(peer.id, 'idle');
       existing.reject({ code: 'duplicate', text: 'a newer link replaced it' });
     }
-    this.#endHandshake(link);
+    this.#removeFromHandshakes(link);
     this.#up.set(peer.id, link);
     this.#backoff.delete(peer.id);
     this.#log('links', `up: ${peer.id} at ${peer.url}, ${link.role === 'dialer' ? 'dialled' : 'accepted'}`);
     const seed = this.#seeds.seedOf(link);
-    this.#seeds.settle(link, null);
-    const waiting = this.#waitingFrames.get(peer.id);
+    this.#seeds.settle(link, 'up');
+    const frames = this.#waitingFrames.get(peer.id)?.frames ?? [];
     this.#waitingFrames.delete(peer.id);
     if (this.#ports.announcement !== undefined) link.announce(this.#ports.announcement());
-    for (const frame of waiting?.frames ?? []) link.send(frame);
+    for (const frame of frames) link.send(frame);
     this.#ports.onUp(peer, seed);
     // the link may have been dialled to reach another node
     for (const [wanted, waiting] of this.#waitingFrames) if (waiting.link === link) this.#onMiss(wanted, waiting);
@@ -268,7 +260,7 @@ export class PeerLinks implements LinkOwner {
 
   onEnd(link: PeerLink, end: LinkEnd): void {
     if (end.code === 'secret' && this.#tryNextSecret(link)) return;
-    this.#endHandshake(link);
+    this.#removeFromHandshakes(link);
     const id = link.peer?.id;
     if (end.code !== 'duplicate') {
       this.#log('links', `${end.kind}: ${id ?? link.remote}: ${end.code ? `${end.code}: ` : ''}${end.text}`);
@@ -292,7 +284,6 @@ export class PeerLinks implements LinkOwner {
     return [...this.#up.values(), ...this.#dialled.keys(), ...this.#proven, ...this.#unproven];
   }
 
-  /** Called when a dialer has proved that it knows a secret. If there are too many such links, the oldest is closed. */
   #onProven(link: PeerLink): void {
     this.#unproven.delete(link);
     this.#proven.add(link);
@@ -304,34 +295,31 @@ export class PeerLinks implements LinkOwner {
 
   /** Called when the other side has proved that it has this node's key: this process itself, or another one. */
   #onOwnIdentity(link: PeerLink, peer: LinkPeer): Refusal | null {
-    const { generation } = this.#self.identity;
-    if (peer.generation !== generation) {
+    if (peer.generation !== this.#self.identity.generation) {
       this.#log('alarm', `another process runs as ${peer.id}, generation ${peer.generation}, at ${peer.url}`);
       this.#ports.onDuplicateIdentity(peer.generation);
     }
-    // a listener refuses in `onReady`, when it has proved its identity, because the dialer would not trust it before
+    // as in `onIdentified`, a listener only refuses in `onReady`
     return link.role === 'dialer' ? SELF_REFUSAL : null;
   }
 
   /** Why the existing link to the same peer must stay, and the new one be refused; null if the new one may be used. */
-  #compareWithExisting(link: PeerLink, peer: LinkPeer): Refusal | null {
+  #conflictWithExisting(link: PeerLink, peer: LinkPeer): Refusal | null {
     const existing = this.#up.get(peer.id)?.peer;
-    if (existing === undefined || existing === null || existing.generation < peer.generation) return null;
+    if (!existing || existing.generation < peer.generation) return null;
     if (existing.generation > peer.generation) {
       const text = `a later process of this node (generation ${existing.generation}) is connected`;
       return { code: 'superseded', text };
     }
-    return link.role === 'dialer' ? { code: 'duplicate', text: 'there is a link already' } : null;
+    return link.role === 'dialer' ? DUPLICATE_REFUSAL : null;
   }
 
   #connect(peer: NodeId, waiting: WaitingFrames): void {
     const address = { url: peerUrlOf(waiting.url), ip: undefined, label: waiting.url };
     waiting.link = this.#open({ address, secretIndex: 0, wanted: peer });
     if (waiting.link === null) {
-      // the core is the caller, and must return first
-      setImmediate(() =>
-        this.#giveUp(peer, waiting, { kind: 'timeout', code: '', text: 'no URL to dial', endedByUs: true }),
-      );
+      // later, because `#giveUp` calls the core, which may still be in `sendFrame`
+      setImmediate(() => this.#giveUp(peer, waiting, localEnd('timeout', 'no URL to dial')));
     }
   }
 
@@ -340,17 +328,17 @@ export class PeerLinks implements LinkOwner {
     const missesMax = Math.min(MISSES_MAX, MISSES_PER_MEMBER * this.#ports.countAtUrlOf(peer));
     waiting.misses++;
     if (!this.#stopped && waiting.misses < missesMax) return this.#connect(peer, waiting);
-    this.#giveUp(peer, waiting, { kind: 'refused', code: '', text: 'another node answers there', endedByUs: true });
+    this.#giveUp(peer, waiting, localEnd('refused', 'another node answers there'));
   }
 
   #giveUp(peer: NodeId, waiting: WaitingFrames, end: LinkEnd): void {
     if (this.#waitingFrames.get(peer) !== waiting) return;
     this.#waitingFrames.delete(peer);
     if (this.#stopped || this.#up.has(peer)) return;
-    const backoff = this.#backoff.get(peer) ?? { failures: 0, until: 0 };
-    const spanMs = ceilingMs(BACKOFF_MIN_MS, BACKOFF_MAX_MS, backoff.failures);
+    const backoff = this.#backoff.get(peer) ?? { failures: 0, retryAt: 0 };
+    const delayMsMax = ceilingMs(BACKOFF_MIN_MS, BACKOFF_MAX_MS, backoff.failures);
     backoff.failures++;
-    backoff.until = performance.now() + spanMs * (0.5 + Math.random() / 2);
+    backoff.retryAt = performance.now() + delayMsMax * (0.5 + Math.random() / 2);
     this.#backoff.set(peer, backoff);
     // the peer is not gone, but uses the link that it dialled itself
     if (end.code === 'duplicate') return;
@@ -363,7 +351,7 @@ export class PeerLinks implements LinkOwner {
     if (dialled === undefined || this.#stopped || dialled.secretIndex + 1 >= this.#self.secrets.length) return false;
     const newLink = this.#open({ ...dialled, secretIndex: dialled.secretIndex + 1 });
     if (newLink === null) return false;
-    this.#endHandshake(link);
+    this.#removeFromHandshakes(link);
     this.#seeds.replace(link, newLink);
     for (const waiting of this.#waitingFrames.values()) if (waiting.link === link) waiting.link = newLink;
     return true;
@@ -396,14 +384,14 @@ export class PeerLinks implements LinkOwner {
     }
   }
 
-  #reportClosing(peer: NodeId): void {
-    const why = this.#closing.get(peer);
+  #reportClose(peer: NodeId): void {
+    const why = this.#unreportedCloses.get(peer);
     if (why === undefined) return;
-    this.#closing.delete(peer);
+    this.#unreportedCloses.delete(peer);
     if (!this.#stopped) this.#ports.onDown(peer, why);
   }
 
-  #endHandshake(link: PeerLink): void {
+  #removeFromHandshakes(link: PeerLink): void {
     this.#dialled.delete(link);
     this.#proven.delete(link);
     this.#unproven.delete(link);
@@ -433,7 +421,7 @@ export class PeerLinks implements LinkOwner {
     }
     const now = performance.now();
     for (const [peer, backoff] of this.#backoff) {
-      if (backoff.until + BACKOFF_MEMORY_MS < now) this.#backoff.delete(peer);
+      if (backoff.retryAt + BACKOFF_MEMORY_MS < now) this.#backoff.delete(peer);
     }
   }
 }

@@ -3,7 +3,7 @@ import type { DialFailure } from '../../core/cluster/membership/types.js';
 import type { NodeId } from '../../wire/ids.js';
 import { isOtherRelease } from '../../wire/peer/handshake.js';
 import { type Address, resolveAddresses } from './addresses.js';
-import type { LinkEnd, PeerLink } from './link.js';
+import { type LinkEnd, localEnd, type PeerLink } from './link.js';
 
 /**
  * A seed that is the node's own URL leads to any of the nodes that share it. So it is first dialled with this many connections,
@@ -19,15 +19,13 @@ export interface SeedDialsPorts {
   /** Whether the node is this one, or has a link with it. */
   isLinked(id: NodeId): boolean;
   /** No address of the seed led to a link with another node. */
-  failed(seed: string, why: DialFailure, end: LinkEnd): void;
+  onFailed(seed: string, why: DialFailure, end: LinkEnd): void;
 }
 
 interface Dial {
   readonly seed: string;
-  /** Links still in the handshake. */
-  pending: number;
-  /** There is a link to another node at one of the addresses. */
-  reached: boolean;
+  linksInHandshake: number;
+  hasReachedPeer: boolean;
   /** The most important failure so far. */
   failure: LinkEnd | null;
 }
@@ -37,7 +35,7 @@ export class SeedDials {
   readonly #dials = new Map<string, Dial>();
   readonly #links = new Map<PeerLink, { readonly dial: Dial; readonly label: string }>();
   /** For each seed, the node that last answered at each of its addresses. */
-  readonly #answers = new Map<string, Map<string, NodeId>>();
+  readonly #nodesBySeed = new Map<string, Map<string, NodeId>>();
 
   constructor(ports: SeedDialsPorts) {
     this.#ports = ports;
@@ -45,7 +43,7 @@ export class SeedDials {
 
   dial(seed: string): void {
     if (this.#dials.has(seed)) return;
-    const dial: Dial = { seed, pending: 0, reached: false, failure: null };
+    const dial: Dial = { seed, linksInHandshake: 0, hasReachedPeer: false, failure: null };
     this.#dials.set(seed, dial);
     resolveAddresses(seed).then(
       (addresses) => this.#openAll(dial, this.#choose(dial, addresses)),
@@ -66,18 +64,18 @@ export class SeedDials {
     this.#links.set(newLink, target);
   }
 
-  /** Call it when a link is up (`end` is null) or has ended. A seed has failed when the links to all its addresses have. */
-  settle(link: PeerLink, end: LinkEnd | null): void {
+  /** Call it when a link is up or has ended. A seed has failed when the links to all its addresses have. */
+  settle(link: PeerLink, end: LinkEnd | 'up'): void {
     const target = this.#links.get(link);
     if (target === undefined) return;
     this.#links.delete(link);
     const { dial, label } = target;
-    if (link.peer !== null) this.#answers.get(dial.seed)!.set(label, link.peer.id);
+    if (link.peer !== null) this.#nodesBySeed.get(dial.seed)!.set(label, link.peer.id);
     // a duplicate ended because there is already a link
-    if (end === null || end.code === 'duplicate') dial.reached = true;
+    if (end === 'up' || end.code === 'duplicate') dial.hasReachedPeer = true;
     else if (dial.failure === null || importanceOf(end) >= importanceOf(dial.failure)) dial.failure = end;
-    dial.pending--;
-    if (dial.pending === 0) this.#finish(dial);
+    dial.linksInHandshake--;
+    if (dial.linksInHandshake === 0) this.#finish(dial);
   }
 
   /**
@@ -85,37 +83,38 @@ export class SeedDials {
    * address may lead to several nodes.
    */
   #choose(dial: Dial, addresses: readonly Address[]): readonly Address[] {
-    const previous = this.#answers.get(dial.seed);
-    const answers = new Map<string, NodeId>();
-    this.#answers.set(dial.seed, answers);
-    if (previous === undefined && dial.seed === this.#ports.ownUrl && addresses.length === 1)
+    const previous = this.#nodesBySeed.get(dial.seed);
+    const nodeByAddress = new Map<string, NodeId>();
+    this.#nodesBySeed.set(dial.seed, nodeByAddress);
+    const isFirstDial = previous === undefined;
+    if (isFirstDial && dial.seed === this.#ports.ownUrl && addresses.length === 1)
       return Array(OWN_URL_CONNECTIONS).fill(addresses[0]);
     for (const { label } of addresses) {
       const id = previous?.get(label);
-      if (id !== undefined && this.#ports.isLinked(id)) answers.set(label, id);
+      if (id !== undefined && this.#ports.isLinked(id)) nodeByAddress.set(label, id);
     }
-    const known = addresses.filter(({ label }) => answers.has(label));
-    // of two different nodes, at least one is not this node
-    dial.reached = new Set(answers.values()).size > 1;
-    const again = known[Math.floor(Math.random() * known.length)];
-    return addresses.filter((address) => address === again || !answers.has(address.label));
+    const known = addresses.filter(({ label }) => nodeByAddress.has(label));
+    // a single known node may be this node itself, but of two, at least one is a linked peer
+    dial.hasReachedPeer = new Set(nodeByAddress.values()).size > 1;
+    const redialled = known[Math.floor(Math.random() * known.length)];
+    return addresses.filter((address) => address === redialled || !nodeByAddress.has(address.label));
   }
 
   #openAll(dial: Dial, addresses: readonly Address[]): void {
     for (const address of addresses) {
       const link = this.#ports.open(address);
       if (link === null) continue;
-      dial.pending++;
+      dial.linksInHandshake++;
       this.#links.set(link, { dial, label: address.label });
     }
-    if (dial.pending === 0) this.#finish(dial);
+    if (dial.linksInHandshake === 0) this.#finish(dial);
   }
 
-  #finish({ seed, reached, failure }: Dial, text = 'there is no address to dial'): void {
+  #finish({ seed, hasReachedPeer, failure }: Dial, text = 'there is no address to dial'): void {
     this.#dials.delete(seed);
-    if (reached) return;
-    const end = failure ?? { kind: 'timeout', code: '', text, endedByUs: true };
-    this.#ports.failed(seed, failureOf(end), end);
+    if (hasReachedPeer) return;
+    const end = failure ?? localEnd('timeout', text);
+    this.#ports.onFailed(seed, failureOf(end), end);
   }
 }
 
@@ -124,7 +123,7 @@ function failureOf(end: LinkEnd): DialFailure {
   // do not trust the other side if it says `self`
   if (end.endedByUs && end.code === 'self') return 'self';
   if (isOtherRelease(end)) return 'incompatible';
-  // only a node refuses in the handshake; any WebSocket server can break the protocol or close with a code of its own
+  // only these codes show that a node is there; any other WebSocket server could have caused the rest
   if (['secret', 'differs', 'quarantined', 'superseded'].includes(end.code)) return 'rejected';
   return end.code === 'timeout' || end.code === 'busy' ? 'timeout' : 'refused';
 }

@@ -40,7 +40,6 @@ export class UnprovenLinks<T> {
     return this.#addressOf.keys();
   }
 
-  /** The links from the address with the most. */
   get #largestGroup(): Set<T> {
     let largest = new Set<T>();
     for (const links of this.#byAddress.values()) if (links.size > largest.size) largest = links;

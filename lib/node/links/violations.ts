@@ -10,8 +10,7 @@ const QUARANTINE_MS = 300_000;
 
 interface Violations {
   count: number;
-  /** When the first of them was recorded. */
-  readonly since: number;
+  readonly firstAt: number;
   /** When the quarantine ends; 0 if there was none. */
   quarantinedUntil: number;
 }
@@ -22,8 +21,8 @@ export class ProtocolViolations {
   /** Returns how long the peer is refused, in ms; 0 if it may reconnect at once. */
   record(peer: NodeId, now: number): number {
     let entry = this.#byPeer.get(peer);
-    if (entry === undefined || now - entry.since >= VIOLATION_WINDOW_MS)
-      entry = { count: 0, since: now, quarantinedUntil: 0 };
+    if (entry === undefined || now - entry.firstAt >= VIOLATION_WINDOW_MS)
+      entry = { count: 0, firstAt: now, quarantinedUntil: 0 };
     entry.count++;
     if (entry.count >= VIOLATIONS_MAX) entry.quarantinedUntil = now + QUARANTINE_MS;
     // the most recent goes to the end, so that the oldest is dropped if there are too many

@@ -13,23 +13,22 @@ import type { Access } from '../auth/authenticator.js';
 import { CONNECTING } from '../auth/callers.js';
 import type { Turns } from '../auth/turns.js';
 import type { Pausable } from '../limits/quota.js';
-import { ClientConnection, type SessionPlace } from './connection.js';
-import { outlastsRefusals } from './stale.js';
+import { ClientConnection, type SessionPlacement } from './connection.js';
+import { mustRefuseAsStale } from './stale.js';
 import { WaitingMessages } from './waiting-messages.js';
 
 /** The connection whose frame is being read. One variable is enough for all, because reading a frame is not interrupted. */
 let readingFrom: ClientConnection | null = null;
-/** Number of messages in the current frame. */
-let messagesRead = 0;
+let messagesInFrame = 0;
 
-/** Commands that may wait while a token is being checked: one read of 64 KiB holds this many of the shortest JSON messages. */
+/** The limit while a token is being checked. One read of 64 KiB holds this many of the shortest JSON messages. */
 const DEFERRED_COMMANDS_MAX = 4_096;
 
 export abstract class ClientPipeline<Command> extends ClientConnection implements Pausable {
   /** The commands that have arrived during `waitFor`; null at other times. */
   #deferred: { readonly commands: Command[]; readonly isLong: boolean } | null = null;
   /** Null unless the app is being asked about a message. */
-  #waiting: WaitingMessages | null = null;
+  #waitingForApp: WaitingMessages | null = null;
   /** Closes the connection of a client that does not identify itself in time. */
   #identifyTimer: NodeJS.Timeout | null = null;
 
@@ -50,7 +49,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     }
     if (this.allowance?.pauseIfMustWait(this, this.session?.user ?? '')) return false;
     readingFrom = this;
-    messagesRead = 0;
+    messagesInFrame = 0;
     const queuedBefore = this.queuedBytes;
     try {
       // a client that has not answered the close frame yet may go on sending, and is charged for it
@@ -59,11 +58,11 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
       this.context.stats.badFrames++;
       this.closeWith(this.context.boundary.handleError(error));
     }
-    const answered = Math.max(0, this.queuedBytes - queuedBefore);
-    this.allowance?.spend(this, Math.max(1, messagesRead), data.length + answered);
+    const answerBytes = Math.max(0, this.queuedBytes - queuedBefore);
+    this.allowance?.spend(this, Math.max(1, messagesInFrame), data.length + answerBytes);
     readingFrom = null;
-    this.#waiting?.onFrame(messagesRead, data.length);
-    if (this.#waiting?.isFull) this.pause();
+    this.#waitingForApp?.countFrame(messagesInFrame, data.length);
+    if (this.#waitingForApp?.isFull) this.pause();
     return true;
   }
 
@@ -72,25 +71,28 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     if (readingFrom !== this) super.chargeAnswer(bytes);
   }
 
-  /** False during a short `waitFor`, while too much waits for the app, and while the user or the address has sent too much. */
   protected mayRead(): boolean {
-    return (this.#deferred?.isLong ?? true) && !this.#waiting?.isFull && this.allowance?.spend(this, 0, 0) !== true;
+    const isPausedByWaitFor = this.#deferred !== null && !this.#deferred.isLong;
+    if (isPausedByWaitFor || this.#waitingForApp?.isFull) return false;
+    // spending nothing still pauses the connection for as long as its user or address has sent too much
+    const isPausedByQuota = this.allowance?.spend(this, 0, 0);
+    return !isPausedByQuota;
   }
 
   /** `messages`: how many the command counts as in the quotas. */
   protected accept(command: Command, messages = 1): void {
     if (this.isClosed) return;
-    messagesRead += messages;
-    if (this.#deferred === null) this.handle(command);
-    // with a session, only the rest of one frame is deferred, and its size is limited
-    else if (this.session !== null || this.#deferred.commands.length < DEFERRED_COMMANDS_MAX)
-      this.#deferred.commands.push(command);
+    messagesInFrame += messages;
+    if (this.#deferred === null) return this.handle(command);
+    const { commands } = this.#deferred;
+    // with a session no limit is needed, because only the rest of one frame is deferred
+    if (this.session !== null || commands.length < DEFERRED_COMMANDS_MAX) commands.push(command);
     else this.closeWith(plainError('too-many'));
   }
 
   /**
-   * Defers the following commands until `answer` settles. `isLong`: the client may disconnect meanwhile. A paused
-   * socket would not show that, so the connection is then only paused when another frame arrives.
+   * Pauses the connection and defers its commands until `answer` settles. With `isLong`, the pause only begins with the
+   * next frame, because a paused socket would not show that the client has given up and disconnected.
    */
   waitFor<T>(
     answer: Promise<T>,
@@ -124,7 +126,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
    * reconnects, and sends again what it still wants.
    */
   protected closeIfStale(since: number): void {
-    if (outlastsRefusals(since, this.context)) this.end(CLOSE.draining, 'draining: this node was stalled or cut off');
+    if (mustRefuseAsStale(since, this.context)) this.end(CLOSE.draining, 'draining: this node was stalled or cut off');
   }
 
   /** Calls `onLate` unless `identify` is called in time. */
@@ -148,14 +150,14 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   }
 
   /** Counts the client towards the limits of its user, and opens its session. @throws HalodError */
-  protected admit(access: Access, place: SessionPlace): void {
+  protected admit(access: Access, placement: SessionPlacement): void {
     this.context.authenticator.checkCaller(access, CONNECTING);
     const address = this.allowance?.address;
     this.allowance?.admit(access, 'connection');
-    // Apps have no quotas. But without API keys every client looks like an app, so all keep their allowance, which
-    // shares out the time of a turn.
+    // Apps have no quotas. But without API keys every client looks like an app, and then each keeps its allowance,
+    // which also divides each turn of the event loop fairly among the clients.
     if (access.grants.isApp && !this.context.authenticator.trustsEveryone) this.allowance = null;
-    this.openSession(access, place, address);
+    this.openSession(access, placement, address);
   }
 
   /** Replaces the client's token. `refuse` gets the error if the client may go on with its old one. */
@@ -164,8 +166,9 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     if (session === null) return;
     const verify = (): Promise<Access> => context.authenticator.renew(session, token);
     // earlier messages need the permissions of the old token, and later ones may need those of the new one
+    const earlierMessagesDone = this.#waitingForApp?.add(() => undefined);
     this.waitFor(
-      this.#waiting?.add(() => undefined).then(verify) ?? verify(),
+      earlierMessagesDone?.then(verify) ?? verify(),
       (access) => {
         context.expiry.add(this, access);
         proceed(access);
@@ -176,32 +179,34 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
 
   /** Passes the message to the session, after the app has decided about it and about all earlier ones. */
   request(message: ClientMessage): void {
-    if (message.type === 'ping' || (this.#waiting === null && !this.#needsApp(message))) return this.#perform(message);
-    const waiting = this.#waiting ?? this.#beginWaiting();
+    if (message.type === 'ping' || (this.#waitingForApp === null && !this.#needsApp(message)))
+      return this.#perform(message);
+    const waiting = this.#waitingForApp ?? this.#beginWaiting();
     const arrivedAt = this.context.now();
-    const check = this.#ask(message, waiting.turns);
+    const decision = this.#askApp(message, waiting.appCalls);
     const finish = this.context.boundary.guard(
       (result: ClientMessage | HalodError) => {
-        if (this.#waiting !== waiting) return;
+        // `dropInput` has discarded the message
+        if (this.#waitingForApp !== waiting) return;
         if (result instanceof HalodError) this.session?.refuse(message, result);
         else if (result.type !== 'publish') this.#perform(result);
-        else if (outlastsRefusals(arrivedAt, this.context)) this.session?.refuse(message, plainError('copies'));
+        else if (mustRefuseAsStale(arrivedAt, this.context)) this.session?.refuse(message, plainError('copies'));
         else this.#perform({ ...result, messages: withAddedAge(result.messages, this.context.now() - arrivedAt) });
       },
       (refusal) => this.closeWith(refusal),
     );
-    // what the app had allowed may have been revoked while the message waited
-    void waiting.add(async () => finish(await (check ?? this.#ask(message, waiting.turns) ?? message)));
+    // a message that needed no decision on arrival is checked again, because a permission may have been revoked since
+    void waiting.add(async () => finish(await (decision ?? this.#askApp(message, waiting.appCalls) ?? message)));
   }
 
   #beginWaiting(): WaitingMessages {
-    const onProgress = (hasRoomAgain: boolean): void => {
-      if (this.#waiting !== waiting) return;
-      if (waiting.isEmpty) this.#waiting = null;
+    const afterStep = (hasRoomAgain: boolean): void => {
+      if (this.#waitingForApp !== waiting) return;
+      if (waiting.isEmpty) this.#waitingForApp = null;
       if (hasRoomAgain && !this.isClosed) this.resume();
     };
-    const waiting = new WaitingMessages(this.context.boundary.guard(onProgress, (refusal) => this.closeWith(refusal)));
-    this.#waiting = waiting;
+    const waiting = new WaitingMessages(this.context.boundary.guard(afterStep, (refusal) => this.closeWith(refusal)));
+    this.#waitingForApp = waiting;
     return waiting;
   }
 
@@ -209,25 +214,25 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     const { session, context } = this;
     if (session === null) return false;
     if (message.type === 'publish') return context.publishChecks.isNeeded(session, message.messages);
-    const reads = message.type === 'subscribe' || message.type === 'history' || message.type === 'presence';
-    if (!reads || session.grants.decisions === undefined) return false;
-    return !context.core.permissions.maySubscribe(session, message.channel);
+    const isRead = message.type === 'subscribe' || message.type === 'history' || message.type === 'presence';
+    const appDecides = session.grants.decisions !== undefined;
+    return isRead && appDecides && !context.core.permissions.maySubscribe(session, message.channel);
   }
 
   /** Resolves with the message as it is to be handled, or with why the app could not decide. Null if there is nothing to ask. */
-  #ask(message: ClientMessage, turns: Turns): Promise<ClientMessage | HalodError> | null {
+  #askApp(message: ClientMessage, appCalls: Turns): Promise<ClientMessage | HalodError> | null {
     if (!this.#needsApp(message)) return null;
     const session = this.session!;
     const { authorizer, publishChecks, boundary } = this.context;
     const refusalOf = (error: unknown): HalodError => boundary.handleError(error);
     if (message.type === 'publish')
       return publishChecks
-        .check(session, message.messages, turns)
+        .check(session, message.messages, appCalls)
         .then((messages) => ({ ...message, messages }), refusalOf);
     const { channel } = message as ClientMessageOf<'subscribe' | 'history' | 'presence'>;
-    // if the app forbids the channel, the session refuses the message
+    // the decision is stored in the session's grants, so the session itself refuses a forbidden channel
     const decide = async (): Promise<unknown> => this.isClosed || authorizer.ask(session, 'subscribe', [channel]);
-    return turns.run(channel, decide).then(() => message, refusalOf);
+    return appCalls.run(channel, decide).then(() => message, refusalOf);
   }
 
   #perform(message: ClientMessage): void {
@@ -239,7 +244,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   protected dropInput(): void {
     this.isClosed = true;
     this.#deferred = null;
-    this.#waiting = null;
+    this.#waitingForApp = null;
   }
 
   /** The socket has closed. A client may publish and close without waiting, so what waits for the app still takes effect. */
@@ -248,7 +253,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     clearTimeout(this.#identifyTimer ?? undefined);
     this.#deferred = null;
     this.context.quotas.turnBudget.delete(this);
-    if (this.#waiting === null) this.socketClosed();
-    else void this.#waiting.add(() => this.socketClosed());
+    if (this.#waitingForApp === null) this.socketClosed();
+    else void this.#waitingForApp.add(() => this.socketClosed());
   }
 }

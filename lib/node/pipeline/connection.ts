@@ -19,9 +19,9 @@ import { SocketWriter } from '../transports/socket-writer.js';
 import type { TokenBearer } from '../transports/token-expiry.js';
 
 /** Which nodes may serve a client, and where it starts in its user's own channel. */
-export type SessionPlace = Pick<SessionRequest, 'relay' | 'isPlaced' | 'movable' | 'directUrlOf' | 'after'>;
+export type SessionPlacement = Pick<SessionRequest, 'relay' | 'isPlaced' | 'movable' | 'directUrlOf' | 'after'>;
 
-/** How often a connection with waiting values checks whether its client has caught up. */
+/** How often a connection with `#newestValues` checks whether its client has caught up. */
 const CATCH_UP_CHECK_MS = 50;
 
 export abstract class ClientConnection
@@ -36,16 +36,13 @@ export abstract class ClientConnection
   #user = '';
   /** The quotas that the connection uses; null for apps with the API key, and after the end. */
   protected allowance: Allowance | null;
-  /** Null unless values wait for a client that reads too slowly. */
+  /** The newest ephemeral message of each key, while the client reads too slowly; otherwise null. */
   #newestValues: NewestValues | null = null;
   protected isClosed = false;
   protected wantsHeartbeats = false;
-  /** Ticks of the pinger since the last message or heartbeat. */
+  /** Seconds since the last message or heartbeat. */
   #quietTicks = 0;
-  /**
-   * True until the reason for the end is logged. It is set before the session opens, because opening may already close
-   * the connection.
-   */
+  /** True from just before the session opens, which may already close the connection, until `logEnd`. */
   #mustLogEnd = false;
 
   constructor(context: NodeContext, allowance: Allowance) {
@@ -72,12 +69,12 @@ export abstract class ClientConnection
   protected abstract sendHeartbeat(): void;
 
   /** @throws HalodError `bad-position` */
-  protected openSession(access: Access, place: SessionPlace, address = this.allowance?.address ?? ''): Session {
+  protected openSession(access: Access, placement: SessionPlacement, address = this.allowance?.address ?? ''): Session {
     const { context } = this;
     const { user, grants, firstConnectedAt, info } = access;
     this.#user = user;
     this.#mustLogEnd = true;
-    const request = { user, address, grants, firstConnectedAt, info, ...place };
+    const request = { user, address, grants, firstConnectedAt, info, ...placement };
     this.#session = context.core.openSession(this, request, context.now());
     context.expiry.add(this, access);
     return this.#session;
@@ -88,6 +85,7 @@ export abstract class ClientConnection
     return this.#session;
   }
 
+  /** Delivers an entry. `wasMissed`: it comes from the history, so it is charged like an answer. */
   entry(entry: Entry, wasMissed: boolean): void {
     if (this.isClosed) return;
     if (entry.kind === 'ephemeral' && this.isBehind) return this.#deferOrDrop(entry);
@@ -105,7 +103,7 @@ export abstract class ClientConnection
     }
   }
 
-  /** `chargedBytes`: what an answer counts as in the quotas, if not its size. */
+  /** `chargedBytes`: charged to the quotas in place of the answer's real size. */
   send(message: ServerMessage, chargedBytes?: number): void {
     if (this.isClosed) return;
     this.#newestValues?.onMessage(message);
@@ -206,7 +204,7 @@ export abstract class ClientConnection
     setImmediate(context.boundary.guard(ask, terminate));
   }
 
-  /** The core waits for this, so it must be fast and not throw. */
+  /** This runs within a step of the core, so it must be fast and not throw. */
   override flush(): void {
     try {
       super.flush();
@@ -229,7 +227,6 @@ export abstract class ClientConnection
     if (messages > 0) this.allowance?.chargeWork(messages, 0);
   }
 
-  /** Call it when the socket has closed. */
   protected socketClosed(): void {
     this.logEnd('closed', 'the client closed the connection, or the network broke it');
     this.context.expiry.delete(this);

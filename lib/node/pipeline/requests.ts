@@ -10,7 +10,7 @@ import type { Access, Credentials } from '../auth/authenticator.js';
 import { Turns } from '../auth/turns.js';
 import type { Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
-import { outlastsRefusals } from './stale.js';
+import { mustRefuseAsStale } from './stale.js';
 
 type OnAnswered = (outcomes: readonly PublishOutcome[]) => void;
 
@@ -51,7 +51,7 @@ export function checkMayRead(client: ClientAccess, channel: string, { core, user
   throw refusal;
 }
 
-/** Takes the messages to `authorize` and to the publish hook if these apply, and stores them. Each has its own outcome. */
+/** Stores the messages, after asking `authorize` and the publish hook if these apply. Each has its own outcome. */
 export function publishAs(access: Access, items: readonly PublishItem[], context: NodeContext, done: OnAnswered): void {
   const { publishChecks, boundary, stats } = context;
   stats.publishesHttp += items.length;
@@ -60,7 +60,7 @@ export function publishAs(access: Access, items: readonly PublishItem[], context
   publishChecks
     .check(access, items, new Turns())
     .then((checked) => {
-      if (outlastsRefusals(arrivedAt, context)) throw plainError('copies');
+      if (mustRefuseAsStale(arrivedAt, context)) throw plainError('copies');
       store(access, withAddedAge(checked, context.now() - arrivedAt), context, done);
     })
     .catch((cause: unknown) => done(Array(items.length).fill({ error: boundary.handleError(cause).toBody() })));
@@ -76,6 +76,7 @@ function store(access: Access, items: readonly PublishItem[], context: NodeConte
     refusalOf: (error) => context.boundary.handleError(error),
     onAnswered: (outcomes) => {
       for (const outcome of outcomes) if ('error' in outcome) context.stats.publishesRefused++;
+      // the user log takes refusals from the frames of a WebSocket, so it gets the outcomes in that form
       if (access.user !== '') context.userLog.onSent(access.user, { type: 'published', ref: 0, results: outcomes });
       done(outcomes);
     },

@@ -3,11 +3,10 @@ import type { NodeContext } from '../node-context.js';
 
 /**
  * The core refuses writes for a moment after a stall, because their callers may have made later writes at other nodes.
- * A write that waits for a hook or a quota could reach the core after that moment. Returns whether that is so for a
- * write that arrived at `since`; the caller must then refuse it.
+ * A write that waits for a hook or a quota could reach the core after that moment, so the pipeline must refuse it.
  */
-export function outlastsRefusals(since: number, context: Pick<NodeContext, 'core' | 'now'>): boolean {
+export function mustRefuseAsStale(arrivedAt: number, context: Pick<NodeContext, 'core' | 'now'>): boolean {
   const { lease } = context.core.channels;
   const now = context.now();
-  return lease.isStale(since, now) && !lease.isLost(now);
+  return lease.isStale(arrivedAt, now) && !lease.isLost(now);
 }

@@ -9,21 +9,20 @@ import { Turns } from '../auth/turns.js';
 const MESSAGES_MAX = 2_048;
 
 export class WaitingMessages {
-  readonly turns = new Turns();
-  readonly #onProgress: (hasRoomAgain: boolean) => void;
-  #last = Promise.resolve();
-  #steps = 0;
+  readonly appCalls = new Turns();
+  readonly #afterStep: (hasRoomAgain: boolean) => void;
+  #lastStep = Promise.resolve();
+  #unfinishedSteps = 0;
   #messages = 0;
   #bytes = 0;
   #wasFull = false;
 
-  /** `onProgress` is called after each step. */
-  constructor(onProgress: (hasRoomAgain: boolean) => void) {
-    this.#onProgress = onProgress;
+  constructor(afterStep: (hasRoomAgain: boolean) => void) {
+    this.#afterStep = afterStep;
   }
 
   get isEmpty(): boolean {
-    return this.#steps === 0;
+    return this.#unfinishedSteps === 0;
   }
 
   /** No more frames should be read. */
@@ -33,18 +32,18 @@ export class WaitingMessages {
 
   /** Resolves after this step, which follows all earlier ones. The step must not throw. */
   add(step: () => void | Promise<void>): Promise<void> {
-    this.#steps++;
-    this.#last = this.#last.then(step).then(() => {
-      this.#steps--;
+    this.#unfinishedSteps++;
+    this.#lastStep = this.#lastStep.then(step).then(() => {
+      this.#unfinishedSteps--;
       const hasRoomAgain = this.#wasFull && !this.isFull;
       this.#wasFull = this.isFull;
-      this.#onProgress(hasRoomAgain);
+      this.#afterStep(hasRoomAgain);
     });
-    return this.#last;
+    return this.#lastStep;
   }
 
-  /** Counts a frame until the steps that were added for it are done. */
-  onFrame(messages: number, bytes: number): void {
+  /** Counts a frame towards `isFull` until the steps that were added for it are done. */
+  countFrame(messages: number, bytes: number): void {
     this.#messages += messages;
     this.#bytes += bytes;
     this.#wasFull ||= this.isFull;

@@ -1,6 +1,7 @@
 /**
- * Decides which retention applies on this node: the longest that this node or any member asks for (known-policies.ts). After a
- * start, the limits of the previous process apply too, until this node knows what all members ask for.
+ * Decides which retention applies on this node: the longest of all policies. A policy is the history limits that one
+ * node's options ask for. After a start, the previous process's policies apply too, until those of all members are
+ * known.
  */
 import type { NodeOptions } from '../../config/options.js';
 import { isLive, type Member } from '../../core/cluster/membership/types.js';
@@ -14,7 +15,7 @@ import { ABSENT_MS_MAX, KnownPolicies, type KnownPolicy } from './known-policies
 import { longestOptions, policyOf, type RetentionOptions } from './policy.js';
 
 /** The policy of history that an earlier release has written, or that comes from a backup. */
-const UNKNOWN: RetentionPolicy = { digest: '', rules: null };
+const UNKNOWN_POLICY: RetentionPolicy = { digest: '', rules: null };
 
 export interface ClusterRetentionPorts {
   readonly core: Core;
@@ -23,31 +24,29 @@ export interface ClusterRetentionPorts {
 }
 
 export class ClusterRetention {
-  readonly policy: RetentionPolicy;
+  readonly ownPolicy: RetentionPolicy;
   readonly #options: NodeOptions;
   readonly #ports: ClusterRetentionPorts;
   readonly #known: KnownPolicies;
-  /** The policies that applied to the previous process, for as long as they still do. */
-  #previous: readonly RetentionPolicy[] = [];
-  /**
-   * Until this time, `#previous` applies even if this node is alone, because its history shows that it had peers, whose
-   * policies were not saved.
-   */
-  #awaitsMembersUntil = 0;
+  /** The policies that applied to the previous process. Emptied once those of all members are known. */
+  #inherited: readonly RetentionPolicy[] = [];
+  /** Set if the history shows peers whose policies were not saved. Until then, even a lone node keeps `#inherited`. */
+  #awaitsMembersUntil: number | null = null;
   #applied: readonly RetentionPolicy[];
   /**
-   * Whether the messages that the limits now drop were readable until now, which decides the warning. The journal also
-   * has messages that were dropped earlier. `maybe`: the previous limits are unknown. `no`: they were the same.
+   * Whether the messages that the limits drop were readable before. The journal also has messages that the previous
+   * process had dropped already, and these need no warning. `maybe`: that process's limits are unknown. `no`: a peer of
+   * an earlier release has this node's limits, so the previous process is assumed to have had them too.
    */
   #areDropsNew: 'yes' | 'maybe' | 'no' = 'yes';
   #hasWarnedOfAbsent = false;
 
   constructor(options: NodeOptions, self: Omit<KnownPolicy, 'policy'>, ports: ClusterRetentionPorts) {
-    this.policy = policyOf(options);
+    this.ownPolicy = policyOf(options);
     this.#options = options;
     this.#ports = ports;
-    this.#known = new KnownPolicies({ ...self, policy: this.policy });
-    this.#applied = [this.policy];
+    this.#known = new KnownPolicies({ ...self, policy: this.ownPolicy });
+    this.#applied = [this.ownPolicy];
   }
 
   /** Reads the journal under the limits with which it was written, so that it yields what the previous process held. */
@@ -55,7 +54,8 @@ export class ClusterRetention {
     const { core, disk } = this.#ports;
     const { saved, lastHeld } = disk.retention;
     if (saved !== null) this.#known.learn(saved, null, now);
-    if (this.#options.data !== '') this.#previous = (saved?.applied ?? [UNKNOWN]).map((p) => this.#known.intern(p));
+    if (this.#options.data !== '')
+      this.#inherited = (saved?.applied ?? [UNKNOWN_POLICY]).map((p) => this.#known.intern(p));
     this.#apply();
     if (lastHeld !== null) core.channels.limitChanges.setRanUntil(lastHeld.time);
     disk.restore(core, now);
@@ -63,12 +63,13 @@ export class ClusterRetention {
     const hadPeers = (): boolean =>
       [...core.channels.store.logs()].some(({ writer }) => writer && writer.node !== core.id);
     if (saved === null && members !== null && hadPeers()) this.#awaitsMembersUntil = now + ABSENT_MS_MAX;
-    if (core.channels.store.channelCount === 0) this.#previous = [];
-    if (this.#previous.some(({ digest }) => digest === UNKNOWN.digest)) this.#areDropsNew = 'maybe';
+    if (core.channels.store.channelCount === 0) this.#inherited = [];
+    if (this.#inherited.some(({ digest }) => digest === UNKNOWN_POLICY.digest)) this.#areDropsNew = 'maybe';
     this.#reportStart(now);
     const isAlone = this.#options.seeds.length + (members?.members.length ?? 0) + this.#known.others.length === 0;
-    if (isAlone && this.#awaitsMembersUntil === 0) this.#previous = [];
-    if (this.#apply(Number.POSITIVE_INFINITY)) disk.recount(core);
+    if (isAlone && this.#awaitsMembersUntil === null) this.#inherited = [];
+    const hasChanged = this.#apply({ trimsAtOnce: true });
+    if (hasChanged) disk.recount(core);
     this.#reportDropped();
   }
 
@@ -86,9 +87,10 @@ export class ClusterRetention {
   }
 
   /** Call `update` next. */
-  learn(news: MemberPolicies, sender: NodeId, now: number): void {
-    this.#known.learn(news, sender, now);
-    const hadSameLimits = news.policies.some(({ digest, rules }) => rules === null && digest === this.policy.digest);
+  learn(announced: MemberPolicies, sender: NodeId, now: number): void {
+    this.#known.learn(announced, sender, now);
+    const ownDigest = this.ownPolicy.digest;
+    const hadSameLimits = announced.policies.some(({ digest, rules }) => rules === null && digest === ownDigest);
     if (hadSameLimits && this.#areDropsNew === 'maybe') this.#areDropsNew = 'no';
   }
 
@@ -99,8 +101,8 @@ export class ClusterRetention {
     const isServing = core.state === 'serving';
     this.#known.expire(members, !isServing, now);
     const hasLivePeer = members.some((member) => member.id !== core.id && isLive(member));
-    if (isServing && this.#known.covers(members) && (hasLivePeer || now >= this.#awaitsMembersUntil))
-      this.#previous = [];
+    const awaitsMembers = !hasLivePeer && now < (this.#awaitsMembersUntil ?? 0);
+    if (isServing && this.#known.covers(members) && !awaitsMembers) this.#inherited = [];
     const hasChanged = this.#apply();
     if (isServing) this.#warnOfAbsent(members);
     this.#reportDropped();
@@ -117,26 +119,25 @@ export class ClusterRetention {
     );
   }
 
-  /**
-   * Returns whether the policies have changed. `budget`: how much of the trimming is done at once, instead of in later
-   * slices.
-   */
-  #apply(budget = 0): boolean {
-    const policies = new Set([this.policy, ...this.#previous, ...this.#known.others.map(({ policy }) => policy)]);
+  /** Returns whether the policies have changed. By default, shorter limits trim the history in later slices. */
+  #apply({ trimsAtOnce = false } = {}): boolean {
+    const policies = new Set([this.ownPolicy, ...this.#inherited, ...this.#known.others.map(({ policy }) => policy)]);
     if (policies.size === this.#applied.length && this.#applied.every((policy) => policies.has(policy))) return false;
     const before = JSON.stringify(this.#otherLimits());
     this.#applied = [...policies];
     const others = this.#otherLimits();
+    const budget = trimsAtOnce ? Number.POSITIVE_INFINITY : 0;
     if (JSON.stringify(others) !== before) this.#ports.core.channels.limitChanges.setOthers(others, budget);
     return true;
   }
 
-  /** The rules behind the digest of an earlier release are known if another policy has the same digest. */
+  /** Earlier releases only send a digest. Their rules are unknown, unless another policy has the same digest. */
   #otherLimits(): OtherLimits {
-    const digests = new Set(this.#applied.filter(({ rules }) => rules !== null).map(({ digest }) => digest));
+    const digestsWithRules = new Set(this.#applied.filter(({ rules }) => rules !== null).map(({ digest }) => digest));
+    const others = this.#applied.filter((policy) => policy !== this.ownPolicy);
     return {
-      rules: this.#applied.flatMap((policy) => (policy === this.policy || policy.rules === null ? [] : [policy.rules])),
-      hasUnknown: this.#applied.some(({ digest }) => !digests.has(digest)),
+      rules: others.flatMap(({ rules }) => (rules === null ? [] : [rules])),
+      hasUnknown: this.#applied.some(({ digest }) => !digestsWithRules.has(digest)),
     };
   }
 
@@ -157,19 +158,15 @@ export class ClusterRetention {
     if (dropped === null) return;
     if (dropped.length > 0 && this.#areDropsNew !== 'no')
       this.#ports.warn(describeShortening(dropped, this.#areDropsNew === 'yes'));
-    if (this.#previous.length === 0 && !this.#otherLimits().hasUnknown) this.#areDropsNew = 'yes';
+    if (this.#inherited.length === 0 && !this.#otherLimits().hasUnknown) this.#areDropsNew = 'yes';
   }
 
-  /**
-   * Warns if other limits apply only because of absent members. member-settings.ts warns of live members that differ.
-   */
+  /** Warns if other limits apply only because of absent members. member-settings.ts warns of live ones. */
   #warnOfAbsent(members: readonly Member[]): void {
     const { rules, hasUnknown } = this.#otherLimits();
-    const differs = (policy = this.policy): boolean => policy !== this.policy;
-    const isForAbsent =
-      (rules.length > 0 || hasUnknown) &&
-      this.#known.covers(members.filter(isLive)) &&
-      !members.some((member) => isLive(member) && differs(this.#known.of(member.id)));
+    const live = members.filter(isLive);
+    const agrees = ({ id }: Member): boolean => (this.#known.of(id) ?? this.ownPolicy) === this.ownPolicy;
+    const isForAbsent = (rules.length > 0 || hasUnknown) && this.#known.covers(live) && live.every(agrees);
     if (isForAbsent && !this.#hasWarnedOfAbsent)
       this.#ports.warn(
         'members that are away may have other history limits than this node; the longer ones apply until those members are back, or have been gone for 15 to 30 minutes',

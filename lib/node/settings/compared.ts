@@ -3,12 +3,8 @@ import { createHash, scrypt } from 'node:crypto';
 import { type NodeOptions, OPTIONS } from '../../config/options.js';
 import type { Announcement } from '../../wire/peer/announcement.js';
 
-type Digests = Announcement['settings'];
-
-/** Lists that have two entries during a rotation. */
-const ROTATED: readonly string[] = ['clusterSecret', 'apiKey', 'tokenSecret'];
-/** A URL may contain a password. */
-const SECRET: readonly string[] = [...ROTATED, 'tokenJwks', 'authUrl', 'publishUrl'];
+/** URLs are secret too, because they may contain a password. */
+const SECRET: readonly string[] = ['clusterSecret', 'apiKey', 'tokenSecret', 'tokenJwks', 'authUrl', 'publishUrl'];
 const PLAIN: readonly string[] = [
   'tokenAudience',
   'tokenIssuer',
@@ -26,7 +22,7 @@ const DIGEST_BYTES = 12;
 export const COMPARED_NAMES: readonly string[] = COMPARED.map(({ name }) => name);
 
 /** Secrets are hashed as slowly as for the handshake, one at a time, so that even a member cannot test guesses quickly. */
-export async function digestsOf(options: NodeOptions): Promise<Digests> {
+export async function digestsOf(options: NodeOptions): Promise<Announcement['settings']> {
   const digests: Record<string, string[]> = {};
   for (const { key, name } of COMPARED) {
     const value = options[key as keyof NodeOptions];

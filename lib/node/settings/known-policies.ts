@@ -15,11 +15,9 @@ export interface KnownPolicy extends Pick<MemberPolicy, 'id' | 'generation' | 'u
   readonly policy: RetentionPolicy;
 }
 
-type Remembered = KnownPolicy & { expiresAt: number };
-
 export class KnownPolicies {
   readonly #self: KnownPolicy;
-  readonly #others = new Map<NodeId, Remembered>();
+  readonly #others = new Map<NodeId, KnownPolicy & { expiresAt: number }>();
   /** Equal policies are one object, so that they can be compared cheaply. */
   readonly #byText = new Map<string, RetentionPolicy>();
 
@@ -42,18 +40,15 @@ export class KnownPolicies {
     return this.#byText.get(text)!;
   }
 
-  /**
-   * Always takes the policy that `sender` states for itself. For any other member, the policy of the later generation
-   * wins.
-   */
+  /** `sender` is always right about itself; for other members, the later generation wins. */
   learn({ policies, members }: MemberPolicies, sender: NodeId | null, now: number): void {
     const interned = policies.map((policy) => this.intern(policy));
-    for (const { id, generation, url, validMs, policy } of members) {
+    for (const { id, generation, url, validMs, policy: policyIndex } of members) {
       const known = this.#others.get(id);
       const isNews = id === sender || known === undefined || generation > known.generation;
       if (!isNews || id === this.#self.id) continue;
       const expiresAt = now + Math.min(validMs, ABSENT_MS_MAX);
-      this.#others.set(id, { id, generation, url, policy: interned[policy]!, expiresAt });
+      this.#others.set(id, { id, generation, url, policy: interned[policyIndex]!, expiresAt });
     }
   }
 
@@ -76,13 +71,13 @@ export class KnownPolicies {
     );
   }
 
-  /** This node's policy and all others. Without `now`, all are valid for the longest time. */
+  /** This node's policy and all others. Omit `now` to save them to disk: each then counts for `ABSENT_MS_MAX`. */
   export(now?: number): MemberPolicies {
     const all = [{ ...this.#self, expiresAt: Number.POSITIVE_INFINITY }, ...this.#others.values()];
     const policies = [...new Set(all.map(({ policy }) => policy))];
     const members = all.map(({ id, generation, url, policy, expiresAt }) => {
-      const validMs =
-        now === undefined ? ABSENT_MS_MAX : Math.max(0, Math.floor(Math.min(expiresAt - now, ABSENT_MS_MAX)));
+      const remainingMs = now === undefined ? ABSENT_MS_MAX : Math.floor(expiresAt - now);
+      const validMs = Math.max(0, Math.min(remainingMs, ABSENT_MS_MAX));
       return { id, generation, url, validMs, policy: policies.indexOf(policy) };
     });
     return { policies, members };

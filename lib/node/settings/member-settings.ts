@@ -17,7 +17,6 @@ const ROTATION_MS_MAX = 3_600_000;
 
 export interface MemberSettingsPorts extends ClusterRetentionPorts {
   now(): number;
-  /** Runs a step of the core. */
   step(act: (now: number) => void): void;
   /** Sends the announcement over all links. */
   announce(announcement: Announcement): void;
@@ -37,8 +36,8 @@ export class MemberSettings {
   readonly #retention: ClusterRetention;
   readonly #peers = new Map<NodeId, PeerSettings>();
   #options: NodeOptions;
-  /** The options for which `#digests` are, or are being, computed. A node without peers needs none. */
-  #digested: NodeOptions | null = null;
+  /** What `#digests` are computed from. Null until the first link, because a node without peers needs no digests. */
+  #digestedOptions: NodeOptions | null = null;
   #digests: Announcement['settings'] = {};
   #timer: NodeJS.Timeout | null = null;
 
@@ -64,7 +63,7 @@ export class MemberSettings {
   /** Call it when secrets have been reloaded. */
   renew(options: NodeOptions): void {
     this.#options = options;
-    if (this.#digested !== null) void this.#digest();
+    if (this.#digestedOptions !== null) void this.#computeDigests();
   }
 
   /** The longest retention that any member is known to ask for. */
@@ -79,7 +78,7 @@ export class MemberSettings {
   }
 
   announcement(): Announcement {
-    if (this.#digested === null) void this.#digest();
+    if (this.#digestedOptions === null) void this.#computeDigests();
     return { ...this.#retention.export(this.#ports.now()), settings: this.#digests };
   }
 
@@ -87,8 +86,10 @@ export class MemberSettings {
   onLinkUp(peer: LinkPeer): void {
     if (peer.wire >= WIRE_WITH_ANNOUNCEMENTS) return;
     const { id, generation, url, retention: digest } = peer;
+    const policies = [{ digest, rules: null }];
+    // `policy` is an index into `policies`
     const members = [{ id, generation, url, validMs: ABSENT_MS_MAX, policy: 0 }];
-    this.onAnnouncement(peer, { policies: [{ digest, rules: null }], members, settings: {} });
+    this.onAnnouncement(peer, { policies, members, settings: {} });
   }
 
   onAnnouncement({ id, generation }: LinkPeer, announcement: Announcement): void {
@@ -99,12 +100,13 @@ export class MemberSettings {
     this.#check();
   }
 
-  async #digest(): Promise<void> {
+  async #computeDigests(): Promise<void> {
     const options = this.#options;
-    this.#digested = options;
+    this.#digestedOptions = options;
     try {
       const digests = await digestsOf(options);
-      if (this.#digested !== options || this.#timer === null) return;
+      const hasStopped = this.#timer === null;
+      if (hasStopped || this.#digestedOptions !== options) return;
       this.#digests = digests;
       this.#ports.announce(this.announcement());
       this.#check();
@@ -131,7 +133,7 @@ export class MemberSettings {
   }
 
   #compare({ id, record: { url } }: Member, peer: PeerSettings, now: number): string[] {
-    const own = this.#retention.policy;
+    const own = this.#retention.ownPolicy;
     const settings: string[] = [];
     const warnings: string[] = [];
     const report = (setting: string, text: string): void => {
@@ -144,11 +146,12 @@ export class MemberSettings {
       report('retention', `other history limits than this node (${flags}); the longest apply until all members agree`);
     for (const name of COMPARED_NAMES) {
       const [ours, theirs] = [this.#digests[name], peer.digests[name]];
+      // digests are missing while they are being computed, and for earlier releases
       const result = ours && theirs ? compareDigests(ours, theirs) : 'same';
       if (result !== 'rotating') peer.rotatingSince.delete(name);
       else if (!peer.rotatingSince.has(name)) peer.rotatingSince.set(name, now);
       if (result === 'different') report(name, `another --${name} than this node; give all nodes the same`);
-      else if (now - (peer.rotatingSince.get(name) ?? now) >= ROTATION_MS_MAX)
+      else if (result === 'rotating' && now - peer.rotatingSince.get(name)! >= ROTATION_MS_MAX)
         report(name, `had more or fewer values of --${name} than this node for an hour; finish the rotation`);
     }
     for (const text of warnings) if (!peer.warnings.includes(text)) this.#ports.warn(text);

@@ -7,6 +7,7 @@ import type { RetentionPolicy, RetentionRule } from '../../wire/peer/announcemen
 import { matches } from '../../wire/wildcards.js';
 
 export type RetentionOptions = Pick<NodeOptions, 'history' | 'historyBytes' | 'historyAgeMs' | 'channels'>;
+/** The rules of `--channels`, followed by one for `*` with the node's default limits. */
 type Rules = readonly RetentionRule[];
 
 export const LIMIT_FLAGS = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
@@ -42,12 +43,12 @@ export function policyOf(options: RetentionOptions): RetentionPolicy & { readonl
 export function differingFlags(a: RetentionPolicy, b: RetentionPolicy): string[] {
   if (a.rules === null || b.rules === null)
     return a.digest === b.digest ? [] : [...Object.values(LIMIT_FLAGS), '--channels'];
-  const names = (['messages', 'bytes', 'ageMs'] as const).filter(
-    (name) => a.rules!.at(-1)![name] !== b.rules!.at(-1)![name],
-  );
+  const [defaultsA, defaultsB] = [a.rules.at(-1)!, b.rules.at(-1)!];
+  const names = (['messages', 'bytes', 'ageMs'] as const).filter((name) => defaultsA[name] !== defaultsB[name]);
   const haveSameRules = JSON.stringify(a.rules.slice(0, -1)) === JSON.stringify(b.rules.slice(0, -1));
-  const isChannels = !haveSameRules || (names.length === 0 && a.digest !== b.digest);
-  return [...names.map((name) => LIMIT_FLAGS[name]), ...(isChannels ? ['--channels'] : [])];
+  // the digest also covers the `presence` of each rule
+  const channelsDiffer = !haveSameRules || (names.length === 0 && a.digest !== b.digest);
+  return [...names.map((name) => LIMIT_FLAGS[name]), ...(channelsDiffer ? ['--channels'] : [])];
 }
 
 /** Options with which every channel keeps at least as much as with `own`, and as with each of the `others`. */
@@ -59,12 +60,12 @@ export function longestOptions(own: RetentionOptions, others: readonly Rules[]):
   for (const { pattern } of all.flatMap((rules) => rules.slice(0, -1))) {
     const applying = all.flatMap((rules) => rulesFor(pattern, rules));
     const { keyAgeMs, ...limits } = longestOf(applying);
-    const [rule] = readChannelPatterns(channels).filter((candidate) => matches(candidate.pattern, pattern));
+    const ownRule = readChannelPatterns(channels).find((candidate) => matches(candidate.pattern, pattern));
     merged.set(pattern, {
       ...limits,
       ...(keyAgeMs < Number.POSITIVE_INFINITY && { keyAge: `${keyAgeMs}ms` }),
-      ...(rule?.keys !== undefined && { keys: rule.keys }),
-      ...(rule?.presence !== undefined && { presence: rule.presence }),
+      ...(ownRule?.keys !== undefined && { keys: ownRule.keys }),
+      ...(ownRule?.presence !== undefined && { presence: ownRule.presence }),
     });
   }
   const { keyAgeMs: _, ...limits } = longestOf(all.map((rules) => rules.at(-1)!));
@@ -82,12 +83,12 @@ function longestOf(rules: Rules): Omit<RetentionOptions, 'channels'> & { readonl
   };
 }
 
-/** The rules that may apply to some channel that matches the pattern. */
+/** The rules that may apply to a channel of the pattern. Those after the first rule that covers all of it never do. */
 function rulesFor(pattern: string, rules: Rules): Rules {
   const covering = rules.findIndex((rule) => matches(rule.pattern, pattern));
-  const [start] = pattern.split('*') as [string];
+  const [prefix] = pattern.split('*') as [string];
   return rules.slice(0, covering + 1).filter((rule) => {
-    const [otherStart] = rule.pattern.split('*') as [string];
-    return start.startsWith(otherStart) || otherStart.startsWith(start);
+    const [rulePrefix] = rule.pattern.split('*') as [string];
+    return prefix.startsWith(rulePrefix) || rulePrefix.startsWith(prefix);
   });
 }

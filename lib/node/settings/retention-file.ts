@@ -23,7 +23,7 @@ const LAST_HELD_FILE = 'last-held';
 const LAST_HELD_BYTES = 48;
 
 export interface SavedRetention extends MemberPolicies {
-  /** The policies of which the longest applied. */
+  /** The process kept the longest history that any of these policies asks for. */
   readonly applied: readonly RetentionPolicy[];
   readonly historyMemory: number;
   /** The smaller `historyMemory` that the process was given, if it did not apply it. */
@@ -43,9 +43,10 @@ export class RetentionFile {
   #saved: SavedRetention | null = null;
   #lastHeld: LastHeld | null = null;
   #postponedMemory: number | undefined;
-  #writtenText = '';
+  /** Null until this process has written `retention.json`. */
+  #writtenText: string | null = null;
   #writing: Promise<void> | null = null;
-  #isOutdated = false;
+  #hasUnwrittenChange = false;
 
   private constructor(directory: string, warn: (text: string) => void) {
     this.#directory = directory;
@@ -65,7 +66,7 @@ export class RetentionFile {
     // a new directory must record its limits before it gets its first message
     const applied = [policyOf(options)];
     file.write({ policies: [], members: [], applied, historyMemory }, { time: Date.now(), entries: 0, bytes: 0 });
-    await file.close();
+    await file.#writing;
     return file;
   }
 
@@ -78,9 +79,9 @@ export class RetentionFile {
   }
 
   /**
-   * The memory for history with which a member of a cluster starts. What one member evicts is lost for the nodes that copy from it. So a
-   * value that is too small for the stored history only applies when it is given for the second time in a row. A machine that really
-   * cannot hold more ends the process, and so gets that second start.
+   * The `historyMemory` with which a member of a cluster starts. What one member evicts is also lost for the nodes that
+   * copy from it. So a value that is too small for the stored history is postponed until it is given at two starts in a
+   * row. If the machine really lacks the memory, the process is killed, and its restart is that second start.
    */
   async memoryFor(given: number): Promise<number> {
     const [saved, lastHeld] = [this.#saved, this.#lastHeld];
@@ -89,8 +90,8 @@ export class RetentionFile {
     this.#postponedMemory = given;
     this.write(saved, lastHeld);
     await this.#writing;
-    // on a full disk the next start could not know of this one
-    return this.#writtenText === '' ? given : saved.historyMemory;
+    // if the postponement could not be saved, every start would look like the first, so the value applies now
+    return this.#writtenText === null ? given : saved.historyMemory;
   }
 
   /** A write that fails is tried again at the next call. */
@@ -98,7 +99,7 @@ export class RetentionFile {
     if (this.#directory === '') return;
     this.#saved = { ...saved, postponedMemory: this.#postponedMemory };
     this.#lastHeld = lastHeld;
-    this.#isOutdated = true;
+    this.#hasUnwrittenChange = true;
     this.#writing ??= this.#writeLatest();
   }
 
@@ -108,11 +109,11 @@ export class RetentionFile {
   }
 
   async #writeLatest(): Promise<void> {
-    while (this.#isOutdated) {
-      this.#isOutdated = false;
+    while (this.#hasUnwrittenChange) {
+      this.#hasUnwrittenChange = false;
       const { time, entries, bytes } = this.#lastHeld!;
       const line = `${time} ${entries} ${bytes}`.padEnd(LAST_HELD_BYTES);
-      const flag = constants.O_WRONLY | (this.#writtenText === '' ? constants.O_CREAT : 0);
+      const flag = constants.O_WRONLY | (this.#writtenText === null ? constants.O_CREAT : 0);
       // a failure is ignored, because this file is only needed for a warning at the next start
       await writeFile(join(this.#directory, LAST_HELD_FILE), line, { flag, mode: 0o600 }).catch(() => undefined);
       const [path, text] = [join(this.#directory, RETENTION_FILE), JSON.stringify(this.#saved)];

@@ -16,7 +16,7 @@ export interface ClientBacklog {
   logEnd?(why: string, reason: string): void;
 }
 
-/** The answers on one connection that its client has not read yet. */
+/** The HTTP answers on one connection that its client has not read yet. */
 export class PendingAnswers implements ClientBacklog {
   readonly #socket: Socket;
   readonly #responses = new Set<ServerResponse>();
@@ -50,8 +50,8 @@ const TARGET_SHARE = 3 / 4;
 export class ClientBacklogs {
   readonly #bytesMax: number;
   readonly #stats: Pick<Stats, 'closedSlow'>;
-  /** Bytes of each client at its last `update`. They may be outdated, and are read again when the budget is used up. */
-  readonly #clients = new Map<ClientBacklog, number>();
+  /** As of each client's last `update`. All are measured again before any connection is closed. */
+  readonly #bytesByClient = new Map<ClientBacklog, number>();
   #bytes = 0;
 
   constructor(bytesMax: number, stats: Pick<Stats, 'closedSlow'>) {
@@ -66,17 +66,17 @@ export class ClientBacklogs {
   }
 
   delete(client: ClientBacklog): void {
-    if (this.#clients.size > 0) this.#set(client, 0);
+    if (this.#bytesByClient.size > 0) this.#set(client, 0);
   }
 
   #set(client: ClientBacklog, bytes: number): void {
-    this.#bytes += bytes - (this.#clients.get(client) ?? 0);
-    if (bytes === 0) this.#clients.delete(client);
-    else this.#clients.set(client, bytes);
+    this.#bytes += bytes - (this.#bytesByClient.get(client) ?? 0);
+    if (bytes === 0) this.#bytesByClient.delete(client);
+    else this.#bytesByClient.set(client, bytes);
   }
 
   #closeLargest(): void {
-    for (const client of this.#clients.keys()) this.#set(client, client.waitingBytes);
+    for (const client of this.#bytesByClient.keys()) this.#set(client, client.waitingBytes);
     if (this.#bytes <= this.#bytesMax) return;
     for (const client of this.#inOrderOfClosing()) {
       if (this.#bytes <= this.#bytesMax * TARGET_SHARE) break;
@@ -93,7 +93,7 @@ export class ClientBacklogs {
    */
   #inOrderOfClosing(): ClientBacklog[] {
     const bytesOfUsers = new Map<string, number>();
-    const smallestFirst = [...this.#clients].sort(([, a], [, b]) => a - b);
+    const smallestFirst = [...this.#bytesByClient].sort(([, a], [, b]) => a - b);
     const ranked = smallestFirst.map(([client, bytes]) => {
       const { user = '' } = client;
       const rank = bytes + (bytesOfUsers.get(user) ?? 0);

@@ -21,17 +21,12 @@ export interface FrameReceiver {
   onEnd(): void;
 }
 
-interface Frame {
-  readonly data: Buffer;
-  readonly isBinary: boolean;
-}
-
 export class ClientSocket extends WebSocket {
   connection: FrameReceiver | null = null;
   /** If it is set, the closing handshake is deferred to a slice. */
   departures: Departures | null = null;
   /** Frames that arrived during a pause: at most one, unless the parser of ws could not be stopped. */
-  #waiting: Frame[] | null = null;
+  #pausedFrames: { readonly data: Buffer; readonly isBinary: boolean }[] | null = null;
 
   override emit(event: string | symbol, first?: unknown, second?: unknown): boolean {
     const { connection } = this;
@@ -46,9 +41,9 @@ export class ClientSocket extends WebSocket {
   }
 
   /** ws also calls it: to answer the client's close frame, and without a reason for a frame that is too large. */
-  override close(code?: number, given?: string | Buffer): void {
-    const limit = code === TOO_BIG && given === undefined ? payloadLimitOf(this) : undefined;
-    const reason = limit === undefined ? given : `the frame is larger than ${limit} bytes`;
+  override close(code?: number, givenReason?: string | Buffer): void {
+    const limit = code === TOO_BIG && givenReason === undefined ? payloadLimitOf(this) : undefined;
+    const reason = limit === undefined ? givenReason : `the frame is larger than ${limit} bytes`;
     if (this.departures === null) super.close(code, reason);
     else this.departures.add(() => super.close(code, reason));
   }
@@ -60,22 +55,22 @@ export class ClientSocket extends WebSocket {
 
   override resume(): void {
     super.resume();
-    const waiting = this.#waiting ?? [];
-    this.#waiting = null;
+    const waiting = this.#pausedFrames ?? [];
+    this.#pausedFrames = null;
     let next = 0;
     // each frame may cause another pause
     while (next < waiting.length && !this.isPaused) {
-      const { data, isBinary } = waiting[next++]!;
-      if (this.connection?.receive(data, isBinary) === false) next--;
+      const { data, isBinary } = waiting[next]!;
+      if (this.connection?.receive(data, isBinary) !== false) next++;
     }
-    if (next < waiting.length) this.#waiting = waiting.slice(next);
+    if (next < waiting.length) this.#pausedFrames = waiting.slice(next);
     else if (!this.isPaused) parseRest(this);
   }
 
   #receive(connection: FrameReceiver, data: Buffer, isBinary: boolean): void {
     if (!this.isPaused && connection.receive(data, isBinary)) return;
-    this.#waiting ??= [];
-    this.#waiting.push({ data, isBinary });
+    this.#pausedFrames ??= [];
+    this.#pausedFrames.push({ data, isBinary });
     stopParsing(this);
   }
 }

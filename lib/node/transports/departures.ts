@@ -10,12 +10,12 @@ export class Departures {
   readonly #steps = new Deque<() => void>();
   readonly #slices: () => Pick<Slices, 'add'>;
   /** One function for all sockets, because a closure for each would cost memory. */
-  readonly #emit: Socket['emit'];
+  readonly #deferringEmit: Socket['emit'];
 
   constructor(slices: () => Pick<Slices, 'add'>) {
     this.#slices = slices;
     const departures = this;
-    this.#emit = function (this: Socket, event: string | symbol, ...args: unknown[]): boolean {
+    this.#deferringEmit = function (this: Socket, event: string | symbol, ...args: unknown[]): boolean {
       const { emit } = Object.getPrototypeOf(this) as { emit(event: string | symbol, ...args: unknown[]): boolean };
       if (event !== 'end' && event !== 'close') return emit.call(this, event, ...args);
       departures.add(() => void emit.call(this, event, ...args));
@@ -25,7 +25,7 @@ export class Departures {
 
   /** Defers the socket's events `end` and `close` to a slice. */
   watch(socket: Socket): void {
-    socket.emit = this.#emit;
+    socket.emit = this.#deferringEmit;
   }
 
   /** Runs a step after all earlier ones: at the end of this turn, unless many are waiting. */

@@ -24,17 +24,19 @@ export type Framing = 'ws-json' | 'ws-msgpack' | 'sse' | 'ndjson';
 const TEXT_FRAME = 0x81;
 const BINARY_FRAME = 0x82;
 const PONG_FRAME = 0x8a;
+/** The second byte is the payload's length, or one of these marks, after which the length follows in 16 or 64 bits. */
+const LENGTH_16 = 126;
+const LENGTH_64 = 127;
 
 /** An unmasked ping without content. */
 export const PING_FRAME = Buffer.from([0x89, 0]);
 
-/** The entry whose encodings are cached. */
 let cachedEntry: Entry | undefined;
 let cachedFields = '';
 let cachedPosition: string | undefined;
 let cachedFrames = noFrames();
 
-/** With all its fields, because adding one by a variable name is slow. */
+/** Has all its fields from the start, because V8 is slow to add a field under a computed name. */
 function noFrames(): Record<Framing, ClientFrame | undefined> {
   return { 'ws-json': undefined, 'ws-msgpack': undefined, sse: undefined, ndjson: undefined };
 }
@@ -59,18 +61,21 @@ export function jsonOf(entry: Entry): string {
 
 /** The JSON of an entry without its opening brace, so that other fields can be put before it. */
 function fieldsOf(entry: Entry): string {
-  if (entry !== cachedEntry) {
-    cachedEntry = entry;
-    cachedFields = entryFields(entry);
-    cachedPosition = undefined;
-    cachedFrames = noFrames();
-  }
+  cacheEntry(entry);
   return cachedFields;
+}
+
+function cacheEntry(entry: Entry): void {
+  if (entry === cachedEntry) return;
+  cachedEntry = entry;
+  cachedFields = entryFields(entry);
+  cachedPosition = undefined;
+  cachedFrames = noFrames();
 }
 
 /** The same string for all readers of the entry. */
 export function positionOf(entry: Entry): string {
-  fieldsOf(entry);
+  cacheEntry(entry);
   cachedPosition ??= positionAfter(entry);
   return cachedPosition;
 }
@@ -78,11 +83,8 @@ export function positionOf(entry: Entry): string {
 /** The frame for a reader of one channel. Streams of several channels build their own, with a position in all of them. */
 export function frameOf(entry: Entry, framing: Framing): ClientFrame {
   const fields = fieldsOf(entry);
-  const cached = cachedFrames[framing];
-  if (cached !== undefined) return cached;
-  const frame = makeFrame(entry, fields, framing);
-  cachedFrames[framing] = frame;
-  return frame;
+  cachedFrames[framing] ??= makeFrame(entry, fields, framing);
+  return cachedFrames[framing];
 }
 
 function makeFrame(entry: Entry, fields: string, framing: Framing): ClientFrame {
@@ -98,12 +100,11 @@ function makeFrame(entry: Entry, fields: string, framing: Framing): ClientFrame 
   }
 }
 
-/** The message whose encodings are cached, because many clients get the same object. */
 let sharedMessage: ServerMessage | undefined;
 let sharedJson = '';
 let sharedFrames: Partial<Record<Framing, ClientFrame>> = {};
 
-/** If many clients get this same object, caches its encoding in place of the previous one's, and returns true. */
+/** Returns whether many clients get this same object, as with presence. If so, it replaces the cached message. */
 function cacheIfShared(message: ServerMessage): boolean {
   if (message.type !== 'members' && message.type !== 'members-changed') return false;
   if (message !== sharedMessage) {
@@ -146,9 +147,10 @@ export function bufferOf(frame: ClientFrame): Buffer {
 
 export function webSocketTextFrame(text: string): ClientFrame {
   const length = Buffer.byteLength(text);
-  if (length === text.length && length <= TEXT_BYTES_MAX) {
-    if (length < 126) return String.fromCharCode(TEXT_FRAME, length) + text;
-    return String.fromCharCode(TEXT_FRAME, 126, length >> 8, length & 0xff) + text;
+  const isAscii = length === text.length;
+  if (isAscii && length <= TEXT_BYTES_MAX) {
+    if (length < LENGTH_16) return String.fromCharCode(TEXT_FRAME, length) + text;
+    return String.fromCharCode(TEXT_FRAME, LENGTH_16, length >> 8, length & 0xff) + text;
   }
   const frame = Buffer.allocUnsafe(headBytes(length) + length);
   frame.write(text, writeHead(frame, TEXT_FRAME, length));
@@ -194,33 +196,34 @@ export function binaryHead(length: number, isMasked: boolean): Buffer {
  */
 export function binaryPayloadAt(bytes: Buffer, start: number, isMasked: boolean): Buffer | null {
   if (start + 2 > bytes.length || bytes[start] !== BINARY_FRAME) return null;
+  // a wrong mask bit makes this 128 or more, which is refused below
   let length = bytes[start + 1]! ^ (isMasked ? MASKED : 0);
-  const maskAt = start + (length < 126 ? 2 : 4);
+  const maskAt = start + (length < LENGTH_16 ? 2 : 4);
   const payloadAt = maskAt + (isMasked ? MASK_BYTES : 0);
-  if (length > 126 || payloadAt > bytes.length) return null;
-  if (length === 126) length = bytes[start + 2]! * 256 + bytes[start + 3]!;
+  if (length > LENGTH_16 || payloadAt > bytes.length) return null;
+  if (length === LENGTH_16) length = bytes[start + 2]! * 256 + bytes[start + 3]!;
   for (let at = maskAt; at < payloadAt; at++) if (bytes[at] !== 0) return null;
   return payloadAt + length <= bytes.length ? bytes.subarray(payloadAt, payloadAt + length) : null;
 }
 
-/** Bytes before a payload of this length: RFC 6455 encodes the length in 7, 16 or 64 bits. */
 function headBytes(length: number): number {
-  return length < 126 ? 2 : length < 65_536 ? 4 : 10;
+  if (length < LENGTH_16) return 2;
+  return length < 65_536 ? 4 : 10;
 }
 
 /** Returns where the payload starts. */
 function writeHead(frame: Buffer, firstByte: number, length: number): number {
   frame[0] = firstByte;
-  if (length < 126) {
+  if (length < LENGTH_16) {
     frame[1] = length;
     return 2;
   }
   if (length < 65_536) {
-    frame[1] = 126;
+    frame[1] = LENGTH_16;
     frame.writeUInt16BE(length, 2);
     return 4;
   }
-  frame[1] = 127;
+  frame[1] = LENGTH_64;
   frame.writeUInt32BE(0, 2);
   frame.writeUInt32BE(length, 6);
   return 10;
@@ -254,6 +257,6 @@ export function closeReason(text: string): Buffer {
 /** The payload of a frame from this module, to send it through ws. */
 export function payloadOf(frame: ClientFrame): Buffer {
   const bytes = bufferOf(frame);
-  const length = bytes[1]!;
-  return bytes.subarray(length < 126 ? 2 : length === 126 ? 4 : 10);
+  if (bytes[1] === LENGTH_64) return bytes.subarray(10);
+  return bytes.subarray(bytes[1] === LENGTH_16 ? 4 : 2);
 }

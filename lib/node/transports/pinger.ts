@@ -32,20 +32,17 @@ export class Pinger {
   readonly #slices: () => Pick<Slices, 'start'>;
   readonly #buckets = Array.from({ length: BUCKETS }, () => new Set<Pingable>());
   readonly #timer: NodeJS.Timeout;
-  /** The bucket that was pinged last. */
-  #current = 0;
-  /** The bucket for the next connection. */
-  #nextBucket = 0;
+  #lastPingedBucket = 0;
+  #bucketForNext = 0;
 
   constructor(slices: () => Pick<Slices, 'start'>) {
     this.#slices = slices;
-    this.#timer = setInterval(() => this.tick(), TICK_MS);
-    this.#timer.unref();
+    this.#timer = setInterval(() => this.tick(), TICK_MS).unref();
   }
 
   add(connection: Pingable): void {
-    connection.pingBucket = this.#nextBucket;
-    this.#nextBucket = (this.#nextBucket + 1) % BUCKETS;
+    connection.pingBucket = this.#bucketForNext;
+    this.#bucketForNext = (this.#bucketForNext + 1) % BUCKETS;
     this.#buckets[connection.pingBucket]!.add(connection);
   }
 
@@ -54,14 +51,14 @@ export class Pinger {
   }
 
   tick(): void {
-    this.#current = (this.#current + 1) % BUCKETS;
-    for (const connection of this.#buckets[this.#current]!) {
+    this.#lastPingedBucket = (this.#lastPingedBucket + 1) % BUCKETS;
+    for (const connection of this.#buckets[this.#lastPingedBucket]!) {
       connection.alive = false;
       connection.ping();
     }
-    const due = this.#buckets[(this.#current + BUCKETS - PONG_TICKS) % BUCKETS]!;
-    const silent = [...due].filter(({ alive }) => !alive);
-    if (silent.length > 0) this.#slices().start(timeOut(silent, due));
+    const dueToAnswer = this.#buckets[(this.#lastPingedBucket + BUCKETS - PONG_TICKS) % BUCKETS]!;
+    const silent = [...dueToAnswer].filter(({ alive }) => !alive);
+    if (silent.length > 0) this.#slices().start(timeOut(silent, dueToAnswer));
     if (this.#buckets.some(({ size }) => size > 0)) this.#slices().start(tickAll(this.#buckets));
   }
 
@@ -91,6 +88,6 @@ function* timeOut(silent: readonly Pingable[], open: ReadonlySet<Pingable>): Wor
 function* tickAll(buckets: readonly ReadonlySet<Pingable>[]): Work {
   for (const bucket of buckets) {
     for (const connection of bucket) connection.onTick?.();
-    if (bucket.size > 0) yield bucket.size;
+    if (bucket.size > 0) yield bucket.size * COST.check;
   }
 }

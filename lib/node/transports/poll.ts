@@ -8,9 +8,7 @@ import type { NodeContext } from '../node-context.js';
 import { jsonOf } from './frames.js';
 import type { Pingable } from './pinger.js';
 
-export interface HttpPollRequest extends Omit<LongPollRequest, keyof Access> {
-  readonly access: Access;
-}
+type HttpPollRequest = Omit<LongPollRequest, keyof Access> & { readonly access: Access };
 
 /** Resolves with the body of the answer. Stays pending if the client has already disconnected. @throws HalodError */
 export function poll(request: HttpPollRequest, context: NodeContext, disconnected: AbortSignal): Promise<string> {
@@ -29,8 +27,8 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           permissions: core.permissions,
           openSession: (...args) => core.openSession(...args),
           // the core may answer during a call of another client, which must not get this poll's errors
-          history: (channel, after, limit, answer, ...rest) =>
-            core.history(channel, after, limit, guard(answer), ...rest),
+          history: (channel, after, limit, answer, ...args) =>
+            core.history(channel, after, limit, guard(answer), ...args),
         },
         now: () => context.now(),
         render: (entry) => {
@@ -46,8 +44,9 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
         },
         onUnexpectedError: (error) => longPoll.finish(boundary.handleError(error).toBody()),
         finishSoon: () => {
+          // through the write queue, so that the answer includes all messages of this turn
           const flush = (): void => longPoll.finish(null);
-          context.writes.add({ flushes: 'never', flushCost: 5 * COST.send, flush }, 0);
+          context.writes.add({ queuedFor: 'none', flushCost: 5 * COST.send, flush }, 0);
         },
         onFinished: (error) => {
           clearTimeout(timer);
@@ -59,7 +58,8 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           // later, because `release` calls the core, which may still be running
           const answer = (): void => {
             stats.polls--;
-            longPoll.release(error === null && !disconnected.aborted);
+            const pollsAgain = error === null && !disconnected.aborted;
+            longPoll.release(pollsAgain);
             if (error) reject(new HalodError(error.code, error.message));
             else resolve(longPoll.answer());
           };

@@ -13,7 +13,7 @@ import type { Flushable, WriteQueue } from './write-queue.js';
 const JOIN_BYTES_MAX = 128 * 1024;
 
 export abstract class SocketWriter implements Flushable {
-  flushes: Flushable['flushes'] = 'never';
+  queuedFor: Flushable['queuedFor'] = 'none';
   readonly #queue: WriteQueue;
   /** The first frame since the last write, and the strings joined to it. */
   #first: ClientFrame | null = null;
@@ -59,16 +59,14 @@ export abstract class SocketWriter implements Flushable {
     } else if (this.#bytes > LIMITS.clientQueueBytesMax) {
       this.#hasOverflowed = true;
       this.#bytes -= frame.length;
+    } else if (this.#more !== null) {
+      this.#more.push(frame);
+    } else if (typeof frame === 'string' && typeof this.#first === 'string' && this.canJoinFrames) {
+      this.#first += frame;
     } else {
-      if (this.#more === null) this.#joinOrAdd(frame, this.#first);
-      else this.#more.push(frame);
+      this.#more = [frame];
     }
     this.#queue.add(this, frame.length);
-  }
-
-  #joinOrAdd(frame: ClientFrame, first: ClientFrame): void {
-    if (typeof frame === 'string' && typeof first === 'string' && this.canJoinFrames) this.#first = first + frame;
-    else this.#more = [frame];
   }
 
   flush(): void {
@@ -82,7 +80,7 @@ export abstract class SocketWriter implements Flushable {
     const socket = this.socket;
     if (socket === null) return;
     const waiting = socket.writableLength;
-    // a single frame may exceed the limit if nothing else waits
+    // a client whose socket is empty is not slow, even if a single frame exceeds the limit
     const isSlow = waiting > 0 && waiting + bytes > LIMITS.clientQueueBytesMax;
     if (!isSlow) this.#write(socket, first, more, bytes);
     if (!isSlow && !this.#hasOverflowed) return;
@@ -104,7 +102,6 @@ export abstract class SocketWriter implements Flushable {
     }
   }
 
-  /** Whether several frames may be written as one buffer or string. */
   protected get canJoinFrames(): boolean {
     return true;
   }

@@ -18,22 +18,26 @@ import type { NodeContext } from '../node-context.js';
 import { ClientConnection } from '../pipeline/connection.js';
 import { frameOf, jsonOf, jsonOfMessage, positionOf, sseBlock, streamFrame } from './frames.js';
 
-export interface StreamRequest {
-  readonly framing: 'sse' | 'ndjson';
-  readonly access: Access;
+/** What a stream or a poll reads. */
+export interface HttpReading {
   readonly positions: StreamPositions;
   /** `now`, `start`, `last-50`, or the position that `positions` was resumed from. */
   readonly after: After;
-  /** With POST: what the client sent for each channel. It keeps their positions itself, so the stream has none. */
+  /** With POST: where each channel starts. Such a client tracks each position itself, and gets no joint position. */
   readonly starts?: ReadonlyMap<string, After>;
-  /** The client's position belongs to other channels, so messages may be missing. */
+  /** The client's position belongs to other channels, so it gets a gap and starts with new messages. */
   readonly hasMismatchedPosition: boolean;
+  /** What the client wants to know about each channel's members. */
+  readonly presence: ReadonlyMap<string, PresenceRequest>;
+}
+
+export interface StreamRequest extends HttpReading {
+  readonly framing: 'sse' | 'ndjson';
+  readonly access: Access;
   /** No other node may serve the client. */
   readonly relay: boolean;
   /** The client follows `move` events to other nodes, and goes elsewhere if this one falls silent. */
   readonly movable: boolean;
-  /** What the client wants to know about each channel's members. */
-  readonly presence: ReadonlyMap<string, PresenceRequest>;
 }
 
 const HEADERS = {
@@ -44,14 +48,15 @@ const HEADERS = {
 const HEARTBEAT = { sse: Buffer.from(':\n\n'), ndjson: Buffer.from('\n') } as const;
 
 /** `error` is renamed, because EventSource has its own event of that name. */
-const SSE_EVENTS: Partial<Record<ServerMessage['type'], string>> = { error: 'refused' };
+const SSE_EVENTS: Partial<Record<string, string>> = { error: 'refused' };
+const UNNAMED_EVENT = '';
 
 export class StreamConnection extends ClientConnection {
   readonly #response: ServerResponse;
   readonly #framing: 'sse' | 'ndjson';
   readonly #positions: StreamPositions;
-  readonly #hasPosition: boolean;
-  /** If the stream has one channel or no position, an entry needs only its own, so all readers share the encoded bytes. */
+  readonly #sendsJointPosition: boolean;
+  /** All readers can share an entry's frame, unless it must carry the joint position of several channels. */
   readonly #sharesFrames: boolean;
   /** The last entry's position, if it is not in `#positions` yet. It is added when another message needs it. */
   #lastPosition: string | null = null;
@@ -62,8 +67,8 @@ export class StreamConnection extends ClientConnection {
     this.#response = response;
     this.#framing = request.framing;
     this.#positions = request.positions;
-    this.#hasPosition = request.starts === undefined;
-    this.#sharesFrames = request.positions.channels.length === 1 || !this.#hasPosition;
+    this.#sendsJointPosition = request.starts === undefined;
+    this.#sharesFrames = request.positions.channels.length === 1 || !this.#sendsJointPosition;
     this.#hasMismatchedPosition = request.hasMismatchedPosition;
     this.wantsHeartbeats = request.movable;
     context.stats.streams++;
@@ -88,7 +93,7 @@ export class StreamConnection extends ClientConnection {
       this.push(frameOf(entry, this.#framing));
     } else {
       this.#positions.advance(entry);
-      this.#pushJson('', jsonOf(entry));
+      this.#pushJson(UNNAMED_EVENT, jsonOf(entry));
     }
   }
 
@@ -106,6 +111,7 @@ export class StreamConnection extends ClientConnection {
         this.#positions.set(message.channel, message.position);
         break;
       case 'next':
+        // a stream only needs the list of fallback nodes for the failover of direct-urls.ts
         if (this.context.directUrls === null) return;
         break;
       case 'redirect':
@@ -204,7 +210,6 @@ export class StreamConnection extends ClientConnection {
     }
   }
 
-  /** Also sends a gap, because messages may be missing. */
   #startWithGap(message: Extract<ServerMessage, { type: 'subscribed' }>): void {
     const { channel, position } = message;
     this.#pushJson('subscribed', jsonOfMessage({ ...message, recovered: false }));
@@ -220,13 +225,13 @@ export class StreamConnection extends ClientConnection {
 
   #pushJson(event: string, json: string): void {
     if (this.#framing === 'ndjson')
-      return this.push(streamFrame(`${this.#sharesFrames ? json : this.#withStreamPosition(json)}\n`));
-    const id = this.#hasPosition ? this.#positions.toString() : '';
-    this.push(streamFrame(sseBlock(SSE_EVENTS[event as ServerMessage['type']] ?? event, id, json)));
+      return this.push(streamFrame(`${this.#sharesFrames ? json : this.#withJointPosition(json)}\n`));
+    const id = this.#sendsJointPosition ? this.#positions.toString() : '';
+    this.push(streamFrame(sseBlock(SSE_EVENTS[event] ?? event, id, json)));
   }
 
-  /** Adds the whole stream's position, because NDJSON has no separate id. */
-  #withStreamPosition(json: string): string {
+  /** NDJSON has no event ids, so the position becomes a field. */
+  #withJointPosition(json: string): string {
     const position = this.#positions.toString();
     return position === '' ? json : `${json.slice(0, -1)},"stream":"${position}"}`;
   }

@@ -12,10 +12,11 @@ export interface TokenBearer {
 const NEW_TOKEN_TIMEOUT_MS = 15_000;
 
 interface Deadline {
+  /** The secret or key on which the credential depends; '' without a credential. */
   readonly keyId: string;
-  /** Milliseconds since 1970: when the token expires or, after the warning, when the connection is closed. */
+  /** Milliseconds since 1970: when the client is warned or, if `isFinal`, when its connection is closed. */
   at: number;
-  warned: boolean;
+  isFinal: boolean;
 }
 
 export class TokenExpiry {
@@ -31,7 +32,7 @@ export class TokenExpiry {
   add(connection: TokenBearer, { grants, keyId }: Pick<Principal, 'grants' | 'keyId'>): void {
     // an API key never expires, but a reload may remove it
     if (grants.expiresAt === Number.POSITIVE_INFINITY && keyId === '') return;
-    this.#deadlines.set(connection, { keyId, at: grants.expiresAt + CLOCK_SKEW_MS, warned: false });
+    this.#deadlines.set(connection, { keyId, at: grants.expiresAt + CLOCK_SKEW_MS, isFinal: false });
     this.#timer ??= setInterval(() => this.tick(Date.now()), 1_000).unref();
   }
 
@@ -42,9 +43,9 @@ export class TokenExpiry {
   /** Tokens signed with these keys expire now. An app gets no time to renew, because it cannot change its API key. */
   keysRemoved(ids: ReadonlySet<string>): void {
     for (const deadline of this.#deadlines.values()) {
-      if (!ids.has(deadline.keyId) || deadline.warned) continue;
+      if (!ids.has(deadline.keyId) || deadline.isFinal) continue;
       const isApiKey = deadline.at === Number.POSITIVE_INFINITY;
-      deadline.warned = isApiKey;
+      deadline.isFinal = isApiKey;
       deadline.at = 0;
     }
     if (this.#deadlines.size > 0) this.tick(Date.now());
@@ -58,14 +59,12 @@ export class TokenExpiry {
   #expire(now: number): Work {
     return visitInSteps(entriesOf(this.#deadlines), ([connection, deadline]) => {
       if (deadline.at > now) return COST.glance;
-      if (deadline.warned) {
-        this.#deadlines.delete(connection);
-        connection.onTokenExpiry(false);
-      } else {
+      const isWarning = !deadline.isFinal;
+      if (isWarning) {
         deadline.at = now + NEW_TOKEN_TIMEOUT_MS;
-        deadline.warned = true;
-        connection.onTokenExpiry(true);
-      }
+        deadline.isFinal = true;
+      } else this.#deadlines.delete(connection);
+      connection.onTokenExpiry(isWarning);
       return 2 * COST.send;
     });
   }

@@ -13,7 +13,7 @@ import type { SocketKeeper } from '../http/sockets.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import { ClientPipeline } from '../pipeline/client-pipeline.js';
-import type { ClientConnection, SessionPlace } from '../pipeline/connection.js';
+import type { ClientConnection, SessionPlacement } from '../pipeline/connection.js';
 import type { ClientSocket, FrameReceiver } from './client-socket.js';
 import { type ClientFrame, closeReason, isBinaryFrame, isPong, PING_FRAME, payloadOf, pongFrame } from './frames.js';
 import { bypassesWs, limitPayload, socketOf, unreadInputBytes } from './ws-internals.js';
@@ -62,12 +62,12 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
     allowance.spend(this, 0, 0);
   }
 
-  protected override admit(access: Access, place: SessionPlace): void {
+  protected override admit(access: Access, placement: SessionPlacement): void {
     limitPayload(this.#ws, LIMITS.clientFrameBytesMax);
     // beyond the limit of clients, only the app's own publishers may keep a descriptor
     const { core, options } = this.context;
     this.keepSocket(!core.balance.isFull || (access.grants.isApp === true && options.apiKey.length > 0));
-    super.admit(access, place);
+    super.admit(access, placement);
   }
 
   close(code: number, reason: string): void {
@@ -78,7 +78,7 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
     this.keepSocket(false);
     try {
       this.#ws.close(code, closeReason(reason));
-      // otherwise the client's close frame would not be read
+      // a paused socket would not read the client's close frame
       if (this.#ws.isPaused) this.#ws.resume();
     } catch (error) {
       this.context.boundary.handleError(error);
@@ -96,7 +96,7 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
     if (this.#pausedAt !== null) this.closeIfStale(this.#pausedAt);
     this.#pausedAt = null;
     this.probe();
-    // do not read what the client sent before it disconnected
+    // if the probe has failed, the client is gone, and what it sent during the pause is dropped
     if (this.socket?.errored) this.terminate();
     else this.#ws.resume();
   }
@@ -177,6 +177,8 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
   /** A connection that is not kept may be closed to make room for another. */
   protected keepSocket(isKept: boolean): void {
     const { socket } = this;
-    if (socket !== null) this.#keeper[isKept ? 'keep' : 'release'](socket);
+    if (socket === null) return;
+    if (isKept) this.#keeper.keep(socket);
+    else this.#keeper.release(socket);
   }
 }

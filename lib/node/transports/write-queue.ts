@@ -10,15 +10,14 @@ import type { Stats } from '../stats.js';
 const BUDGET_PER_TURN = 500 * COST.send;
 /**
  * Backpressure for messages that come faster than the slices write them. Each time this many frames or bytes are added
- * to deferred connections, the turn flushes one more of those connections. So about this much at most collects for
- * each.
+ * to deferred connections, the turn flushes one more of them. So a connection collects about this much at most.
  */
 const DEFERRED_MAX = { frames: 64, bytes: 512 * 1024 } as const;
 
 export interface Flushable {
-  /** `now`: at the end of this turn. `later`: in a slice. Only the queue sets it. */
-  flushes: 'never' | 'now' | 'later';
-  /** In the unit of `Slices`. */
+  /** Only the queue sets it. */
+  queuedFor: 'none' | 'this-turn' | 'slice';
+  /** In the unit of `COST`. */
   readonly flushCost: number;
   /** Must not throw. */
   flush(): void;
@@ -29,9 +28,9 @@ export class WriteQueue {
   #thisTurn: Flushable[] = [];
   #costThisTurn = 0;
   /** May also hold connections that have been flushed since. */
-  readonly #later = new Deque<Flushable>();
-  /** The number of deferred connections that this turn has to flush, because of `DEFERRED_MAX`. */
-  #owed = 0;
+  readonly #deferred = new Deque<Flushable>();
+  /** How many deferred connections this turn has to flush. Each frame adds its fraction of `DEFERRED_MAX`. */
+  #flushesOwed = 0;
   readonly #requestFlush: () => void;
   readonly #slices: () => Pick<Slices, 'add'>;
   #expectsFlush = false;
@@ -45,18 +44,20 @@ export class WriteQueue {
 
   /** Call it for each frame. */
   add(connection: Flushable, bytes: number): void {
-    if (connection.flushes === 'now') return;
+    if (connection.queuedFor === 'this-turn') return;
     if (this.#costThisTurn < BUDGET_PER_TURN) {
-      connection.flushes = 'now';
+      connection.queuedFor = 'this-turn';
       this.#costThisTurn += connection.flushCost;
       this.#thisTurn.push(connection);
       if (this.#thisTurn.length === 1 && !this.#expectsFlush) this.#requestFlush();
-    } else if (connection.flushes === 'later') {
-      this.#owed += 1 / DEFERRED_MAX.frames + bytes / DEFERRED_MAX.bytes;
+    } else if (connection.queuedFor === 'slice') {
+      this.#flushesOwed += 1 / DEFERRED_MAX.frames + bytes / DEFERRED_MAX.bytes;
     } else {
-      connection.flushes = 'later';
-      this.#later.push(connection);
-      if (!this.#isSlicing) this.#beginSlices();
+      connection.queuedFor = 'slice';
+      this.#deferred.push(connection);
+      if (this.#isSlicing) return;
+      this.#isSlicing = true;
+      this.#slices().add(this.#flushInSlices());
     }
   }
 
@@ -67,32 +68,27 @@ export class WriteQueue {
 
   flush(): void {
     this.#expectsFlush = false;
-    for (; this.#owed >= 1; this.#owed--) this.#flushOldest();
+    for (; this.#flushesOwed >= 1; this.#flushesOwed--) this.#flushOldest();
     const connections = this.#thisTurn;
     if (connections.length === 0) return;
     this.#thisTurn = [];
     this.#costThisTurn = 0;
     for (const connection of connections) {
-      connection.flushes = 'never';
+      connection.queuedFor = 'none';
       connection.flush();
     }
   }
 
-  #beginSlices(): void {
-    this.#isSlicing = true;
-    this.#slices().add(this.#flushInSlices());
-  }
-
   *#flushInSlices(): Work {
-    while (this.#later.length > 0) yield this.#flushOldest();
+    while (this.#deferred.length > 0) yield this.#flushOldest();
     this.#isSlicing = false;
   }
 
   /** Returns the cost. */
   #flushOldest(): number {
-    const connection = this.#later.shift();
-    if (connection?.flushes !== 'later') return COST.check;
-    connection.flushes = 'never';
+    const connection = this.#deferred.shift();
+    if (connection?.queuedFor !== 'slice') return COST.check;
+    connection.queuedFor = 'none';
     connection.flush();
     return connection.flushCost;
   }

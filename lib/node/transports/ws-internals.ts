@@ -11,7 +11,7 @@ import { binaryPayloadAt } from './frames.js';
 /** Whether frames can be written directly to the socket, which depends on internals of ws. */
 export const bypassesWs = typeof (WebSocket.prototype as unknown as { setSocket?: unknown }).setSocket === 'function';
 
-/** Only has entries if ws does not have the field `_socket`, because they cost memory for each connection. */
+/** The fallback for a version of ws without the field `_socket`. It costs memory for each connection. */
 const sockets = new WeakMap<WebSocket, Socket>();
 
 /** Must be called for each WebSocket, with the socket of its upgrade. */
@@ -19,7 +19,6 @@ export function rememberSocket(ws: WebSocket, socket: Socket): void {
   if (!('_socket' in ws)) sockets.set(ws, socket);
 }
 
-/** The socket under an open WebSocket. */
 export function socketOf(ws: WebSocket): Socket | null {
   if (ws.readyState !== WebSocket.OPEN) return null;
   return (ws as unknown as { _socket?: Socket | null })._socket ?? sockets.get(ws) ?? null;
@@ -71,7 +70,7 @@ function canLimitPayload(): boolean {
   }
 }
 
-/** The maximum message size of a new link between nodes. It is small until the handshake ends, if it can be raised then. */
+/** The maximum message size during the handshake between nodes. It is only small if it can be raised later. */
 export const NEW_LINK_PAYLOAD_MAX = canLimitPayload() ? LIMITS.handshakeBytesMax : LIMITS.peerFrameBytesMax;
 
 const NO_BYTES = Buffer.alloc(0);
@@ -87,6 +86,7 @@ export function stopParsing(ws: WebSocket): void {
 
 export function parseRest(ws: WebSocket): void {
   const receiver = receiverOf(ws);
+  // any write restarts the parser
   if (receiver?.writable === true && unreadInputBytes(ws) > 0) receiver.write?.(NO_BYTES);
 }
 
