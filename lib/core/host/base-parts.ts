@@ -23,7 +23,7 @@ export interface BaseParts {
 export interface CoreCallbacks {
   /** A member has changed, as this node sees it. */
   viewChanged(): void;
-  /** The next table, or the home table (placement.ts), has changed. */
+  /** The table after pending joins and drains has changed, or the table that gives clients their homes (placement.ts). */
   planChanged(): void;
   /** This node has taken the slot over. */
   onServed(slot: Slot): void;

@@ -15,7 +15,7 @@ export interface CoreOptions {
   readonly tokenLifetimeMs: number;
   /** New sessions that this node accepts per second. */
   readonly sessionsPerSecond: number;
-  /** Sessions that this node has descriptors for. The default is `LIMITS.connectionsMax`. */
+  /** Sessions that this node has file descriptors for. The default is `LIMITS.connectionsMax`. */
   readonly clientsMax?: number;
   /** The default is `LIMITS.channelsPerSession`. */
   readonly channelsPerSession?: number;

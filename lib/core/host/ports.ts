@@ -17,7 +17,7 @@ export interface DrainProgress {
   readonly entriesLeft: number;
 }
 
-/** A client without a session, which uses a byte stream to a service. */
+/** A byte stream between a client and an address in the option `sockets`. Such a client has no session. */
 export interface OpenSocket {
   /** Closes the socket if its client has lost access. */
   enforce(): void;
@@ -28,7 +28,7 @@ export interface NodePorts {
   /** Absent if history is in memory only. */
   readonly journal?: JournalPort;
   readonly commits?: CommitWatcher;
-  /** `revocations.all` has changed, and should be stored. */
+  /** The list of revocations has changed, and should be stored. */
   revocationsChanged?(): void;
   /** A client of this user, or an anonymous one, was refused a channel that it wanted to read. */
   readonly onRefusal?: (user: string, error: HalodError) => void;
@@ -38,14 +38,14 @@ export interface NodePorts {
   openSockets?(): ReadonlySet<OpenSocket> | undefined;
   /** Stores the members of the cluster, so that the node finds them again after a restart. */
   readonly savedMembership?: { read(): SavedMembership | null; write(saved: SavedMembership): void };
-  /** Sends a frame over the link with `peer`, or opens one to its advertised URL. If that fails, the frame is lost. */
+  /** Sends over the link with `peer`, or opens a link to `url` ('' if it is unknown). If that fails, the frame is lost. */
   sendFrame(peer: NodeId, url: string, bytes: Uint8Array): void;
   /**
    * Closes the link with a peer that is gone or has restarted (`unneeded`), or that sent something invalid (`misbehaved`).
    * `cause`: an unexpected error that was thrown while its frame was handled.
    */
   closeLink(peer: NodeId, why: 'unneeded' | 'misbehaved', reason: string, cause?: unknown): void;
-  /** Called when other nodes reach the peer. If its link is silent here, closes it, so that a new one is opened. */
+  /** Other nodes reach the peer. If this node's link with the peer is silent, closes that link, so that a new one is opened. */
   closeSilentLink(peer: NodeId): void;
   /** Other nodes reach this member, but this node has had no link with it for seconds. Repeated while that lasts. */
   onUnreachable?(peer: NodeId, url: string): void;
@@ -71,8 +71,8 @@ export interface NodePorts {
   onStateChange(state: NodeState): void;
   onDrainProgress(progress: DrainProgress): void;
   /**
-   * Other nodes know a later `generation` of this node. If this process has just started, its own was too low, and it has to
-   * start again with one above `generation`. If not, a newer process has replaced it, and it has to stop.
+   * Other nodes know a later `generation` of this node. A process that has just started chose too low a generation, and must
+   * start again with a higher one than `generation`. Any other process has been replaced by a newer process, and must stop.
    */
   onSuperseded(generation: Generation): void;
   /** Changes of members and tables. `describeEvent` turns an event into a log line. */

@@ -27,14 +27,14 @@ export class ClusterHealth {
   // may entries be missing?
 
   /**
-   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are down to have all copies of an entry, and
-   * neither table nor links have changed for a while. With `acks` 1, messages may be lost with their node anyway, so failed members do
-   * not matter, and a tenth of the wait is enough.
+   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are down to have all copies of an entry,
+   * and neither table nor links have changed for as long as the search for a lost log takes. With `acks` 1, messages may be
+   * lost with their node anyway, so failed members do not matter, and a tenth of the wait is enough.
    */
   hasAllEntries(now: number): boolean {
     const { acks, lostLogSearchMs } = this.#options;
-    if (this.#copies.table === null || !this.#isStableFor(acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs, now))
-      return false;
+    const stableMs = acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs;
+    if (this.#copies.table === null || !this.#isStableFor(stableMs, now)) return false;
     return acks === 1 || (this.#copies.failedMembers.length < acks && !this.mayBeSplit);
   }
 
@@ -47,9 +47,9 @@ export class ClusterHealth {
 
   /** Every member that is down has been replaced by a new node, so entries that only those members held will not come back. */
   get expectsNoReturn(): boolean {
-    const isUp = (id: NodeId): boolean =>
+    const isAnswering = (id: NodeId): boolean =>
       id === this.#copies.self.id || (this.#copies.isLive(id) && !this.#peers.isSuspected(id));
-    return [...this.#presentAndNextMembers()].every((id) => isUp(id) || this.#peers.isReplaced(id));
+    return [...this.#presentAndNextMembers()].every((id) => isAnswering(id) || this.#peers.isReplaced(id));
   }
 
   /** Whether all nodes that held the slot have failed, and none of them wrote one of `logs`. The slot's history may then be lost. */
@@ -67,7 +67,7 @@ export class ClusterHealth {
     return this.#options.copies === 1 && this.hasLostHolders(slot);
   }
 
-  /** The next table also lists the members that are coming back. */
+  /** The next table (the one after pending joins and drains) also lists the members that are coming back. */
   #presentAndNextMembers(): Set<NodeId> {
     const { table, nextTable } = this.#copies;
     return new Set([...(table?.members ?? []), ...(nextTable?.members ?? [])].map(({ id }) => id));
@@ -93,9 +93,10 @@ export class ClusterHealth {
 
   // has the cluster been free of faults?
 
-  /** No node is down, not even one that is no longer a member, and neither the table nor a link has changed for this long. */
+  /** No member is down, no failed former member is still expected back, and neither the table nor a link has changed for `ms`. */
   isWholeFor(ms: number, now: number): boolean {
     if (this.#copies.failedMembers.length > 0 || !this.#isStableFor(ms, now)) return false;
+    // a former member is expected back for as long as removed keys are remembered for it
     return [...this.#copies.missingSince.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
   }
 

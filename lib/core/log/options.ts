@@ -38,7 +38,7 @@ export interface ChannelsOptions {
   readonly history: HistoryLimits;
   /** The first rule whose pattern matches a channel applies to it. Other channels use `history`. */
   readonly rules: readonly ChannelRule[];
-  /** The first limit whose pattern matches a channel applies to it. Only the owner checks it, so nodes may have different ones. */
+  /** The first limit whose pattern matches a channel applies. Only the owner checks limits, so they may differ between nodes. */
   readonly keyLimits: readonly KeyLimits[];
   /** While a node that has failed may return, a removed key is remembered for up to this long. */
   readonly removedKeyTtlMs: number;
@@ -49,8 +49,8 @@ export interface ChannelsOptions {
   /** The highest rate at which a joining node gets older entries. Each live node sends an equal part. */
   readonly fillBytesPerSecond: number;
   /**
-   * While history is far below its memory, the journal grows to this many times its size, with at least `journalBytesMin` of log
-   * files. Higher values lead to longer files, lower ones to more snapshots (compaction.ts).
+   * While history uses far less than its memory limit, the journal grows to this many times the size of the history, and to at
+   * least `journalBytesMin` of log files. Higher values lead to longer files, lower ones to more snapshots (compaction.ts).
    */
   readonly journalGrowth: number;
   readonly journalBytesMin: number;

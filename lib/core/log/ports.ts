@@ -59,7 +59,7 @@ export interface ChannelsPorts extends PeerFacts {
   positionMoved(channel: string, position: Position, now: number): void;
   /** Another node has sent an entry of the channel. */
   received?(channel: string, now: number): void;
-  /** An entry has arrived whose stamp is closed (closed-stamps.ts). Without an `address`, retention has removed it on the way. */
+  /** An entry has arrived with a stamp that readers of patterns have passed (closed-stamps.ts). No `address`: it was removed. */
   onLate?(channel: Channel, address: number | undefined): void;
   /** This node has taken the slot over. */
   onServed(slot: Slot): void;
@@ -96,10 +96,10 @@ export interface JournalPort {
   fail(why: string): never;
   /** Adds to `freeBytes` the room that was reserved for snapshots. */
   releaseReserve(): void;
-  /** Later records go to a new log file. This and the next two return false if they fail, which discards the snapshot. */
+  /** Later records go to a new log file. A step of a snapshot that fails returns false, and discards the snapshot. */
   beginSnapshot(shard: number): boolean;
   addToSnapshot(record: Uint8Array): boolean;
-  /** Saves the snapshot in the background, and then deletes the `obsoleteFiles`. */
+  /** Saves the snapshot in the background, and then deletes the files that it makes obsolete. */
   endSnapshot(): boolean;
   readonly isSavingSnapshot: boolean;
   /** Blocks until the snapshot is saved. */

@@ -1,6 +1,4 @@
-/** What the log counts for metrics. */
-
-/** Figures of a node's channels. `committed` and all below it are totals since the node started. */
+/** Metrics of a node's channels. `committed` and all below it are totals since the node started. */
 export interface ChannelStats {
   /** Entries that fewer than `acks` nodes hold, in slots that this node owns. */
   readonly underReplicated: number;

@@ -1,4 +1,4 @@
-/** Decides at the owner whether a message may set a key, or edit or delete another message. */
+/** Decides at the owner whether a message may set a key, or edit or delete another message. A refusal of null means yes. */
 
 import { GROUP_PREFIX } from '../../../wire/client/groups.js';
 import { ANONYMOUS, type AppendResult, type Entry, idToDelete } from '../../../wire/entry/entry.js';
@@ -11,7 +11,7 @@ import { entryOfValue } from '../storage/keys/values.js';
 import type { ChannelStore } from '../storage/store.js';
 
 export const KEY_EXISTS = refusal('exists');
-const MAY_BE_BEATEN = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
+const MAY_HAVE_LOST = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
 const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
 const SHARE_USED = refusal(
   'keys-full',
@@ -26,21 +26,22 @@ const NO_MESSAGE = refusal('not-found', 'the history of the channel has no messa
 const WAS_DELETED = refusal('deleted', 'the message to edit was deleted');
 const NOT_EDITABLE = refusal('bad-request', 'a message with a key is not edited; set the key again');
 
-/** Null if the message may be stored. */
 export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): AppendResult | null {
-  if (entry.while !== undefined && (entry.user === '' || entry.user === ANONYMOUS)) return NEEDS_USER;
+  const isFromApp = entry.user === '';
+  if (entry.while !== undefined && (isFromApp || entry.user === ANONYMOUS)) return NEEDS_USER;
   const { keys } = store;
-  const ofChannel = keys.of(entry.channel);
-  const hasValue = isShown(ofChannel?.newestOf(key));
-  if (entry.ifAbsent && hasValue && !isValue(store, entry)) return KEY_EXISTS;
-  // groups may always update their position, because their workers may be the ones that free memory for keys
-  if (entry.data === 'null' || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
+  const channelKeys = keys.of(entry.channel);
+  const hasValue = isShown(channelKeys?.newestOf(key));
+  if (entry.ifAbsent && hasValue && !isCurrentValue(store, entry)) return KEY_EXISTS;
+  const isRemoval = entry.data === 'null';
+  // groups of workers store their position in a key, and may always update it, because the workers may be freeing other keys
+  if (isRemoval || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
   const limit = keys.limitsOf(entry.channel).keys;
-  if (!hasValue && (ofChannel?.count ?? 0) >= limit)
+  if (!hasValue && (channelKeys?.count ?? 0) >= limit)
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
-  const growth = growthOf(ofChannel, key, lengthOf(entry));
+  const growth = growthOf(channelKeys, key, lengthOf(entry));
   if (growth <= 0 || keys.budget.admits(entry.user, growth)) return null;
-  return entry.user === '' ? MEMORY_FULL : SHARE_USED;
+  return isFromApp ? MEMORY_FULL : SHARE_USED;
 }
 
 /**
@@ -54,24 +55,25 @@ export function refusalOfRemovedClaim(
   claim: Entry,
   isRetry: boolean,
 ): AppendResult | null {
-  if (channel.parts.length === 1 || store.deduplicator.isKnownWinner(channel, claim)) return null;
-  if (isValue(store, claim)) return null;
-  if (isRetry) return MAY_BE_BEATEN;
+  const hadOneOwner = channel.parts.length === 1;
+  if (hadOneOwner || store.deduplicator.isKnownWinner(channel, claim)) return null;
+  if (isCurrentValue(store, claim)) return null;
+  if (isRetry) return MAY_HAVE_LOST;
   // an app may repeat an id long after it got the key and removed it again
   return isShown(store.keys.of(channel.name)?.newestOf(claim.key!)) ? KEY_EXISTS : null;
 }
 
 /** Whether an earlier attempt of this claim is the newest entry of its key. */
-function isValue(store: ChannelStore, claim: Entry): boolean {
+function isCurrentValue(store: ChannelStore, claim: Entry): boolean {
   const keys = store.keys.of(claim.channel);
   const newest = keys?.newestOf(claim.key!);
   const value = newest && entryOfValue(store, keys!, newest);
+  // `deletedAs` is the id of the original message, even if an owner has republished the value
   return value?.deletedAs === claim.id && value.isOfUser(claim.user);
 }
 
-/** Null if the edit of the message with this `id` may be stored. */
 export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, user }: Entry): AppendResult | null {
-  // all anonymous clients count as one user
+  // anonymous clients cannot be told apart, so none of them can prove that it sent the message
   if (user === ANONYMOUS) return NOT_OWN;
   const channel = store.channel(name);
   if (channel === undefined) return NO_MESSAGE;
@@ -86,7 +88,6 @@ export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, 
   return message.tagged?.key === undefined ? null : NOT_EDITABLE;
 }
 
-/** Null if the deletion may be stored. */
 export function refusalOfDeletion(store: ChannelStore, deletion: Entry): AppendResult | null {
   const channel = store.channel(deletion.channel);
   const id = idToDelete(deletion);

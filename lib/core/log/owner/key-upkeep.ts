@@ -25,11 +25,14 @@ const BOUND_GRACE_MS = 1_000;
 const RECONNECT_MS = 30_000;
 /** A hidden value is removed after this time even if the cluster has not recovered. */
 const HIDDEN_MS_MAX = 3_600_000;
-/** A dispute waits this long, so that the other entries of the duplicate's log can arrive first. */
+/** A dispute waits this long, so that the rest of the other owner's log can arrive first. */
 const DISPUTE_WAIT_MS = 1_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 const TOMBSTONES_EVICTED =
   'removals fill their eighth of --history-memory while several nodes are away, so keys that only those nodes have may come back with them; bring them back soon, or raise it';
+
+/** The data of a message that removes its key. */
+const NO_VALUE = 'null';
 
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
@@ -45,7 +48,7 @@ export class KeyUpkeep {
   readonly #owner: Owner;
   readonly #ports: UpkeepPorts;
   readonly #run: () => void;
-  #warnAt = 0;
+  #nextWarningAt = 0;
   #disputesBlockedAt = 0;
 
   constructor(store: ChannelStore, copies: Copies, owner: Owner, ports: UpkeepPorts) {
@@ -62,7 +65,8 @@ export class KeyUpkeep {
     if (!wasUsed && oldestTombstone === undefined) return;
     this.#run();
     this.#warnIfNearlyFull(now);
-    if (this.#store.keys.takeWasCrowded() && this.#ports.health.mayLackEntries) this.#ports.warn?.(TOMBSTONES_EVICTED);
+    const hasEvictedTombstones = this.#store.keys.takeWasCrowded();
+    if (hasEvictedTombstones && this.#ports.health.mayLackEntries) this.#ports.warn?.(TOMBSTONES_EVICTED);
   }
 
   get #now(): number {
@@ -92,7 +96,7 @@ export class KeyUpkeep {
     // A node that is down may have deleted a disputed value, and republishing it would undo that deletion.
     // Time without a lease does not count either, because no node may have been able to settle disputes then.
     if (health.mayLackEntries || !health.lease.isValid(this.#now)) this.#disputesBlockedAt = this.#now;
-    // a node that cannot settle a dispute keeps it for as long as a takeover waits for entries
+    // this node may be taking the channel over, so it keeps the dispute for as long as takeover.ts waits for entries
     const disputeTtlMs = this.#store.options.extraCopyMs;
     for (const [name, dispute] of disputes) {
       const waitedMs = this.#now - Math.max(dispute.since, this.#disputesBlockedAt);
@@ -119,18 +123,19 @@ export class KeyUpkeep {
     }
     store.keys.disputes.delete(name);
     if (key === undefined) {
-      const held = store.channel(channel);
-      const edit = held && newestEdit(store, held, user, replaces!);
+      const stored = store.channel(channel);
+      const edit = stored && newestEdit(store, stored, user, replaces!);
       if (edit !== undefined) this.#publish({ ...edit, kind: undefined });
       return;
     }
     // there is no winner if the key's only entry reused an earlier message's id; readers that got it need a removal
     const winner = value ?? this.#storedValue(channel, key);
-    const message = { channel, user, key, data: 'null', ...winner, ifAbsent: false, kind: undefined };
-    const repeats = winner === undefined || winner.data === 'null' ? undefined : (winner.repeats ?? winner.id);
+    const message = { channel, user, key, data: NO_VALUE, ...winner, ifAbsent: false, kind: undefined };
+    const repeats = winner === undefined || winner.data === NO_VALUE ? undefined : (winner.repeats ?? winner.id);
     this.#publishAfter(laterVersion(version, newest?.version), { ...message, repeats });
   }
 
+  /** The key's value. Among rival publishes with `ifAbsent`, claims.ts picks the winner. */
   #storedValue(channel: string, key: string): Entry | undefined {
     const [found] = findValues(this.#store, channel, new Set([key]));
     return (found?.ifAbsent ? claimedValueOf(this.#store, channel, key) : undefined) ?? found;
@@ -163,11 +168,13 @@ export class KeyUpkeep {
 
   #remove({ channel }: Keys, value: Newest): void {
     const { key, boundTo: user = '' } = value;
-    this.#publishAfter(value.version, { channel, user, key, data: 'null' });
+    this.#publishAfter(value.version, { channel, user, key, data: NO_VALUE });
   }
 
+  /** Publishes with a version above `version`. `message.repeats` is the id of the original, if a value is republished. */
   #publishAfter(version: string, message: OwnMessage): void {
-    const change = message.hidden ? 'hide' : message.data === 'null' ? 'remove' : 'show';
+    const visibleChange = message.data === NO_VALUE ? 'remove' : 'show';
+    const change = message.hidden ? 'hide' : visibleChange;
     this.#publish({ ...message, version: versionAfter(version, this.#ports.timeAt(this.#now), change) });
   }
 
@@ -175,7 +182,7 @@ export class KeyUpkeep {
   #publish(message: OwnMessage): void {
     const stored = newEntry({ ...message, explicitId: this.#ports.random.name(8), publisher: '', seq: 0 });
     // a hidden value stays in the stored bytes, but readers get `null`
-    const entry = message.hidden ? { ...stored, data: 'null' } : stored;
+    const entry = message.hidden ? { ...stored, data: NO_VALUE } : stored;
     this.#owner.append({ entry, firstTriedAt: this.#now, done: () => undefined }, this.#now);
   }
 
@@ -186,13 +193,16 @@ export class KeyUpkeep {
   *#removeExpired(keys: Keys): Generator<number, void> {
     yield COST.check;
     const hasExpired = (version: string): boolean => {
-      const [ageMs, localLimitMs] = [this.#ageOf(stampOfVersion(version)), keys.limits.keyAge!];
+      const ageMs = this.#ageOf(stampOfVersion(version));
+      const localLimitMs = keys.limits.keyAge!;
+      // another member may have a longer `keyAge`
       return ageMs >= localLimitMs && ageMs >= this.#store.limits.keyAgeMsOf(keys.channel, localLimitMs);
     };
     const { oldestVersion, channel } = keys;
     if (oldestVersion === null || !hasExpired(oldestVersion) || !this.#ports.isReadable(channel)) return;
     keys.forgetOldestVersion();
-    for (const value of keys.newerThan('')) {
+    const allOldestFirst = keys.newerThan('');
+    for (const value of allOldestFirst) {
       const hasValue = value.length > 0;
       const mustStop = !this.#ports.isReadable(channel) || (hasValue && !hasExpired(value.version));
       // recomputes `oldestVersion`; an expired value counts too, because its removal may fail
@@ -205,8 +215,8 @@ export class KeyUpkeep {
   }
 
   /**
-   * A copy that has missed a removal learns of it from the slot summary. So a tombstone only has to outrank values that
-   * this node has never seen, and there are none once all nodes have been connected for a while.
+   * A copy that has missed a removal learns of it from the slot summary (slot-summary.ts). So a tombstone only has to outrank
+   * values that this node has never seen, and there are none once all nodes have been connected for a while.
    */
   *#expireTombstones(): Generator<number, void> {
     const { keys, options } = this.#store;
@@ -222,7 +232,7 @@ export class KeyUpkeep {
   }
 
   #warnIfNearlyFull(now: number): void {
-    if (now < this.#warnAt) return;
+    if (now < this.#nextWarningAt) return;
     const { keys } = this.#store;
     const [fullest] = keys.nearlyFull;
     const remedy = 'remove keys, let them expire with keyAge in --channels, or raise';
@@ -236,6 +246,6 @@ export class KeyUpkeep {
         `the channel ${JSON.stringify(fullest.channel)} has ${fullest.count} of its ${fullest.limits.keys} keys, and beyond that new ones are refused with keys-full; ${remedy} --keys`,
       );
     else return;
-    this.#warnAt = now + WARNING_INTERVAL_MS;
+    this.#nextWarningAt = now + WARNING_INTERVAL_MS;
   }
 }

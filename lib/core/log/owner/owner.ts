@@ -1,6 +1,6 @@
 /**
  * Accepts publishes to the slots that this node owns. It appends each message to the log of this process, unless the channel
- * already has it. Of a publisher's numbered messages (`seq` > 0), n is accepted only after n − 1 (R4 in docs/design/channels.md).
+ * already has it. Of a publisher's numbered messages (`seq` > 0), n is accepted only after n − 1.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -46,7 +46,6 @@ interface OwnerPorts {
   readonly health: ClusterHealth;
   /** This node has just taken over the slot, and other nodes are still sending what it lacks. */
   awaitsEntries(slot: Slot): boolean;
-  /** A publish waits for the slot. */
   prioritize(slot: Slot, now: number): void;
 }
 
@@ -56,7 +55,7 @@ export class Owner {
   readonly #delivery: Delivery;
   readonly #journal: Journal | null;
   readonly #ports: OwnerPorts;
-  /** Publishes that wait until this node serves their slot. */
+  /** Publishes that wait until this node serves their slot. `shares` keeps one sender from filling the queue. */
   readonly #queues = new Map<Slot, { readonly requests: EntryRequest[]; readonly shares: QueueShares }>();
   readonly #inFlightShares = new QueueShares(LIMITS.publishesInFlightMax);
   #isPaused = false;
@@ -129,7 +128,7 @@ export class Owner {
     for (const slot of [...this.#queues.keys()]) this.retryQueued(slot, now);
   }
 
-  #accept(request: EntryRequest, channel: Channel | undefined, slot: number, now: number): void {
+  #accept(request: EntryRequest, channel: Channel | undefined, slot: Slot, now: number): void {
     if (this.#copies.refusesPublishes) return request.done(TOO_FEW_NODES);
     const { seq, user, publisher, kind } = request.entry;
     const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
@@ -140,17 +139,16 @@ export class Owner {
       if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
       if (verdict !== 'store') return request.done(verdict);
     }
-    // only deletions, and the values that this node itself removes or republishes, may follow the end
-    const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
+    const mayFollowEnd = kind === 'deletion' || isFromUpkeep(request.entry);
     // checked before `seq`, or the messages that follow a refused one would get `order` instead of `ended`
     if (channel?.hasEnded && !mayFollowEnd) return this.#refuse(request, channel, CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
     if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
-    const refusedByState = this.#refusalByState(request.entry, slot);
-    if (refusedByState === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
-    if (refusedByState !== null) return this.#refuse(request, channel, refusedByState);
+    const refusedByRules = this.#refusalByKeyRules(request.entry, slot);
+    if (refusedByRules === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
+    if (refusedByRules !== null) return this.#refuse(request, channel, refusedByRules);
     if (request.entry.ifAbsent && this.#wasRefused(request)) return request.done(KEY_EXISTS);
     if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
     channel ??= this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now);
@@ -160,12 +158,12 @@ export class Owner {
   /** A refusal promises that no attempt was stored. If an earlier one may have been, the answer is `unknown`. */
   #refuse(request: EntryRequest, channel: Channel | undefined, result: AppendResult): void {
     const dependsOnState = !result.ok && ['ended', 'not-found', 'forbidden', 'keys-full'].includes(result.code);
-    if (!dependsOnState || !this.#mayMissAttempt(request, channel)) return request.done(result);
+    if (!dependsOnState || !this.#mayHaveStoredAttempt(request, channel)) return request.done(result);
     request.done(refusal('unknown', `it is now refused with ${result.code}, but an earlier attempt may be stored`));
   }
 
   /** Whether an earlier attempt may be stored on a previous owner, or may have been stored and then cleared. */
-  #mayMissAttempt(request: EntryRequest, channel: Channel | undefined): boolean {
+  #mayHaveStoredAttempt(request: EntryRequest, channel: Channel | undefined): boolean {
     const { firstTriedAt } = request;
     if (channel !== undefined && this.#store.deduplicator.mayHideEarlierAttempt(channel, request)) return true;
     const wasTriedBeforeEnd = channel?.hasEnded === true && this.#store.stampAt(firstTriedAt) <= channel.endStamp;
@@ -199,7 +197,7 @@ export class Owner {
   ): 'duplicate' | 'store' | AppendResult {
     const { seq, kind, key, replaces, ifAbsent } = entry;
     const isMatchedById = seq === 0 && kind !== 'deletion';
-    // the entries that are on their way may clear the channel, or give the key to another publisher
+    // entries that are on their way may clear the channel, or give the key to another publisher; `moved` causes a retry
     if ((isMatchedById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
     if (isMatchedById && this.#mayHaveBeenCleared(channel, known, firstTriedAt)) {
       // storing a plain message again is safe: history hides it as a duplicate unless a clear arrives in between
@@ -222,16 +220,15 @@ export class Owner {
     const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
     if (known === 'removed') return channel.parts.some(mayMissClearing);
     const { stamp, isErased } = this.#store.entries.at(known);
-    const isEarlier = !isErased && stamp < this.#store.stampAt(firstTriedAt);
-    return isEarlier && mayMissClearing(this.#store.entries.partAt(channel, known));
+    const isFromEarlierCall = !isErased && stamp < this.#store.stampAt(firstTriedAt);
+    return isFromEarlierCall && mayMissClearing(this.#store.entries.partAt(channel, known));
   }
 
-  /** Applies key-rules.ts. A new owner first needs all values, to check the rules and to assign a higher version. */
-  #refusalByState(entry: Entry, slot: Slot): AppendResult | null {
+  /** A new owner first needs all values, to check the rules and to assign a higher version. Until then, `moved` causes retries. */
+  #refusalByKeyRules(entry: Entry, slot: Slot): AppendResult | null {
     const { key, replaces, kind } = entry;
     if (kind === 'deletion') return refusalOfDeletion(this.#store, entry);
-    // the limits do not apply when this node itself hides, restores or removes a value
-    if ((key === undefined && replaces === undefined) || entry.version !== undefined) return null;
+    if ((key === undefined && replaces === undefined) || isFromUpkeep(entry)) return null;
     if (this.#ports.awaitsEntries(slot)) return SLOT_MOVED;
     return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
   }
@@ -259,30 +256,32 @@ export class Owner {
     return this.#copies.requiredHolders === 2 && !channel.isBehind && !channel.hasDuplicates;
   }
 
-  /** Whether this process may continue its log. If another owner began a newer one, this one ends once all is committed. */
+  /** A log ends when it is full, or when another owner has begun a newer log and this log's entries are all committed. */
   #mayAppend(slot: SlotState, own: SlotLog): boolean {
     return own.end < S_MAX && (!slot.isOwnOutdated || this.#delivery.hasUncommitted(own));
   }
 
-  /** Begins a log to which only this process appends (R1). Its name is partly random, so nodes need not agree on it. */
+  /** Begins a log to which only this process appends. Its name is partly random, so nodes need not agree on it. */
   #beginLog(slot: SlotState, now: number): SlotLog {
     const { id, generation } = this.#copies.self;
     const time = this.#store.nextStamp(slot, now) / STAMPS_PER_MS;
     let name: LogId;
     do name = newLogName(time, this.#ports.random.name(4));
     while (slot.findLog(name) !== undefined);
-    const log = this.#store.addLog(name, slot, { node: id, generation }, now, true);
+    const isOwn = true;
+    const log = this.#store.addLog(name, slot, { node: id, generation }, now, isOwn);
     this.#journal?.onLogBegun(log);
     return log;
   }
 
+  /** For a numbered message whose publisher has no producer state (its last `seq`) in the channel. Null accepts the message. */
   #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, slot: Slot, now: number): AppendResult | null {
     if (entry.seq > 1) {
       const expectsNoEntries = this.#ports.health.hasLostOnlyHolder(slot) || this.#ports.health.hasAllEntries(now);
       // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
       return expectsNoEntries && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
     }
-    // an old first attempt may have been stored, and its producer state may have expired; half the TTL, to be safe
+    // Message 1 may be a retry whose producer state has expired. Only half of the TTL is relied on, to be safe.
     const { deduplicator, options } = this.#store;
     const knownSince = Math.max(deduplicator.forgottenSeenAt(entry.user), now - options.publisherTtlMs / 2);
     return firstTriedAt < knownSince ? UNKNOWN_PUBLISHER : null;
@@ -292,13 +291,17 @@ export class Owner {
     if (address === 'removed') {
       // it was committed, or retention would not have removed it
       const position = formatPosition(channel.head());
-      request.done({ ok: true, id: request.entry.id, position, copies: this.#copies.requiredHolders });
-    } else if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) request.done(OVERLOADED);
-    else {
-      const { log } = this.#store.entries.partAt(channel, address);
-      this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now));
+      return request.done({ ok: true, id: request.entry.id, position, copies: this.#copies.requiredHolders });
     }
+    if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
+    const { log } = this.#store.entries.partAt(channel, address);
+    this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now));
   }
+}
+
+/** Whether this node itself hides, restores or removes a value (key-upkeep.ts). Only such entries arrive with a version. */
+function isFromUpkeep(entry: Entry): boolean {
+  return entry.version !== undefined;
 }
 
 function nameOfClaim({ channel, user, id, key }: Entry): string {

@@ -1,8 +1,8 @@
 /**
- * Takes over the slots that this node gains. Any node may hold a copy, so this node asks all others, and serves the slots when
- * all have answered, or after a short time. Missing answers lose nothing, because every node also sends what it holds to the node
- * that it considers the owner (rule R3 in docs/design/channels.md). But reads and keys wait longer for them: until a
- * silent owner's lease (lease.ts) has ended.
+ * Takes over the slots that this node gains. Any node may hold a copy, so in each round this node asks all peers about some of
+ * the slots. It serves these slots when all peers have answered, or after a timeout. A missing answer loses nothing, because
+ * every node also sends its entries to the owner without being asked. But reads, and publishes with a key, wait longer
+ * (`awaitsEntries`), because a silent peer may act as the owner until its lease (lease.ts) ends.
  */
 
 import type { Slot } from '../../../wire/ids.js';
@@ -14,7 +14,7 @@ import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Delivery } from '../replication/commits.js';
 import { type Copies, ROLE } from '../replication/copies.js';
-import type { Peer } from '../replication/peer.js';
+import { NO_REQUEST, type Peer } from '../replication/peer.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Owner } from './owner.js';
 
@@ -27,31 +27,31 @@ interface Round {
   readonly timeout: Timer;
 }
 
-/** A log of which `peer` has more entries than this node. Reads wait for them, but not beyond `until`. */
-interface Awaited extends HeldLog {
+/** A log of which `peer` has more entries than this node. Reads wait for these entries. */
+interface AwaitedLog extends HeldLog {
   readonly peer: Peer;
-  readonly until: number;
+  readonly giveUpAt: number;
 }
 
 /** A round that timed out before the peers in `waitingFor` had answered. */
-interface Unanswered {
+interface TimedOutRound {
   readonly waitingFor: Set<Peer>;
-  /** One of the silent peers may still act as the owner of these slots, until `leasesEndAt`. */
-  slots: ReadonlySet<Slot>;
+  /** Slots of which a silent peer may still act as the owner. The set is cleared at `leasesEndAt`. */
+  readonly leasedSlots: Set<Slot>;
   readonly leasesEndAt: number;
-  /** Slots of which this node has nothing. Their reads wait for silent but linked peers, up to the time `until`. */
-  readonly empty: ReadonlySet<Slot>;
-  readonly until: number;
+  /** A silent peer may have the whole history of these slots. While that peer is linked, reads wait until `giveUpAt`. */
+  readonly slotsWithoutLogs: ReadonlySet<Slot>;
+  readonly giveUpAt: number;
 }
 
-/** Enough for a few slots with waiting publishes. The rest follow in slices, because this code is usually not optimised yet. */
+/** Enough for a few slots with waiting publishes. The rest follow in slices, because V8 has rarely optimised this code yet. */
 const SERVE_AT_ONCE_BUDGET = 100;
-/**
- * An answer about thousands of slots would block the peer for tens of milliseconds. So a round is about `slots` of them. The next begins
- * after a rest of `restFactor` times as long as the answers took, or after `stepMs`. Rounds get larger if they would not reach all slots
- * in time otherwise: in `plannedMs` after a join or a drain, and in `failedMs` after a failure.
- */
-const ROUNDS = { slots: 64, restFactor: 2, stepMs: 40, plannedMs: 1_500, failedMs: 120 } as const;
+/** An answer about thousands of slots would block the peer for tens of milliseconds. */
+const SLOTS_PER_ROUND = 64;
+/** After a round, this node rests for this many times as long as the round took. */
+const REST_FACTOR = 2;
+const ROUND_INTERVAL_MS_MAX = 40;
+const ALL_ROUNDS_MS = { afterJoinOrDrain: 1_500, afterFailure: 120 } as const;
 
 type TakeoverPorts = ChannelsPorts & { readonly health: ClusterHealth };
 
@@ -61,14 +61,14 @@ export class Takeover {
   readonly #delivery: Delivery;
   readonly #owner: Owner;
   readonly #ports: TakeoverPorts;
-  /** Open rounds, by request. Invariant: not empty while the owner is paused, because the last round resumes it. */
+  /** Open rounds, by request. Invariant: not empty while `#owner` is paused, because the end of the last round resumes it. */
   readonly #rounds = new Map<number, Round>();
-  /** Slots about which the peers have not been asked yet. Invariant: while there are any, `#nextRound` is set. */
-  readonly #gained = new Set<Slot>();
-  /** When the last round began, or when the first may begin. */
-  #askedAt = 0;
-  /** By this time the peers must have been asked about all gained slots. */
-  #askAllBy = 0;
+  /** Gained slots that have not been in a round yet. Invariant: while there are any, `#nextRound` is set. */
+  readonly #unasked = new Set<Slot>();
+  /** When the latest scheduled round began. While the first round is delayed, this is its start, in the future. */
+  #scheduledRoundAt = 0;
+  /** Rounds grow beyond `SLOTS_PER_ROUND` if that is necessary to ask about all slots by this time. */
+  #lastRoundDueAt = 0;
   readonly #prioritized = new Set<Slot>();
   /** The latest scheduled round, if more must follow. The time that it takes determines when the next begins. */
   #pacingRound: Round | null = null;
@@ -76,8 +76,8 @@ export class Takeover {
   /** Slots whose round has ended, and that are about to be served. Invariant: this node owns them. */
   readonly #ready = new Set<Slot>();
   readonly #serveReady: (budget: number) => void;
-  readonly #awaited = new Map<Slot, Awaited[]>();
-  readonly #unanswered = new Map<number, Unanswered>();
+  readonly #awaitedLogs = new Map<Slot, AwaitedLog[]>();
+  readonly #timedOutRounds = new Map<number, TimedOutRound>();
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, owner: Owner, ports: TakeoverPorts) {
     this.#store = store;
@@ -86,25 +86,26 @@ export class Takeover {
     this.#owner = owner;
     this.#ports = ports;
     this.#serveReady = ports.slices.job(() => this.#serveAll());
-    this.#nextRound = ports.timers.create((now) => this.#askForGained(now));
+    this.#nextRound = ports.timers.create((now) => this.#beginScheduledRound(now));
   }
 
   /** `wasPlanned`: a join or drain has finished. After a failure the first round waits, as the table may revert. */
   gain(slots: readonly Slot[], wasPlanned: boolean, now: number): void {
     if (slots.length === 0) return;
-    for (const slot of slots) this.#gained.add(slot);
+    for (const slot of slots) this.#unasked.add(slot);
     const isAlone = this.#copies.livePeers().length === 0;
     const isAtOnce = wasPlanned || isAlone;
     this.#nextRound.setAtLatest(now + this.#store.options.takeoverDelayMs);
-    this.#askedAt = isAtOnce ? now : this.#nextRound.at;
-    const startsAlone = isAlone && slots.length === this.#store.options.slots;
-    this.#askAllBy = startsAlone ? now : this.#askedAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
-    if (isAtOnce) this.#askForGained(now);
+    this.#scheduledRoundAt = isAtOnce ? now : this.#nextRound.at;
+    const gainsAllAlone = isAlone && slots.length === this.#store.options.slots;
+    const allRoundsMs = wasPlanned ? ALL_ROUNDS_MS.afterJoinOrDrain : ALL_ROUNDS_MS.afterFailure;
+    this.#lastRoundDueAt = gainsAllAlone ? now : this.#scheduledRoundAt + allRoundsMs;
+    if (isAtOnce) this.#beginScheduledRound(now);
   }
 
-  /** Asks about the slot in the next flush, ahead of its round. Has no effect during `takeoverDelayMs`. */
+  /** Gives the slot an unscheduled round in the next flush. Has no effect while the first round is delayed. */
   prioritize(slot: Slot, now: number): void {
-    if (now >= this.#askedAt && this.#gained.has(slot)) this.#prioritized.add(slot);
+    if (now >= this.#scheduledRoundAt && this.#unasked.has(slot)) this.#prioritized.add(slot);
   }
 
   get hasWork(): boolean {
@@ -113,36 +114,44 @@ export class Takeover {
 
   flush(now: number): void {
     if (!this.hasWork) return;
-    const slots = [...this.#prioritized].filter((slot) => this.#gained.delete(slot));
+    const slots = this.#takeUnasked(this.#prioritized);
     this.#prioritized.clear();
-    if (slots.length > 0) this.#askAll(slots, now);
+    if (slots.length > 0) this.#beginRound(slots, now);
+  }
+
+  #takeUnasked(candidates: Iterable<Slot>): Slot[] {
+    const slots = [...candidates].filter((slot) => this.#unasked.has(slot));
+    for (const slot of slots) this.#unasked.delete(slot);
+    return slots;
   }
 
   lose(slots: readonly Slot[], now: number): void {
     if (slots.length === 0) return;
     const isLost = (slot: Slot): boolean => !this.#copies.owns(slot);
-    for (const waiting of [this.#gained, this.#ready])
-      for (const slot of waiting) if (isLost(slot)) waiting.delete(slot);
+    for (const slot of this.#unasked) if (isLost(slot)) this.#unasked.delete(slot);
+    for (const slot of this.#ready) if (isLost(slot)) this.#ready.delete(slot);
     this.#delivery.onSlotsLost();
     // publishes that waited for the takeover get the error `moved`
     for (const slot of [...this.#owner.queuedSlots].filter(isLost)) this.#owner.retryQueued(slot, now);
   }
 
-  #askForGained(now: number): void {
+  #beginScheduledRound(now: number): void {
     // `prioritize` has no effect during `takeoverDelayMs`, so slots with queued publishes go first
-    const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
-    const dueShare = now >= this.#askAllBy ? 1 : (now - this.#askedAt) / (this.#askAllBy - this.#askedAt);
-    const slotsMax = slots.length + Math.max(ROUNDS.slots, this.#gained.size * dueShare);
-    this.#askedAt = now;
-    for (const slot of this.#gained) {
+    const slots = this.#takeUnasked(this.#owner.queuedSlots);
+    // if a tenth of the remaining time has passed since the previous round, a tenth of the remaining slots is due
+    const remainingMs = this.#lastRoundDueAt - this.#scheduledRoundAt;
+    const dueShare = now >= this.#lastRoundDueAt ? 1 : (now - this.#scheduledRoundAt) / remainingMs;
+    const slotsMax = slots.length + Math.max(SLOTS_PER_ROUND, this.#unasked.size * dueShare);
+    this.#scheduledRoundAt = now;
+    for (const slot of this.#unasked) {
       if (slots.length >= slotsMax) break;
-      this.#gained.delete(slot);
+      this.#unasked.delete(slot);
       slots.push(slot);
     }
-    const hasMore = this.#gained.size > 0;
-    if (hasMore) this.#nextRound.setAt(now + ROUNDS.stepMs);
+    const hasMore = this.#unasked.size > 0;
+    if (hasMore) this.#nextRound.setAt(now + ROUND_INTERVAL_MS_MAX);
     else this.#nextRound.cancel();
-    const round = slots.length > 0 ? this.#askAll(slots, now) : null;
+    const round = slots.length > 0 ? this.#beginRound(slots, now) : null;
     this.#pacingRound = hasMore ? round : null;
   }
 
@@ -154,10 +163,10 @@ export class Takeover {
     const slots = this.#copies.servedSlots();
     if (slots.length === 0) return;
     this.#owner.pause();
-    this.#askAll(slots, now);
+    this.#beginRound(slots, now);
   }
 
-  #askAll(slots: readonly Slot[], now: number): Round {
+  #beginRound(slots: readonly Slot[], now: number): Round {
     const waitingFor = new Set(this.#copies.livePeers());
     const timeout = this.#ports.timers.after(this.#store.options.takeoverTimeoutMs, (at) => this.#endRound(round, at));
     const round: Round = { request: this.#copies.nextRequest(), slots, waitingFor, beganAt: now, timeout };
@@ -167,69 +176,77 @@ export class Takeover {
     return round;
   }
 
-  /** After a partition, "failed" peers may be alive. If they may have unseen entries, the round runs to its timeout. */
   #endIfAnswered(round: Round, now: number): void {
-    const waitsForAbsent = this.#owner.isPaused && this.#ports.health.mayLackEntries;
-    if (round.waitingFor.size === 0 && !waitsForAbsent) this.#endRound(round, now);
+    // after a partition, peers that count as failed may be about to return with entries, so the round runs to its timeout
+    const waitsForFailedPeers = this.#owner.isPaused && this.#ports.health.mayLackEntries;
+    if (round.waitingFor.size === 0 && !waitsForFailedPeers) this.#endRound(round, now);
   }
 
   #askPeer({ request, slots }: Pick<Round, 'request' | 'slots'>, peer: Peer): void {
     peer.queueMessage({ type: 'ask', request, slots, held: this.#store.heldOf(slots) });
   }
 
-  /** The peer has answered. The entries that this node lacked have arrived, or are on their way. */
+  /** The peer has answered with the logs that it holds. The entries that this node lacked have arrived, or are on their way. */
   onInventory(peer: Peer, request: number, held: readonly HeldLog[], now: number): void {
-    // request 0 is not from a takeover
-    if (request === 0) return;
-    const until = now + this.#store.options.extraCopyMs;
+    if (request === NO_REQUEST) return;
+    const giveUpAt = this.#giveUpAt(now);
     for (const log of held) {
       if (!this.#copies.owns(log.slot) || !this.#store.lacks(log)) continue;
-      this.#awaited.set(log.slot, [...(this.#awaited.get(log.slot) ?? []), { ...log, peer, until }]);
+      const others = this.#awaitedLogs.get(log.slot) ?? [];
+      this.#awaitedLogs.set(log.slot, [...others, { ...log, peer, giveUpAt }]);
     }
-    if (this.#unanswered.get(request)?.waitingFor.delete(peer)) this.#ports.onReadable?.();
+    const isLateAnswer = this.#timedOutRounds.get(request)?.waitingFor.delete(peer);
+    if (isLateAnswer) this.#ports.onReadable?.();
     const round = this.#rounds.get(request);
     if (round?.waitingFor.delete(peer)) this.#endIfAnswered(round, now);
   }
 
-  /** Whether entries of the slot that a peer has listed are still on their way, or a slow peer may have all of them. */
+  /** A peer that was asked about a slot keeps sending it for `extraCopyMs`, so reads wait for just as long. */
+  #giveUpAt(now: number): number {
+    return now + this.#store.options.extraCopyMs;
+  }
+
+  /** Whether a silent peer may have entries of the slot, or entries that a peer has listed are still on their way. */
   awaitsEntries(slot: Slot): boolean {
-    for (const { slots, empty, waitingFor } of this.#unanswered.values()) {
-      const isAwaited = (peer: Peer): boolean => peer.isLive && (slots.has(slot) || (empty.has(slot) && peer.isUp));
+    for (const { leasedSlots, slotsWithoutLogs, waitingFor } of this.#timedOutRounds.values()) {
+      const isAwaited = (peer: Peer): boolean =>
+        peer.isLive && (leasedSlots.has(slot) || (slotsWithoutLogs.has(slot) && peer.isUp));
       if ([...waitingFor].some(isAwaited)) return true;
     }
-    return this.#awaited.get(slot)?.some((log) => log.peer.isUp && this.#store.lacks(log)) ?? false;
+    return this.#awaitedLogs.get(slot)?.some((log) => log.peer.isUp && this.#store.lacks(log)) ?? false;
   }
 
   /** This node serves all slots that it owns, and awaits no entries of any. */
   get isDone(): boolean {
-    if (this.#gained.size + this.#rounds.size + this.#ready.size > 0) return false;
-    for (const { slots, empty, waitingFor } of this.#unanswered.values())
-      for (const peer of waitingFor) if (peer.isLive && (slots.size > 0 || (empty.size > 0 && peer.isUp))) return false;
-    for (const slot of this.#awaited.keys()) if (this.awaitsEntries(slot)) return false;
+    if (this.#unasked.size + this.#rounds.size + this.#ready.size > 0) return false;
+    for (const { leasedSlots, slotsWithoutLogs, waitingFor } of this.#timedOutRounds.values())
+      for (const peer of waitingFor)
+        if (peer.isLive && (leasedSlots.size > 0 || (slotsWithoutLogs.size > 0 && peer.isUp))) return false;
+    for (const slot of this.#awaitedLogs.keys()) if (this.awaitsEntries(slot)) return false;
     return true;
   }
 
   /** Stops waiting for entries that have arrived, or have taken too long. */
   expireAwaited(now: number): void {
-    assert(this.#gained.size === 0 || this.#nextRound.isSet, 'a round is scheduled for every gained slot');
+    assert(this.#unasked.size === 0 || this.#nextRound.isSet, 'a round is scheduled for every gained slot');
     assert(!this.#owner.isPaused || this.#rounds.size > 0, 'the owner is paused only during a round');
-    for (const [request, round] of this.#unanswered) {
-      if (now >= round.leasesEndAt) round.slots = new Set();
-      if (now >= Math.max(round.until, round.leasesEndAt)) this.#unanswered.delete(request);
+    for (const [request, round] of this.#timedOutRounds) {
+      if (now >= round.leasesEndAt) round.leasedSlots.clear();
+      if (now >= Math.max(round.giveUpAt, round.leasesEndAt)) this.#timedOutRounds.delete(request);
     }
-    for (const [slot, logs] of this.#awaited) {
-      if (now >= logs.at(-1)!.until || !this.awaitsEntries(slot)) this.#awaited.delete(slot);
+    for (const [slot, logs] of this.#awaitedLogs) {
+      if (now >= logs.at(-1)!.giveUpAt || !this.awaitsEntries(slot)) this.#awaitedLogs.delete(slot);
     }
   }
 
   /** Asks the peer again, because its answer may have been lost with its old link. */
   onPeerUp(peer: Peer): void {
     for (const round of this.#rounds.values()) if (round.waitingFor.has(peer)) this.#askPeer(round, peer);
-    for (const [request, { slots, waitingFor }] of this.#unanswered)
-      if (slots.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...slots] }, peer);
+    for (const [request, { leasedSlots, waitingFor }] of this.#timedOutRounds)
+      if (leasedSlots.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...leasedSlots] }, peer);
   }
 
-  /** The members have changed. Stops waiting for nodes that are dead, and after `askAgain` also asks those that are back. */
+  /** Stops waiting for peers that have failed. During the pause of `askAgain`, a new round also asks the peers that are back. */
   onTable(now: number): void {
     if (this.#owner.isPaused) this.askAgain(now);
     for (const round of [...this.#rounds.values()]) {
@@ -245,31 +262,35 @@ export class Takeover {
     // usually empty after `askAgain`, whose slots are served already
     const slots = round.slots.filter((slot) => this.#copies.role(slot) === ROLE.takingOver);
     if (waitingFor.size > 0) {
-      const empty = new Set(slots.filter((slot) => (this.#store.findSlot(slot)?.logs.length ?? 0) === 0));
-      const { extraCopyMs, leaseMs } = this.#store.options;
-      const times = { leasesEndAt: round.beganAt + leaseMs, until: now + extraCopyMs };
-      this.#unanswered.set(request, { slots: new Set(round.slots), empty, waitingFor, ...times });
+      const slotsWithoutLogs = new Set(slots.filter((slot) => !this.#store.findSlot(slot)?.logs.length));
+      const times = { leasesEndAt: round.beganAt + this.#store.options.leaseMs, giveUpAt: this.#giveUpAt(now) };
+      this.#timedOutRounds.set(request, { leasedSlots: new Set(round.slots), slotsWithoutLogs, waitingFor, ...times });
     }
     if (this.#rounds.size === 0 && this.#owner.isPaused) {
       this.#owner.resume(now);
       this.#ports.onReadable?.();
     }
-    for (const number of slots) this.#ready.add(number);
+    for (const slot of slots) this.#ready.add(slot);
     this.#serveReady(SERVE_AT_ONCE_BUDGET);
-    if (round === this.#pacingRound) this.#nextRound.setAtLatest(now + (now - this.#askedAt) * ROUNDS.restFactor);
+    if (round === this.#pacingRound) this.#nextRound.setAtLatest(now + (now - this.#scheduledRoundAt) * REST_FACTOR);
   }
 
-  /** Slots for which publishes wait come first. */
   *#serveAll(): Generator<number, void> {
-    for (const next of this.#ready) while (this.#ready.has(next)) yield this.#serve(this.#findUrgent() ?? next);
+    for (const oldest of this.#ready) {
+      // slots with waiting publishes overtake the oldest; `#serve` removes each slot from `#ready`
+      while (this.#ready.has(oldest)) {
+        const slot = this.#readySlotWithPublishes() ?? oldest;
+        yield this.#serve(slot);
+      }
+    }
   }
 
-  #findUrgent(): Slot | undefined {
+  #readySlotWithPublishes(): Slot | undefined {
     for (const slot of this.#owner.queuedSlots) if (this.#ready.has(slot)) return slot;
     return undefined;
   }
 
-  /** Begins to serve the slot, and returns the cost of that for `Slices`. */
+  /** Begins to serve the slot with this number, and returns the cost of that for `Slices`. */
   #serve(number: Slot): number {
     const { now } = this.#ports.slices;
     this.#ready.delete(number);

@@ -1,7 +1,8 @@
 /**
  * Delivers committed entries to readers, and answers publishers. The entries of a channel are delivered in order ("One order" in
  * docs/design/channels.md), so one that is not committed yet blocks those after it. An entry that arrives late, as after a partition, is
- * delivered as soon as it is committed. A publisher gets its answer only after its message was delivered (R2).
+ * delivered as soon as it is committed. A publisher gets its answer only after its message was delivered. Throughout,
+ * `s` is an entry's number in its log, and a channel's `part` is its share of one log.
  */
 
 import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
@@ -24,7 +25,7 @@ import type { WaitingPublish } from './waiting-publish.js';
 const NO_ENTRIES: Entry[] = [];
 
 /** In a channel of up to this many entries, `#skipUnread` would save nothing. */
-const SHORT_CHANNEL = 8;
+const SHORT_CHANNEL_ENTRIES = 8;
 
 export class Delivery {
   readonly #store: ChannelStore;
@@ -34,7 +35,7 @@ export class Delivery {
   readonly #ports: ChannelsPorts;
   /** Logs whose commit index may advance. Invariant: a log is here exactly while its `needsRecheck` is set. */
   #toRecheck: SlotLog[] = [];
-  /** Channels to go through for entries that can be delivered: see `Channel.isBehind`. */
+  /** Channels that are behind: they may have undelivered entries besides the waiting publishes, so `#catchUp` must scan them. */
   #behind = new Set<Channel>();
   /** Channels that stay behind until more of their slot is committed. */
   readonly #blocked = new Map<ParentSlot, Set<Channel>>();
@@ -105,7 +106,6 @@ export class Delivery {
     this.#behind.add(channel);
   }
 
-  /** This node serves the channel from now on. */
   onServed(channel: Channel): void {
     channel.resetDelivered();
     if (channel.isBehind) this.#behind.add(channel);
@@ -156,8 +156,9 @@ export class Delivery {
   advance(now: number): void {
     const { requiredHolders, self } = this.#copies;
     for (const log of this.#toRecheck) {
-      if (!log.slot.isServed || !log.commit(requiredHolders, self.id, this.#commitLimitOf(log))) continue;
-      this.#deliverPending(log, now);
+      const hasAdvanced = log.slot.isServed && log.commit(requiredHolders, self.id, this.#commitLimitOf(log));
+      if (!hasAdvanced) continue;
+      this.#deliverOwnEntries(log, now);
       if (this.#blocked.size === 0) continue;
       for (const channel of this.#blocked.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
       this.#blocked.delete(log.slot);
@@ -183,7 +184,7 @@ export class Delivery {
   }
 
   /** The usual case: what this process appended is delivered in the order in which it was appended. */
-  #deliverPending(log: SlotLog, now: number): void {
+  #deliverOwnEntries(log: SlotLog, now: number): void {
     const pending = this.#uncommitted.get(log.queueNumber);
     if (pending === undefined) return;
     for (let next = pending.peek(); next !== undefined && next.s <= log.committed; next = pending.peek()) {
@@ -193,7 +194,8 @@ export class Delivery {
       const { channel, s, stamp } = next;
       const { commits } = this.#ports;
       if (commits?.watches(channel.name)) commits.onCommitted(next.toEntry());
-      // after a very long partition the entry may have expired, along with its deletion; `#catchUp` checks that
+      // A publish that has already got an error may be committed only after a very long partition. By then its entry may have
+      // expired, and so may a deletion of it. So the entry goes through `#catchUp`, like an entry from a peer.
       if (next.isAnswered && stamp < this.#store.stampAt(now - channel.limits.ageMs)) this.onEntryReceived(channel);
       // earlier entries wait for delivery, so `#catchUp` delivers this one after them
       if (channel.isBehind) continue;
@@ -210,8 +212,9 @@ export class Delivery {
     const { entries, deletions } = this.#store;
     const isDelivered = (address: number): boolean => entries.isDelivered(channel, address);
     const hasReaders = this.#ports.hasReaders(channel.name);
-    if (this.#retention.removeLongExpired(channel, now) && !channel.isBeingTakenOver) this.addGap(channel, now);
-    if (channel.length > SHORT_CHANNEL && (!hasReaders || channel.isBeingTakenOver))
+    const hasRemoved = this.#retention.removeLongExpired(channel, now);
+    if (hasRemoved && !channel.isBeingTakenOver) this.addGap(channel, now);
+    if (channel.length > SHORT_CHANNEL_ENTRIES && (!hasReaders || channel.isBeingTakenOver))
       this.#skipUnread(channel, hasReaders, now);
     let isBehind = false;
     let isBlocked = false;
@@ -225,12 +228,14 @@ export class Delivery {
       // an uncommitted entry blocks those after it, unless readers are already past its place
       if (!isCommitted && stamp > channel.deliveredStamp) isBlocked = true;
       if (!isCommitted || isBlocked) {
-        // publishes that wait for their commit do not count, because `#deliverPending` delivers them
-        isBehind ||= isCommitted || s < (this.#uncommitted.get(log.queueNumber)?.peek()?.s ?? Number.POSITIVE_INFINITY);
+        // publishes that wait for their commit do not count, because `#deliverOwnEntries` delivers them
+        const firstWaiting = this.#uncommitted.get(log.queueNumber)?.peek();
+        isBehind ||= isCommitted || firstWaiting === undefined || s < firstWaiting.s;
         continue;
       }
       // if readers lack the channel's previous entry in this log, retention has removed it
-      if (channel.setDelivered(part, previous)) this.addGap(channel, now);
+      const lackedPrevious = channel.setDelivered(part, previous);
+      if (lackedPrevious) this.addGap(channel, now);
       const isLateDeletion = channel.hasDeletions && deletions.isLate(channel, i, isDelivered);
       if (isLateDeletion) this.addGap(channel, now, 'reset');
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
@@ -252,21 +257,21 @@ export class Delivery {
   }
 
   /**
-   * Marks committed entries as delivered without decoding them, because no live reader would get them. If the channel
-   * has a feed, the last entry (or all from the end marker on) is left to deliver, so the feed sees whether it ended.
+   * Marks committed entries as delivered without decoding them, because no live reader would get them. If readers are waiting,
+   * the last entry (or all from the end marker on) is left to deliver, so that their feed sees whether the channel has ended.
    */
-  #skipUnread(channel: Channel, hasFeed: boolean, now: number): void {
+  #skipUnread(channel: Channel, hasReaders: boolean, now: number): void {
     const { entries } = this.#store;
     if (channel.parts.some(({ log, last, deliveredUpTo }) => last > deliveredUpTo && last > log.committed)) return;
-    let index = hasFeed ? channel.length - 1 : channel.length;
-    while (hasFeed && channel.hasEnded && index > 0 && !entries.at(channel.at(index)!).isEnd) index--;
+    let index = hasReaders ? channel.length - 1 : channel.length;
+    while (hasReaders && channel.hasEnded && index > 0 && !entries.at(channel.at(index)!).isEnd) index--;
     if (index === 0) return;
     const stamp = entries.stampOf(channel.at(index - 1)!);
     for (const part of channel.parts) {
       const next = entries.firstOf(channel, part.log, index);
       channel.setDelivered(part, next === undefined ? part.last : entries.at(next).previous, stamp);
     }
-    if (hasFeed) this.#ports.positionMoved(channel.name, channel.head(), now);
+    if (hasReaders) this.#ports.positionMoved(channel.name, channel.head(), now);
   }
 
   /** Whether the entry is a duplicate of one that readers have, or a deleted message that they need not see. */
@@ -338,12 +343,12 @@ export class Delivery {
 
   /** Answers `timeout` to publishes that have waited too long. Their messages may still be delivered. */
   expire(now: number): void {
-    const oldest = now - this.#store.options.ackTimeoutMs;
+    const cutoff = now - this.#store.options.ackTimeoutMs;
     for (const [, pending] of this.#uncommitted) {
-      for (let i = pending.first; i < pending.end && pending.at(i)!.since <= oldest; i++)
+      for (let i = pending.first; i < pending.end && pending.at(i)!.since <= cutoff; i++)
         this.#answer(pending.at(i)!, TIMED_OUT);
     }
-    this.#answerWaiting(({ since }) => since <= oldest, TIMED_OUT);
+    this.#answerWaiting(({ since }) => since <= cutoff, TIMED_OUT);
   }
 
   /** Other nodes may take over this node's slots soon, so publishers must retry to learn the outcome. */

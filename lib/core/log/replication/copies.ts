@@ -1,4 +1,4 @@
-/** Decides which nodes get a copy of a slot (R3 in docs/design/channels.md), from the table, the state of the peers, and their requests. */
+/** Decides which nodes get a copy of a slot, from the table, the state of the peers, and their requests. */
 
 import { LIMITS } from '../../../base/limits.js';
 import type { Generation, NodeId, Slot } from '../../../wire/ids.js';
@@ -40,10 +40,10 @@ export class Copies {
   #requiredHolders = 1;
   #refusesPublishes = false;
   #lastRequest = 0;
-  readonly #missing = new Map<NodeId, number>();
+  readonly #missingSince = new Map<NodeId, number>();
   readonly #ports: CopiesPorts;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
-  readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
+  readonly #extraCopies = new Map<ParentSlot, Map<Peer, number>>();
   /** Cache of `targetsOf`, by slot. It must be cleared when a table, the zones or the extra copies change. */
   #targets: (readonly Peer[] | undefined)[] = [];
   /** Interns the lists in `#targets`, so that they take less memory and stay in the processor's cache. */
@@ -105,7 +105,7 @@ export class Copies {
     peer.disconnect();
   }
 
-  /** Finds the nodes in other zones that can be reached. If it returns true, commits and targets have to be checked again. */
+  /** Finds the reachable nodes in other zones. Returns true if they have changed, so that commits must be checked again. */
   updateZones(now: number): boolean {
     const wereRequired = this.otherZones.areRequired;
     if (!this.otherZones.update(this.#peers, now)) return false;
@@ -121,7 +121,7 @@ export class Copies {
 
   /** Returns the change in this node's slots. `machines`: the cluster's size, without nodes that were replaced. */
   adopt(table: Table, live: readonly LivePeer[], now: number, machines: number): { gained: Slot[]; lost: Slot[] } {
-    this.#noteMissing(table, now);
+    this.#updateMissing(table, now);
     this.#table = table;
     this.#targets = new Array(table.owners.length);
     this.#sharedTargets.clear();
@@ -142,10 +142,12 @@ export class Copies {
     return this.#assignRoles(table);
   }
 
-  #noteMissing({ members }: Table, now: number): void {
-    for (const id of this.failedMembers) this.#missing.set(id, now);
-    for (const { id } of members) this.#missing.delete(id);
-    for (const id of this.#missing.keys()) if (this.#missing.size > LIMITS.membersMax) this.#missing.delete(id);
+  /** Call it before `#table` is replaced: a member that has failed in the old table is missing if the new table lacks it. */
+  #updateMissing({ members }: Table, now: number): void {
+    for (const id of this.failedMembers) this.#missingSince.set(id, now);
+    for (const { id } of members) this.#missingSince.delete(id);
+    for (const oldest of this.#missingSince.keys())
+      if (this.#missingSince.size > LIMITS.membersMax) this.#missingSince.delete(oldest);
   }
 
   #assignRoles(table: Table): { gained: Slot[]; lost: Slot[] } {
@@ -155,9 +157,10 @@ export class Copies {
     const selfIndex = table.members.findIndex(({ id }) => id === this.self.id);
     for (let slot = 0; slot < table.owners.length; slot++) {
       const isMine = selfIndex >= 0 && table.owners[slot] === selfIndex;
-      if (isMine === (this.#roles[slot] !== ROLE.none)) continue;
+      if (isMine === this.owns(slot)) continue;
       this.#roles[slot] = isMine ? ROLE.takingOver : ROLE.none;
-      (isMine ? gained : lost).push(slot);
+      if (isMine) gained.push(slot);
+      else lost.push(slot);
     }
     return { gained, lost };
   }
@@ -209,17 +212,16 @@ export class Copies {
 
   /** No other node could take over, not even a failed one that has been removed from the members. */
   get isAlone(): boolean {
-    return this.isMember && !this.hasOtherMembers && this.#missing.size === 0;
+    return this.isMember && !this.hasOtherMembers && this.#missingSince.size === 0;
   }
 
-  /** The members that are not live. */
   get failedMembers(): NodeId[] {
     return this.#members.filter(({ live }) => !live).map(({ id }) => id);
   }
 
   /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
   get missingSince(): ReadonlyMap<NodeId, number> {
-    return this.#missing;
+    return this.#missingSince;
   }
 
   isLive(id: NodeId): boolean {
@@ -227,8 +229,8 @@ export class Copies {
   }
 
   /**
-   * How many peers have to confirm this node's lease. None if too few are running to commit without it. A joining node may not
-   * know all members yet, so it needs at least one if any is running.
+   * How many peers have to confirm this node's lease: none if too few peers are running to commit without this node. A joining
+   * node may not know all members yet, so it needs at least one witness if any peer is running.
    */
   get witnessesNeeded(): number {
     const running = this.#members.filter(({ id }) => id !== this.self.id && !this.#ports.isRefusing(id));
@@ -243,7 +245,7 @@ export class Copies {
     return [this.#table, this.#nextTable].some((table) => table?.holdersOf(slot).includes(id));
   }
 
-  /** This node is no longer a holder of the slot, and the owner has confirmed all that it has of it. */
+  /** This node is no longer a holder of the slot, and the owner has confirmed all entries that this node has. */
   hasHandedOver(slot: SlotState): boolean {
     if (this.#table === null || this.#table.holdersOf(slot.number).includes(this.self.id)) return false;
     const [owner] = this.targetsOf(slot);
@@ -251,7 +253,7 @@ export class Copies {
     return slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end);
   }
 
-  /** Deletes the replication progress of former holders. They discard the slot, and their notice may be lost. */
+  /** Deletes the progress of former holders, because they discard the slot, and the message that says so may be lost. */
   resetFormerHolders(slot: SlotState): void {
     const targets: readonly Replica[] = this.targetsOf(slot);
     for (const log of slot.logs) {
@@ -261,18 +263,17 @@ export class Copies {
     }
   }
 
-  /** The peers to replicate the slot to: extra copies, and the owner or, at the owner, the other holders. */
+  /** Where this node sends the slot: an owner to the other holders, any other node to the owner, and both to extra copies. */
   targetsOf(slot: ParentSlot): readonly Peer[] {
     return this.#targets[slot.number] ?? this.#findTargets(slot);
   }
 
   #findTargets(slot: ParentSlot): readonly Peer[] {
     const { number } = slot;
-    const ids =
-      this.role(number) === ROLE.none
-        ? [this.#table?.ownerOf(number)]
-        : this.#holdersInTwoZones(number).concat(this.#nextTable?.holdersOf(number) ?? []);
-    const extra = this.#extra.get(slot);
+    const ids = !this.owns(number)
+      ? [this.#table?.ownerOf(number)]
+      : this.#holdersInTwoZones(number).concat(this.#nextTable?.holdersOf(number) ?? []);
+    const extra = this.#extraCopies.get(slot);
     if (extra !== undefined) for (const { id } of extra.keys()) ids.push(id);
     const others = ids.filter((id, i) => id !== undefined && id !== this.self.id && ids.indexOf(id) === i);
     const name = others.join();
@@ -292,16 +293,16 @@ export class Copies {
 
   /** Gives a node a copy of the slot for a while, even if the table does not name it. */
   addExtraCopy(slot: ParentSlot, peer: Peer, now: number): void {
-    const extra = this.#extra.get(slot) ?? new Map<Peer, number>();
+    const extra = this.#extraCopies.get(slot) ?? new Map<Peer, number>();
     if (!extra.has(peer) && extra.size >= LIMITS.extraCopiesMax) return;
-    this.#extra.set(slot, extra.set(peer, now + this.#options.extraCopyMs));
+    this.#extraCopies.set(slot, extra.set(peer, now + this.#options.extraCopyMs));
     this.#targets[slot.number] = undefined;
   }
 
   expireExtraCopies(now: number): void {
-    for (const [slot, extra] of this.#extra) {
+    for (const [slot, extra] of this.#extraCopies) {
       for (const [peer, until] of extra) if (until <= now) extra.delete(peer);
-      if (extra.size === 0) this.#extra.delete(slot);
+      if (extra.size === 0) this.#extraCopies.delete(slot);
       this.#targets[slot.number] = undefined;
     }
   }
@@ -358,7 +359,8 @@ export class Copies {
   /** Gives a copy to one more node if the commit of entry `s` is late, and returns whether it did. */
   addNextCopy(log: SlotLog, s: number, waitedMs: number, now: number): boolean {
     const { slot } = log;
-    if (waitedMs < this.#options.hedgeMs || (this.#extra.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax) return false;
+    if (waitedMs < this.#options.hedgeMs || (this.#extraCopies.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax)
+      return false;
     if (this.otherZones.heldUpTo(log) < s) {
       if (this.#addCopyAmong(({ id }) => this.otherZones.reaches(id), 1, slot, waitedMs, now)) return true;
       // another copy in this zone would not help
@@ -368,20 +370,20 @@ export class Copies {
   }
 
   /**
-   * Adds a copy among the peers that `counts` accepts, of which the commit needs `needed`. A new copy must be sent the
+   * Adds a copy among the peers that `isEligible` accepts, of which the commit needs `needed`. A new copy must be sent the
    * whole slot, which slows a busy cluster further. So each current copy that may still confirm lengthens the wait.
    */
   #addCopyAmong(
-    counts: (peer: Peer) => boolean,
+    isEligible: (peer: Peer) => boolean,
     needed: number,
     slot: ParentSlot,
     waitedMs: number,
     now: number,
   ): boolean {
-    const mayConfirm = (peer: Peer): boolean => counts(peer) && peer.isPrompt(now, SLOW_PEER_MS);
+    const mayConfirm = (peer: Peer): boolean => isEligible(peer) && peer.isPrompt(now, SLOW_PEER_MS);
     const targets = this.targetsOf(slot);
-    if (waitedMs < this.#options.hedgeMs + (targets.filter(mayConfirm).length + 1 - needed) * SLOW_PEER_MS)
-      return false;
+    const spareCopies = targets.filter(mayConfirm).length - needed;
+    if (waitedMs < this.#options.hedgeMs + (spareCopies + 1) * SLOW_PEER_MS) return false;
     for (const id of this.#table!.orderOf(slot.number)) {
       const peer = id === this.self.id ? undefined : this.#peers.get(id);
       if (peer === undefined || !mayConfirm(peer) || targets.includes(peer)) continue;
@@ -391,7 +393,7 @@ export class Copies {
     return false;
   }
 
-  /** Also deletes their replication progress. A peer that returns is asked which entries it has. */
+  /** Deletes the peers that are no longer members, with their progress. A peer that returns is asked which entries it has. */
   removeFormerMembers(slots: Iterable<SlotState>): void {
     const tables = [this.#table, this.#nextTable];
     const members = new Set(tables.flatMap((table) => table?.members ?? []).map(({ id }) => id));
@@ -399,7 +401,7 @@ export class Copies {
     if (gone.size === 0) return;
     for (const { id } of gone) this.#peers.delete(id);
     for (const { logs } of slots) for (const log of logs) log.removePeers(gone);
-    for (const extra of this.#extra.values()) for (const peer of gone) extra.delete(peer);
+    for (const extra of this.#extraCopies.values()) for (const peer of gone) extra.delete(peer);
     this.#targets.fill(undefined);
     this.#sharedTargets.clear();
   }

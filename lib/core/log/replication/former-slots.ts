@@ -5,9 +5,10 @@ import type { ClusterHealth } from '../health.js';
 import type { SlotState } from '../storage/slot.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Copies } from './copies.js';
+import { NO_BATCH } from './peer.js';
 
 /** All slots are checked this many times within `formerHolderMs`. */
-const CHECKS = 5;
+const CHECKS_PER_PERIOD = 5;
 
 export class FormerSlots {
   readonly #store: ChannelStore;
@@ -15,7 +16,7 @@ export class FormerSlots {
   readonly #health: ClusterHealth;
   readonly #slices: Slices;
   readonly #checkAll: () => void;
-  #checkAt = 0;
+  #nextCheckAt = 0;
   /** Slots of which this node is not a holder, and since when they have received no entry. */
   readonly #quiet = new Map<SlotState, { readonly since: number; readonly lastStamp: number }>();
   #discarding: SlotState | null = null;
@@ -30,8 +31,8 @@ export class FormerSlots {
   }
 
   sweep(now: number): void {
-    if (now < this.#checkAt || !this.#copies.hasOtherMembers) return;
-    this.#checkAt = now + this.#store.options.formerHolderMs / CHECKS;
+    if (now < this.#nextCheckAt || !this.#copies.hasOtherMembers) return;
+    this.#nextCheckAt = now + this.#store.options.formerHolderMs / CHECKS_PER_PERIOD;
     this.#checkAll();
   }
 
@@ -44,9 +45,10 @@ export class FormerSlots {
     this.#discarding = null;
     if (slot === null || !this.#copies.hasHandedOver(slot)) return;
     this.#quiet.delete(slot);
-    // a peer that still counted on this copy would never send it the slot again
+    // refusing each log from its start resets the progress at the peers, which would otherwise never send the slot again
     const refused = slot.logs.map((log) => ({ ...log.held, heldUpTo: 0 }));
-    for (const peer of this.#copies.peers) if (peer.isUp) peer.queueMessage({ type: 'confirm', batch: 0, refused });
+    for (const peer of this.#copies.peers)
+      if (peer.isUp) peer.queueMessage({ type: 'confirm', batch: NO_BATCH, refused });
     this.#store.giveUp(slot, this.#slices.now);
   }
 
@@ -85,10 +87,9 @@ export class FormerSlots {
     }
     const { lastStamp } = slot;
     if (this.#quiet.get(slot)?.lastStamp !== lastStamp) this.#quiet.set(slot, { since: now, lastStamp });
-    const hasWaited = now - this.#quiet.get(slot)!.since >= this.#store.options.formerHolderMs;
-    if (!hasWaited) return false;
+    if (now - this.#quiet.get(slot)!.since < this.#store.options.formerHolderMs) return false;
     if (this.#health.hasAllEntries(now) && this.#copies.hasHandedOver(slot)) return true;
-    this.#checkAt = Math.min(this.#checkAt, now + this.#store.options.syncIntervalMs);
+    this.#nextCheckAt = Math.min(this.#nextCheckAt, now + this.#store.options.syncIntervalMs);
     return false;
   }
 }

@@ -10,9 +10,9 @@ import { COST, COST_PER_SHARE, type Slices } from '../../runtime/slices.js';
 import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Copies } from './copies.js';
-import type { Peer } from './peer.js';
+import { NO_REQUEST, type Peer } from './peer.js';
 
-/** How often a joining node repeats its requests, and a leaving node its offers. */
+/** How often a joining node repeats its requests, and a leaving node its offers, which ask a peer how much of a log it holds. */
 const REPEAT_INTERVAL_MS = 300;
 /** Slots per request of a joining node, so that no answer takes long. Four times as many if they have few logs. */
 const SLOTS_PER_REQUEST = 128;
@@ -45,6 +45,10 @@ interface Fetch {
   missing: number;
 }
 
+function newFetch(end: number): Fetch {
+  return { done: null, end, request: NO_REQUEST, repeatAt: 0, held: null, missing: 0 };
+}
+
 const NOT_COUNTED: Unconfirmed = { slotsLeft: 0, entriesLeft: 0, oldestMs: OLD_ENTRY_MS, countedAt: 0 };
 
 export class Handover {
@@ -54,15 +58,15 @@ export class Handover {
   readonly #timeAt: (now: number) => number;
   /** Slots that this node will hold once it is alive. */
   #slots: readonly Slot[] = [];
-  /** The nodes to fetch them from. The table in use may not list them yet, because it follows the members a moment later. */
+  /** The nodes to fetch from. The current table may not list these nodes yet, because it lags a moment behind the membership. */
   #sources: readonly NodeId[] = [];
   readonly #fetches = new Map<NodeId, Fetch>();
   /** When `prepare` was first called. */
   #beganAt: number | null = null;
   #progressAt = 0;
-  readonly #count: (budget: number) => void;
+  readonly #runCount: (budget: number) => void;
   #unconfirmed = NOT_COUNTED;
-  #offersAt = 0;
+  #nextOffersAt = 0;
   readonly #slices: Slices;
 
   constructor(store: ChannelStore, copies: Copies, slices: Slices, timeAt: (now: number) => number) {
@@ -70,7 +74,7 @@ export class Handover {
     this.#copies = copies;
     this.#timeAt = timeAt;
     this.#slices = slices;
-    this.#count = slices.backgroundJob(() => this.#countAndOffer());
+    this.#runCount = slices.backgroundJob(() => this.#countAndOffer());
   }
 
   // a node that joins
@@ -78,11 +82,11 @@ export class Handover {
   /** Starts to fetch the slots that this node will hold according to `next`. */
   prepare(next: Table, now: number): void {
     const { copies } = next.parameters;
-    const self = next.members.findIndex(({ id }) => id === this.#copies.self.id);
+    const selfIndex = next.members.findIndex(({ id }) => id === this.#copies.self.id);
     const slots: Slot[] = [];
-    for (let i = 0; i < next.holders.length; i++) if (next.holders[i] === self) slots.push(Math.floor(i / copies));
+    for (let i = 0; i < next.holders.length; i++) if (next.holders[i] === selfIndex) slots.push(Math.floor(i / copies));
     this.#slots = slots;
-    this.#sources = next.members.filter(({ live }, i) => live && i !== self).map(({ id }) => id);
+    this.#sources = next.members.filter(({ live }, i) => live && i !== selfIndex).map(({ id }) => id);
     this.#fetches.clear();
     this.#beganAt ??= now;
     this.fetchMissing(now);
@@ -105,10 +109,9 @@ export class Handover {
     for (const id of this.#sources) {
       const peer = this.#copies.peer(id);
       if (!peer.isUp) continue;
-      const end = Math.min(SLOTS_PER_REQUEST, this.#slots.length);
-      const fetch = this.#fetches.get(id) ?? { done: null, end, request: 0, repeatAt: 0, held: null, missing: 0 };
+      const fetch = this.#fetches.get(id) ?? newFetch(Math.min(SLOTS_PER_REQUEST, this.#slots.length));
       this.#fetches.set(id, fetch);
-      this.#continue(peer, fetch);
+      this.#advance(peer, fetch);
     }
   }
 
@@ -117,7 +120,7 @@ export class Handover {
     const fetch = this.#fetches.get(from);
     if (fetch?.request !== request) return;
     fetch.held = held;
-    this.#continue(this.#copies.peer(from), fetch);
+    this.#advance(this.#copies.peer(from), fetch);
   }
 
   onPeerReset(peer: NodeId): void {
@@ -128,15 +131,16 @@ export class Handover {
     return fetch?.done === this.#slots.length;
   }
 
-  #continue(peer: Peer, fetch: Fetch): void {
+  #advance(peer: Peer, fetch: Fetch): void {
     if (this.#isDone(fetch)) return;
     if (fetch.held !== null) {
       const missing = this.#missingOf(fetch.held);
       if (missing < fetch.missing) this.#progressAt = this.#slices.now;
       fetch.missing = missing;
       if (missing === 0) {
-        const slots = fetch.held.length < SLOTS_PER_REQUEST / 4 ? 4 * SLOTS_PER_REQUEST : SLOTS_PER_REQUEST;
-        const end = Math.min(fetch.end + slots, this.#slots.length);
+        const hadFewLogs = fetch.held.length < SLOTS_PER_REQUEST / 4;
+        const slotCount = hadFewLogs ? 4 * SLOTS_PER_REQUEST : SLOTS_PER_REQUEST;
+        const end = Math.min(fetch.end + slotCount, this.#slots.length);
         Object.assign(fetch, { done: fetch.end, end, repeatAt: 0, held: null });
       }
     }
@@ -152,7 +156,7 @@ export class Handover {
     let missing = 0;
     for (const { slot, logId, heldUpTo } of held) {
       const log = this.#store.log(slot, logId);
-      // 0 or −1: the peer has no entries. Any other log must have begun to arrive here, however short it is
+      // a log must have begun to arrive here, however short it is; `heldUpTo` is 0 or −1 if the peer has no entries
       missing += Math.max(0, log === undefined ? heldUpTo : heldUpTo - MISSING_ENTRIES_MAX - log.end);
     }
     return missing;
@@ -162,15 +166,15 @@ export class Handover {
 
   /** Returns the latest count of what other nodes must still confirm. Every `REPEAT_INTERVAL_MS` it offers them these logs again. */
   offerUnconfirmed(now: number): Unconfirmed {
-    if (this.#unconfirmed.countedAt < now) this.#count(COST_PER_SHARE);
+    if (this.#unconfirmed.countedAt < now) this.#runCount(COST_PER_SHARE);
     return this.#unconfirmed;
   }
 
   *#countAndOffer(): Generator<number, void> {
     const countedAt = this.#slices.now;
     const next = this.#copies.nextTable ?? this.#copies.table;
-    const areOffersDue = countedAt >= this.#offersAt;
-    if (areOffersDue) this.#offersAt = countedAt + REPEAT_INTERVAL_MS;
+    const areOffersDue = countedAt >= this.#nextOffersAt;
+    if (areOffersDue) this.#nextOffersAt = countedAt + REPEAT_INTERVAL_MS;
     let [slotsLeft, entriesLeft, oldestMs] = [0, 0, 0];
     // the last node has no successor. If successors exist but have failed, the entries count as unconfirmed
     const isLastNode = !next?.members.some(({ id }) => id !== this.#copies.self.id);
@@ -178,16 +182,15 @@ export class Handover {
     for (const slot of isLastNode ? [] : this.#store.slots) {
       const holders = next!.holdersOf(slot.number).filter((id) => id !== this.#copies.self.id);
       const peers = holders.map((id) => this.#copies.peer(id));
-      const elsewhere = new Set(holders.filter((id) => zones.get(id) !== zones.get(holders[0]!)));
+      const inOtherZones = new Set(holders.filter((id) => zones.get(id) !== zones.get(holders[0]!)));
       let left = 0;
       for (const log of slot.logs) {
         // if retention has removed all entries and no keys remain, none has to be confirmed
         const isEmpty = log.count === 0 && !this.#store.keys.keepsIn(slot.number);
-        const confirmed = isEmpty ? log.end : this.#confirmedBy(log, peers, elsewhere);
+        const confirmed = isEmpty ? log.end : this.#confirmedUpTo(log, peers, inOtherZones);
         if (confirmed >= log.end) continue;
         left += log.end - confirmed;
-        const address = log.recentAddress(confirmed + 1);
-        oldestMs = Math.max(oldestMs, address === undefined ? OLD_ENTRY_MS : this.#ageOf(address, this.#slices.now));
+        oldestMs = Math.max(oldestMs, this.#ageOf(log.recentAddress(confirmed + 1)));
         if (areOffersDue)
           for (const peer of peers) if (peer.isUp && log.progressOf(peer).match < log.end) peer.queueOffer(log);
       }
@@ -200,19 +203,21 @@ export class Handover {
 
   /**
    * Up to which entry `acks` of these peers (or all, if there are fewer) hold the log. Among them must be `peers[0]`, the next owner,
-   * and one of those in other zones than the next owner (`elsewhere`), if there are any.
+   * and one of those in other zones than the next owner (`inOtherZones`), if there are any.
    */
-  #confirmedBy(log: SlotLog, peers: readonly Peer[], elsewhere: ReadonlySet<NodeId>): number {
+  #confirmedUpTo(log: SlotLog, peers: readonly Peer[], inOtherZones: ReadonlySet<NodeId>): number {
     if (peers.length === 0) return 0;
     const matches = peers.map((peer) => (peer.seemsAlive ? log.progressOf(peer).match : 0));
     const needed = Math.min(this.#store.options.acks, peers.length);
-    const inTwoZones = needed > 1 && elsewhere.size > 0 ? log.heldByOneOf(elsewhere) : log.end;
-    return Math.min(inTwoZones, matches[0]!, [...matches].sort((a, b) => b - a)[needed - 1]!);
+    const inTwoZones = needed > 1 && inOtherZones.size > 0 ? log.heldByOneOf(inOtherZones) : log.end;
+    const onEnoughPeers = [...matches].sort((a, b) => b - a)[needed - 1]!;
+    return Math.min(inTwoZones, matches[0]!, onEnoughPeers);
   }
 
   /** The age of the entry at this address in memory; 0 if it was removed meanwhile. */
-  #ageOf(address: number, now: number): number {
+  #ageOf(address: number | undefined): number {
+    if (address === undefined) return OLD_ENTRY_MS;
     const { entries } = this.#store;
-    return entries.isHeld(address) ? this.#timeAt(now) - entries.at(address).time : 0;
+    return entries.isHeld(address) ? this.#timeAt(this.#slices.now) - entries.at(address).time : 0;
   }
 }

@@ -12,14 +12,14 @@ import type { Copies } from './copies.js';
 import type { Peer } from './peer.js';
 
 /** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
-const RENEWALS = 6;
+const RENEWALS_PER_LEASE = 6;
 /** Requests per lease period while the lease has lapsed and peers answer with a different table. */
-const RETRIES = 30;
+const RETRIES_PER_LEASE = 30;
 /** If a renewal is overdue, this many more peers are asked. */
 const SPARE_PEERS = 8;
 /** After a silence of this many leases, callers may have given up and sent their requests to another node. */
 export const LOST_FACTOR = 1.5;
-/** The longest refusal after a stall, for a process that never becomes idle. */
+/** After a stall, requests are refused until the process has been idle, but for no longer than this. */
 const WAITING_REQUESTS_MS_MAX = 10_000;
 
 interface LeasePorts {
@@ -84,8 +84,8 @@ export class Lease {
   }
 
   /**
-   * Returns when the refusals after a stall end. Node.js accepts one connection per turn, so old requests may keep
-   * arriving until the process has been idle. Until then each call postpones the end.
+   * Returns until when requests are refused after a stall. Node.js accepts one connection per turn, so old requests may keep
+   * arriving until the process has been idle. While its total idle time has not grown, each call postpones the end.
    */
   #refusalsEndAt(now: number): number {
     if (now < this.#socketBacklog.until && this.#ports.idleMs!() === this.#socketBacklog.idleMs)
@@ -93,10 +93,13 @@ export class Lease {
     return this.#refusesUntil;
   }
 
-  /** Also true if the lease was already lost, but `update` has not run for a lease period, which shows a new stall. */
+  /**
+   * Whether `update` has yet to handle a loss. A lost lease is lost again if a new stall kept `update` from running for a
+   * period.
+   */
   #isNewlyLost(now: number): boolean {
-    const isKnown = this.#state === 'lost' && now - this.#lapsedAt < this.#leaseMs;
-    return !isKnown && this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+    const isLossKnown = this.#state === 'lost' && now - this.#lapsedAt < this.#leaseMs;
+    return !isLossKnown && this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }
 
   #isSilentFor(ms: number, now: number): boolean {
@@ -129,7 +132,7 @@ export class Lease {
 
   #renew(now: number): void {
     this.begin(now);
-    const intervalMs = this.#leaseMs / RENEWALS;
+    const intervalMs = this.#leaseMs / RENEWALS_PER_LEASE;
     this.#renewal.setAt(now + intervalMs);
     const needed = this.#copies.witnessesNeeded;
     if (needed === 0) return this.#confirm(now, now);
@@ -137,7 +140,7 @@ export class Lease {
     this.#askedAt.set(request, now);
     for (const [earlier, askedAt] of this.#askedAt) if (now - askedAt >= this.#leaseMs) this.#askedAt.delete(earlier);
     const isOverdue = now - this.#confirmedAt! > 1.5 * intervalMs;
-    const linked = this.#latestWitnesses();
+    const linked = this.#peersByLastAnswer();
     // the spare peers rotate, because the first ones may all be unreachable
     const from = needed + ((request * SPARE_PEERS) % Math.max(1, linked.length - needed));
     const spare = isOverdue ? [...linked.slice(from), ...linked.slice(needed, from)].slice(0, SPARE_PEERS) : [];
@@ -152,10 +155,10 @@ export class Lease {
     if (askedAt === undefined) return;
     this.update(now);
     // while this node had no lease, nodes that it does not know yet may have got its slots
-    if (!this.isHeld && !hasSameTable) return this.#renewal.setAtLatest(now + this.#leaseMs / RETRIES);
+    if (!this.isHeld && !hasSameTable) return this.#renewal.setAtLatest(now + this.#leaseMs / RETRIES_PER_LEASE);
     this.#answered.set(peer, askedAt);
-    const last = this.#latestWitnesses()[Math.max(1, this.#copies.witnessesNeeded) - 1];
-    this.#confirm(last === undefined ? Number.NEGATIVE_INFINITY : this.#answeredAt(last), now);
+    const oldestWitness = this.#peersByLastAnswer()[Math.max(1, this.#copies.witnessesNeeded) - 1];
+    this.#confirm(oldestWitness === undefined ? Number.NEGATIVE_INFINITY : this.#answeredAt(oldestWitness), now);
   }
 
   /** A node that is cut off asks as soon as it has a link again. */
@@ -171,8 +174,9 @@ export class Lease {
   }
 
   /** The linked peers, beginning with the one that has answered last. */
-  #latestWitnesses(): Peer[] {
+  #peersByLastAnswer(): Peer[] {
     const linked = this.#copies.livePeers().filter(({ isUp }) => isUp);
+    // the difference is NaN if neither peer has ever answered
     return linked.sort((a, b) => this.#answeredAt(b) - this.#answeredAt(a) || 0);
   }
 

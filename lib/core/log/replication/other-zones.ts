@@ -1,6 +1,6 @@
 /**
  * The zones other than this node's own, as far as commits depend on them. While a node in one of them can be reached, an entry is
- * committed only once such a node holds it (rule R2 in docs/design/channels.md).
+ * committed only once such a node holds it (docs/design/channels.md).
  */
 import type { NodeId } from '../../../wire/ids.js';
 import type { Table } from '../../cluster/table/table.js';

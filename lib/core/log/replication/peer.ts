@@ -15,13 +15,18 @@ import type { SlotState } from '../storage/slot.js';
 import type { SendTimes } from './send-times.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
-/** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
+/** The `request` of a message that neither answers an `ask` nor is matched with an answer. Requests and batches count from 1. */
+export const NO_REQUEST = 0;
+export const NO_BATCH = 0;
+const AT_ONCE = 0;
+
+/** The backlog of older entries waits while this many of its bytes are unconfirmed, because new entries would queue behind them. */
 const BACKLOG_WINDOW_BYTES = 512 * 1024;
-/**
- * If a joining peer confirms a step of the backlog more slowly than its fastest push, it is busy. The next step then waits for `factor`
- * times that delay, but at most `msMax`. No step is sent while a confirmation is more than `overdueMs` late.
- */
-const LATE_REST = { factor: 8, msMax: 25, overdueMs: 2 } as const;
+/** A joining peer is busy if a round trip takes longer than its fastest. The backlog then rests for this many times the excess. */
+const BUSY_REST_FACTOR = 8;
+const BUSY_REST_MS_MAX = 25;
+/** A joining peer gets no step of the backlog while a confirmation is later than this. */
+const OVERDUE_MS = 2;
 
 /** The number of a log's last entry in a push. */
 export interface LastEntry {
@@ -54,22 +59,19 @@ export class Peer implements Replica {
   #resetCount = 0;
   /** Invariant: a log's progress is here, once, exactly while its `isQueued` is set. */
   #queuedLogs: ReplicaProgress[] = [];
-  /** When the queued logs have to be sent. */
-  #dueAt = NEVER;
+  #logsDueAt = NEVER;
   /** Slots with older entries to send, for which no client waits. They go out in steps, the next at `#backlogAt`. */
   readonly #backlog = new Set<SlotState>();
   #backlogAt = 0;
-  #backlogInFlight = 0;
-  /** The shortest time from a push to its confirmation on this link. */
-  #fastestMs: number | null = null;
-  /** Unconfirmed batches, oldest first. Invariant: `#bytesInFlight` and `#backlogInFlight` are their sums. */
+  #backlogBytesInFlight = 0;
+  #fastestTripMs: number | null = null;
+  /** Unconfirmed batches, oldest first. Invariant: `#bytesInFlight` and `#backlogBytesInFlight` are their sums. */
   readonly #inFlight = new Deque<Batch>();
   #bytesInFlight = 0;
   /** When the peer should have sent the first confirmation that is missing. */
-  #expectedAt = NEVER;
+  #confirmationExpectedAt = NEVER;
   #delegated: WaitingPublish[] = [];
-  /** The last batch from the peer that this node has yet to confirm; 0 if there is none. */
-  #toConfirm = 0;
+  #batchToConfirm = NO_BATCH;
   #confirmAt = NEVER;
   #refused: HeldLog[] = [];
   #offers = new Set<SlotLog>();
@@ -93,7 +95,7 @@ export class Peer implements Replica {
     return this.#resetCount;
   }
 
-  /** The node is a live member, according to this node's table. */
+  /** This node's table lists the peer as live, whether or not there is a link. A joining peer is not live yet. */
   get isLive(): boolean {
     return this.#isLive;
   }
@@ -103,7 +105,7 @@ export class Peer implements Replica {
     this.schedule();
   }
 
-  /** The link is up. */
+  /** There is a link with the peer, whatever the table says. */
   get isUp(): boolean {
     return this.#isUp;
   }
@@ -115,7 +117,7 @@ export class Peer implements Replica {
 
   /** Whether a commit may rely on the peer: its window has room, and no confirmation is more than `withinMs` late. */
   isPrompt(now: number, withinMs: number): boolean {
-    return this.#isUp && this.windowBytes > 0 && now - this.#expectedAt <= withinMs;
+    return this.#isUp && this.windowBytes > 0 && now - this.#confirmationExpectedAt <= withinMs;
   }
 
   connect(generation: Generation, wire: number): void {
@@ -140,8 +142,8 @@ export class Peer implements Replica {
   /** When the most urgent queued item is due. The rest is sent with it, because the frame wakes the peer anyway. */
   get sendAt(): number {
     if (!this.#isUp) return NEVER;
-    if (this.#offers.size > 0 || this.#messages.length > 0) return 0;
-    return this.windowBytes > 0 ? Math.min(this.#confirmAt, this.#dueAt, this.backlogAt) : this.#confirmAt;
+    if (this.#offers.size > 0 || this.#messages.length > 0) return AT_ONCE;
+    return this.windowBytes > 0 ? Math.min(this.#confirmAt, this.#logsDueAt, this.backlogAt) : this.#confirmAt;
   }
 
   /** Must follow every change that can make `sendAt` earlier. */
@@ -155,8 +157,8 @@ export class Peer implements Replica {
   queueLog(progress: ReplicaProgress, dueAt: number): void {
     if (!progress.isQueued) this.#queuedLogs.push(progress);
     progress.isQueued = true;
-    if (dueAt >= this.#dueAt) return;
-    this.#dueAt = dueAt;
+    if (dueAt >= this.#logsDueAt) return;
+    this.#logsDueAt = dueAt;
     this.schedule();
   }
 
@@ -173,7 +175,7 @@ export class Peer implements Replica {
     const queued = this.#queuedLogs;
     for (const progress of queued) progress.isQueued = false;
     this.#queuedLogs = [];
-    this.#dueAt = NEVER;
+    this.#logsDueAt = NEVER;
     return queued;
   }
 
@@ -186,14 +188,14 @@ export class Peer implements Replica {
   get backlogAt(): number {
     if (!this.#isUp || this.#backlog.size === 0) return NEVER;
     const mustWait =
-      this.#backlogInFlight >= BACKLOG_WINDOW_BYTES || this.windowBytes <= 0 || this.#isOverdueAtNextStep;
+      this.#backlogBytesInFlight >= BACKLOG_WINDOW_BYTES || this.windowBytes <= 0 || this.#isOverdueAtNextStep;
     return mustWait ? NEVER : this.#backlogAt;
   }
 
   get #isOverdueAtNextStep(): boolean {
-    if (this.#isLive || this.#backlogInFlight === 0) return false;
+    if (this.#isLive || this.#backlogBytesInFlight === 0) return false;
     const waitedMs = this.#backlogAt - this.#inFlight.peek()!.sentAt;
-    return this.#fastestMs === null || waitedMs > this.#fastestMs + LATE_REST.overdueMs;
+    return this.#fastestTripMs === null || waitedMs > this.#fastestTripMs + OVERDUE_MS;
   }
 
   /** The slots of the backlog, the oldest first. */
@@ -223,8 +225,8 @@ export class Peer implements Replica {
   onSent(batch: Batch): void {
     this.#inFlight.push(batch);
     this.#bytesInFlight += batch.bytes;
-    this.#backlogInFlight += batch.backlogBytes;
-    this.#expectedAt = Math.min(this.#expectedAt, batch.sentAt + batch.slackMs);
+    this.#backlogBytesInFlight += batch.backlogBytes;
+    this.#confirmationExpectedAt = Math.min(this.#confirmationExpectedAt, batch.sentAt + batch.slackMs);
   }
 
   /** Removes and returns the batches up to this number, which the peer has confirmed. */
@@ -233,12 +235,12 @@ export class Peer implements Replica {
     while (this.#inFlight.length > 0 && this.#inFlight.peek()!.number <= number) {
       const batch = this.#inFlight.shift()!;
       this.#bytesInFlight -= batch.bytes;
-      this.#backlogInFlight -= batch.backlogBytes;
+      this.#backlogBytesInFlight -= batch.backlogBytes;
       this.#onRoundTrip(batch, now);
       batches.push(batch);
     }
     assert(this.#inFlight.length > 0 || this.#bytesInFlight === 0, 'bytes in flight belong to unconfirmed batches');
-    this.#expectedAt = this.#firstExpectedAt();
+    this.#confirmationExpectedAt = this.#firstExpectedAt();
     this.schedule();
     return batches;
   }
@@ -255,18 +257,18 @@ export class Peer implements Replica {
 
   #onRoundTrip({ sentAt, backlogBytes }: Batch, now: number): void {
     const tookMs = now - sentAt;
-    this.#fastestMs = Math.min(this.#fastestMs ?? tookMs, tookMs);
+    this.#fastestTripMs = Math.min(this.#fastestTripMs ?? tookMs, tookMs);
     if (this.#isLive || backlogBytes === 0) return;
-    const delayMs = tookMs - this.#fastestMs;
-    this.#backlogAt = Math.max(this.#backlogAt, now + Math.min(delayMs * LATE_REST.factor, LATE_REST.msMax));
+    const delayMs = tookMs - this.#fastestTripMs;
+    this.#backlogAt = Math.max(this.#backlogAt, now + Math.min(delayMs * BUSY_REST_FACTOR, BUSY_REST_MS_MAX));
   }
 
   // other messages to send
 
   /** The confirmation is sent at `dueAt`, or earlier. */
   queueConfirmation(batch: number, dueAt: number): void {
-    this.#toConfirm = batch;
-    this.#confirmAt = this.#refused.length > 0 ? 0 : Math.min(this.#confirmAt, dueAt);
+    this.#batchToConfirm = batch;
+    this.#confirmAt = this.#refused.length > 0 ? AT_ONCE : Math.min(this.#confirmAt, dueAt);
     this.schedule();
   }
 
@@ -288,8 +290,9 @@ export class Peer implements Replica {
 
   takeMessages(): ReplicationMessage[] {
     const messages: ReplicationMessage[] = [];
-    if (this.#toConfirm > 0) messages.push({ type: 'confirm', batch: this.#toConfirm, refused: this.#refused });
-    this.#toConfirm = 0;
+    if (this.#batchToConfirm !== NO_BATCH)
+      messages.push({ type: 'confirm', batch: this.#batchToConfirm, refused: this.#refused });
+    this.#batchToConfirm = NO_BATCH;
     this.#confirmAt = NEVER;
     if (this.#refused.length > 0) this.#refused = [];
     if (this.#offers.size === 0 && this.#messages.length === 0) return messages;
@@ -311,9 +314,9 @@ export class Peer implements Replica {
     this.takeDelegated();
     this.#inFlight.clear();
     this.#bytesInFlight = 0;
-    this.#expectedAt = NEVER;
+    this.#confirmationExpectedAt = NEVER;
     this.#backlog.clear();
-    this.#backlogInFlight = 0;
-    this.#fastestMs = null;
+    this.#backlogBytesInFlight = 0;
+    this.#fastestTripMs = null;
   }
 }

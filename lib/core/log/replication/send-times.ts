@@ -17,11 +17,11 @@ export class SendTimes<Peer> {
   /** If the peer already has an earlier time, that one stays. */
   add(peer: Peer, at: number): void {
     if (at === NEVER) return;
-    const known = this.#peers.indexOf(peer);
-    if (known < 0) {
+    const index = this.#peers.indexOf(peer);
+    if (index < 0) {
       this.#peers.push(peer);
       this.#times.push(at);
-    } else if (at < this.#times[known]!) this.#times[known] = at;
+    } else if (at < this.#times[index]!) this.#times[index] = at;
     if (at < this.#earliest) this.#earliest = at;
   }
 

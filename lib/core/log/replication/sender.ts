@@ -15,7 +15,7 @@ import type { ReplicaProgress, SlotLog } from '../storage/log.js';
 import type { SlotState } from '../storage/slot.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Copies } from './copies.js';
-import type { LastEntry, Peer } from './peer.js';
+import { type LastEntry, NO_REQUEST, type Peer } from './peer.js';
 import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
 import type { SyncBarrier } from './sync-barrier.js';
 import type { WaitingPublish } from './waiting-publish.js';
@@ -24,8 +24,8 @@ import type { WaitingPublish } from './waiting-publish.js';
 const ASK_ABOVE_ENTRIES = 16;
 
 /** Looking at a slot of the backlog takes as long as sending this many bytes. */
-const SLOT_BYTES = 1_024;
-/** The rest after a step of the backlog, for a peer that is not joining: copies are missing, or a drain has a deadline. */
+const SLOT_COST_BYTES = 1_024;
+/** A peer that is not joining gets its backlog with short rests, because copies are missing, or a drain has a deadline. */
 const BACKLOG_REST_MS = 1;
 
 export class Sender {
@@ -69,18 +69,20 @@ export class Sender {
     for (const progress of peer.takeQueuedLogs()) {
       const { log } = progress;
       const slot = this.#store.slot(log.slot.number);
-      if (progress.next > log.end || this.#addRecent(slot, progress, bytesMax, lastEntries)) continue;
+      if (progress.next > log.end) continue;
+      const hasAddedAll = this.#addRecent(slot, progress, bytesMax, lastEntries);
+      if (hasAddedAll) continue;
       if (this.#pieces.length >= bytesMax) peer.queueLog(progress, now);
-      else if (!this.#isAwaited(log, peer)) peer.queueBacklog(slot);
+      else if (!this.#isUrgent(log, peer)) peer.queueBacklog(slot);
       else if (!this.#addSlot(peer, slot, bytesMax, lastEntries)) peer.queueLog(progress, now);
     }
-    const awaitedBytes = this.#pieces.length;
+    const urgentBytes = this.#pieces.length;
     if (peer.backlogAt <= now) this.#addBacklog(peer, lastEntries, now);
     if (this.#pieces.length === 0) return;
     const bytes = this.#pieces.take();
     const delegated = peer.takeDelegated();
     const number = ++this.#lastBatch;
-    const backlogBytes = bytes.length - awaitedBytes;
+    const backlogBytes = bytes.length - urgentBytes;
     const slackMs = backlogBytes === 0 && this.#mayConfirmLate(peer, lastEntries) ? LIMITS.confirmSlackMs : 0;
     peer.onSent({ number, bytes: bytes.length, backlogBytes, sentAt: now, slackMs, lastEntries, delegated });
     this.#transmit(peer, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
@@ -95,7 +97,7 @@ export class Sender {
   }
 
   /** Whether publishers or readers may wait until the peer has the log: it owns the slot, or a commit may need it. */
-  #isAwaited({ slot, isOwn, committed, end }: SlotLog, peer: Peer): boolean {
+  #isUrgent({ slot, isOwn, committed, end }: SlotLog, peer: Peer): boolean {
     const { table, requiredHolders } = this.#copies;
     if (table?.ownerOf(slot.number) === peer.id) return true;
     if (!isOwn || !slot.isServed || committed >= end) return false;
@@ -111,13 +113,13 @@ export class Sender {
     let bytesMax = start + COPY_STEP_BYTES;
     for (const slot of peer.backlog) {
       if (this.#addSlot(peer, slot, bytesMax, lastEntries)) peer.onBacklogSent(slot);
-      bytesMax -= SLOT_BYTES;
+      bytesMax -= SLOT_COST_BYTES;
       if (this.#pieces.length >= bytesMax)
         return peer.pauseBacklog(now + this.#restMs(peer, this.#pieces.length - start));
     }
   }
 
-  /** The rest after a step of this many bytes. */
+  /** The rest after a step of this many bytes. All live nodes send to a joining peer, and share `fillBytesPerSecond` equally. */
   #restMs(peer: Peer, bytes: number): number {
     if (!this.#isJoining(peer)) return BACKLOG_REST_MS;
     const senders = 1 + this.#copies.livePeers().length;
@@ -155,8 +157,8 @@ export class Sender {
     const written = copySlot(this.#store, slot, peer, bytesMax - this.#pieces.length, this.#pieces);
     for (const progress of written) lastEntries.push({ progress, s: progress.next - 1 });
     if (slot.logsToSend(peer).length === 0) return true;
-    // tells the peer that its copy is incomplete, in case the rest never arrives; request 0, because this answers no `ask`
-    peer.queueMessage({ type: 'inventory', request: 0, slots: [], held: this.#store.heldOf([slot.number]) });
+    // tells the peer that its copy is incomplete, in case the rest never arrives
+    peer.queueMessage({ type: 'inventory', request: NO_REQUEST, slots: [], held: this.#store.heldOf([slot.number]) });
     return false;
   }
 

@@ -6,7 +6,7 @@ import type { ReplicationMessage } from '../../../wire/peer/replication.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import type { ChannelsPorts, JournalPort } from '../ports.js';
 import type { SlotLog } from '../storage/log.js';
-import type { Peer } from './peer.js';
+import { NO_REQUEST, type Peer } from './peer.js';
 
 /** A node stops after this many calls of `check` without a finished fsync, if other nodes can take over. */
 const STUCK_CHECKS_MAX = 10;
@@ -45,11 +45,11 @@ export class SyncBarrier {
     }
   }
 
-  /** Sends in order, after the fsync. Lease messages skip the queue, because they say nothing about entries. */
+  /** Sends in order, after the fsync. Requests and answers about no slots only renew a lease, so they skip the queue. */
   send(peer: Peer, message: ReplicationMessage): void {
     const isLeaseMessage =
-      'slots' in message && message.request > 0 && message.slots.length + message.held.length === 0;
-    if (isLeaseMessage || this.#isSynced()) return this.#send(peer.id, message);
+      'slots' in message && message.request !== NO_REQUEST && message.slots.length + message.held.length === 0;
+    if (isLeaseMessage || this.#flushAndCheckSynced()) return this.#send(peer.id, message);
     // the bytes of a push are only valid in this turn
     const lasting = message.type === 'push' ? { ...message, bytes: Buffer.from(message.bytes) } : message;
     const { resetCount } = peer;
@@ -61,7 +61,7 @@ export class SyncBarrier {
   /** The last entry of the log that is on the disk. If it has later ones, `onSynced` is called once these are there too. */
   syncedEndOf(log: SlotLog, onSynced: () => void): number {
     const { end } = log;
-    const synced = this.#isSynced() ? end : (this.#syncedEnds.get(log) ?? 0);
+    const synced = this.#flushAndCheckSynced() ? end : (this.#syncedEnds.get(log) ?? 0);
     this.#syncedEnds.set(log, synced);
     if (synced < end) {
       this.#afterSync(() => {
@@ -79,7 +79,7 @@ export class SyncBarrier {
       this.#port.fail(`fsync has not finished in ${STUCK_CHECKS_MAX} s, so this node stops and the others take over`);
   }
 
-  #isSynced(): boolean {
+  #flushAndCheckSynced(): boolean {
     this.#flushJournal();
     return this.#waiting.length === 0 && this.#port.synced === this.#port.appended;
   }

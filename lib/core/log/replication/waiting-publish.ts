@@ -25,6 +25,7 @@ export class WaitingPublish {
   readonly since: number;
   /** The publisher has got its answer, which may be an error such as `timeout`. */
   isAnswered = false;
+  /** Where the bytes of the stored entry are. */
   readonly #buffer: Buffer;
   readonly #start: number;
 
@@ -59,7 +60,6 @@ export class WaitingPublish {
     );
   }
 
-  /** The answer to the publisher. */
   success(copies: number): AppendResult {
     const { request, channel, log, s } = this;
     const position = positionAfter({ logId: log.id, s, others: channel.othersInHead(log) });
