@@ -42,7 +42,7 @@ export class ClusterClock {
     return this.at(now) + (this.#peers.get(peer)?.aheadMs ?? 0);
   }
 
-  /** The earliest start of any node that this node has heard of, directly or not; 0 if any has restored history. */
+  /** The cluster's start: the earliest start of any node heard of, directly or not. 0 if a node has restored older history. */
   get beganAt(): number {
     return this.#beganAt;
   }
@@ -72,6 +72,7 @@ export class ClusterClock {
   messageFor(peer: NodeId, now: number): TimeMessage {
     const clock = this.#peers.get(peer);
     const beganAt = Math.min(this.#beganAt, Math.floor(this.at(now)));
+    // as in NTP, the echo lets the peer compute the round trip: its own send time, and how long this node took to answer
     const echo =
       clock === undefined ? null : { sentAt: clock.sentAt, heldMs: Math.round(now - clock.receivedAt), beganAt };
     return { type: 'time', sentAt: Math.round(now), time: Math.round(this.at(now)), echo };

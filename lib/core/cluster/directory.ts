@@ -69,7 +69,7 @@ export class Directory {
     return { self: false, id: member.id, url: member.record.url };
   }
 
-  /** Where a client goes if this node fails: its channel's holders, or up to `copies` peers if `channel` is ''. */
+  /** Where a client goes if this node fails: to the holders of its home channel, or to any peers if it has none (''). */
   fallbackUrls(channel: string, copies: number): string[] {
     const urlOf = ({ record }: Member): string => record.url;
     if (channel === '') return this.alivePeers().slice(0, copies).map(urlOf);
@@ -93,8 +93,8 @@ export class Directory {
     const { self } = this.#membership;
     const slot = table.slotOf(channel);
     const holders = table.holdersOf(slot).map((id) => ({ id, url: this.#membership.get(id)?.record.url ?? '' }));
-    const [owner, ...copies] = holders;
-    return { channel, slot, iteration: table.iteration, owner: owner ?? { id: self.id, url: self.url }, copies };
+    const [owner = { id: self.id, url: self.url }, ...copies] = holders;
+    return { channel, slot, iteration: table.iteration, owner, copies };
   }
 
   cluster({ connections, ...figures }: OwnFigures): ClusterInfo {

@@ -1,6 +1,6 @@
 /**
- * State that depends on a slot's owner, such as a feed or a roster, belongs to an ownership epoch. A new table or a
- * broken link ends the epoch, which invalidates all that state in one step; it is cleaned up later. An epoch never
+ * State that depends on a slot's owner, such as a feed or a list of a channel's readers, belongs to an ownership epoch. A new
+ * table or a broken link ends the epoch, which invalidates all that state in one step; it is cleaned up later. An epoch never
  * resumes: if the slot returns to the same owner, a new one begins.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';

@@ -37,23 +37,22 @@ export interface NetworkParts {
 export class PeerNetwork {
   readonly #parts: NetworkParts;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
-  /** The outboxes that `flush` visits. Invariant: every outbox that is not empty is among them. */
-  #filled: PeerOutbox[] = [];
+  /** Invariant: it contains every outbox that is not empty. */
+  #toFlush: PeerOutbox[] = [];
   readonly #linked = new Set<NodeId>();
   /** Peers whose link broke, and that have sent nothing since, each with the reason why the last connection ended. */
   readonly #unreachable = new Map<NodeId, LinkDownReason>();
-  /** Client connections that each peer last reported. */
-  readonly #connections = new Map<NodeId, number>();
-  /** The wire version of each peer's latest link. */
-  readonly #wires = new Map<NodeId, number>();
+  readonly #clientCounts = new Map<NodeId, number>();
+  readonly #wireVersions = new Map<NodeId, number>();
   /** For each linked peer: when its last frame arrived, and when frames last resumed after a long silence. */
   readonly #heard = new Map<NodeId, { at: number; resumedAt: number }>();
-  readonly #silenceMs: number;
+  readonly #longSilenceMs: number;
   #lastLoad: LoadMessage | null = null;
-  #faultAt = Number.NEGATIVE_INFINITY;
+  #lastFaultAt = Number.NEGATIVE_INFINITY;
 
   constructor(parts: NetworkParts, leaseMs: number) {
-    this.#silenceMs = Math.max(leaseMs, 1.25 * REPORT_INTERVAL_MS);
+    // an idle link carries only the reports, so the pause between two of them is not a silence
+    this.#longSilenceMs = Math.max(leaseMs, 1.25 * REPORT_INTERVAL_MS);
     this.#parts = parts;
     parts.timers.every(REPORT_INTERVAL_MS, (now) => this.#report(now));
   }
@@ -67,10 +66,11 @@ export class PeerNetwork {
    * refuses connections does not count as silent, because its clients go elsewhere at once.
    */
   hadFaultSince(time: number): boolean {
-    const isSilent = ({ id, state }: Member): boolean =>
-      (state === 'suspect' || state === 'failed' || (state !== 'left' && this.isUnreachable(id))) &&
-      !this.isRefusing(id);
-    return this.#faultAt > time || this.#parts.membership.members().some(isSilent);
+    const isSilent = ({ id, state }: Member): boolean => {
+      if (state === 'left' || this.isRefusing(id)) return false;
+      return state === 'suspect' || state === 'failed' || this.isUnreachable(id);
+    };
+    return this.#lastFaultAt > time || this.#parts.membership.members().some(isSilent);
   }
 
   get unreachable(): Iterable<NodeId> {
@@ -84,7 +84,7 @@ export class PeerNetwork {
 
   /** `hadLeaseLapse`: this node was recently cut off, so the first frames may carry requests that have timed out. */
   onLinkUp(peer: NodeId, wire: number, now: number, hadLeaseLapse = false): void {
-    this.#wires.set(peer, wire);
+    this.#wireVersions.set(peer, wire);
     this.#linked.add(peer);
     this.#heard.set(peer, { at: now, resumedAt: hadLeaseLapse ? now : Number.NEGATIVE_INFINITY });
     this.markReachable(peer);
@@ -94,12 +94,12 @@ export class PeerNetwork {
   onLinkDown(peer: NodeId, why: LinkDownReason): void {
     this.#linked.delete(peer);
     this.#heard.delete(peer);
-    // what waits is dropped with the link
+    // empties the outbox, because `#toFlush` may still list it
     this.#outboxes.get(peer)?.take();
     this.#outboxes.delete(peer);
     if (this.#urlOf(peer) === undefined) {
-      this.#connections.delete(peer);
-      this.#wires.delete(peer);
+      this.#clientCounts.delete(peer);
+      this.#wireVersions.delete(peer);
     } else if (why !== 'idle') this.#unreachable.set(peer, why);
   }
 
@@ -111,14 +111,14 @@ export class PeerNetwork {
     if (from === 'suspect' && to === 'alive') this.#parts.sessionMoves.rescan();
     if (to === 'forgotten') this.#forget(peer);
     else if ([from, to].some((state) => state === 'suspect' || state === 'failed'))
-      this.#faultAt = this.#parts.slices.now;
+      this.#lastFaultAt = this.#parts.slices.now;
   }
 
-  /** Call it before handling a frame. The first frame after `lapsedAt` (`Lease.lapsedAt`) also ends a silence. */
+  /** Call it before handling a frame. `lapsedAt`: when this node last had no lease, which also counts as a silence. */
   onHeard(peer: NodeId, now: number, lapsedAt: number): void {
     const heard = this.#heard.get(peer);
     if (heard === undefined) return;
-    if (now - heard.at >= this.#silenceMs || heard.at <= lapsedAt) heard.resumedAt = now;
+    if (now - heard.at >= this.#longSilenceMs || heard.at <= lapsedAt) heard.resumedAt = now;
     heard.at = now;
   }
 
@@ -133,7 +133,7 @@ export class PeerNetwork {
   }
 
   onLoad(peer: NodeId, connections: number): void {
-    this.#connections.set(peer, connections);
+    this.#clientCounts.set(peer, connections);
   }
 
   onTime(peer: NodeId, message: Extract<RoutingMessage, { type: 'time' }>, now: number): void {
@@ -141,21 +141,21 @@ export class PeerNetwork {
   }
 
   #forget(peer: NodeId): void {
-    this.#connections.delete(peer);
+    this.#clientCounts.delete(peer);
     // a new process of the peer may have linked already
-    if (!this.#linked.has(peer)) this.#wires.delete(peer);
+    if (!this.#linked.has(peer)) this.#wireVersions.delete(peer);
     this.#parts.clock.forget(peer);
     this.#unreachable.delete(peer);
   }
 
   /** Client connections that the peer last reported; -1 if it has not reported yet. */
   connectionsOf(peer: NodeId): number {
-    return this.#connections.get(peer) ?? -1;
+    return this.#clientCounts.get(peer) ?? -1;
   }
 
   /** Undefined if this node has had no link with the peer. */
   wireOf(peer: NodeId): number | undefined {
-    return this.#wires.get(peer);
+    return this.#wireVersions.get(peer);
   }
 
   isUnreachable(peer: NodeId): boolean {
@@ -213,12 +213,12 @@ export class PeerNetwork {
 
   /** `urgent` leaves out peers for which only answers to publishes wait. */
   flush(what: 'urgent' | 'all'): void {
-    if (this.#filled.length === 0) return;
-    const outboxes = this.#filled;
-    this.#filled = [];
+    if (this.#toFlush.length === 0) return;
+    const outboxes = this.#toFlush;
+    this.#toFlush = [];
     for (const outbox of outboxes) {
       if (what === 'all' || outbox.isUrgent) this.#sendFrames(outbox);
-      else this.#filled.push(outbox);
+      else this.#toFlush.push(outbox);
     }
   }
 
@@ -227,9 +227,9 @@ export class PeerNetwork {
     const to = outbox.peer;
     for (const messages of outbox.take()) {
       // a node that joins or returns may send requests before this one has its record, and then waits for the answers
-      const url = this.#urlOf(to) ?? (this.#linked.has(to) ? '' : undefined);
-      if (url === undefined) this.#outboxes.delete(to);
-      else ports.sendFrame(to, url, encodeFrame(membership.digest(), placement.table.iteration, messages));
+      const url = this.#urlOf(to);
+      if (url === undefined && !this.#linked.has(to)) this.#outboxes.delete(to);
+      else ports.sendFrame(to, url ?? '', encodeFrame(membership.digest(), placement.table.iteration, messages));
     }
   }
 
@@ -240,11 +240,11 @@ export class PeerNetwork {
   /** Also schedules the outbox for the next flush, so the caller must add a message to it. */
   #outboxOf(peer: NodeId): PeerOutbox {
     const outbox = this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox(peer)).get(peer)!;
-    if (outbox.isEmpty) this.#filled.push(outbox);
+    if (outbox.isEmpty) this.#toFlush.push(outbox);
     return outbox;
   }
 
-  /** A peer sends no readers to a node whose load it does not know. */
+  /** Does not wait for the next report, because a peer sends no readers to a node whose load it does not know. */
   #sendLoadAndTime(peer: NodeId, now: number): void {
     if (!this.#linked.has(peer)) return;
     if (this.#lastLoad !== null) this.sendRouting(peer, this.#lastLoad);

@@ -8,7 +8,7 @@ import { type Forward, ForwardsWriter } from '../../wire/peer/forwards.js';
 import { FRAME_BYTES_TARGET } from '../../wire/peer/peer-frame.js';
 import { type EncodedMessage, encodeRouting } from '../../wire/peer/routing.js';
 
-/** Forwards and answers are batched into messages of about this size at most. */
+/** Forwarded publishes, and the answers to such publishes, are batched into messages of about this size at most. */
 const BATCH_BYTES_MAX = 256 * 1024;
 const BATCH_BYTES_INITIAL = 4 * 1024;
 

@@ -1,6 +1,6 @@
 /**
  * The slot tables that this node uses: the current one, the one after the pending joins and leaves, and the one for redirecting
- * clients. All are computed from this node's view of the members alone.
+ * clients. The last two are called the plan. All are computed from this node's view of the members alone.
  */
 
 import { remember } from '../../base/remember.js';
@@ -40,24 +40,25 @@ interface PlacementParts {
 export class Placement {
   readonly #parameters: TableParameters;
   readonly #parts: PlacementParts;
-  readonly #cache = new LayoutCache();
+  readonly #layouts = new LayoutCache();
   /** An LRU cache of tables, keyed by their members as JSON. */
   readonly #tables = new Map<string, Table>();
   #table: Table;
   #nextTable: Table | null = null;
   /** Null if no node is draining. */
   #homeTable: Table | null = null;
-  /** The members have changed since the work of `#plan` last began. */
+  /** The members have changed since the work of `#runPlanning` last began. */
   #isPlanOutdated = false;
-  readonly #plan: (budget: number) => void;
-  readonly #prepare: () => void;
+  readonly #runPlanning: (budget: number) => void;
+  /** Begins to compute in slices what `adopt` is about to need. */
+  readonly prepare: () => void;
 
   constructor(parameters: TableParameters, parts: PlacementParts) {
     this.#parameters = parameters;
     this.#parts = parts;
-    this.#table = buildTable(parameters, [], this.#cache);
-    this.#plan = parts.slices.backgroundJob(() => this.#computePlan());
-    this.#prepare = parts.slices.job(() => this.#computeAhead());
+    this.#table = buildTable(parameters, [], this.#layouts);
+    this.#runPlanning = parts.slices.backgroundJob(() => this.#computePlan());
+    this.prepare = parts.slices.job(() => this.#computeAhead());
   }
 
   get table(): Table {
@@ -82,7 +83,6 @@ export class Placement {
     return this.#table.slotOf(channel);
   }
 
-  /** Undefined if no node owns the slot. */
   ownerOf(slot: Slot): NodeId | undefined {
     return this.#table.ownerOf(slot);
   }
@@ -102,11 +102,6 @@ export class Placement {
     return this.#tables.get(JSON.stringify(this.#tableMembers())) === this.#nextTable;
   }
 
-  /** Begins to compute in slices what `adopt` is about to need. */
-  prepare(): void {
-    this.#prepare();
-  }
-
   /** Replaces `table` with the one for the current view of the members. Call `planNext` after it. */
   adopt(): void {
     this.#table = finish(this.#build());
@@ -115,7 +110,7 @@ export class Placement {
   /** Computes `nextTable` and `homeTable` from the current view: at once if that is cheap, as when no node is joining or draining. */
   planNext(): void {
     this.#isPlanOutdated = true;
-    this.#plan(PLAN_AT_ONCE_BUDGET);
+    this.#runPlanning(PLAN_AT_ONCE_BUDGET);
   }
 
   /** The table as if this node had joined. It shows which slots the node must copy before it may own any. */
@@ -144,8 +139,8 @@ export class Placement {
     const members = this.#tableMembers(forecast);
     const key = JSON.stringify(members);
     const table =
-      this.#tables.get(key) ?? (yield* tableInSteps(this.#parameters, withLimitedWeights(members), this.#cache));
-    this.#tables.delete(key);
+      this.#tables.get(key) ?? (yield* tableInSteps(this.#parameters, withLimitedWeights(members), this.#layouts));
+    this.#tables.delete(key); // so that the table becomes the most recently used
     remember(this.#tables, key, table, TABLES_KEPT);
     return table;
   }

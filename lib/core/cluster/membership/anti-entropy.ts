@@ -9,6 +9,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { Claim, MemberRecord, MembershipMessage, SyncList, SyncPart } from '../../../wire/peer/membership.js';
 import type { Random } from '../../runtime/random.js';
+import { BITS_PER_LEVEL, FANOUT } from './hash-tree.js';
 import type { MembershipTiming } from './options.js';
 import { hashOf, type MemberEntry, type MembershipView, sortById } from './view.js';
 
@@ -42,13 +43,12 @@ export class AntiEntropy {
   readonly #timing: MembershipTiming;
   readonly #view: MembershipView;
   readonly #ports: AntiEntropyPorts;
-  /** The most recent digest of each peer whose view differs, the latest sender last. Invariant: `dueAt` is finite unless the map is empty. */
+  /** The digest of each peer whose view differs, the latest sender last. Invariant: while there are any, `dueAt` is finite. */
   readonly #differingPeers = new Map<NodeId, string>();
   readonly #lastComparisons = new Map<NodeId, Comparison>();
   /** Starts as true, because a new node knows no other member. */
   #isFarBehind = true;
-  /** When this node last began a comparison. */
-  #lastBeganAt = Number.NEGATIVE_INFINITY;
+  #lastComparedAt = Number.NEGATIVE_INFINITY;
   dueAt = Number.POSITIVE_INFINITY;
   /** When a peer last had the same view as this node. */
   agreedAt: number | undefined;
@@ -91,7 +91,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Whether neither view has changed since a recent comparison. The views can still differ, because one node has declared a member failed and the other still gives that member time to answer.
+   * Whether neither view has changed since a recent comparison. The views can still differ, because one node has declared a
+   * member failed and the other still gives that member time to answer.
    */
   #wereJustCompared(peer: NodeId, digest: string, now: number): boolean {
     const last = this.#lastComparisons.get(peer);
@@ -115,28 +116,21 @@ export class AntiEntropy {
 
   /** Begins a comparison with this peer. Returns false if this node has just begun another one. */
   beginComparison(peer: NodeId, now: number): boolean {
-    if (now - this.#lastBeganAt < this.#timing.syncDelayMs / FAR_BEHIND_SPEEDUP) return false;
-    this.#lastBeganAt = now;
-    const parts = [{ bits: 0, prefix: 0, digests: this.#view.hashTree.hashesIn(0, 0) }];
-    this.#ports.send(peer, { type: 'sync', count: this.#view.size, parts, lists: [] });
+    if (now - this.#lastComparedAt < this.#timing.syncDelayMs / FAR_BEHIND_SPEEDUP) return false;
+    this.#lastComparedAt = now;
+    const root = { bits: 0, prefix: 0, digests: this.#view.hashTree.hashesIn(0, 0) };
+    this.#ports.send(peer, { type: 'sync', count: this.#view.size, parts: [root], lists: [] });
     return true;
   }
 
-  /** `count`: the number of members that the peer knows. */
-  onSync(from: NodeId, count: number, parts: readonly SyncPart[], lists: readonly SyncList[]): void {
-    if (parts.length > 0 && count * 2 < this.#view.size) {
-      this.#sendRecords(from, this.#sample(SAMPLE_MAX));
-      return;
-    }
-    if (count > this.#view.size * FAR_BEHIND_FACTOR) this.#isFarBehind = true;
+  onSync(from: NodeId, peerViewSize: number, parts: readonly SyncPart[], lists: readonly SyncList[]): void {
+    if (parts.length > 0 && peerViewSize * 2 < this.#view.size) return this.#sendRecords(from, this.#sampleRecords());
+    if (peerViewSize > this.#view.size * FAR_BEHIND_FACTOR) this.#isFarBehind = true;
     this.#answerParts(from, parts);
     this.#answerLists(from, lists);
   }
 
-  /**
-   * Also sends the last records of forgotten members: a peer believes that a member is gone only once it has that member's
-   * last record.
-   */
+  /** Also answers for forgotten members, because a peer believes that a member is gone only once it has its last record. */
   onWant(from: NodeId, ids: readonly NodeId[]): void {
     const records = ids.flatMap((id) => this.#view.recordOf(id) ?? []);
     this.#sendRecords(from, records);
@@ -157,11 +151,11 @@ export class AntiEntropy {
     for (const part of parts) {
       const mine = hashTree.hashesIn(part.bits, part.prefix);
       // begin at a random subpart, because not all may fit into this answer
-      const start = this.#ports.random.below(16);
-      for (let i = 0; i < 16; i++) {
-        const at = (start + i) % 16;
+      const start = this.#ports.random.below(FANOUT);
+      for (let i = 0; i < FANOUT; i++) {
+        const at = (start + i) % FANOUT;
         if (mine[at] === part.digests[at]) continue;
-        const bits = part.bits + 4;
+        const bits = part.bits + BITS_PER_LEVEL;
         const prefix = (part.prefix | (at << (32 - bits))) >>> 0;
         const members = hashTree.membersIn(bits, prefix);
         const count = members.length;
@@ -179,7 +173,7 @@ export class AntiEntropy {
       this.#ports.send(from, { type: 'sync', count: this.#view.size, parts: subparts, lists });
   }
 
-  /** Sends the records and claims that the peer may lack, and asks for those that this node may lack. */
+  /** Sends the records and claims (that a member has failed) that the peer may lack, and asks for those that this node may lack. */
   #answerLists(from: NodeId, lists: readonly SyncList[]): void {
     const wanted: NodeId[] = [];
     const records: MemberRecord[] = [];
@@ -224,10 +218,10 @@ export class AntiEntropy {
     }
   }
 
-  #sample(count: number): MemberRecord[] {
+  #sampleRecords(): MemberRecord[] {
     const { entries } = this.#view;
     const start = this.#ports.random.below(entries.length);
-    const length = Math.min(count, entries.length);
+    const length = Math.min(SAMPLE_MAX, entries.length);
     return Array.from({ length }, (_, i) => (entries[(start + i) % entries.length] as MemberEntry).record);
   }
 }

@@ -51,11 +51,10 @@ export class Founding {
   readonly #seedCount: number;
   /** When this node started, plus the length of all stalls since, because a blocked node cannot meet others. */
   #startedAt = 0;
-  /** When the first other node was met; null until then. */
-  #metAt: number | null = null;
+  #firstPeerMetAt: number | null = null;
   /** The number of live members, including this node, and when it last changed. */
-  #size = 1;
-  #sizeChangedAt = 0;
+  #liveCount = 1;
+  #countChangedAt = 0;
 
   constructor(options: MembershipOptions, parts: FoundingParts) {
     this.#parts = parts;
@@ -71,11 +70,10 @@ export class Founding {
     this.#startedAt = now;
   }
 
-  /** The event loop was blocked for this long. */
-  extendDeadlines(ms: number): void {
-    this.#startedAt += ms;
-    if (this.#metAt !== null) this.#metAt += ms;
-    this.#sizeChangedAt += ms;
+  extendDeadlines(blockedMs: number): void {
+    this.#startedAt += blockedMs;
+    if (this.#firstPeerMetAt !== null) this.#firstPeerMetAt += blockedMs;
+    this.#countChangedAt += blockedMs;
   }
 
   onSeedAnswered(seed: string): void {
@@ -93,16 +91,16 @@ export class Founding {
   mayFinishJoining(agreedAt: number | undefined, now: number): boolean {
     if (agreedAt !== undefined && this.#clusterExists) return true;
     const size = this.#parts.view.liveCount;
-    if (size !== this.#size) this.#sizeChangedAt = now;
-    this.#size = size;
-    if (this.#countSeeds('incompatible') > 0 || this.#mayBeOutdated) return false;
+    if (size !== this.#liveCount) this.#countChangedAt = now;
+    this.#liveCount = size;
+    if (this.#countSeeds('incompatible') > 0 || this.#mayHaveOutdatedHistory) return false;
     if (size === 1) return this.#mayStartAlone(now);
-    this.#metAt ??= now;
+    this.#firstPeerMetAt ??= now;
     const isViewStable =
-      agreedAt !== undefined && agreedAt >= this.#sizeChangedAt && now - this.#sizeChangedAt >= this.#quietMs;
+      agreedAt !== undefined && agreedAt >= this.#countChangedAt && now - this.#countChangedAt >= this.#quietMs;
     if (!isViewStable) return false;
     if (this.#isRejected) return this.#bootstrap && now - this.#startedAt >= SEARCH_MS;
-    return size * 2 > this.#expectedCount || now - this.#metAt >= MAJORITY_WAIT_MS;
+    return size * 2 > this.#expectedCount || now - this.#firstPeerMetAt >= MAJORITY_WAIT_MS;
   }
 
   /**
@@ -135,16 +133,14 @@ export class Founding {
     return 1 + Math.max(otherSeeds.length, new Set(this.#expected.map((member) => member.url)).size);
   }
 
-  /**
-   * Whether at least half of the seeds reject this node. A minority may be unrelated nodes that have taken over a seed's address.
-   */
+  /** Whether at least half of the seeds reject this node. A minority may be unrelated nodes at reused addresses. */
   get #isRejected(): boolean {
     const rejecting = this.#countSeeds('rejected');
     return rejecting > 0 && rejecting * 2 >= this.#seedCount;
   }
 
   /** Whether a member that stayed when this node left is still unreachable. */
-  get #mayBeOutdated(): boolean {
+  get #mayHaveOutdatedHistory(): boolean {
     if (!this.#saved.hasLeft || this.#bootstrap) return false;
     return this.#expected.some(({ id }) => !this.#parts.view.get(id)?.live);
   }

@@ -1,6 +1,4 @@
-/**
- * Chooses the peers for gossip. It takes linked peers in turn, so that gossip opens no links, and suspects only as a last resort.
- */
+/** Chooses the peers for gossip: linked peers in turn, so that gossip opens no links. Suspected members are a last resort. */
 import type { NodeId } from '../../../wire/ids.js';
 import type { Random } from '../../runtime/random.js';
 import type { LinkedPeers } from './linked-peers.js';

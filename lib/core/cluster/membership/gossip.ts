@@ -1,7 +1,8 @@
 /**
- * The queue of news for other nodes: at most one record and one claim per member. Each is sent in a few rounds, to a few peers
- * per round. Records come before claims, so that a refutation overtakes the suspicion. The comparison of views
- * (anti-entropy.ts) repairs what gossip misses, so a few rounds are enough, and even fewer when there is much news.
+ * The queue of news for other nodes: for each member at most one record (which the member has signed) and one claim (by others,
+ * that it is suspected, failed or forgotten). Each is sent in a few rounds, to a few peers per round. Records come before
+ * claims, so that a refutation overtakes the suspicion. The comparison of views (anti-entropy.ts) repairs what gossip misses,
+ * so a few rounds are enough, and even fewer when there is much news.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -15,13 +16,11 @@ const FEW_ITEMS = 3;
 const MANY_ITEMS = 64;
 /** In a cluster with more members than this, confirmations of a suspicion are sent in one round instead of two. */
 const MANY_MEMBERS = 200;
-/** Two flushes are at least this far apart. */
 const FLUSH_INTERVAL_MIN_MS = 25;
 
 export interface GossipSource {
   recordOf(id: NodeId): MemberRecord | undefined;
   claimOf(id: NodeId): Claim | undefined;
-  /** Up to `count` peers to send news to. */
   targets(count: number): readonly NodeId[];
   liveCount(): number;
   send(to: NodeId, message: MembershipMessage): void;
@@ -76,7 +75,7 @@ export class Gossip {
 
   flush(now: number): void {
     this.#flushedAt = now;
-    this.#queueConfirmations(now);
+    this.#queueDueConfirmations(now);
     const records = take(this.#records, LIMITS.newsRecordsMax, (id) => this.#source.recordOf(id));
     const claims = take(this.#claims, LIMITS.newsClaimsMax, (id) => this.#source.claimOf(id));
     if (records.length > 0 || claims.length > 0) {
@@ -90,8 +89,7 @@ export class Gossip {
     for (const due of this.#confirmations.values()) this.dueAt = Math.min(this.dueAt, due);
   }
 
-  /** Queues confirmations that were collected for long enough. */
-  #queueConfirmations(now: number): void {
+  #queueDueConfirmations(now: number): void {
     for (const [id, due] of this.#confirmations) {
       if (due > now) continue;
       this.#confirmations.delete(id);
@@ -100,23 +98,21 @@ export class Gossip {
   }
 
   /**
-   * The number of rounds for a new item. If there is little news, an item gets one more round. Without that round, one node in 10,000 would miss
-   * the suspicion of a single death, and would declare the member failed 1.5 s late.
+   * The number of rounds for a new item. If there is little news, an item gets one more round. Without that round, one node in
+   * 10,000 would miss the suspicion of a single death, and would declare the member failed 1.5 s late.
    */
-  #rounds(): number {
+  #roundsForNewItem(): number {
     if (this.queueLength > MANY_ITEMS) return 1;
     const rounds = Math.ceil(Math.log10(this.#source.liveCount() + 1));
     return Math.max(2, this.queueLength > FEW_ITEMS ? rounds - 1 : rounds);
   }
 
   #enqueue(queue: Map<NodeId, number>, id: NodeId, now: number): void {
-    const rounds = this.#rounds();
+    const rounds = this.#roundsForNewItem();
     queue.delete(id); // so that the item moves to the back
     queue.set(id, rounds);
-    this.dueAt = Math.min(
-      this.dueAt,
-      Math.max(now + this.#timing.gossipDelayMs, this.#flushedAt + FLUSH_INTERVAL_MIN_MS),
-    );
+    const flushAt = Math.max(now + this.#timing.gossipDelayMs, this.#flushedAt + FLUSH_INTERVAL_MIN_MS);
+    this.dueAt = Math.min(this.dueAt, flushAt);
   }
 }
 

@@ -7,7 +7,9 @@ import { assert } from '../../runtime/errors.js';
 /** The members of a leaf, the smallest part whose sum is stored, share this many top bits of their id hash. */
 const LEAF_BITS = 8;
 /** Each part consists of this many smaller ones. */
-const FANOUT = 16;
+export const FANOUT = 16;
+export const BITS_PER_LEVEL = 4;
+const LEAF_SUMS_OFFSET = FANOUT;
 
 interface Hashed {
   readonly idHash: number;
@@ -15,21 +17,20 @@ interface Hashed {
 }
 
 export class HashTree<Entry extends Hashed> {
-  /** The members of each leaf. */
-  readonly #members = new Array<Entry[] | undefined>(1 << LEAF_BITS).fill(undefined);
+  readonly #membersByLeaf = new Array<Entry[] | undefined>(1 << LEAF_BITS).fill(undefined);
   /** The sums of the 16 largest parts (4 bits), then of the 256 leaves (8 bits). Invariant: a part's sum is that of its leaves. */
-  readonly #sums = new Int32Array(FANOUT + (1 << LEAF_BITS));
+  readonly #sums = new Int32Array(LEAF_SUMS_OFFSET + (1 << LEAF_BITS));
 
   /** Does not change the sums: see `addToSums`. */
   add(entry: Entry): void {
     const at = leafOf(entry.idHash);
-    const members = this.#members[at];
+    const members = this.#membersByLeaf[at];
     if (members) members.push(entry);
-    else this.#members[at] = [entry];
+    else this.#membersByLeaf[at] = [entry];
   }
 
   delete(entry: Entry): void {
-    const members = this.#members[leafOf(entry.idHash)] ?? [];
+    const members = this.#membersByLeaf[leafOf(entry.idHash)] ?? [];
     const index = members.indexOf(entry);
     assert(index >= 0, 'each member is in the leaf of its id hash');
     members.splice(index, 1);
@@ -38,7 +39,7 @@ export class HashTree<Entry extends Hashed> {
   /** Adds `change` to the sums of the parts that contain a member with this id hash. */
   addToSums(idHash: number, change: number): void {
     this.#sums[largestPartOf(idHash)]! += change;
-    this.#sums[FANOUT + leafOf(idHash)]! += change;
+    this.#sums[LEAF_SUMS_OFFSET + leafOf(idHash)]! += change;
   }
 
   /** Members whose id hash begins with the `bits` top bits of `prefix`, in any order. `bits` is a multiple of 4. */
@@ -46,7 +47,7 @@ export class HashTree<Entry extends Hashed> {
     const [from, to] = leafRange(bits, prefix);
     const found: Entry[] = [];
     for (let at = from; at < to; at++)
-      for (const entry of this.#members[at] ?? [])
+      for (const entry of this.#membersByLeaf[at] ?? [])
         if (bits <= LEAF_BITS || (entry.idHash ^ prefix) >>> (32 - bits) === 0) found.push(entry);
     return found;
   }
@@ -55,13 +56,13 @@ export class HashTree<Entry extends Hashed> {
   hashesIn(bits: number, prefix: number): number[] {
     const sums = new Array<number>(FANOUT).fill(0);
     if (bits < LEAF_BITS) {
-      const first = bits === 0 ? 0 : FANOUT * (1 + largestPartOf(prefix));
+      const first = bits === 0 ? 0 : LEAF_SUMS_OFFSET + FANOUT * largestPartOf(prefix);
       for (let i = 0; i < FANOUT; i++) sums[i] = (this.#sums[first + i] as number) >>> 0;
       return sums;
     }
     for (const { idHash, stateHash } of this.membersIn(bits, prefix)) {
       // the four bits after the prefix select the smaller part
-      const at = (idHash >>> (28 - bits)) & 15;
+      const at = (idHash >>> (32 - bits - BITS_PER_LEVEL)) & (FANOUT - 1);
       sums[at] = ((sums[at] as number) + stateHash) >>> 0;
     }
     return sums;
@@ -69,7 +70,7 @@ export class HashTree<Entry extends Hashed> {
 }
 
 function largestPartOf(hash: number): number {
-  return hash >>> 28;
+  return hash >>> (32 - BITS_PER_LEVEL);
 }
 
 function leafOf(hash: number): number {

@@ -6,13 +6,13 @@ import { type Random, shuffle } from '../../runtime/random.js';
 
 export class LinkedPeers {
   /** Invariant: it maps exactly the `#peers`, each to its index there. */
-  readonly #index = new Map<NodeId, number>();
+  readonly #indexOf = new Map<NodeId, number>();
   readonly #peers: NodeId[] = [];
   /** Peers that `next` returns before it starts again. */
   #remaining: NodeId[] = [];
 
   has(peer: NodeId): boolean {
-    return this.#index.has(peer);
+    return this.#indexOf.has(peer);
   }
 
   get peers(): readonly NodeId[] {
@@ -20,20 +20,20 @@ export class LinkedPeers {
   }
 
   add(peer: NodeId): void {
-    if (this.#index.has(peer)) return;
-    this.#index.set(peer, this.#peers.length);
+    if (this.#indexOf.has(peer)) return;
+    this.#indexOf.set(peer, this.#peers.length);
     this.#peers.push(peer);
   }
 
   delete(peer: NodeId): void {
-    const at = this.#index.get(peer);
+    const at = this.#indexOf.get(peer);
     if (at === undefined) return;
     assert(this.#peers[at] === peer, 'a linked peer is at its index');
     const last = this.#peers.pop() as NodeId;
-    this.#index.delete(peer);
+    this.#indexOf.delete(peer);
     if (last === peer) return;
     this.#peers[at] = last;
-    this.#index.set(last, at);
+    this.#indexOf.set(last, at);
   }
 
   /** Returns each peer once, then starts again in a new random order, so that consecutive gossip rounds reach different peers. */

@@ -1,5 +1,7 @@
 /**
- * The members of the cluster as this node sees them: SWIM with Lifeguard (docs/design/membership.md). This class connects the components in this folder, and passes each input to the one that handles it.
+ * The members of the cluster as this node sees them: SWIM with Lifeguard (docs/design/membership.md). Nodes exchange records,
+ * which a member signs about itself, and claims, in which others say that it is suspected, failed or forgotten (removed from
+ * the view). This class connects the components in this folder, and passes each input to the one that handles it.
  */
 
 import type { Generation, NodeId } from '../../../wire/ids.js';
@@ -22,23 +24,24 @@ import { compareVersions, type RecordVersion } from './record.js';
 import { hasSuccessor } from './successor.js';
 import { Suspicions } from './suspicions.js';
 import { TableSchedule } from './table-schedule.js';
-import type { DialFailure, LinkDownReason, Member, MemberState, MembershipPorts } from './types.js';
+import type { DialFailure, LinkDownReason, Member, MembershipPorts } from './types.js';
 import { UnmetMembers } from './unmet-members.js';
 import { type MemberEntry, MembershipView } from './view.js';
 
 export type { Member, MemberState, MembershipPorts } from './types.js';
+
+const AT_ONCE = true;
 
 export class Membership {
   readonly #timing: MembershipTiming;
   readonly #ports: MembershipPorts;
   readonly #view: MembershipView;
   readonly #ownRecord: OwnRecord;
-  /** This node's entry in the view. Invariant: it has the state that this node signed, because claims against it are refuted, never applied. */
+  /** Invariant: it has the state that this node signed, because claims against this node are refuted, never applied. */
   readonly #self: MemberEntry;
   /** Never contains this node's own id, even if another process with the same key has connected. */
   readonly #links = new LinkedPeers();
   readonly #health: LocalHealth;
-  readonly #neighbours: Neighbours;
   readonly #prober: Prober;
   readonly #gossip: Gossip;
   readonly #reaper: Reaper;
@@ -62,17 +65,16 @@ export class Membership {
     this.#timing = options.timing;
     this.#ports = ports;
     this.#tableSchedule = new TableSchedule(options.timing.tableQuietMs, options.timing.tableMaxMs);
-    const events = {
-      onTransition: (entry: MemberEntry, from: MemberState | undefined, to: MemberState, because: string) => {
+    this.#view = new MembershipView({
+      onTransition: (entry, from, to, because) => {
         this.#hasViewChanged = true;
         ports.onTransition?.(entry.id, from, to, entry.record, because);
       },
-      onTableChange: (atOnce: boolean) => this.#tableSchedule.onChange(this.#now, atOnce),
+      onTableChange: (atOnce) => this.#tableSchedule.onChange(this.#now, atOnce),
       onMetChange: () => {
         this.#hasViewChanged = true;
       },
-    };
-    this.#view = new MembershipView(events);
+    });
     const send = (to: NodeId, message: MembershipMessage) => this.#send(to, message);
     const { random } = ports;
     this.#gossip = new Gossip(options.timing, {
@@ -89,8 +91,9 @@ export class Membership {
       onSuspected: () => this.#health.degrade(),
     });
     this.#self = this.#ownRecord.entry;
-    this.#neighbours = new Neighbours(this.#view, this.#self, options.timing.neighbours);
-    this.#prober = new Prober(options.timing, this.#view, this.#self, this.#neighbours, this.#health, {
+    const neighbours = new Neighbours(this.#view, this.#self, options.timing.neighbours);
+    const parts = { view: this.#view, self: this.#self, gossip: this.#gossip, health: this.#health, neighbours };
+    this.#prober = new Prober(options.timing, parts, {
       send,
       random,
       notifySuspect: (entry) => this.#suspicions.notifySuspect(entry),
@@ -108,15 +111,7 @@ export class Membership {
     this.#reaper = new Reaper(options.timing, this.#view, this.#self, this.#gossip, this.#unmet);
     this.#suspicions = new Suspicions(
       options.timing,
-      {
-        view: this.#view,
-        self: this.#self,
-        health: this.#health,
-        neighbours: this.#neighbours,
-        prober: this.#prober,
-        gossip: this.#gossip,
-        reaper: this.#reaper,
-      },
+      { ...parts, prober: this.#prober, reaper: this.#reaper },
       { send, random, close: (peer) => ports.close(peer) },
     );
     this.#antiEntropy = new AntiEntropy(options.timing, this.#view, {
@@ -124,12 +119,7 @@ export class Membership {
       random,
       claimOf: (id) => this.#suspicions.claimOf(id),
     });
-    this.#founding = new Founding(options, {
-      view: this.#view,
-      self: this.#self,
-      gossip: this.#gossip,
-      isAuthentic: (record) => this.#ownRecord.isAuthentic(record),
-    });
+    this.#founding = new Founding(options, { ...parts, isAuthentic: (record) => this.#ownRecord.isAuthentic(record) });
     this.#reconnector = new Reconnector(options, this.#view, {
       random,
       dial: (url) => ports.dial(url),
@@ -146,7 +136,7 @@ export class Membership {
     this.#now = now;
     this.#isStopped = false;
     this.#tableSchedule.reset();
-    this.#tableSchedule.onChange(now, true);
+    this.#tableSchedule.onChange(now, AT_ONCE);
     this.#founding.start(now);
     this.#reaper.start(now);
     this.#prober.start(now);
@@ -198,7 +188,7 @@ export class Membership {
 
   /** If the table is outdated, makes the next one due without waiting for further changes. */
   adoptTableNow(now: number): void {
-    if (this.isTableOutdated) this.#tableSchedule.onChange(now, true);
+    if (this.isTableOutdated) this.#tableSchedule.onChange(now, AT_ONCE);
   }
 
   /** Whether the table must be rebuilt now. Returns true only once per change. */
@@ -390,7 +380,6 @@ export class Membership {
     this.#founding.extendDeadlines(ms);
   }
 
-  /** Schedules the next tick, and reports a change of the view. */
   #endInput(): void {
     assert(this.#self.state === this.#self.record.state, 'a node never suspects itself or declares itself failed');
     this.#tickAt = this.#isStopped

@@ -31,25 +31,23 @@ export function leavingMembers(saved: SavedMembership | null): readonly MemberRe
   return saved?.members.filter(({ state }) => state === 'draining') ?? [];
 }
 
-/**
- * Decides which members to store. Failed ones are included, because in an outage the last node to die has seen all others fail.
- */
+/** Decides which members to store. Failed ones are included, because the last node to die in an outage has seen all others fail. */
 export class MemberMemory {
   readonly #self: NodeId;
   readonly #copies: number;
   /**
-   * Members that are draining, or that left while this node was draining. They are stored because, if all nodes stop together, none can hand over its history.
+   * Members that are draining, or that left while this node was draining. They are stored because, if all nodes stop together,
+   * none can hand over its history.
    */
   readonly #leaving = new Map<NodeId, MemberRecord>();
   /** The generations of the members that were leaving when this node's previous process stopped. */
-  readonly #leftBefore: ReadonlyMap<NodeId, number>;
-  /** What was stored last, as text to compare. */
-  #stored = '';
+  readonly #leavingAtLastStop: ReadonlyMap<NodeId, number>;
+  #lastStoredText = '';
 
   constructor(self: NodeId, copies: number, saved: SavedMembership | null) {
     this.#self = self;
     this.#copies = copies;
-    this.#leftBefore = new Map(leavingMembers(saved).map(({ id, generation }) => [id, generation]));
+    this.#leavingAtLastStop = new Map(leavingMembers(saved).map(({ id, generation }) => [id, generation]));
   }
 
   /**
@@ -57,13 +55,12 @@ export class MemberMemory {
    * history, but its absence is not a sign of a partition, so `--when-short` does not count it as missing.
    */
   hasStoppedWithPreviousProcess({ id, record }: Member): boolean {
-    return this.#leftBefore.get(id) === record.generation;
+    return this.#leavingAtLastStop.get(id) === record.generation;
   }
 
-  /** Another member has a new state. `isDraining`: this node is draining. */
-  onTransition(record: MemberRecord, to: Member['state'], isDraining: boolean): void {
+  onTransition(record: MemberRecord, to: Member['state'], isSelfDraining: boolean): void {
     if (record.state === 'draining' && to !== 'forgotten') this.#leaving.set(record.id, record);
-    else if (to !== 'left' || !isDraining) this.#leaving.delete(record.id);
+    else if (to !== 'left' || !isSelfDraining) this.#leaving.delete(record.id);
   }
 
   /** What to store now; null if that has not changed. */
@@ -71,17 +68,17 @@ export class MemberMemory {
     const staying = members.filter(({ id, record }) => id !== this.#self && record.state === 'alive');
     const saved = this.#withLeaving({ members: staying.map(({ record }) => record), hasLeft });
     const text = `${saved.hasLeft} ${saved.members.map((m) => `${m.id} ${m.generation} ${m.url} ${m.state}`).join()}`;
-    if (text === this.#stored) return null;
-    this.#stored = text;
+    if (text === this.#lastStoredText) return null;
+    this.#lastStoredText = text;
     return saved;
   }
 
   /** Adds the leaving members, unless this node has a copy of every slot, or has handed its history to members that stay. */
   #withLeaving(staying: SavedMembership): SavedMembership {
     const members = [...staying.members, ...this.#leaving.values()];
-    const holdsAll = members.length < this.#copies;
+    const holdsAllSlots = members.length < this.#copies;
     const hasHandedOver = staying.hasLeft && staying.members.length > 0;
-    return holdsAll || hasHandedOver ? staying : { members, hasLeft: false };
+    return holdsAllSlots || hasHandedOver ? staying : { members, hasLeft: false };
   }
 }
 

@@ -32,10 +32,10 @@ export class Neighbours {
     return this.#watched;
   }
 
-  /** True if there is a new live member, if a neighbour died, or if so few members are left that this node watches them all. */
   get #isOutdated(): boolean {
-    if (this.#checkedGains !== this.#view.liveGains || this.#view.liveCount <= 2 * this.#ringCount + 1) return true;
-    return this.#watched.some((entry) => !entry.live);
+    const hasNewMember = this.#checkedGains !== this.#view.liveGains;
+    const watchesAll = this.#view.liveCount - 1 <= 2 * this.#ringCount;
+    return hasNewMember || watchesAll || this.#watched.some((entry) => !entry.live);
   }
 
   watches(entry: MemberEntry): boolean {
@@ -47,10 +47,11 @@ export class Neighbours {
     if (others.length <= 2 * this.#ringCount) return others;
     const chosen = new Set<MemberEntry>();
     for (let ring = 0; ring < this.#ringCount; ring++) {
+      // multiples of the golden ratio give each ring an unrelated order
       const salt = Math.imul(ring + 1, 0x9e3779b9);
       const ownPlace = mix32(this.#self.idHash ^ salt);
       let next: MemberEntry | undefined;
-      let shortest = 0x1_0000_0000;
+      let shortest = 2 ** 32;
       for (const entry of others) {
         const distance = (mix32(entry.idHash ^ salt) - ownPlace) >>> 0;
         // `others` are in id order, so the lowest id wins a tie

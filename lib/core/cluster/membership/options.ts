@@ -12,9 +12,7 @@ import type { SavedMembership } from './memory.js';
 export interface MembershipTiming {
   /** A node sends one probe per interval, and waits that long for an answer. Lower: faster detection, but more traffic. */
   readonly probeIntervalMs: number;
-  /**
-   * After this time without an answer, helpers send indirect probes. It must exceed a round trip plus a normal event loop pause.
-   */
+  /** After this time without an answer, helpers probe indirectly. It must exceed a round trip plus a normal event loop pause. */
   readonly probeTimeoutMs: number;
   /** Nodes asked to probe on this node's behalf. More: fewer false suspicions on lossy links, more traffic when a node dies. */
   readonly helpers: number;
@@ -64,7 +62,6 @@ export interface MembershipTiming {
    * slots move too: when the members are forgotten, and again when they return.
    */
   readonly forgetAfterMs: number;
-  /** Members that left are forgotten after this time. */
   readonly forgetLeftAfterMs: number;
   /** How long a forgotten member's last version is remembered, and its address tried from time to time. */
   readonly tombstoneMs: number;
@@ -118,9 +115,7 @@ export const TIMINGS = {
   },
 } as const satisfies Record<string, MembershipTiming>;
 
-/**
- * The length of a lease. After peers have answered a node, they do not declare it failed for `suspicionMinMs`. The lease is a quarter shorter, as a margin for clock drift.
- */
+/** Peers that have answered a node do not declare it failed for `suspicionMinMs`. A quarter is left for clock drift. */
 export function leaseMsOf({ suspicionMinMs }: MembershipTiming): number {
   return 0.75 * suspicionMinMs;
 }

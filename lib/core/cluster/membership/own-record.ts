@@ -15,7 +15,9 @@ import type { MemberEntry, MembershipView } from './view.js';
 /** The cluster for which a record was verified. Simulated nodes share record objects, so this checks each signature only once. */
 const verifiedIn = new WeakMap<MemberRecord, string>();
 
-export interface OwnRecordPorts {
+type Signer = Pick<MembershipPorts, 'sign' | 'verify' | 'nodeIdOf'>;
+
+interface OwnRecordPorts {
   send(to: NodeId, message: MembershipMessage): void;
   /** Another process has this node's key and a later generation. */
   onSuperseded(generation: number): void;
@@ -27,18 +29,12 @@ export class OwnRecord {
   /** Invariant: its record is the last one that this process signed. A record from a peer never replaces it. */
   readonly entry: MemberEntry;
   readonly #options: MembershipOptions;
-  readonly #keys: Pick<MembershipPorts, 'sign' | 'verify' | 'nodeIdOf'>;
+  readonly #keys: Signer;
   readonly #view: MembershipView;
   readonly #gossip: Gossip;
   readonly #ports: OwnRecordPorts;
 
-  constructor(
-    options: MembershipOptions,
-    keys: Pick<MembershipPorts, 'sign' | 'verify' | 'nodeIdOf'>,
-    view: MembershipView,
-    gossip: Gossip,
-    ports: OwnRecordPorts,
-  ) {
+  constructor(options: MembershipOptions, keys: Signer, view: MembershipView, gossip: Gossip, ports: OwnRecordPorts) {
     this.#options = options;
     this.#keys = keys;
     this.#view = view;
@@ -65,14 +61,13 @@ export class OwnRecord {
     if (compareVersions(claim, own) < 0) {
       // The sender does not know this node's current record. Send it now if the sender has declared this node failed or
       // forgotten it. A mere suspicion can wait until gossip brings the record.
-      if (claim.kind !== 'suspect' && claim.kind !== 'refused')
-        this.#ports.send(from, { type: 'news', records: [own], claims: [] });
+      if (claim.kind !== 'suspect' && claim.kind !== 'refused') this.#sendRecord(from);
       return;
     }
     if (own.state === 'left') return;
     this.update({}, now, 'refuted a claim of another node');
     if (claim.kind === 'suspect') this.#ports.onSuspected();
-    this.#ports.send(from, { type: 'news', records: [this.entry.record], claims: [] });
+    this.#sendRecord(from);
   }
 
   /** Another node has sent a record with this node's id. */
@@ -82,13 +77,15 @@ export class OwnRecord {
       this.#ports.onSuperseded(record.generation);
   }
 
-  /**
-   * A link has opened to another process with the same key. The process with the higher generation keeps running, and sends its record so that the other one stops.
-   */
+  /** A link has opened to another process with the same key. The newer process sends its record, which stops the older one. */
   onDuplicateIdentity(generation: Generation): void {
     const own = this.entry.record;
     if (generation > own.generation) this.#ports.onSuperseded(generation);
-    else this.#ports.send(own.id, { type: 'news', records: [own], claims: [] });
+    else this.#sendRecord(own.id);
+  }
+
+  #sendRecord(to: NodeId): void {
+    this.#ports.send(to, { type: 'news', records: [this.entry.record], claims: [] });
   }
 
   /** Whether the record is signed with the key that belongs to its id. */

@@ -32,7 +32,7 @@ interface Probe {
   deadline: number;
   /** Empty until helpers are asked. */
   helpers: readonly NodeId[];
-  /** The nodes that have sent a nack, which may arrive twice. Invariant: all of them are in `helpers`. */
+  /** A set, because a nack may arrive twice. Invariant: all these nodes are in `helpers`. */
   readonly nacks: Set<NodeId>;
 }
 
@@ -47,14 +47,20 @@ interface IndirectPing {
   nacked: boolean;
 }
 
-export interface ProberPorts {
+export interface ProberParts {
+  readonly view: MembershipView;
+  readonly self: MemberEntry;
+  readonly neighbours: Neighbours;
+  readonly health: LocalHealth;
+}
+
+interface ProberPorts {
   send(to: NodeId, message: MembershipMessage): void;
   /** Sends a suspect the claim against it, before the probe. */
   notifySuspect(entry: MemberEntry): void;
   onProbeFailed(entry: MemberEntry, now: number): void;
   /** A suspect answered a probe, directly or through a helper. */
   onProbeAnswered(entry: MemberEntry, now: number): void;
-  /** Another node has reached the member on this node's behalf. */
   onReachedByHelper(entry: MemberEntry, by: NodeId): void;
   /** A member answered, after `unreached` members in a row had not. */
   onContactRestored(unreached: number): void;
@@ -80,14 +86,7 @@ export class Prober {
   #nextProbeAt = 0;
   #timeoutsDueAt = Number.POSITIVE_INFINITY;
 
-  constructor(
-    timing: MembershipTiming,
-    view: MembershipView,
-    self: MemberEntry,
-    neighbours: Neighbours,
-    health: LocalHealth,
-    ports: ProberPorts,
-  ) {
+  constructor(timing: MembershipTiming, { view, self, neighbours, health }: ProberParts, ports: ProberPorts) {
     this.#timing = timing;
     this.#view = view;
     this.#self = self;
@@ -117,11 +116,10 @@ export class Prober {
 
   tick(now: number): void {
     if (now >= this.#timeoutsDueAt) this.#checkTimeouts(now);
-    if (now >= this.#nextProbeAt) {
-      this.#nextProbeAt = now + this.#timing.probeIntervalMs * this.#health.factor;
-      const target = this.#nextTarget();
-      if (target) this.#probe(target, now, { isRegular: true, askHelpers: false });
-    }
+    if (now < this.#nextProbeAt) return;
+    this.#nextProbeAt = now + this.#timing.probeIntervalMs * this.#health.factor;
+    const target = this.#nextTarget();
+    if (target) this.#probe(target, now, 'regular');
   }
 
   /** Probes at once, in addition to the regular probes. With `linkClosed`, asks helpers right away instead of after a timeout. */
@@ -133,7 +131,7 @@ export class Prober {
       return;
     }
     if (this.#probes.size >= PROBES_MAX) return;
-    this.#probe(entry, now, { isRegular: false, askHelpers: linkClosed });
+    this.#probe(entry, now, linkClosed ? 'link-closed' : 'extra');
   }
 
   onPing(from: NodeId, seq: number): void {
@@ -145,8 +143,7 @@ export class Prober {
     if (probe) {
       if (probe.target.id !== from) return;
       probe.target.indirectAnswers = 0;
-      this.#onAnswer(seq, probe, now);
-      return;
+      return this.#onAnswer(seq, probe, now);
     }
     const indirect = this.#indirectPings.get(seq);
     if (indirect?.target !== from) return;
@@ -169,17 +166,11 @@ export class Prober {
   onPingRequest(from: NodeId, seq: number, target: NodeId, now: number): void {
     if (this.#indirectPings.size >= INDIRECT_PINGS_MAX || target === this.#self.id) return;
     const timeoutMs = this.#timing.probeTimeoutMs;
-    const indirect: IndirectPing = {
-      target,
-      prober: from,
-      seq,
-      nackAt: now + timeoutMs * NACK_SHARE,
-      deadline: now + timeoutMs * 2,
-      nacked: false,
-    };
+    const nackAt = now + timeoutMs * NACK_SHARE;
+    const deadline = now + timeoutMs * 2;
     const ownSeq = this.#nextSeq();
-    this.#indirectPings.set(ownSeq, indirect);
-    this.#timeoutsDueAt = Math.min(this.#timeoutsDueAt, indirect.nackAt);
+    this.#indirectPings.set(ownSeq, { target, prober: from, seq, nackAt, deadline, nacked: false });
+    this.#timeoutsDueAt = Math.min(this.#timeoutsDueAt, nackAt);
     this.#ports.send(target, { type: 'ping', seq: ownSeq });
   }
 
@@ -212,18 +203,14 @@ export class Prober {
     return this.#seq;
   }
 
-  #probe(
-    target: MemberEntry,
-    now: number,
-    { isRegular, askHelpers }: { isRegular: boolean; askHelpers: boolean },
-  ): void {
+  #probe(target: MemberEntry, now: number, kind: 'regular' | 'extra' | 'link-closed'): void {
     assert(target !== this.#self, 'a node never probes itself');
     const seq = this.#nextSeq();
     const factor = this.#health.factor;
     const probe: Probe = {
       target,
       generation: target.record.generation,
-      isRegular,
+      isRegular: kind === 'regular',
       helpersAt: now + this.#timing.probeTimeoutMs * factor,
       deadline: now + this.#timing.probeIntervalMs * factor,
       helpers: [],
@@ -232,7 +219,7 @@ export class Prober {
     this.#probes.set(seq, probe);
     if (target.suspicion) this.#ports.notifySuspect(target);
     this.#ports.send(target.id, { type: 'ping', seq });
-    if (askHelpers) this.#askHelpers(seq, probe);
+    if (kind === 'link-closed') this.#askHelpers(seq, probe);
     this.#timeoutsDueAt = Math.min(this.#timeoutsDueAt, probe.helpersAt, probe.deadline);
   }
 
@@ -265,7 +252,8 @@ export class Prober {
         this.#onTimeout(probe, now);
       } else {
         if (probe.helpers.length === 0 && now >= probe.helpersAt) this.#askHelpers(seq, probe);
-        due = Math.min(due, probe.helpers.length === 0 && probe.helpersAt > now ? probe.helpersAt : probe.deadline);
+        const willAskHelpers = probe.helpers.length === 0 && probe.helpersAt > now;
+        due = Math.min(due, willAskHelpers ? probe.helpersAt : probe.deadline);
       }
     }
     this.#timeoutsDueAt = due;

@@ -23,7 +23,6 @@ export class Reaper {
   dueAt = Number.POSITIVE_INFINITY;
   /** No member can be forgotten before this time, unless a state in the view changes. */
   #nextExpiryAt = 0;
-  /** `stateChanges` of the view at the last check. */
   #checkedStateChanges: number | undefined;
 
   constructor(timing: MembershipTiming, view: MembershipView, self: MemberEntry, gossip: Gossip, unmet: UnmetMembers) {
@@ -50,17 +49,17 @@ export class Reaper {
     this.#nextExpiryAt = Number.POSITIVE_INFINITY;
     this.#checkedStateChanges = this.#view.stateChanges;
     // the number of live members before this node, in id order
-    let turn: number | undefined;
+    let ownTurn: number | undefined;
     for (const entry of [...this.#view.entries]) {
       if (entry.live) continue;
-      // another node may have invented a member that this node never met
+      // a member that this node has never met may not exist (unmet-members.ts)
       const isForgottenSoon = entry.state === 'left' || this.#unmet.mayBeInvented(entry);
       const afterMs = isForgottenSoon ? this.#timing.forgetLeftAfterMs : this.#timing.forgetAfterMs;
       // One interval early, so that a rounding error does not delay the removal.
       this.#nextExpiryAt = Math.min(this.#nextExpiryAt, entry.stateSince + afterMs - CHECK_INTERVAL_MS);
       if (now - entry.stateSince < afterMs || (isCutOff && !isForgottenSoon)) continue;
-      turn ??= this.#view.entries.filter((e) => e.live).indexOf(this.#self);
-      if (now - entry.stateSince < afterMs + turn * ANNOUNCE_TURN_MS) continue;
+      ownTurn ??= this.#view.entries.filter((e) => e.live).indexOf(this.#self);
+      if (now - entry.stateSince < afterMs + ownTurn * ANNOUNCE_TURN_MS) continue;
       this.forget(entry, entry.failed ?? entry.record, now);
     }
   }

@@ -113,9 +113,7 @@ export class Reconnector {
     }
   }
 
-  /**
-   * The seeds that may lead to an unknown node. `answered`: this node or a live member has answered there. `absent`: the rest.
-   */
+  /** The seeds that may lead to an unknown node. `answered`: this node or a live member has answered there. `absent`: the rest. */
   #classifySeeds(): { absent: string[]; answered: string[] } {
     const groups = { absent: [] as string[], answered: [] as string[] };
     const memberUrls = new Set(this.#view.entries.filter((entry) => entry.live).map(({ record }) => record.url));
@@ -129,14 +127,13 @@ export class Reconnector {
     return groups;
   }
 
-  /** Dials one random member that has failed or was forgotten. */
+  /** Dials one random member that has failed, or that was forgotten and has only a tombstone in the view. */
   #dialLost(now: number): void {
     const { random } = this.#ports;
     const failed = this.#view.entries.filter((entry) => entry.state === 'failed');
     if (failed.length > 0 && random.below(FORGOTTEN_EVERY) > 0) {
       const entry = failed[random.below(failed.length)]!;
-      this.#ports.connect(entry.id, entry.record.url);
-      return;
+      return this.#ports.connect(entry.id, entry.record.url);
     }
     if (this.#view.tombstones.size === 0) return;
     const forgotten = [...this.#view.tombstones.values()].filter(

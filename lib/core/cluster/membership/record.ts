@@ -25,7 +25,7 @@ export function signedBytes(cluster: string, record: Omit<MemberRecord, 'signatu
     SIGNATURE_CONTEXT,
     cluster,
     record.id,
-    hex(record.key),
+    Buffer.from(record.key).toString('hex'),
     String(record.generation),
     String(record.incarnation),
     record.state,
@@ -35,10 +35,4 @@ export function signedBytes(cluster: string, record: Omit<MemberRecord, 'signatu
     record.version, // of the software
   ];
   return encoder.encode(fields.map((field) => `${field.length}:${field},`).join(''));
-}
-
-function hex(bytes: Uint8Array): string {
-  let out = '';
-  for (const byte of bytes) out += byte.toString(16).padStart(2, '0');
-  return out;
 }

@@ -3,17 +3,20 @@
  * are due are evaluated. All are evaluated if the number of confirmations needed has changed, because their timeouts depend on
  * it. The times are in one array, because scanning it is much cheaper than visiting each suspicion in memory.
  */
+
 import { assert } from '../../runtime/errors.js';
+import { NEVER } from '../../runtime/timers.js';
 import type { Suspicion } from './suspicion.js';
 import type { MemberEntry } from './view.js';
 
 /** The arrays are compacted once more than this many suspicions, and more than half of all, have ended. */
-const COMPACT_AT = 32;
-/** The due time of a suspicion that has ended. */
-const NEVER = Number.POSITIVE_INFINITY;
+const COMPACT_ABOVE_ENDED = 32;
 
 export class SuspicionDeadlines {
-  /** Three arrays with one item for each suspicion, oldest first. Invariant: an open suspicion is at its `deadlineIndex` in all three. Those that have ended stay until `#compact`. */
+  /**
+   * Three arrays with one item for each suspicion, oldest first. Invariant: an open suspicion is at its `deadlineIndex` in all
+   * three. A suspicion that has ended stays until `#compact`, with the time `NEVER`.
+   */
   #entries: MemberEntry[] = [];
   #suspicions: Suspicion[] = [];
   #dueAt: number[] = [];
@@ -25,8 +28,8 @@ export class SuspicionDeadlines {
   /** False if all suspicions must be evaluated at the next check. */
   #isCurrent = false;
   /**
-   * True if a verdict is postponed because the fault may lie with this node. That can change at any time, so all
-   * suspicions are then evaluated at each check.
+   * True if a verdict (declaring a member failed) is postponed because the fault may lie with this node. That can change at any
+   * time, so all suspicions are then evaluated at each check.
    */
   hasPostponed = false;
 
@@ -89,7 +92,7 @@ export class SuspicionDeadlines {
       }
     }
     if (this.hasPostponed || this.#confirmationsNeeded !== confirmationsNeeded()) this.#isCurrent = false;
-    if (ended > COMPACT_AT && ended > this.#dueAt.length / 2) this.#compact();
+    if (ended > COMPACT_ABOVE_ENDED && ended > this.#dueAt.length / 2) this.#compact();
     return this.#nextAt;
   }
 

@@ -27,7 +27,7 @@ export function suspicionTimeoutMs(confirmed: number, timeout: SuspicionTimeout)
 export class Suspicion {
   /** The suspected version of the member's record. A newer one refutes the suspicion. */
   readonly version: RecordVersion;
-  /** Up to `reportersMax` distinct nodes that suspect the member, earliest first. The array is replaced, never modified, so that claims can share it. */
+  /** The distinct nodes that suspect the member, earliest first. The array is never modified, so that claims can share it. */
   reporters: readonly NodeId[] = NO_NODES;
   /** Up to `reportersMax` distinct nodes whose connections to the member were refused. */
   refusedBy: readonly NodeId[] = NO_NODES;
@@ -91,10 +91,9 @@ export class Suspicion {
     this.deadline = Math.max(this.deadline, now + minMs);
   }
 
-  /** Moves the deadline by the time for which this node's event loop was blocked. */
-  extend(ms: number): void {
-    this.startedAt += ms;
-    this.reportedAt += ms;
-    this.deadline += ms;
+  extend(blockedMs: number): void {
+    this.startedAt += blockedMs;
+    this.reportedAt += blockedMs;
+    this.deadline += blockedMs;
   }
 }

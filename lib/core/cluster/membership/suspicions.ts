@@ -1,6 +1,7 @@
 /**
  * All current suspicions. A suspicion begins with an unanswered probe or with a claim of another node. Its timeout shortens as
- * other nodes confirm it. It ends with a newer record of the member, or with a verdict, which declares the member failed. Two rules apply: a member gets time to answer, unless its address refuses connections; and a node that may itself be at fault
+ * other nodes confirm it. It ends with a newer record of the member, or with a verdict, which declares the member failed. Two
+ * rules apply: a member gets time to answer, unless its address refuses connections; and a node that may itself be at fault
  * waits until others suspect the member too.
  */
 
@@ -9,10 +10,8 @@ import type { Claim, MembershipMessage } from '../../../wire/peer/membership.js'
 import { assert } from '../../runtime/errors.js';
 import type { Random } from '../../runtime/random.js';
 import type { Gossip } from './gossip.js';
-import type { LocalHealth } from './local-health.js';
-import type { Neighbours } from './neighbours.js';
 import type { MembershipTiming } from './options.js';
-import type { Prober } from './prober.js';
+import type { Prober, ProberParts } from './prober.js';
 import type { Reaper } from './reaper.js';
 import { compareVersions, type RecordVersion } from './record.js';
 import { Suspicion, type SuspicionTimeout } from './suspicion.js';
@@ -39,12 +38,7 @@ export interface SuspicionsPorts {
   readonly random: Random;
 }
 
-/** The other parts of the membership that suspicions depend on. */
-export interface SuspicionsParts {
-  readonly view: MembershipView;
-  readonly self: MemberEntry;
-  readonly health: LocalHealth;
-  readonly neighbours: Neighbours;
+interface SuspicionsParts extends ProberParts {
   readonly prober: Prober;
   readonly gossip: Gossip;
   readonly reaper: Reaper;
@@ -54,11 +48,7 @@ export class Suspicions {
   readonly #timing: MembershipTiming;
   readonly #view: MembershipView;
   readonly #self: MemberEntry;
-  readonly #health: LocalHealth;
-  readonly #neighbours: Neighbours;
-  readonly #prober: Prober;
-  readonly #gossip: Gossip;
-  readonly #reaper: Reaper;
+  readonly #parts: SuspicionsParts;
   readonly #ports: SuspicionsPorts;
   dueAt = Number.POSITIVE_INFINITY;
   /** The suspicions themselves are in the view, at their members' entries. */
@@ -68,11 +58,7 @@ export class Suspicions {
     this.#timing = timing;
     this.#view = parts.view;
     this.#self = parts.self;
-    this.#health = parts.health;
-    this.#neighbours = parts.neighbours;
-    this.#prober = parts.prober;
-    this.#gossip = parts.gossip;
-    this.#reaper = parts.reaper;
+    this.#parts = parts;
     this.#ports = ports;
   }
 
@@ -80,28 +66,21 @@ export class Suspicions {
     const entry = this.#view.get(claim.id);
     // Only a record creates a member, so a claim about an unknown one is ignored.
     if (!entry) return;
-    if (compareVersions(claim, entry.record) > 0) {
-      // Only the member itself can raise its incarnation, so get its new record before believing a claim about it.
-      this.#ports.send(from, { type: 'want', ids: [claim.id] });
-      return;
-    }
-    if (claim.kind === 'forgotten' && this.#reaper.mayForget(entry, claim)) {
-      this.#reaper.forget(entry, claim, now);
-      return;
-    }
+    // Only the member itself can raise its incarnation, so get its new record before believing a claim about it.
+    if (compareVersions(claim, entry.record) > 0) return this.#ports.send(from, { type: 'want', ids: [claim.id] });
+    if (claim.kind === 'forgotten' && this.#parts.reaper.mayForget(entry, claim))
+      return this.#parts.reaper.forget(entry, claim, now);
     if (!this.#view.canBeSuspected(entry, claim)) return;
-    // This node would pass such a claim on without a reporter, and its peers would close their links with it.
+    // A member cannot report itself. This node would pass such a claim on without any reporter, which peers reject as invalid.
     if (claim.reporters.every((reporter) => reporter === claim.id)) return;
     // From here on, the claim is about the version of the member's current record.
     const acceptsVerdict = this.#isJoining || entry.suspicion?.wasSuspectedAtJoin;
-    if (acceptsVerdict && claim.kind === 'failed') {
-      this.declareFailed(entry, claim, claim.reporters[0] as NodeId, now, 'declared failed by other nodes');
-      return;
-    }
-    const current = entry.suspicion;
-    const suspicion = current ?? this.#suspect(entry, now);
+    if (acceptsVerdict && claim.kind === 'failed')
+      return this.declareFailed(entry, claim, claim.reporters[0] as NodeId, now, 'declared failed by other nodes');
+    const isNew = !entry.suspicion;
+    const suspicion = entry.suspicion ?? this.#suspect(entry, now);
     // A new suspicion, refusal or verdict is passed on at once. Further reporters of a suspicion are first collected.
-    let isUrgent = suspicion !== current;
+    let isUrgent = isNew;
     let hasNewReporters = false;
     for (const reporter of claim.reporters) {
       if (reporter === claim.id) continue;
@@ -117,27 +96,26 @@ export class Suspicions {
       suspicion.failedElsewhere = true;
       if (claim.kind === 'forgotten') suspicion.nextState = 'forgotten';
     }
-    if (isUrgent) this.#gossip.addClaim(entry.id, now);
+    if (isUrgent) this.#parts.gossip.addClaim(entry.id, now);
     else if (hasNewReporters) this.#gossipConfirmations(entry, suspicion, now);
     this.#evaluate(entry, suspicion, now, isUrgent || hasNewReporters);
-    if (suspicion === current || !entry.suspicion) return;
+    const wasDeclaredFailed = !entry.suspicion;
+    if (!isNew || wasDeclaredFailed) return;
     // On the first claim, probe the member as well, so that a true claim is soon confirmed and a false one refuted.
-    if (claim.kind !== 'suspect' || this.#shouldProbe(entry)) this.#prober.probeNow(entry, now);
+    if (claim.kind !== 'suspect' || this.#shouldProbe(entry)) this.#parts.prober.probeNow(entry, now);
   }
 
   /** A probe got no answer, neither directly nor through helpers. */
   onProbeFailed(entry: MemberEntry, now: number): void {
     if (!entry.live) return;
-    if (!entry.suspicion && entry.missedProbes <= this.#extraProbesFor(entry, now)) {
-      this.#prober.probeNow(entry, now);
-      return;
-    }
-    const current = entry.suspicion;
-    const suspicion = current ?? this.#suspect(entry, now);
+    if (!entry.suspicion && entry.missedProbes <= this.#extraProbesFor(entry, now))
+      return this.#parts.prober.probeNow(entry, now);
+    const isNew = !entry.suspicion;
+    const suspicion = entry.suspicion ?? this.#suspect(entry, now);
     const isNewReporter = suspicion.addReporter(this.#self.id);
     if (!isNewReporter) return;
-    if (current) this.#gossipConfirmations(entry, suspicion, now);
-    else this.#gossip.addClaim(entry.id, now);
+    if (isNew) this.#parts.gossip.addClaim(entry.id, now);
+    else this.#gossipConfirmations(entry, suspicion, now);
     this.notifySuspect(entry);
     this.#evaluate(entry, suspicion, now);
   }
@@ -154,7 +132,7 @@ export class Suspicions {
     suspicion.refusedHere = true;
     suspicion.addReporter(this.#self.id);
     suspicion.addRefusal(this.#self.id);
-    this.#gossip.addClaim(entry.id, now);
+    this.#parts.gossip.addClaim(entry.id, now);
     this.#evaluate(entry, suspicion, now);
     const refusing = [...this.#view.suspects].filter((suspect) => suspect.suspicion?.refusedHere);
     if (refusing.length < this.#view.liveCount - 1) return;
@@ -177,13 +155,13 @@ export class Suspicions {
     if (!wasIsolated && !this.#deadlines.hasPostponed) return;
     for (const entry of this.#view.suspects) {
       const { suspicion } = entry;
-      if (suspicion?.postponed) this.#prober.probeNow(entry, now);
+      if (suspicion?.postponed) this.#parts.prober.probeNow(entry, now);
       if (!wasIsolated) continue;
       // only once, because on the small side of a partition the few reachable members answer again and again
       if (!suspicion || suspicion.restartedAfterIsolation) continue;
       suspicion.restartedAfterIsolation = true;
       this.#restart(suspicion, now);
-      this.#gossip.addConfirmations(entry.id, now, now);
+      this.#parts.gossip.addConfirmations(entry.id, now, now);
     }
   }
 
@@ -248,9 +226,9 @@ export class Suspicions {
     // After this node has left, it declares no member failed: it gets no more gossip, and its handover may saturate the links.
     if (this.#self.record.state === 'left') return Number.POSITIVE_INFINITY;
     suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
-    if (now >= suspicion.deadline && this.#needsMoreEvidence(suspicion) && now < this.#postponedUntil(suspicion)) {
+    if (now >= suspicion.deadline && this.#needsMoreEvidence(suspicion) && now < this.#latestVerdictAt(suspicion)) {
       suspicion.postponed = true;
-      suspicion.deadline = Math.min(now + this.#timing.probeIntervalMs, this.#postponedUntil(suspicion));
+      suspicion.deadline = Math.min(now + this.#timing.probeIntervalMs, this.#latestVerdictAt(suspicion));
     }
     if (now < suspicion.deadline) return this.#probeBeforeDeadline(entry, suspicion, now);
     this.declareFailed(entry, suspicion.version, suspicion.reporters[0] as NodeId, now, 'no answer in time');
@@ -260,16 +238,15 @@ export class Suspicions {
   declareFailed(entry: MemberEntry, version: RecordVersion, by: NodeId, now: number, because: string): void {
     const isForgotten = entry.suspicion?.nextState === 'forgotten';
     this.#view.fail(entry, { generation: version.generation, incarnation: version.incarnation }, by, now, because);
-    this.#gossip.addClaim(entry.id, now);
+    this.#parts.gossip.addClaim(entry.id, now);
     this.#ports.close(entry.id);
-    if (isForgotten) this.#reaper.forget(entry, version, now);
+    if (isForgotten) this.#parts.reaper.forget(entry, version, now);
   }
 
-  /**
-   * Waits until most of the member's neighbours have had time to confirm: one claim with four reporters costs half as much as four separate claims.
-   */
+  /** Waits for most neighbours to confirm, because one claim with four reporters costs half as much as four claims. */
   #gossipConfirmations(entry: MemberEntry, suspicion: Suspicion, now: number): void {
-    this.#gossip.addConfirmations(entry.id, now, suspicion.startedAt + this.#timing.suspicionMinMs * COLLECTED_SHARE);
+    const sendAt = suspicion.startedAt + this.#timing.suspicionMinMs * COLLECTED_SHARE;
+    this.#parts.gossip.addConfirmations(entry.id, now, sendAt);
   }
 
   /** A joining node has no evidence of its own, so it believes nodes that declare a member failed. */
@@ -299,6 +276,7 @@ export class Suspicions {
     const waitedMs = now - suspicion.startedAt;
     if (suspicion.failedElsewhere && waitedMs >= this.#timing.refuteMs)
       return this.declareFailed(entry, entry.record, suspicion.reporters[0]!, now, 'declared failed by other nodes');
+    // in time for the final probe
     this.dueAt = Math.min(this.dueAt, suspicion.deadline - this.#timing.refuteMs);
   }
 
@@ -333,7 +311,7 @@ export class Suspicions {
     const checkAt = this.#nextCheckAt(suspicion);
     if (suspicion.finalProbeSent || now < checkAt) return checkAt;
     suspicion.finalProbeSent = true;
-    if (suspicion.reporters.length <= this.#confirmationsNeeded) this.#prober.probeNow(entry, now);
+    if (suspicion.reporters.length <= this.#confirmationsNeeded) this.#parts.prober.probeNow(entry, now);
     return suspicion.deadline;
   }
 
@@ -347,14 +325,15 @@ export class Suspicions {
     this.#deadlines.invalidate();
   }
 
-  /** True on the nodes that regularly probe the member, and on about 3 × `confirmations` random others, in case too few of the regular probers are left. */
+  /** True on the member's regular probers. They may have died too, so also on about 3 × `confirmations` random nodes. */
   #shouldProbe(entry: MemberEntry): boolean {
-    if (this.#neighbours.watches(entry)) return true;
+    if (this.#parts.neighbours.watches(entry)) return true;
     return this.#ports.random.next() * this.#view.liveCount < 3 * this.#timing.confirmations;
   }
 
   /**
-   * A member with a bad connection is suspected again and again, and all nodes get each suspicion and its refutation. So a member that has refuted a suspicion lately is probed a few more times first.
+   * A member with a bad connection is suspected again and again, and all nodes get each suspicion and its refutation. So a
+   * member that has refuted a suspicion lately is probed a few more times first.
    */
   #extraProbesFor(entry: MemberEntry, now: number): number {
     if (now - entry.refutedAt > FLAPPING_WINDOW_MS) entry.refutations = 0;
@@ -363,8 +342,8 @@ export class Suspicions {
 
   /** Whether this node is isolated, or is unhealthy and too few other nodes share the suspicion. */
   #needsMoreEvidence(suspicion: Suspicion): boolean {
-    if (this.#isIsolated(this.#prober.unreachedCount)) return true;
-    if (this.#health.score < UNHEALTHY_SCORE || suspicion.failedElsewhere) return false;
+    if (this.#isIsolated(this.#parts.prober.unreachedCount)) return true;
+    if (this.#parts.health.score < UNHEALTHY_SCORE || suspicion.failedElsewhere) return false;
     const otherReporters = suspicion.reporters.filter((id) => id !== this.#self.id).length;
     return otherReporters < Math.min(CONFIRMERS_WHEN_UNHEALTHY, this.#possibleConfirmers);
   }
@@ -375,8 +354,7 @@ export class Suspicions {
     return others >= 2 && unreached >= Math.min(ISOLATED_AFTER, others);
   }
 
-  /** Until when this node may postpone declaring the member failed. */
-  #postponedUntil(suspicion: Suspicion): number {
+  #latestVerdictAt(suspicion: Suspicion): number {
     return suspicion.startedAt + this.#timing.suspicionMinMs * this.#timing.isolatedMaxFactor;
   }
 }

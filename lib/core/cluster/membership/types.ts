@@ -22,8 +22,8 @@ export function isLive({ state }: Pick<Member, 'state'>): boolean {
 }
 
 /**
- * Counts each live member as a machine, plus each URL of a failed member that no live member has taken over. Failed
- * members are counted by URL because a node without a stored key restarts with a new id, so each crash adds a failed member.
+ * Counts each live member as a machine, plus each URL of a failed member that no live member has taken over. Failed members are
+ * counted by URL because a node without a stored key restarts with a new id, so each crash adds a failed member.
  */
 export function countMachines(members: readonly Member[]): number {
   const live = members.filter(isLive);
@@ -49,24 +49,19 @@ export interface MembershipPorts {
   dial(url: string): void;
   /** Closes the link to a peer that was declared failed or has restarted. */
   close(peer: NodeId): void;
-  /** Closes the link with a peer that other nodes reach, if it has been silent for a while. Optional, because a short-lived link needs no such check. */
+  /** Closes the link with a peer that other nodes reach, if the link has been silent for a while. */
   closeIfSilent?(peer: NodeId): void;
   /** Closes the link with a peer that sent a forged record. If this happens repeatedly, the peer is refused for a while. */
   ban(peer: NodeId, why: string): void;
   sign(bytes: Uint8Array): Uint8Array;
   verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
-  /** The node id that belongs to a public key. */
   nodeIdOf(key: Uint8Array): NodeId;
   /** Whether this node may be on the small side of a partition: too few peers answer it, and the others may still be running. */
   isCutOff?(now: number): boolean;
   readonly random: Random;
   /** The view changed. Called at most once per input. */
   onViewChange(): void;
-  /**
-   * The cluster knows a later `generation` of this node's identity. If this node has just started, its own generation
-   * was too low, and it restarts with a higher one. Otherwise a newer process has replaced it, and it stops. In both
-   * cases, this `Membership` sends nothing from now on.
-   */
+  /** The cluster knows a later `generation` of this node (see host/ports.ts). This `Membership` sends nothing from now on. */
   onSuperseded(generation: number): void;
   /** Each change of a member's state, for logs, metrics and the simulator. */
   onTransition?(

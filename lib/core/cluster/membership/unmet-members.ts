@@ -16,7 +16,7 @@ const REACHED_BY_MIN = 2;
 /** After this many consecutive probes that only reached a member through other nodes, the link with it counts as broken. */
 const INDIRECT_ANSWERS_MAX = 2;
 /** Maximum number of unmet members in the view that have failed or left. */
-const DEAD_MAX = 256;
+const UNMET_DEAD_MAX = 256;
 /** A node that joins waits at most this long for members that do not answer. */
 const ANSWER_WAIT_MS = 2_000;
 
@@ -66,7 +66,7 @@ export class UnmetMembers {
     }
     // no more unmet members than met ones, not counting this node and the sender, so one member can at most double the cluster
     const met = this.#view.liveCount - unmetLive - 2;
-    return unmetDead < DEAD_MAX && unmetLive < Math.max(1, met);
+    return unmetDead < UNMET_DEAD_MAX && unmetLive < Math.max(1, met);
   }
 
   /** Other nodes have sent the record of a member that this node did not know and has no link with. */

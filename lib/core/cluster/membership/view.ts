@@ -34,16 +34,16 @@ export class MemberEntry implements Member {
    * stores without an extra object.
    */
   readonly idHash: number;
-  /** Another hash of its id, for the upper half of the digest. */
+  /** A second hash of the id, for the upper half of the digest. */
   readonly salt: number;
-  /** The hash of its version, and of the version that was declared failed. */
+  /** The hash of the version of `record`, and of `failed` if that verdict still applies. */
   stateHash = 0;
-  /** Number of suspicions that it refuted lately, and when it refuted the last one. */
+  /** How many suspicions the member has refuted lately, and when it refuted the last one. */
   refutations = 0;
   refutedAt = 0;
   /** Consecutive unanswered probes. */
   missedProbes = 0;
-  /** Consecutive probes that only reached it through other nodes. */
+  /** Consecutive probes that only reached the member through other nodes. */
   indirectAnswers = 0;
 
   constructor(record: MemberRecord, now: number) {
@@ -98,8 +98,8 @@ export class MembershipView {
   readonly hashTree = new HashTree<MemberEntry>();
   readonly #events: ViewEvents;
   /** The two halves of the digest. Each is a sum of one hash per member, modulo 2^32. */
-  #high = 0;
-  #low = 0;
+  #digestHigh = 0;
+  #digestLow = 0;
   #digest: string | undefined;
   /** Invariant: `suspects.size` <= `#liveCount` <= `size`. */
   #liveCount = 0;
@@ -107,7 +107,6 @@ export class MembershipView {
   liveChanges = 0;
   /** Counts how often a member has become live. */
   liveGains = 0;
-  /** Counts all changes of a member's state. */
   stateChanges = 0;
   #provisionedCount = 0;
 
@@ -124,7 +123,6 @@ export class MembershipView {
     return this.#byId.get(id)?.record ?? this.tombstones.get(id)?.record;
   }
 
-  /** In id order. */
   get entries(): readonly MemberEntry[] {
     return this.#entries;
   }
@@ -143,7 +141,7 @@ export class MembershipView {
 
   /** 16 hex digits, computed from the `stateHash` of all members. */
   get digest(): string {
-    this.#digest ??= hex32(this.#high) + hex32(this.#low);
+    this.#digest ??= hex32(this.#digestHigh) + hex32(this.#digestLow);
     return this.#digest;
   }
 
@@ -285,16 +283,16 @@ export class MembershipView {
   }
 
   #removeFromDigest(entry: MemberEntry): void {
-    this.#high = (this.#high - highOf(entry)) >>> 0;
-    this.#low = (this.#low - entry.stateHash) >>> 0;
+    this.#digestHigh = (this.#digestHigh - highHashOf(entry)) >>> 0;
+    this.#digestLow = (this.#digestLow - entry.stateHash) >>> 0;
     this.hashTree.addToSums(entry.idHash, -entry.stateHash);
     this.#digest = undefined;
   }
 
   #addToDigest(entry: MemberEntry, hash = currentHashOf(entry)): void {
     entry.stateHash = hash | 0;
-    this.#high = (this.#high + highOf(entry)) >>> 0;
-    this.#low = (this.#low + entry.stateHash) >>> 0;
+    this.#digestHigh = (this.#digestHigh + highHashOf(entry)) >>> 0;
+    this.#digestLow = (this.#digestLow + entry.stateHash) >>> 0;
     this.hashTree.addToSums(entry.idHash, entry.stateHash);
     this.#digest = undefined;
   }
@@ -325,8 +323,7 @@ export function sortById(entries: MemberEntry[]): MemberEntry[] {
   return entries.sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-/** The upper half of the digest is the sum of these hashes. */
-function highOf(entry: MemberEntry): number {
+function highHashOf(entry: MemberEntry): number {
   return combine(entry.stateHash >>> 0, entry.salt);
 }
 

@@ -11,6 +11,9 @@ import { FILL_AFTER_SHRINKING, neededNodes } from './needed-nodes.js';
 import type { ScalingOptions } from './options.js';
 import { SlidingMax } from './sliding-max.js';
 
+/** A count of nodes, here and on the wire, while the load has not been recorded for long enough. */
+const UNKNOWN = 0;
+
 export interface WantedNodes {
   /** Never less than the option `copies`. */
   readonly nodes: number;
@@ -28,25 +31,23 @@ export class ClusterLoad {
   /** The latest report of each node, including this one. */
   readonly #reports = new Map<NodeId, LoadReport>();
   /** A sliding minimum of the nodes needed in the last `riseMs`, kept as the maximum of the negated numbers. */
-  readonly #needed: SlidingMax;
+  readonly #negatedNeeds: SlidingMax;
   /** The highest value of that minimum in the last `fallMs`. */
   readonly #lasting: SlidingMax;
   /** The number of nodes that would have been enough, with some headroom, throughout the last `fallMs`. */
   readonly #enough: SlidingMax;
-  /** 0 means unknown, as on the wire: the load has not been recorded for `riseMs`, or for `fallMs`, respectively. */
-  #ownCounts = { nodesNeeded: 0, nodesEnough: 0 };
+  #ownCounts = { nodesNeeded: UNKNOWN, nodesEnough: UNKNOWN };
   #recordedSince: number | null = null;
 
   constructor(self: NodeId, options: ScalingOptions, copies: number) {
     this.#self = self;
     this.#options = options;
     this.#copies = copies;
-    this.#needed = new SlidingMax(options.riseMs);
+    this.#negatedNeeds = new SlidingMax(options.riseMs);
     this.#lasting = new SlidingMax(options.fallMs);
     this.#enough = new SlidingMax(options.fallMs);
   }
 
-  /** The last result of `report`. */
   get ownReport(): LoadReport | undefined {
     return this.#reports.get(this.#self);
   }
@@ -57,8 +58,8 @@ export class ClusterLoad {
   }
 
   /**
-   * This node's report for the others. `used` is in the units of `targets`, not a fraction of them. `loadedNodes`: the nodes that share the load,
-   * including this one.
+   * This node's report for the others. `used` is in the units of `targets`, not a fraction of them. `loadedNodes`: the nodes
+   * that share the load, including this one.
    */
   report(used: NodeUse, loadedNodes: readonly NodeId[], now: number): LoadReport {
     const { targets } = this.#options;
@@ -82,10 +83,9 @@ export class ClusterLoad {
   wanted(live: readonly NodeId[]): WantedNodes {
     const reports = live.flatMap((id) => this.#reports.get(id) ?? []);
     const atLeast = Math.max(1, ...reports.map((report) => report.nodesNeeded));
-    const enough = Math.max(0, ...reports.map((report) => report.nodesEnough));
-    // keep the current size, unless the load needs more, or fewer have been enough for `fallMs` (`enough` is 0 until
-    // that is known)
-    const needed = Math.max(atLeast, enough === 0 ? live.length : Math.min(live.length, enough));
+    const enough = Math.max(UNKNOWN, ...reports.map((report) => report.nodesEnough));
+    // keep the current size, unless the load needs more nodes, or fewer have been enough for `fallMs`
+    const needed = Math.max(atLeast, enough === UNKNOWN ? live.length : Math.min(live.length, enough));
     const uses = reports.map((report) => report.use);
     const finding = { nodes: needed, uses, live: live.length, copies: this.#copies };
     const load = { nodes: needed, why: explain(finding) };
@@ -102,9 +102,9 @@ export class ClusterLoad {
     this.#recordedSince ??= now;
     const recordedMs = now - this.#recordedSince;
     const neededNow = neededNodes(uses, this.#copies);
-    const lasting = -this.#needed.add(-neededNow, now);
-    const atLeast = this.#lasting.add(recordedMs < riseMs ? 0 : lasting, now);
+    const lasting = -this.#negatedNeeds.add(-neededNow, now);
+    const atLeast = this.#lasting.add(recordedMs < riseMs ? UNKNOWN : lasting, now);
     const enough = this.#enough.add(neededNodes(uses, this.#copies, FILL_AFTER_SHRINKING), now);
-    this.#ownCounts = { nodesNeeded: atLeast, nodesEnough: recordedMs < fallMs ? 0 : enough };
+    this.#ownCounts = { nodesNeeded: atLeast, nodesEnough: recordedMs < fallMs ? UNKNOWN : enough };
   }
 }

@@ -14,10 +14,7 @@ import { NodeQueue } from './node-queue.js';
 import { cheapestEntry, tunedPrices } from './prices.js';
 import { ENTRIES_PER_COST, overSlots, type Steps } from './steps.js';
 
-/**
- * The optimum over all nodes, or undefined if there are too few candidates to find it or to prove it. Then the caller tries again
- * with more.
- */
+/** The optimum over all nodes; undefined if there are too few candidates to find it or to prove it. */
 export function* solveAssignment(input: AssignmentProblem): Steps<Assignment | undefined> {
   const solver = new Solver(input, yield* tunedPrices(input));
   yield* solver.assignCheapest();
@@ -50,15 +47,14 @@ class Solver {
   /** The cost of each slot on the node that owns it now. */
   readonly #ownCosts: Float64Array;
   // The slots of a node are a doubly linked list.
-  readonly #first: Int32Array;
-  readonly #next: Int32Array;
-  readonly #previous: Int32Array;
+  readonly #firstSlot: Int32Array;
+  readonly #nextSlot: Int32Array;
+  readonly #previousSlot: Int32Array;
   // The state of one search, by node.
   readonly #distances: Float64Array;
   /** The slot that would move to the node; NONE for a blank. */
-  readonly #via: Int32Array;
-  /** The previous node on the path. */
-  readonly #from: Int32Array;
+  readonly #viaSlot: Int32Array;
+  readonly #previousNode: Int32Array;
   /** 1 if the distance is final. */
   readonly #settled: Uint8Array;
   /** A list of the nodes that the search has reached. */
@@ -77,26 +73,24 @@ class Solver {
     this.#blanksMax = high.map((bound, node) => bound - low[node]!);
     this.#room = high.slice();
     this.#ownCosts = new Float64Array(slots);
-    this.#first = new Int32Array(nodeCount).fill(NONE);
-    this.#next = new Int32Array(slots);
-    this.#previous = new Int32Array(slots);
+    this.#firstSlot = new Int32Array(nodeCount).fill(NONE);
+    this.#nextSlot = new Int32Array(slots);
+    this.#previousSlot = new Int32Array(slots);
     this.#distances = new Float64Array(nodeCount + 1).fill(Number.POSITIVE_INFINITY);
-    this.#via = new Int32Array(nodeCount + 1);
-    this.#from = new Int32Array(nodeCount + 1);
+    this.#viaSlot = new Int32Array(nodeCount + 1);
+    this.#previousNode = new Int32Array(nodeCount + 1);
     this.#settled = new Uint8Array(nodeCount + 1);
     this.#touched = new Int32Array(nodeCount + 1);
     this.prices = prices;
   }
 
-  /**
-   * Gives each slot to its cheapest node, ignoring the bounds. Goes backwards, so that each node's list is in ascending order.
-   */
+  /** Gives each slot to its cheapest node, ignoring the bounds. Goes backwards, so that each node's list is in ascending order. */
   *assignCheapest(): Steps<void> {
     const { slots, depth, nodes, costs, bounds } = this.#input;
     yield* overSlots(slots, depth, (from, to) => {
       for (let slot = slots - 1 - from; slot >= slots - to; slot--) {
         const entry = cheapestEntry(this.#input, this.prices, slot);
-        this.#link(slot, nodes[entry]!, costs[entry]!);
+        this.#assign(slot, nodes[entry]!, costs[entry]!);
       }
     });
     this.#assignBlanks(bounds.high.reduce((sum, bound) => sum + bound, 0) - slots);
@@ -120,16 +114,16 @@ class Solver {
       const group = byPrice.slice(start, end);
       if (space >= left) {
         left = this.#giveBlanks(group, left, (node) => Math.max(0, this.#room[node]!));
-        this.#giveBlanks(group, left, () => left);
+        this.#giveBlanks(group, left);
         return;
       }
-      left = this.#giveBlanks(group, left, () => left);
+      left = this.#giveBlanks(group, left);
       start = end;
     }
   }
 
   /** Returns how many blanks are left. */
-  #giveBlanks(group: readonly number[], count: number, atMost: (node: number) => number): number {
+  #giveBlanks(group: readonly number[], count: number, atMost = (_node: number) => count): number {
     let left = count;
     for (const node of group) {
       const given = Math.min(left, this.#blanksMax[node]! - this.#blanks[node]!, atMost(node));
@@ -160,10 +154,7 @@ class Solver {
     return true;
   }
 
-  /**
-   * Whether no slot could be cheaper on a node outside its candidates. Any such node costs at least as much as the last
-   * candidate.
-   */
+  /** Whether no slot could be cheaper on a node outside its candidates, which costs at least as much as the last candidate. */
   provesOptimal(): boolean {
     const { slots, stride, depth, costs } = this.#input;
     // all nodes are candidates
@@ -186,7 +177,7 @@ class Solver {
     const settled = this.#settled;
     const room = this.#room;
     const ownCosts = this.#ownCosts;
-    const next = this.#next;
+    const next = this.#nextSlot;
     // The nearest node with room so far, and its distance. Nodes that are not nearer can be skipped.
     let target = NONE;
     let bound = Number.POSITIVE_INFINITY;
@@ -204,7 +195,7 @@ class Solver {
       if (this.#blanks[node]! > 0 && base + this.#hubPrice < distances[hub]!) {
         this.#reach(hub, base + this.#hubPrice, NONE, node);
       }
-      for (let slot = this.#first[node]!; slot !== NONE; slot = next[slot]!) {
+      for (let slot = this.#firstSlot[node]!; slot !== NONE; slot = next[slot]!) {
         // the distance after the slot has left `node`, but has not reached another node yet
         const removed = base - ownCosts[slot]!;
         const end = slot * stride + depth;
@@ -250,8 +241,8 @@ class Solver {
   #reach(node: number, distance: number, via: number, from: number): void {
     if (this.#distances[node] === Number.POSITIVE_INFINITY) this.#touched[this.#touchedCount++] = node;
     this.#distances[node] = distance;
-    this.#via[node] = via;
-    this.#from[node] = from;
+    this.#viaSlot[node] = via;
+    this.#previousNode[node] = from;
     this.#queue.push(node, distance);
   }
 
@@ -268,9 +259,9 @@ class Solver {
 
   /** Moves one item along each step of the path that the search found. A blank takes two steps, to the hub and from there. */
   #moveAlongPath(target: number, source: number): void {
-    for (let node = target; node !== source; node = this.#from[node]!) {
-      const from = this.#from[node]!;
-      const slot = this.#via[node]!;
+    for (let node = target; node !== source; node = this.#previousNode[node]!) {
+      const from = this.#previousNode[node]!;
+      const slot = this.#viaSlot[node]!;
       if (slot !== NONE) this.#move(slot, node);
       else if (node === this.#hub) {
         assert(this.#blanks[from]! > 0, 'a node only passes on a blank that it has');
@@ -295,25 +286,25 @@ class Solver {
 
   #move(slot: number, node: number): void {
     const { stride, depth, nodes, costs } = this.#input;
-    const previous = this.#previous[slot]!;
-    const next = this.#next[slot]!;
-    if (previous === NONE) this.#first[this.owners[slot]!] = next;
-    else this.#next[previous] = next;
-    if (next !== NONE) this.#previous[next] = previous;
+    const previous = this.#previousSlot[slot]!;
+    const next = this.#nextSlot[slot]!;
+    if (previous === NONE) this.#firstSlot[this.owners[slot]!] = next;
+    else this.#nextSlot[previous] = next;
+    if (next !== NONE) this.#previousSlot[next] = previous;
     this.#room[this.owners[slot]!]! += 1;
     const end = slot * stride + depth;
     let entry = slot * stride;
     while (entry < end && nodes[entry] !== node) entry++;
     assert(entry < end, 'a slot is only assigned to one of its candidates');
-    this.#link(slot, node, costs[entry]!);
+    this.#assign(slot, node, costs[entry]!);
   }
 
-  #link(slot: number, node: number, cost: number): void {
-    const first = this.#first[node]!;
-    this.#next[slot] = first;
-    this.#previous[slot] = NONE;
-    if (first !== NONE) this.#previous[first] = slot;
-    this.#first[node] = slot;
+  #assign(slot: number, node: number, cost: number): void {
+    const first = this.#firstSlot[node]!;
+    this.#nextSlot[slot] = first;
+    this.#previousSlot[slot] = NONE;
+    if (first !== NONE) this.#previousSlot[first] = slot;
+    this.#firstSlot[node] = slot;
     this.owners[slot] = node;
     this.#ownCosts[slot] = cost;
     this.#room[node]! -= 1;

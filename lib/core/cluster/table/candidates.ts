@@ -1,8 +1,9 @@
 /**
  * The cheapest nodes for each slot, in ascending order of cost (scores.ts). The assignment solver only considers these.
  *
- * Invariant: a list of n entries holds the n cheapest of all current nodes. So only the length of a list depends on the order in which the nodes joined. When a node joins, only its own scores are computed. When one leaves, its entries are
- * removed, and a list is computed again only if it has become too short.
+ * Invariant: a list of n entries holds the n cheapest of all current nodes. So only the length of a list depends on the order
+ * in which the nodes joined. When a node joins, only its own scores are computed. When one leaves, its entries are removed, and
+ * a list is computed again only if it has become too short.
  */
 import { assert } from '../../runtime/errors.js';
 import { type ScoreKeys, Scores, scoreKeys } from './scores.js';
@@ -12,9 +13,10 @@ import { overSlots, type Steps } from './steps.js';
 const EXTRA_ENTRIES = 8;
 /** Computing a score takes as long as looking at this many entries. */
 const ENTRIES_PER_SCORE = 4;
-/** Ceilings above and below every cost. */
+/** Values for `#ceilings` that are above and below every cost. */
 const ACCEPTS_ALL = Number.POSITIVE_INFINITY;
 const ACCEPTS_NONE = -1;
+const GONE = -1;
 
 export interface WeightedMember {
   readonly id: string;
@@ -51,7 +53,7 @@ export class CandidateLists {
     const goneCount = this.#members.length - keptCount;
     // If the lists need more room, or most nodes are gone, it is cheaper to start again.
     if (wanted > this.stride || goneCount > keptCount) return yield* this.#rebuildAll(members, wanted + EXTRA_ENTRIES);
-    const newIndices = new Int16Array(this.#members.length).fill(-1);
+    const newIndices = new Int16Array(this.#members.length).fill(GONE);
     const joined: number[] = [];
     const keys: ScoreKeys[] = [];
     for (const [index, member] of members.entries()) {
@@ -81,7 +83,7 @@ export class CandidateLists {
     for (let index = 0; index < members.length; index++) yield* this.#addNode(index);
   }
 
-  /** Gives the entries their new indices, and drops those of nodes that are gone (-1). */
+  /** Gives the entries their new indices, and drops those of nodes that are gone. */
   #renumber(firstSlot: number, endSlot: number, newIndices: Int16Array, keptCount: number): void {
     const { nodes, costs, stride } = this;
     const lengths = this.#lengths;
@@ -92,7 +94,7 @@ export class CandidateLists {
       let to = start;
       for (let from = start; from < end; from++) {
         const index = newIndices[nodes[from]!]!;
-        if (index < 0) continue;
+        if (index === GONE) continue;
         nodes[to] = index;
         if (to !== from) costs[to] = costs[from]!;
         to++;

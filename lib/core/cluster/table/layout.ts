@@ -14,7 +14,9 @@ import type { TableMember, TableParameters } from './types.js';
 import { ZoneInterleaver } from './zones.js';
 
 /**
- * The solver first gets this many candidates for each slot: the nodes on which the slot has the lowest cost (scores.ts). If they do not suffice to prove the assignment optimal, the solver gets twice as many. That is rare unless each node has only a few slots.
+ * The solver first gets this many candidates for each slot: the nodes on which the slot has the lowest cost (scores.ts). If
+ * they do not suffice to prove the assignment optimal, the solver gets twice as many. That is rare unless each node has only a
+ * few slots.
  */
 const DEPTH_INITIAL = 16;
 /** While nodes join or leave, a node alternates between up to four tables (placement.ts). */
@@ -72,10 +74,8 @@ function* computeLayout(
     }
     const interleaver = new ZoneInterleaver(members.map((member) => member.zone));
     const ranking = new NodeRanking(yield* baseOrders(problem, assignment), assignment.prices, candidates, interleaver);
-    return {
-      ranking,
-      firstNodes: yield* firstNodesOf(ranking, parameters, Math.min(parameters.copies, members.length), depth),
-    };
+    const holderCount = Math.min(parameters.copies, members.length);
+    return { ranking, firstNodes: yield* firstNodesOf(ranking, parameters, holderCount, depth) };
   }
 }
 
@@ -109,6 +109,7 @@ export function loadBounds({ slots, loadTolerance }: TableParameters, members: r
     exactHigh,
     low: Int32Array.from(exactLow, Math.floor),
     high: Int32Array.from(exactHigh, Math.ceil),
+    // prices.ts derives this step
     priceSteps: Float64Array.from(members, ({ weight }) => COST_SCALE / (slots * weight)),
   };
 }

@@ -1,4 +1,4 @@
-/** A priority queue of numbers, as Dijkstra's algorithm in the assignment solver needs it. */
+/** A priority queue for Dijkstra's algorithm. A node is any number that is not negative. */
 
 const NONE = -1;
 

@@ -43,7 +43,7 @@ export interface TableDiff {
 
 /** Both tables must have the same number of slots. */
 export function diffTables(before: Table, after: Table): TableDiff {
-  const { slots } = before.parameters;
+  const { slots, copies } = before.parameters;
   if (after.parameters.slots !== slots) {
     throw new RangeError(`tables of ${slots} and ${after.parameters.slots} slots cannot be compared`);
   }
@@ -52,6 +52,13 @@ export function diffTables(before: Table, after: Table): TableDiff {
   const numbers = new Map(ids.map((id, number) => [id, number]));
   const numbersBefore = before.members.map((member) => numbers.get(member.id)!);
   const numbersAfter = after.members.map((member) => numbers.get(member.id)!);
+  // a quick check that skips most slots
+  const hasSameHolders = (slot: Slot): boolean => {
+    if (after.parameters.copies !== copies) return false;
+    for (let at = slot * copies; at < (slot + 1) * copies; at++)
+      if (numbersBefore[before.holders[at]!] !== numbersAfter[after.holders[at]!]) return false;
+    return true;
+  };
   const counts = ids.map(() => new SlotCounts());
   const moved: MovedSlot[] = [];
   const transfers: Transfer[] = [];
@@ -65,7 +72,7 @@ export function diffTables(before: Table, after: Table): TableDiff {
       if (from !== undefined) counts[from]!.ownedLost++;
       if (to !== undefined) counts[to]!.ownedGained++;
     }
-    if (sameHolders(before, after, slot, numbersBefore, numbersAfter)) continue;
+    if (hasSameHolders(slot)) continue;
     const sources = before.holdersOf(slot);
     const holders = after.holdersOf(slot);
     for (const id of sources) if (!holders.includes(id)) counts[numbers.get(id)!]!.heldLost++;
@@ -76,22 +83,6 @@ export function diffTables(before: Table, after: Table): TableDiff {
     }
   }
   return { moved, transfers, nodes: ids.map((id, number) => ({ id, ...counts[number]! })) };
-}
-
-/** A quick check that skips most slots: the same holders in the same order. */
-function sameHolders(
-  before: Table,
-  after: Table,
-  slot: number,
-  numbersBefore: readonly number[],
-  numbersAfter: readonly number[],
-): boolean {
-  const { copies } = before.parameters;
-  if (after.parameters.copies !== copies) return false;
-  for (let at = slot * copies; at < (slot + 1) * copies; at++) {
-    if (numbersBefore[before.holders[at]!] !== numbersAfter[after.holders[at]!]) return false;
-  }
-  return true;
 }
 
 export type PlannedChange =

@@ -30,8 +30,9 @@ export function cheapestEntry(
 /**
  * Prices that nearly balance the loads. The solver works with any initial prices, but from good ones it has to move fewer slots
  * (16,384 slots, 1,000 nodes: 150 ms from zero prices, 17 ms from these). If a node has n slots too many or too few, a round
- * changes its price by n times its `priceSteps`, which should move n slots. Near the optimum, a node has slots · weight / (sum of
- * weights) slots, and on average each of them would cost 1/(sum of weights) more on its second cheapest node. So the node loses about one slot if its price rises by 1/(slots · weight).
+ * changes its price by n times its `priceSteps`, which should move n slots. Near the optimum, a node has slots · weight / (sum
+ * of weights) slots, and on average each of them would cost 1/(sum of weights) more on its second cheapest node. So the node
+ * loses about one slot if its price rises by 1/(slots · weight).
  */
 export function* tunedPrices(input: AssignmentProblem): Steps<Float64Array> {
   const { slots, depth, nodes, bounds } = input;

@@ -1,6 +1,4 @@
-/**
- * A table takes tens of milliseconds to compute, so this is done in steps, which a running node spreads over time (runtime/slices.ts).
- */
+/** A table takes tens of milliseconds to compute, so a running node does that in steps (runtime/slices.ts). */
 
 /** Yields the cost of each step, and returns the result. */
 export type Steps<T> = Generator<number, T>;

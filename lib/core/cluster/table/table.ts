@@ -91,13 +91,13 @@ function checkMembers(sorted: readonly TableMember[]): void {
 /** Made by `buildTable`. */
 export class Table {
   readonly parameters: TableParameters;
-  /** Provisioned members in id order. The indices below refer to this list. */
+  /** The members in id order, including failed ones. The indices below refer to this list. */
   readonly members: readonly TableMember[];
   /** 16 hex digits: digest of the algorithm's version, the parameters, and each member's id, weight, zone and `live`. */
   readonly iteration: string;
   /** The owner's index in `members`, by slot: the first live node in the slot's order, or -1 if there is none. */
   readonly owners: Int16Array;
-  /** `copies` indices for each slot: the owner, then the nodes with its other copies; -1 if there are too few live nodes. Invariant: a slot's holders are live and distinct. */
+  /** `copies` indices for each slot: distinct live nodes, the owner first; padded with -1 if there are too few. */
   readonly holders: Int16Array;
   readonly #layout: Layout | undefined;
 
@@ -130,9 +130,7 @@ export class Table {
     return this.#idsOf(this.holders, slot * copies, (slot + 1) * copies);
   }
 
-  /**
-   * All members, live or not, in the slot's order; the first live one owns the slot. It is slow, so use it only for single slots.
-   */
+  /** All members, live or not, in the slot's order; the first live one is the owner. It is too slow to call for all slots. */
   orderOf(slot: Slot): NodeId[] {
     return this.#layout === undefined ? [] : this.#idsOf(this.#layout.ranking.wholeOrder(slot));
   }
@@ -151,7 +149,7 @@ function* fillHolders({ parameters, members, owners, holders }: Table, { ranking
   const liveCount = live.reduce((sum, bit) => sum + bit, 0);
   const holderCount = Math.min(copies, liveCount);
   if (holderCount === 0) return;
-  const choice = new HolderChoice(live, ranking, holderCount);
+  const picker = new HolderPicker(live, ranking, holderCount);
   yield* overSlots(slots, copies, (from, to) => {
     for (let slot = from; slot < to; slot++) {
       const start = slot * copies;
@@ -161,17 +159,15 @@ function* fillHolders({ parameters, members, owners, holders }: Table, { ranking
         holders[start + count] = firstNodes[start + count]!;
         count++;
       }
-      if (count < holderCount) {
-        holders.set(choice.holdersOf(slot), start);
-      }
+      if (count < holderCount) holders.set(picker.holdersOf(slot), start);
       owners[slot] = holders[start]!;
     }
   });
 }
 
 /** Picks the holders of one slot from its order: the first two live nodes, and further ones from different zones if possible. */
-class HolderChoice {
-  readonly #nodes: Int16Array;
+class HolderPicker {
+  readonly #holders: Int16Array;
   readonly #ranking: NodeRanking;
   readonly #live: Uint8Array;
   readonly #zones: Int32Array;
@@ -180,7 +176,7 @@ class HolderChoice {
   constructor(live: Uint8Array, ranking: NodeRanking, holderCount: number) {
     const { zones } = ranking.interleaver;
     this.#ranking = ranking;
-    this.#nodes = new Int16Array(holderCount);
+    this.#holders = new Int16Array(holderCount);
     this.#live = live;
     this.#zones = zones;
     this.#liveZoneCount = new Set(zones.filter((_, node) => live[node] === 1)).size;
@@ -189,35 +185,35 @@ class HolderChoice {
   /** The next call overwrites the result. */
   holdersOf(slot: Slot): Int16Array {
     // a prefix of the order is cheap to compute, and nearly always long enough
-    if (this.#tryToFill(this.#ranking.candidatePrefix(slot))) return this.#nodes;
-    for (const prefix of this.#ranking.longerPrefixes(slot)) if (this.#tryToFill(prefix)) return this.#nodes;
+    if (this.#tryToFill(this.#ranking.candidatePrefix(slot))) return this.#holders;
+    for (const prefix of this.#ranking.longerPrefixes(slot)) if (this.#tryToFill(prefix)) return this.#holders;
     throw new InvariantBroken('the whole order of a slot lacks a live node');
   }
 
-  /** Fills `#nodes`. Returns false if `order`, a prefix of the slot's order, is too short for that. */
+  /** Fills `#holders`. Returns false if `order`, a prefix of the slot's order, is too short for that. */
   #tryToFill(order: Int16Array): boolean {
-    const nodes = this.#nodes;
+    const nodes = this.#holders;
     let zonesUsed = 0;
-    for (let chosen = 0; chosen < nodes.length; chosen++) {
-      const needsNewZone = chosen >= 2 && zonesUsed < this.#liveZoneCount;
+    for (let chosenCount = 0; chosenCount < nodes.length; chosenCount++) {
+      const needsNewZone = chosenCount >= 2 && zonesUsed < this.#liveZoneCount;
       let at = 0;
-      while (at < order.length && !this.#fits(order[at]!, chosen, needsNewZone)) at++;
+      while (at < order.length && !this.#fits(order[at]!, chosenCount, needsNewZone)) at++;
       if (at === order.length) return false;
-      nodes[chosen] = order[at]!;
-      if (this.#isInNewZone(order[at]!, chosen)) zonesUsed++;
+      nodes[chosenCount] = order[at]!;
+      if (this.#isInNewZone(order[at]!, chosenCount)) zonesUsed++;
     }
     return true;
   }
 
-  #fits(node: number, chosen: number, needsNewZone: boolean): boolean {
+  #fits(node: number, chosenCount: number, needsNewZone: boolean): boolean {
     if (this.#live[node] === 0) return false;
-    for (let i = 0; i < chosen; i++) if (this.#nodes[i] === node) return false;
-    return !needsNewZone || this.#isInNewZone(node, chosen);
+    for (let i = 0; i < chosenCount; i++) if (this.#holders[i] === node) return false;
+    return !needsNewZone || this.#isInNewZone(node, chosenCount);
   }
 
-  /** Whether none of the first `chosen` holders is in the node's zone. */
-  #isInNewZone(node: number, chosen: number): boolean {
-    for (let i = 0; i < chosen; i++) if (this.#zones[this.#nodes[i]!] === this.#zones[node]) return false;
+  /** Whether none of the first `chosenCount` holders is in the node's zone. */
+  #isInNewZone(node: number, chosenCount: number): boolean {
+    for (let i = 0; i < chosenCount; i++) if (this.#zones[this.#holders[i]!] === this.#zones[node]) return false;
     return true;
   }
 }

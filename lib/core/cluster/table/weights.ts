@@ -1,6 +1,4 @@
-/**
- * Limits the weights of members. Each node sets its own weight, and a faulty or malicious one must not get nearly all slots.
- */
+/** Limits the weights of members. Each node sets its own weight, and a faulty or malicious one must not get nearly all slots. */
 
 /** A member's weight counts as at most this many times the median weight. */
 const MEDIAN_MULTIPLE_MAX = 8;

@@ -1,7 +1,8 @@
 /**
- * Interleaves nodes of different zones. Given a slot's nodes, best first (`base`), it takes the first node of each zone, with the
- * zones in the order in which they first appear, then the second node of each, and so on. So the first node stays first, the next
- * one is in another zone if there is one, and each zone appears once before any is repeated. For example, a1 a2 b1 a3 c1 b2 becomes a1 b1 c1 a2 b2 a3.
+ * Interleaves nodes of different zones. Given a slot's nodes, best first (`base`), it takes the first node of each zone, with
+ * the zones in the order in which they first appear, then the second node of each, and so on. So the first node stays first,
+ * the next one is in another zone if there is one, and each zone appears once before any is repeated. For example, a1 a2 b1 a3
+ * c1 b2 becomes a1 b1 c1 a2 b2 a3.
  */
 
 export class ZoneInterleaver {
@@ -10,7 +11,7 @@ export class ZoneInterleaver {
   readonly #nodesByZone: readonly (readonly number[])[];
   // Scratch memory of one pass over `base`. The nodes of each zone are a linked list, in which a node is its index in `base`.
   /** Zones in the order in which they first appear. */
-  readonly #appeared: Int32Array;
+  readonly #zoneOrder: Int32Array;
   readonly #heads: Int32Array;
   readonly #tails: Int32Array;
   /** By index in `base`: the next node of the same zone; -1 after the last. */
@@ -31,7 +32,7 @@ export class ZoneInterleaver {
       nodesByZone[zone].push(node);
     }
     this.#nodesByZone = nodesByZone;
-    this.#appeared = new Int32Array(nodesByZone.length);
+    this.#zoneOrder = new Int32Array(nodesByZone.length);
     this.#heads = new Int32Array(nodesByZone.length);
     this.#tails = new Int32Array(nodesByZone.length);
     this.#successors = new Int32Array(zoneNames.length);
@@ -44,11 +45,11 @@ export class ZoneInterleaver {
    * its nodes, only the first ones, or none.
    */
   interleave(base: ArrayLike<number>, start: number, length: number, out: Int16Array): number {
-    const appeared = this.#linkByZone(base, start, length);
+    const zoneCount = this.#linkByZone(base, start, length);
     let count = 0;
     for (let rank = 0; count < out.length && count < length; rank++) {
-      for (let i = 0; i < appeared; i++) {
-        const zone = this.#appeared[i]!;
+      for (let i = 0; i < zoneCount; i++) {
+        const zone = this.#zoneOrder[i]!;
         // -1 if `base` has no further node of this zone
         const index = this.#heads[zone]!;
         if (index >= 0) {
@@ -58,15 +59,15 @@ export class ZoneInterleaver {
         } else if (this.#nodesByZone[zone]!.length > rank) return count;
       }
       // A node of a zone that has not appeared yet would come before the second node of any zone.
-      if (appeared < this.#nodesByZone.length) return count;
+      if (zoneCount < this.#nodesByZone.length) return count;
     }
     return count;
   }
 
   /** All nodes of the zones that contain none of `nodes`, in ascending order. */
   nodesOfOtherZones(nodes: ArrayLike<number>): number[] {
-    const appeared = this.#linkByZone(nodes, 0, nodes.length);
-    if (appeared === this.#nodesByZone.length) return [];
+    const zoneCount = this.#linkByZone(nodes, 0, nodes.length);
+    if (zoneCount === this.#nodesByZone.length) return [];
     const absent = this.#nodesByZone.filter((_, zone) => this.#seenIn[zone] !== this.#pass);
     return absent.flat().sort((a, b) => a - b);
   }
@@ -74,18 +75,18 @@ export class ZoneInterleaver {
   /** Links the nodes of each zone, and returns how many zones there are in `base`. */
   #linkByZone(base: ArrayLike<number>, start: number, length: number): number {
     this.#pass++;
-    let appeared = 0;
+    let zoneCount = 0;
     for (let index = 0; index < length; index++) {
       const zone = this.zones[base[start + index]!]!;
       this.#successors[index] = -1;
       if (this.#seenIn[zone] === this.#pass) this.#successors[this.#tails[zone]!] = index;
       else {
         this.#seenIn[zone] = this.#pass;
-        this.#appeared[appeared++] = zone;
+        this.#zoneOrder[zoneCount++] = zone;
         this.#heads[zone] = index;
       }
       this.#tails[zone] = index;
     }
-    return appeared;
+    return zoneCount;
   }
 }
