@@ -37,9 +37,11 @@ async function start(t: ExecutionContext, data: string, historyMemory = MEMORY) 
   return { node, warnings, failures };
 }
 
-async function publish(node: Node, bytes: number): Promise<void> {
+const ROOMS = Array.from({ length: 500 }, (_, i) => `room:${i}`);
+
+async function publish(node: Node, bytes: number, rooms = ROOMS): Promise<void> {
   for (let i = 0; i * DATA.length < bytes; i += 10) {
-    await Promise.all(Array.from({ length: 10 }, (_, k) => node.publish(`room:${(i + k) % 500}`, DATA)));
+    await Promise.all(Array.from({ length: 10 }, (_, k) => node.publish(rooms[(i + k) % rooms.length]!, DATA)));
     await new Promise(setImmediate);
   }
 }
@@ -83,8 +85,8 @@ testWithMount(
 );
 
 /** Publishes, and waits until the node has set room aside. */
-async function fillWithReserve(node: Node, data: string, bytes: number): Promise<void> {
-  await publish(node, bytes);
+async function fillWithReserve(node: Node, data: string, bytes: number, rooms = ROOMS): Promise<void> {
+  await publish(node, bytes, rooms);
   const reserve = join(data, 'reserve');
   await until(() => existsSync(reserve) && statSync(reserve).size >= MEMORY * RESERVE_SHARE, 'the reserve');
 }
@@ -112,23 +114,30 @@ testWithMount('a full node whose disk other files have filled makes room itself 
   t.deepEqual(failures, []);
 });
 
-testWithMount('a full node goes on with its reserve even if its files had just been compacted', async (t) => {
-  const data = mountDisk(t, 3 * MEMORY);
-  const first = await start(t, data);
-  await fillWithReserve(first.node, data, 2 * MEMORY);
-  await first.node.close();
-  // a file without a header counts as an import, which a node deletes once it has rewritten all other files
-  const imported = join(data, 'history-100000.log');
-  writeFileSync(imported, '');
-  const second = await start(t, data);
-  await until(() => !existsSync(imported), 'a round of snapshots');
-  await second.node.close();
-  fillDisk(data);
-  const before = listFiles(data);
-  const { node, warnings, failures } = await start(t, data);
-  await publish(node, MEMORY).catch((error) => t.fail([error, ...warnings, before, listFiles(data)].join('\n')));
-  t.deepEqual(failures, []);
-});
+testWithMount(
+  'a full node goes on with its reserve even if its files are compact, and one has twice the average size',
+  async (t) => {
+    const data = mountDisk(t, 3 * MEMORY);
+    const first = await start(t, data);
+    const roomsOf = (shard: number) => ROOMS.filter((room) => first.node.core.locate(room).slot % SHARDS === shard);
+    const rooms = Array.from({ length: SHARDS }, (_, shard) => roomsOf(shard).slice(0, shard === 0 ? 9 : 4)).flat();
+    await fillWithReserve(first.node, data, 2 * MEMORY, rooms);
+    await first.node.close();
+    // a file without a header counts as an import, which a node deletes once it has rewritten all other files
+    const imported = join(data, 'history-100000.log');
+    writeFileSync(imported, '');
+    const second = await start(t, data);
+    await until(() => !existsSync(imported), 'a round of snapshots');
+    await second.node.close();
+    fillDisk(data);
+    const before = listFiles(data);
+    const { node, warnings, failures } = await start(t, data);
+    await publish(node, MEMORY, rooms).catch((error) =>
+      t.fail([error, ...warnings, before, listFiles(data)].join('\n')),
+    );
+    t.deepEqual(failures, []);
+  },
+);
 
 testWithMount('on a nearly full disk, a replaced file frees its room even if it is still open', async (t) => {
   const data = mountDisk(t, 4 * MIB);

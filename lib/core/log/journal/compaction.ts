@@ -214,9 +214,8 @@ export class Compaction {
    */
   #peakOf(files: readonly JournalFile[]): number {
     const snapshots = files.filter(({ kind }) => kind === 'snapshot');
-    const largest = Math.max(0, ...snapshots.map(({ bytes }) => bytes));
     const total = bytesOf(files);
-    return total + Math.min(this.#store.bytes, largest + total - bytesOf(snapshots));
+    return total + Math.min(this.#store.bytes, largestSnapshotBytes(files) + total - bytesOf(snapshots));
   }
 
   /** An upper estimate of the average snapshot. */
@@ -230,9 +229,13 @@ export class Compaction {
     return this.#snapshotBytes * Math.max(1, shardsWithoutSnapshot);
   }
 
-  /** The disk lacks `#neededBytes` plus a margin for new records and for shards above the average. */
+  /**
+   * The disk lacks the room for a round of snapshots, plus a margin for new records and for shards that have grown. No log file can be
+   * deleted without a new snapshot of the largest shard, so its size counts, up to that of the reserve.
+   */
   get #lacksRoom(): boolean {
-    return this.#port.freeBytes < this.#neededBytes + Math.max(this.#snapshotBytes, FREE_BYTES_MIN);
+    const largest = Math.min(largestSnapshotBytes(this.#port.files), this.#store.bytes * RESERVE_SHARE);
+    return this.#port.freeBytes < Math.max(this.#neededBytes, largest) + Math.max(this.#snapshotBytes, FREE_BYTES_MIN);
   }
 
   /** The disk is nearly full, and snapshots would help. */
@@ -317,6 +320,10 @@ export class Compaction {
     this.#retryAt = this.#slices.now + RETRY_MS;
     return false;
   }
+}
+
+function largestSnapshotBytes(files: readonly JournalFile[]): number {
+  return Math.max(0, ...files.filter(({ kind }) => kind === 'snapshot').map(({ bytes }) => bytes));
 }
 
 function bytesOf(files: readonly JournalFile[]): number {
