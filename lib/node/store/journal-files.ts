@@ -59,7 +59,8 @@ export class JournalFiles implements JournalPort {
   readonly #watch: DiskWatch;
   readonly #manifest: Manifest;
   readonly #reserve: Reserve;
-  readonly #historyMemory: number;
+  /** `Disk.open` may still raise `historyMemory`. */
+  readonly #options: JournalOptions;
   readonly #timer: NodeJS.Timeout;
   readonly #files: FileSet;
   readonly #logs: LogWriter;
@@ -129,7 +130,7 @@ export class JournalFiles implements JournalPort {
     });
     this.#manifest = new Manifest(directory, options, options.fsync === 'always');
     this.#reserve = new Reserve(directory, () => this.#watch.measureSpace());
-    this.#historyMemory = options.historyMemory;
+    this.#options = options;
     this.#timer = setInterval(() => this.#everySecond(), SYNC_INTERVAL_MS).unref();
   }
 
@@ -149,12 +150,16 @@ export class JournalFiles implements JournalPort {
   /** The rest of the budget, or room to convert the imports if that is more. */
   #neededBytes(): number {
     const imported = this.files.reduce((sum, { kind, bytes }) => sum + (kind === 'import' ? bytes : 0), 0);
-    const toConvert = Math.min(imported, this.#historyMemory) * CONVERSION_FACTOR - (this.#stats.diskBytes - imported);
-    return Math.max(this.#historyMemory * DISK_BUDGET_FACTOR - this.#stats.diskBytes - this.#reserve.bytes, toConvert);
+    const toConvert =
+      Math.min(imported, this.#options.historyMemory) * CONVERSION_FACTOR - (this.#stats.diskBytes - imported);
+    return Math.max(
+      this.#options.historyMemory * DISK_BUDGET_FACTOR - this.#stats.diskBytes - this.#reserve.bytes,
+      toConvert,
+    );
   }
 
   get #snapshotReserveBytes(): number {
-    return Math.floor(Math.min(this.#stats.diskBytes, this.#historyMemory) * RESERVE_SHARE);
+    return Math.floor(Math.min(this.#stats.diskBytes, this.#options.historyMemory) * RESERVE_SHARE);
   }
 
   #growReserve(): void {
