@@ -23,6 +23,7 @@ import { Delivery } from './replication/commits.js';
 import { Copies, ROLE } from './replication/copies.js';
 import { FormerSlots } from './replication/former-slots.js';
 import { Lease } from './replication/lease.js';
+import { NO_REQUEST } from './replication/peer.js';
 import { Receiver } from './replication/receiver.js';
 import { Sender } from './replication/sender.js';
 import { copyStore } from './replication/slot-copy.js';
@@ -219,8 +220,12 @@ export class Channels {
         return this.#receiver.onConfirm(peer, m.batch, m.refused, now);
       case 'offer':
         this.#receiver.onHeld(peer, m.held, now);
-        // request 0, because this does not answer an `ask`
-        return peer.queueMessage({ type: 'inventory', request: 0, slots: [], held: this.#receiver.heldOf(m.held) });
+        return peer.queueMessage({
+          type: 'inventory',
+          request: NO_REQUEST,
+          slots: [],
+          held: this.#receiver.heldOf(m.held),
+        });
       case 'ask':
         return this.#receiver.onAsk(peer, m, hasSameTable, now);
       case 'inventory':
@@ -321,12 +326,6 @@ export class Channels {
       () => this.#receiver.answerAt,
       (now) => this.#receiver.answerOverdueAsks(now),
     );
-    const compaction = this.#journal?.compaction;
-    if (compaction)
-      timers.whenDue(
-        () => compaction.nextWakeAt(),
-        (now) => compaction.tick(now),
-      );
     // the core does not know the time before its first input
     timers.after(0, () => this.#syncLater());
   }
@@ -341,8 +340,8 @@ export class Channels {
   #sweep(now: number): void {
     if (this.copies.refusesPublishes) this.#retention.onRefusingPublishes(now);
     this.#retention.sweep(RETENTION_INTERVAL_MS, COST_PER_SHARE);
-    this.#eviction.tick();
-    this.store.tick(now);
+    this.#eviction.sweep();
+    this.store.sweep(now);
     this.#keyUpkeep.sweep(now);
     this.#formerSlots.sweep(now);
     this.#takeover.expireAwaited(now);

@@ -13,6 +13,7 @@ import { isLostName, lostName, originalName, type Position, readUpTo } from '../
 import type { Channels } from '../../log/channels.js';
 import type { ClusterHealth } from '../../log/health.js';
 import type { Copies } from '../../log/replication/copies.js';
+import { NO_REQUEST } from '../../log/replication/peer.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 
@@ -156,7 +157,7 @@ export class LostLogs {
       for (const peer of others) {
         // request 0: no takeover waits for the answer
         if (peer.isUp && !search.answered.has(peer.id))
-          peer.queueMessage({ type: 'ask', request: 0, slots: [slot], held });
+          peer.queueMessage({ type: 'ask', request: NO_REQUEST, slots: [slot], held });
       }
     }
     if (now - Math.max(search.since, this.#copies.changedAt) < lostLogSearchMs) return false;

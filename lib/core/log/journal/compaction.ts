@@ -5,7 +5,8 @@
 
 import { assert } from '../../runtime/errors.js';
 import type { Slices } from '../../runtime/slices.js';
-import type { JournalPort } from '../ports.js';
+import type { Timer } from '../../runtime/timer-queue.js';
+import type { ChannelsPorts, JournalPort } from '../ports.js';
 import { COPY_STEP_BYTES, COPY_STEP_COST, copyStore } from '../replication/slot-copy.js';
 import type { ChannelStore } from '../storage/store.js';
 import { type JournalFile, newestSnapshots, SHARDS, shardOf } from './journal-layout.js';
@@ -53,8 +54,6 @@ const LOGS_SHARE_MIN = 1 / 64;
 /** Each start adds a file. Above this number, snapshots replace them. */
 const FILES_MAX = 4 * SHARDS;
 
-const NEVER = Number.POSITIVE_INFINITY;
-
 export class Compaction {
   readonly #store: ChannelStore;
   readonly #port: JournalPort;
@@ -71,7 +70,7 @@ export class Compaction {
   #addedBytes = 0;
   /** All files with lower numbers are to be replaced as soon as possible. */
   #replaceBelow = 0;
-  #wakeAt = NEVER;
+  readonly #nextStep: Timer;
   #retryAt = 0;
   #shrinkAt = 0;
   #hasStartedFull = false;
@@ -82,16 +81,18 @@ export class Compaction {
   #hasUnreadRecords = false;
 
   /** `flushLog` writes the records that wait, which must come before a snapshot that includes them. */
-  constructor(store: ChannelStore, port: JournalPort, slices: Slices, flushLog: () => void) {
+  constructor(
+    store: ChannelStore,
+    port: JournalPort,
+    { slices, timers }: Pick<ChannelsPorts, 'slices' | 'timers'>,
+    flushLog: () => void,
+  ) {
     this.#store = store;
     this.#port = port;
     this.#slices = slices;
     this.#flushLog = flushLog;
     this.#continueInSlices = slices.job(() => this.#writeSome());
-  }
-
-  nextWakeAt(): number {
-    return this.#wakeAt;
+    this.#nextStep = timers.create((now) => this.#step(now));
   }
 
   onRestored(isDamaged: boolean, now: number): void {
@@ -118,7 +119,7 @@ export class Compaction {
     const mayHoldDeleted = this.#hasUnreadRecords || this.#store.deletions.discarded > this.#discarded;
     const hasDeleted = mayHoldDeleted && now - this.#replacedAt >= DELETED_KEPT_MS;
     if (hasDeleted || (!this.#isReplacing && this.#mustShrink(now))) this.#replaceAll(now);
-    this.#wakeAt = Math.min(this.#wakeAt, now);
+    this.#nextStep.setAtLatest(now);
   }
 
   /** Without new records nothing else would delete what has expired, or what exceeds a smaller memory. */
@@ -137,19 +138,17 @@ export class Compaction {
     this.#discarded = this.#store.deletions.discarded;
     this.#hasUnreadRecords = false;
     this.#replaceBelow = this.#port.lastNumber + 1;
-    this.#wakeAt = now;
+    this.#nextStep.setAt(now);
   }
 
   get #isReplacing(): boolean {
     return Math.min(...newestSnapshots(this.#port.files)) < this.#replaceBelow;
   }
 
-  tick(now: number): void {
-    if (now < this.#wakeAt) return;
-    this.#wakeAt = NEVER;
+  #step(now: number): void {
     if (this.#snapshot !== null) return this.#continueInSlices();
     if (now < this.#retryAt || !this.#isDue()) return;
-    if (this.#port.isSavingSnapshot) this.#wakeAt = now + REST_MS;
+    if (this.#port.isSavingSnapshot) this.#nextStep.setAt(now + REST_MS);
     else if (this.#begin()) this.#continueInSlices();
   }
 
@@ -178,7 +177,7 @@ export class Compaction {
     if (!this.#isEarly && this.#debt < this.#stepBytes) {
       // no check is needed until the journal has grown noticeably
       this.#checkAtDebt = this.#debt + Math.min(this.#stepBytes, this.#usableBytes * EARLY_STEP_SHARE) / 4;
-    } else if (this.#snapshot === null) this.#wakeAt = Math.min(this.#wakeAt, now);
+    } else if (this.#snapshot === null) this.#nextStep.setAtLatest(now);
     else this.#write(added * LATE_BYTES_PER_BYTE);
   }
 
@@ -299,7 +298,7 @@ export class Compaction {
       this.#write(COPY_STEP_BYTES);
       yield COPY_STEP_COST;
     }
-    this.#wakeAt = this.#slices.now + REST_MS;
+    this.#nextStep.setAt(this.#slices.now + REST_MS);
   }
 
   /** Adds about this many bytes to the snapshot, and ends it once it is complete. */

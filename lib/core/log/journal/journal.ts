@@ -22,11 +22,11 @@ export class Journal {
   /** Invariant: once it is set, nothing more is written, because records after a hole could not be restored. */
   #failure: Error | null = null;
 
-  constructor(store: ChannelStore, port: JournalPort, { slices, send }: Pick<ChannelsPorts, 'slices' | 'send'>) {
+  constructor(store: ChannelStore, port: JournalPort, ports: Pick<ChannelsPorts, 'slices' | 'timers' | 'send'>) {
     this.#store = store;
     this.#port = port;
-    this.compaction = new Compaction(store, port, slices, () => this.#write());
-    this.barrier = store.options.fsync === 'always' ? new SyncBarrier(() => this.flush(), port, send) : null;
+    this.compaction = new Compaction(store, port, ports, () => this.#write());
+    this.barrier = store.options.fsync === 'always' ? new SyncBarrier(() => this.flush(), port, ports.send) : null;
   }
 
   get hasWork(): boolean {

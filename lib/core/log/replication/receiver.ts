@@ -20,6 +20,7 @@ import type { Delivery } from './commits.js';
 import type { Copies } from './copies.js';
 import { learnRemoved, learnSummary } from './gone.js';
 import type { Peer } from './peer.js';
+import { NO_REQUEST } from './peer.js';
 
 /** Every part of a push begins with its length and kind, in this many bytes. */
 const HEAD_BYTES = 4;
@@ -321,8 +322,8 @@ export class Receiver {
     for (const { peer, ask, hasEntries } of overdue) {
       if (!peer.isUp) continue;
       // request 0 does not count as an answer
-      this.#answer(peer, hasEntries ? ask : { ...ask, request: 0 }, now);
-      if (!hasEntries && ask.request > 0)
+      this.#answer(peer, hasEntries ? ask : { ...ask, request: NO_REQUEST }, now);
+      if (!hasEntries && ask.request !== NO_REQUEST)
         this.#asks.push({ peer, ask, until: now + this.#store.options.leaseMs, hasEntries: true });
     }
   }

@@ -28,7 +28,7 @@ export class Eviction {
   readonly #cursors = new Map<number | null, Iterator<number>>();
   /** Where the search for the channels and producers of heavy users continues. */
   #channelCursor: Iterator<Channel> | null = null;
-  /** The node was still full when nothing more could be removed. It tries again at the next `tick`. */
+  /** The node was still full when nothing more could be removed. It tries again at the next `sweep`. */
   #isStuck = false;
   /** The same for the search through all channels, which must not be repeated in every turn. */
   #isOverheadStuck = false;
@@ -66,7 +66,7 @@ export class Eviction {
   }
 
   /** Call it about once a second. */
-  tick(): void {
+  sweep(): void {
     this.#isStuck = false;
     this.#isOverheadStuck = false;
     // the search begins again, because it has passed entries that could not be removed yet, or were moved

@@ -58,7 +58,7 @@ export class Deduplicator {
   readonly #removedIds = new RemovedIdsBySlot();
   /** Removed ids from the journal that are not in `#ids`. Millions of them would take long to index, and expire within minutes. */
   readonly #restoredIds = new RemovedIdsBySlot();
-  /** When removed ids were last forgotten; undefined before the first `tick`. */
+  /** When removed ids were last forgotten; undefined before the first `sweep`. */
   #idsForgottenAt: number | undefined;
   /** Invariant: the number of producers in all channels. */
   #producers = 0;
@@ -428,7 +428,7 @@ export class Deduplicator {
   }
 
   /** Forgets the ids of messages that were removed more than one period of `idTtlMs` ago. */
-  tick(now: number): void {
+  sweep(now: number): void {
     this.#idsForgottenAt ??= now;
     // two if this node was suspended, because the latest ids are then too old as well
     const periods = Math.min(2, Math.floor((now - this.#idsForgottenAt) / this.#idTtlMs));

@@ -559,8 +559,8 @@ export class ChannelStore {
   }
 
   /** Forgets old ids, and channels that were evicted long ago. */
-  tick(now: number): void {
-    this.deduplicator.tick(now);
+  sweep(now: number): void {
+    this.deduplicator.sweep(now);
     const keptMs = Math.max(EVICTED_KEPT_MS_MIN, this.limits.longestAgeMs);
     this.evictedNames.setPeriod(Math.floor(this.#ports.timeAt(now) / keptMs));
   }
