@@ -1,14 +1,16 @@
 /** `halod start --workers`: several nodes of one cluster behind one port, each in its own process. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
+import { testsThatNeed } from '../needs.js';
 import { until } from '../node/running.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url));
@@ -185,4 +187,30 @@ test.serial('requests that have waited at the shared port through a stall are no
   const history = await fetch(`${ready.workers[0]!.url}/v1/history/room`);
   t.deepEqual(((await history.json()) as { messages: unknown[] }).messages, []);
   t.is(await publish(), 200);
+});
+
+const testOnLinux = testsThatNeed(process.platform === 'linux', 'run on Linux');
+
+/** Returns as soon as the first worker's process exists, long before it serves. */
+async function beginGroup(t: ExecutionContext) {
+  const child = spawn(process.execPath, [MAIN, 'start', '--port', '0', '--json', '--workers', '2']);
+  t.teardown(() => child.kill('SIGKILL'));
+  const firstWorker = () => Number.parseInt(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8'), 10);
+  await until(() => firstWorker() > 0, 'the first worker');
+  return { child, worker: firstWorker() };
+}
+
+testOnLinux('a group becomes ready although a worker has crashed during its start', async (t) => {
+  const { child, worker } = await beginGroup(t);
+  process.kill(worker, 'SIGKILL');
+  const [line] = await once(createInterface({ input: child.stdout }), 'line', { signal: AbortSignal.timeout(30_000) });
+  t.is(JSON.parse(line).workers.length, 2);
+  child.kill('SIGTERM');
+  await once(child, 'exit');
+});
+
+testOnLinux('a group that is stopped during its start ends without starting further workers', async (t) => {
+  const { child } = await beginGroup(t);
+  child.kill('SIGTERM');
+  t.deepEqual(await once(child, 'exit', { signal: AbortSignal.timeout(30_000) }), [0, null]);
 });

@@ -119,10 +119,10 @@ class WorkerGroup {
     onHangup(() => this.#reload());
     process.once('exit', () => this.#signalAll('SIGKILL'));
     const started: Promise<void>[] = [];
-    for (let i = 1; i <= workers && !this.#isStopping; i++) {
+    for (let i = 1; i <= workers; i++) {
       // unless they know each other, each worker waits for the earlier ones, which are its seeds
       if (!this.#workersKnowEachOther) await Promise.race([Promise.all(started), ended]);
-      started.push(this.#start(i));
+      if (!this.#isStopping) started.push(new Promise((resolve) => this.#start(i, resolve)));
     }
     await Promise.race([Promise.all(started), ended]);
     if (!this.#isStopping) this.#reportReady();
@@ -136,8 +136,8 @@ class WorkerGroup {
     return Array.from({ length: workers }, (_, i) => join(data, `worker-${i + 1}`, 'members')).every(existsSync);
   }
 
-  /** Resolves when the worker serves and the shared port is open. */
-  #start(index: number): Promise<void> {
+  /** Calls `onReady` when the worker, or a process that replaces it, serves and the shared port is open. */
+  #start(index: number, onReady: () => void): void {
     cluster.setupPrimary({ exec: MAIN, args: this.#argsOf(index), silent: true });
     const worker = cluster.fork();
     const startedAt = performance.now();
@@ -146,20 +146,18 @@ class WorkerGroup {
     worker.process.stderr?.on('data', (text: Buffer) => process.stderr.write(text));
     worker.on('exit', (code) => {
       this.#sharedPort.onEnded(worker);
-      this.#onExit(index, code, performance.now() - startedAt);
+      this.#onExit(index, code, performance.now() - startedAt, onReady);
       this.#continueStop();
     });
-    return new Promise((resolve) => {
-      worker.on('message', (message: WorkerMessage) => {
-        if (message.halod !== 'serving') return this.#onMessage(worker, message.halod);
-        const hasExited = this.#workers.get(index) !== worker;
-        if (hasExited) return;
-        this.#serving.set(index, message);
-        this.#sharedPort.add(worker);
-        if (this.#mustReload.delete(worker)) worker.process.kill('SIGHUP');
-        // the port opens only now, because nodes that have it as a seed must find a worker behind it
-        this.#sharedPort.listen(this.#options.host, this.#portNumber).then(resolve, (error) => this.#abort(error));
-      });
+    worker.on('message', (message: WorkerMessage) => {
+      if (message.halod !== 'serving') return this.#onMessage(worker, message.halod);
+      const hasExited = this.#workers.get(index) !== worker;
+      if (hasExited) return;
+      this.#serving.set(index, message);
+      this.#sharedPort.add(worker);
+      if (this.#mustReload.delete(worker)) worker.process.kill('SIGHUP');
+      // the port opens only now, because nodes that have it as a seed must find a worker behind it
+      this.#sharedPort.listen(this.#options.host, this.#portNumber).then(onReady, (error) => this.#abort(error));
     });
   }
 
@@ -232,7 +230,7 @@ class WorkerGroup {
     this.#fail(error);
   }
 
-  #onExit(index: number, code: number | null, ranMs: number): void {
+  #onExit(index: number, code: number | null, ranMs: number, onReady: () => void): void {
     this.#workers.delete(index);
     this.#serving.delete(index);
     if (this.#isStopping) {
@@ -249,16 +247,16 @@ class WorkerGroup {
     if (restarts > RESTARTS_MAX)
       return this.#abort(new CommandError('node-failed', `worker ${index} exits again after every restart`));
     note(`worker ${index} ${describeExit(code ?? 'a signal')}; starting it again`);
-    this.#restartSoon(index);
+    this.#restartSoon(index, onReady);
   }
 
-  #restartSoon(index: number): void {
+  #restartSoon(index: number, onReady: () => void): void {
     setTimeout(() => {
       if (this.#isStopping) return;
       // if all workers have ended, only one may start a new cluster, which the others then join
       const isAnotherBootstrapping = this.#serving.size === 0 && this.#workers.size > 0 && !this.#workersKnowEachOther;
-      if (isAnotherBootstrapping) this.#restartSoon(index);
-      else void this.#start(index);
+      if (isAnotherBootstrapping) this.#restartSoon(index, onReady);
+      else this.#start(index, onReady);
     }, RESTART_DELAY_MS);
   }
 
