@@ -105,7 +105,8 @@ export class AppDecisions implements Decisions {
 
 /** @throws HalodError `timeout` */
 export async function withTimeout<T>(answer: T | Promise<T>): Promise<T> {
-  if (!(answer instanceof Promise)) return answer;
+  // database libraries return objects with `then` that are not instances of Promise
+  if (typeof (answer as Promise<T> | undefined)?.then !== 'function') return answer;
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new HalodError('timeout', 'the application did not answer')), TIMEOUTS.appAnswerMs);
