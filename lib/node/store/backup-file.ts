@@ -1,7 +1,7 @@
 /**
  * What a backup has besides the header and the records of a history file. Since format 5 its last record is an end mark in JSON,
- * and the header of one node's backup also describes that node. No record of history begins like an end mark, because no part of
- * a push has those flags.
+ * and the header of one node's backup also describes that node. No record of history (wire/peer/push.ts) begins like an end mark,
+ * because those bytes would be invalid flags there.
  */
 import type { StorageOptions } from '../../config/storage-options.js';
 import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/peer/revocations.js';
@@ -22,6 +22,7 @@ export interface BackupSource {
   readonly id: string;
   /** The node has entries that are on their way to the holders of their slots, and leaves them out once they have arrived. */
   readonly isHandingOver: boolean;
+  /** Whether the node accepts publishes while fewer than `acks` nodes are up. */
   readonly whenShort: StorageOptions['whenShort'];
   /** Former members that failed together, in numbers large enough to have held every copy of a message. */
   readonly lost: readonly LackingNode[];
@@ -52,6 +53,7 @@ export function parseSource(header: Uint8Array): BackupSource | null {
 }
 
 export function endMarkOf({ revocations: items, ...others }: EndMark): Buffer {
+  // revocations are stored as the message that peers exchange, whose other fields mean nothing here
   const revocations = items && encodeRevocations({ type: 'revocations', req: 0, wantsYours: false, items });
   return Buffer.from(JSON.stringify({ halod: 'end', ...others, revocations }));
 }

@@ -55,7 +55,7 @@ export async function readIfThere(path: string): Promise<Buffer | null> {
     return await readFile(path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    // its target may be on a volume that is not mounted yet, and a new file would replace the link
+    // a dangling link may point to a volume that is not mounted yet, and a new file would replace the link
     if (isNameTaken(path)) throw new Error(`${path} is a link to a file that does not exist`);
     return null;
   }

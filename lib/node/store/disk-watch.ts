@@ -16,7 +16,7 @@ export class DiskWatch {
   readonly #warn: (text: string) => void;
   /** The free bytes and the history files together, at the last measurement. Infinity if the file system does not say. */
   #usableBytes = Number.POSITIVE_INFINITY;
-  /** When each of the running fsyncs began, the oldest first. */
+  /** The running fsyncs, the oldest first. They are objects because two may begin at the same time. */
   readonly #syncs = new Set<{ readonly since: number }>();
   readonly #warnAt = { space: 0, sync: 0 };
 
@@ -67,6 +67,7 @@ export class DiskWatch {
   /** `check` calls this. Also call it after a file was deleted, or the reserve was resized. */
   measureSpace(): void {
     const space = spaceOf(this.#directory);
+    // a file system that does not know its size reports no blocks
     if (space === null || space.blocks === 0) return;
     const free = space.bavail * space.bsize;
     this.#stats.diskFreeBytes = free;

@@ -27,11 +27,12 @@ export class Disk {
   static async open(options: NodeOptions, stats: Stats, events: JournalFilesEvents): Promise<Disk> {
     const journal = options.data === '' ? null : await JournalFiles.open(options.data, options, events, stats);
     try {
-      const warn = (text: string): void => events.onWarning(text, false);
+      const warn = (text: string): void => events.onWarning(text, /* isAlarm */ false);
       const members = await MembersFile.open(options.data, warn);
       const retention = await RetentionFile.open(options, warn);
       const given = options.historyMemory;
       const hasPeers = options.seeds.length > 0 || (members.read()?.members.length ?? 0) > 0;
+      // the options are changed in place, because the journal already has this object
       if (hasPeers) Object.assign(options, { historyMemory: await retention.memoryFor(given) });
       if (options.historyMemory !== given)
         events.onWarning(describePostponedMemory(given, options.historyMemory), true);

@@ -12,7 +12,7 @@ import type { StoredFile } from './journal-reader.js';
 /** With less free room than this share of the files, new records could fill the disk before a deletion in the background ends. */
 const SCARCE_ROOM_SHARE = 1 / 2;
 
-/** Whether the room of a file is needed in this turn. */
+/** `now` if the room of the file is needed in this turn. */
 export type RemovalTime = 'now' | 'in background';
 
 export class FileSet {
@@ -72,7 +72,9 @@ export class FileSet {
   async syncAll(): Promise<void> {
     for (const { path } of this.#all) {
       // a snapshot may have replaced the file meanwhile
-      await syncToDisk(path).catch((error: NodeJS.ErrnoException) => error.code === 'ENOENT' || Promise.reject(error));
+      await syncToDisk(path).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT') throw error;
+      });
     }
     if (this.#all.length > 0) await syncDirectory(this.directory);
   }

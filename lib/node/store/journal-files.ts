@@ -25,10 +25,9 @@ import { SnapshotWriter } from './snapshot-writer.js';
 const SYNC_INTERVAL_MS = 1_000;
 /** Room for the last entries that nodes send each other when they start on full disks. */
 const START_RESERVE_BYTES = 512 * 1024;
-/** Converting imports takes this many times their size: a snapshot of each shard, and a margin. */
+/** Imports (restored backups, and files of older formats) are converted to snapshots, which take up to this many times their size. */
 const CONVERSION_FACTOR = 9 / 8;
 
-/** Writing has failed. */
 export class HistoryError extends JournalError {
   override readonly name = 'HistoryError';
   readonly code = 'history-failed';
@@ -39,6 +38,7 @@ export class HistoryError extends JournalError {
 }
 
 export interface JournalFilesEvents {
+  /** `isAlarm`: the operator has to act, for example because history is at risk. */
   onWarning(text: string, isAlarm: boolean): void;
   /**
    * Called once, before the error is thrown. From then on the node must not send anything, even if the error is caught, because
@@ -88,11 +88,9 @@ export class JournalFiles implements JournalPort {
       const journal = new JournalFiles(directory, options, events, stats, lock, files);
       journal.#watch.check();
       const syncing = journal.#syncInitialFiles();
+      const alarm = (error: Error): void => events.onWarning(`could not sync ${directory}: ${error.message}`, true);
       if (options.fsync === 'always') await syncing;
-      else
-        journal.#track(
-          syncing.catch((error: Error) => events.onWarning(`could not sync ${directory}: ${error.message}`, true)),
-        );
+      else journal.#track(syncing.catch(alarm));
       return journal;
     } catch (error) {
       await lock?.release();
@@ -112,16 +110,12 @@ export class JournalFiles implements JournalPort {
     this.#events = events;
     this.#stats = stats;
     this.#lock = lock;
-    this.#watch = new DiskWatch(
-      directory,
-      () => this.#neededBytes(),
-      stats,
-      (text) => events.onWarning(text, true),
-    );
+    const alarm = (text: string): void => events.onWarning(text, true);
+    this.#watch = new DiskWatch(directory, () => this.#neededBytes(), stats, alarm);
     this.#files = new FileSet(directory, files, stats, this.#watch);
     this.#logs = new LogWriter(this.#files, options, this.#watch, {
       onSynced: () => events.onSynced(),
-      onSyncFailed: (error) => this.#fail(error),
+      onSyncFailed: (error) => this.#recordFailure(error),
     });
     this.#snapshots = new SnapshotWriter(this.#files, options, this.#watch, {
       onSaved: (removal) => this.#removeObsolete(removal),
@@ -147,15 +141,13 @@ export class JournalFiles implements JournalPort {
     this.#growReserve();
   }
 
-  /** The rest of the budget, or room to convert the imports if that is more. */
+  /** What is left of the journal's budget on disk, or the room to convert the imports if that is more. */
   #neededBytes(): number {
+    const { historyMemory } = this.#options;
+    const { diskBytes } = this.#stats;
     const imported = this.files.reduce((sum, { kind, bytes }) => sum + (kind === 'import' ? bytes : 0), 0);
-    const toConvert =
-      Math.min(imported, this.#options.historyMemory) * CONVERSION_FACTOR - (this.#stats.diskBytes - imported);
-    return Math.max(
-      this.#options.historyMemory * DISK_BUDGET_FACTOR - this.#stats.diskBytes - this.#reserve.bytes,
-      toConvert,
-    );
+    const toConvert = Math.min(imported, historyMemory) * CONVERSION_FACTOR - (diskBytes - imported);
+    return Math.max(historyMemory * DISK_BUDGET_FACTOR - diskBytes - this.#reserve.bytes, toConvert);
   }
 
   get #snapshotReserveBytes(): number {
@@ -164,7 +156,7 @@ export class JournalFiles implements JournalPort {
 
   #growReserve(): void {
     const bytes = START_RESERVE_BYTES + this.#snapshotReserveBytes;
-    // a conversion may need all the room
+    // the reserve takes at most half of the free room, and none while imports may need it for their conversion
     if (this.freeBytes >= 2 * bytes && this.files.every(({ kind }) => kind !== 'import')) this.#reserve.growTo(bytes);
   }
 
@@ -208,7 +200,7 @@ export class JournalFiles implements JournalPort {
     return { ...restored, damaged: restored.damaged + reader.damagedPlaces };
   }
 
-  /** The header of a file says to which cluster the directory belongs, and which releases can use it. */
+  /** Begins an empty file, because its header says to which cluster the directory belongs, and which releases can use it. */
   #claimDirectory(): void {
     try {
       this.#logs.beginFile();
@@ -243,19 +235,18 @@ export class JournalFiles implements JournalPort {
     try {
       this.#logs.append(record);
     } catch (error) {
-      if (this.#snapshots.state === 'idle') throw this.#fail(error);
+      if (this.#snapshots.state === 'idle') throw this.#recordFailure(error);
       // the snapshot may have taken the room, so try again without it
       this.#snapshots.fail(error);
       this.append(record);
     }
   }
 
-  /** @throws HistoryError */
   fail(why: string): never {
-    throw this.#fail(why);
+    throw this.#recordFailure(why);
   }
 
-  #fail(why: unknown): HistoryError {
+  #recordFailure(why: unknown): HistoryError {
     if (this.#failure === null) {
       this.#failure = new HistoryError(this.#logs.path, why instanceof Error ? why.message : String(why));
       this.#logs.stopSyncing();

@@ -7,7 +7,7 @@ import { Format1Converter } from './legacy.js';
 import type { ManifestContent } from './manifest.js';
 import { type Damage, readHeader, recordsOf } from './records.js';
 
-/** The last record of a snapshot. As a part of a push its length would be too long, so it cannot be mistaken for one. */
+/** The last record of a snapshot. It cannot be taken for history, because its first bytes would state a length beyond its own. */
 export const SNAPSHOT_END = Buffer.from('end of the snapshot');
 
 /** A write that is interrupted, because the process is killed or the disk is full, ends at a multiple of this. */
@@ -52,6 +52,7 @@ export class JournalReader {
   readonly #converter = new Format1Converter();
   /** Reading goes on after a damaged record. In a cluster it must not, because peers only send what follows the end of a log, and would never fill the hole. */
   readonly #salvages: boolean;
+  /** The previous process ran with `--fsync always`. */
   #awaitedSync = false;
   #damagedPlaces = 0;
   #hasLostRecords = false;
@@ -66,7 +67,7 @@ export class JournalReader {
     this.#directory = directory;
     this.#files = files;
     this.#warn = warn;
-    // an import may have records out of order, and relies on the refusal of those that do not continue their log
+    // an import may have records out of order, which must be refused rather than taken for the successors of a hole
     this.#salvages = isAlone && files.every(({ kind }) => kind !== 'import');
   }
 
@@ -87,7 +88,8 @@ export class JournalReader {
   *records(manifest: ManifestContent): Generator<Uint8Array> {
     this.#awaitedSync = manifest.awaitedSync;
     this.#checkNothingIsMissing(manifest);
-    yield* currentRecords(this.#files, (file) => (file.kind === 'snapshot' ? this.#snapshot(file) : this.#read(file)));
+    const read = (file: StoredFile) => (file.kind === 'snapshot' ? this.#readSnapshot(file) : this.#read(file));
+    yield* currentRecords(this.#files, read);
   }
 
   #checkNothingIsMissing({ files: expected }: ManifestContent): void {
@@ -101,7 +103,7 @@ export class JournalReader {
     }
   }
 
-  *#snapshot(file: StoredFile): Generator<Uint8Array> {
+  *#readSnapshot(file: StoredFile): Generator<Uint8Array> {
     const placesBefore = this.#damagedPlaces;
     for (const record of this.#read(file)) {
       if (record.length === SNAPSHOT_END.length && SNAPSHOT_END.equals(record)) return;
@@ -116,13 +118,13 @@ export class JournalReader {
 
   #onDamage(file: StoredFile, { path, offset, skippedBytes, kind }: Damage): void {
     const text = `${path} ${DAMAGE_TEXTS[kind]} at byte ${offset}: skipping ${skippedBytes} bytes`;
-    // the manifest shows if a file has lost more than a write that was never acknowledged
+    // an interrupted write was never acknowledged, so it is no loss; if the file has lost more, the manifest shows that
     const mayBeInterrupted = (this.#awaitedSync && file.kind === 'log') || file.bytes % PAGE_BYTES === 0;
     const wasInterrupted = kind === 'torn' && file.kind !== 'snapshot' && mayBeInterrupted;
     this.#damagedPlaces++;
     this.#hasLostRecords ||= !wasInterrupted;
     if (!wasInterrupted) this.unreadable.add(path);
-    this.#warn(text, kind !== 'torn');
+    this.#warn(text, /* isAlarm */ kind !== 'torn');
   }
 
   #onLoss(text: string): void {

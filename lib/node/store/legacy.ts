@@ -80,15 +80,8 @@ export class Format1Converter {
     pieces.push(this.#take(this.#writer.run({ ...run, count: unseen.length })));
     for (const entry of unseen) {
       const { s, previous } = entry;
-      const place = {
-        slot: run.slot,
-        log: run.log,
-        s,
-        previous,
-        stamp: this.#stamp(entry, log.stamps),
-        isFirst: false,
-      };
-      pieces.push(bytesOf(entry, place));
+      const stamp = this.#stamp(entry, log.stamps);
+      pieces.push(bytesOf(entry, { slot: run.slot, log: run.log, s, previous, stamp, isFirst: false }));
     }
     return true;
   }
@@ -120,6 +113,7 @@ export class Format1Converter {
 /** Every method throws an Error if the bytes are malformed. */
 class Format1Reader extends ByteReader {
   *parts(): Generator<Part> {
+    // skips `FIRST_BYTE`
     this.byte();
     const writtenAt = this.uint();
     while (!this.atEnd) {

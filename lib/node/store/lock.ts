@@ -31,7 +31,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     throw new LockedError(directory);
   const prefix = join(directory, 'lock-');
   try {
-    if (Buffer.byteLength(socketPath(prefix)) <= PATH_BYTES_MAX) return await lockAt(prefix, directory);
+    if (Buffer.byteLength(randomSocketPath(prefix)) <= PATH_BYTES_MAX) return await lockAt(prefix, directory);
   } catch (error) {
     if (error instanceof LockedError) throw error;
   }
@@ -46,13 +46,13 @@ class LockedError extends Error {
   }
 }
 
-function socketPath(prefix: string): string {
+function randomSocketPath(prefix: string): string {
   return `${prefix}${randomBytes(4).toString('hex')}`;
 }
 
 async function lockAt(prefix: string, directory: string): Promise<DirectoryLock> {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const path = socketPath(prefix);
+    const path = randomSocketPath(prefix);
     const server = createServer((socket) => socket.destroy()).on('error', () => undefined);
     // exclusive, so that a worker of `node:cluster` listens itself, not its primary process
     await once(server.listen({ path, exclusive: true }), 'listening');

@@ -107,18 +107,19 @@ export class LogWriter {
 
   syncIfIdle(): void {
     if (this.#syncing !== null || !this.#maySync || this.#synced === this.#appended) return;
-    const appended = this.#appended;
+    const covered = this.#appended;
     this.#syncing = this.#watch.timeSync(this.#syncFiles()).then(() => {
       const wasRequested = this.#requested > this.#synced;
-      this.#synced = appended;
+      this.#synced = covered;
       this.#syncing = null;
-      if (this.#requested > appended) this.syncIfIdle();
+      if (this.#requested > covered) this.syncIfIdle();
       if (wasRequested) this.#events.onSynced();
     }, this.#events.onSyncFailed);
   }
 
   /** Resolves once all records are on the disk, or an fsync has failed. */
   async syncAll(): Promise<void> {
+    // the running fsync may not cover the latest records
     await this.#syncing;
     this.syncIfIdle();
     await this.#syncing;

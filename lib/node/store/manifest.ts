@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { JournalScope } from './header.js';
 
 const FILE = 'manifest';
-/** One block, which has room for this many files. */
+/** One block of the disk, which has room for `FILES_MAX` files. */
 const FILE_BYTES = 4_096;
 const FILES_MAX = 100;
 
@@ -51,11 +51,8 @@ export class Manifest {
 
   /** Ignores errors, because an outdated manifest only lets the next start detect fewer losses. */
   write(files: readonly FileSize[]): Promise<void> {
-    const text = JSON.stringify({
-      ...this.#scope,
-      awaitedSync: this.#awaitedSync,
-      files: files.slice(-FILES_MAX),
-    }).padEnd(FILE_BYTES);
+    const content = { ...this.#scope, awaitedSync: this.#awaitedSync, files: files.slice(-FILES_MAX) };
+    const text = JSON.stringify(content).padEnd(FILE_BYTES);
     if (text === this.#text) return this.#writing;
     this.#text = text;
     const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 };

@@ -18,12 +18,13 @@ export const MEMBERS_FILE = 'members';
 const LEAVING_SUFFIX = '-leaving';
 
 export class MembersFile {
-  readonly #path: string;
+  /** Null without `--data`. */
+  readonly #path: string | null;
   readonly #warn: (text: string) => void;
   #saved: SavedMembership | null;
   #writing: Promise<void> | null = null;
 
-  private constructor(path: string, saved: SavedMembership | null, warn: (text: string) => void) {
+  private constructor(path: string | null, saved: SavedMembership | null, warn: (text: string) => void) {
     this.#path = path;
     this.#saved = saved;
     this.#warn = warn;
@@ -31,7 +32,7 @@ export class MembersFile {
 
   /** `directory` is '' without `--data`. @throws Error if the file can neither be read nor set aside */
   static async open(directory: string, warn: (text: string) => void): Promise<MembersFile> {
-    if (directory === '') return new MembersFile('', null, warn);
+    if (directory === '') return new MembersFile(null, null, warn);
     const path = join(directory, MEMBERS_FILE);
     const saved = await readOrSetAside(path, warn);
     const leaving = (await readOrSetAside(path + LEAVING_SUFFIX, warn))?.members ?? [];
@@ -45,7 +46,7 @@ export class MembersFile {
   /** If the file is being written, the latest state is written after that. */
   write(saved: SavedMembership): void {
     this.#saved = saved;
-    if (this.#path !== '') this.#writing ??= this.#writeLatest();
+    if (this.#path !== null) this.#writing ??= this.#writeLatest(this.#path);
   }
 
   /** Resolves when the latest state has been written, or writing it has failed. */
@@ -53,25 +54,26 @@ export class MembersFile {
     await this.#writing;
   }
 
-  async #writeLatest(): Promise<void> {
+  async #writeLatest(path: string): Promise<void> {
     for (let written: SavedMembership | null = null; written !== this.#saved; ) {
       written = this.#saved;
       try {
-        await this.#writeBoth(written!);
+        await this.#writeBoth(path, written!);
       } catch (error) {
-        this.#warn(`could not write ${this.#path}: ${(error as Error).message}`);
+        this.#warn(`could not write ${path}: ${(error as Error).message}`);
       }
     }
     this.#writing = null;
   }
 
-  async #writeBoth(saved: SavedMembership): Promise<void> {
-    const write = (path: string, members: SavedMembership['members']): Promise<void> =>
-      writeAtomically(path, encodeSavedMembership({ ...saved, members }), 0o600);
+  async #writeBoth(path: string, saved: SavedMembership): Promise<void> {
+    const write = (file: string, members: SavedMembership['members']): Promise<void> =>
+      writeAtomically(file, encodeSavedMembership({ ...saved, members }), 0o600);
     const leaving = leavingMembers(saved);
-    if (leaving.length > 0) await write(this.#path + LEAVING_SUFFIX, leaving);
-    await write(this.#path, expectedMembers(saved));
-    if (leaving.length === 0) await rm(this.#path + LEAVING_SUFFIX, { force: true });
+    // in this order, a crash in between leaves a member in both files rather than in none
+    if (leaving.length > 0) await write(path + LEAVING_SUFFIX, leaving);
+    await write(path, expectedMembers(saved));
+    if (leaving.length === 0) await rm(path + LEAVING_SUFFIX, { force: true });
   }
 }
 

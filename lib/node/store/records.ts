@@ -36,10 +36,7 @@ export function frameOf(payload: Uint8Array): Buffer {
   return frame;
 }
 
-/**
- * The header of a file; null if it is damaged.
- * @throws NewerFormatError, or an Error if the file cannot be read
- */
+/** Null if the header is damaged. @throws NewerFormatError, or an Error if the file cannot be read */
 export function readHeader(path: string): Header | null {
   const fd = openSync(path, 'r');
   try {
@@ -94,6 +91,7 @@ export function* recordsOf(
       const record = reader.next();
       if (record === 'end') return;
       if (typeof record === 'string') {
+        // the reader has advanced only if the length of the damaged record was readable
         const goesOn = skipsDamaged && header !== null && reader.offset > offset;
         onDamage({ path, offset, skippedBytes: (goesOn ? reader.offset : reader.size) - offset, kind: record });
         if (!goesOn) return;
@@ -117,9 +115,8 @@ class RecordReader {
   offset = 0;
   readonly #fd: number;
   #buffer = Buffer.allocUnsafe(BUFFER_BYTES);
-  /** Start of the unconsumed bytes in the buffer. */
+  /** The range of the unconsumed bytes in the buffer. */
   #from = 0;
-  /** End of the bytes in the buffer. */
   #to = 0;
 
   constructor(fd: number) {

@@ -38,18 +38,18 @@ export class SnapshotFile {
 
   async save(directory: string): Promise<void> {
     await this.#file.sync();
-    this.#name();
+    this.#rename();
     await syncDirectory(directory);
   }
 
   /** Like `save`, but blocks. It may be called while `save` is running. */
   saveNow(directory: string): void {
     if (this.#state === 'ended') this.#file.syncNow();
-    this.#name();
+    this.#rename();
     syncDirectoryNow(directory);
   }
 
-  #name(): void {
+  #rename(): void {
     if (this.#state !== 'ended') return;
     renameSync(this.#file.path, this.path);
     this.#state = 'named';

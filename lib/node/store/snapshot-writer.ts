@@ -5,7 +5,7 @@ import { headerOf, type JournalScope } from './header.js';
 import { SnapshotFile } from './snapshot-file.js';
 
 interface SnapshotWriterEvents {
-  /** A snapshot has joined the files. `removal`: when to delete those that it replaces. */
+  /** A snapshot is on the disk. `removal`: when to delete the files that it replaces. */
   onSaved(removal: RemovalTime): void;
   onFailed(error: Error): void;
 }
