@@ -1,14 +1,15 @@
 /** Estimates how much of a node's limits a backup will use, without keeping its messages in memory. */
+import { KEY_BYTES, KEYED_CHANNEL_BYTES } from '../../core/log/storage/keys/keys.js';
 import { PRODUCER_BYTES } from '../../core/log/storage/producers.js';
+import { CHANNEL_BYTES, DELETION_BYTES } from '../../core/log/storage/store.js';
 import { bufferOver } from '../../wire/bytes.js';
 import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
-import { lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';
+import { HEAD_BYTES, lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';
 import { EntryReader } from '../../wire/entry/entry-reader.js';
 import { readFacts } from '../../wire/peer/push.js';
 
-/** Upper bounds of what `ChannelStore.bytes` counts besides the bytes of entries and names. */
-const OVERHEAD = { entry: 100, channel: 420, deletion: 150, key: 500, keyedChannel: 600 } as const;
-const HEAD_BYTES = 4;
+/** An upper bound of what `ChannelStore.bytes` counts for the address and the ids of an entry. */
+const ENTRY_OVERHEAD_BYTES = 100;
 /** With 30 bits, a word of a bit set is a small integer of V8, which needs no allocation. */
 const BITS_PER_WORD = 30;
 
@@ -69,8 +70,8 @@ export class BackupContent {
     const tally = this.#tallyOf(entry.channel);
     const key = entry.tagged?.key;
     if (key !== undefined) this.#addValue(tally, key, entry.length);
-    if (entry.isDeletion) this.#memoryBytes += OVERHEAD.deletion + (part === PART.kept ? OVERHEAD.key : 0);
-    this.#memoryBytes += OVERHEAD.entry;
+    if (entry.isDeletion) this.#memoryBytes += DELETION_BYTES + (part === PART.kept ? KEY_BYTES : 0);
+    this.#memoryBytes += ENTRY_OVERHEAD_BYTES;
     if (part === PART.kept) return;
     const producer = `${entry.user} ${entry.publisher}`;
     this.#memoryBytes += entry.length + (entry.seq > 0 && producer !== tally.lastProducer ? PRODUCER_BYTES : 0);
@@ -82,10 +83,10 @@ export class BackupContent {
   }
 
   #addValue(tally: Tally, key: string, length: number): void {
-    if (tally.keys === null) this.#memoryBytes += OVERHEAD.keyedChannel;
+    if (tally.keys === null) this.#memoryBytes += KEYED_CHANNEL_BYTES;
     tally.keys ??= new Map();
     const before = tally.keys.get(key) ?? 0;
-    const size = Math.max(before, OVERHEAD.key + key.length + length);
+    const size = Math.max(before, KEY_BYTES + key.length + length);
     tally.keys.set(key, size);
     this.#memoryBytes += size - before;
   }
@@ -105,7 +106,7 @@ export class BackupContent {
     if (known !== undefined) return known;
     const tally = { messages: 0, bytes: 0, oldestAt: null, removedUpTo: 0, lastProducer: '', keys: null };
     this.#channels.set(channel, tally);
-    this.#memoryBytes += OVERHEAD.channel + channel.length;
+    this.#memoryBytes += CHANNEL_BYTES + channel.length;
     return tally;
   }
 }

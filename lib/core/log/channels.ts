@@ -1,7 +1,7 @@
 /**
- * All channels that a node holds, as the owner of their slot or as a copy. The rules R1 to R4 (docs/design/channels.md) are enforced only in
- * this folder. Each call stores entries immediately, and queues what peers and readers will get. At the end of a turn, or
- * earlier in a flood, `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
+ * All channels that a node holds, as the owner of their slot or as a copy; docs/design/channels.md has the rules. Each call stores
+ * entries immediately, and queues what peers and readers will get. At the end of a turn of the event loop, or earlier in a flood,
+ * `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
  */
 
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
@@ -44,15 +44,15 @@ const RETENTION_INTERVAL_MS = 1_000;
 const APPENDS_PER_FLUSH = 64;
 
 /**
- * A journal also has messages that were evicted. Which are the oldest is only known once it has been read, so until then history may
- * take this share of its memory.
+ * A journal also has messages that were evicted. The oldest messages are only known once the whole journal has been read, so until
+ * then history may take this many times its memory.
  */
-const RESTORE_MEMORY_SHARE = 1.5;
+const RESTORE_MEMORY_FACTOR = 1.5;
 
 /** A wrong clock may have put stamps into the future, but only a faulty peer asks for one beyond ten years. */
 const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
 
-const OUT_OF_TOUCH =
+const LEASE_LOST_WARNING =
   'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
   'check its load and the network, and use --preset wan for long round trips';
 
@@ -75,12 +75,12 @@ export class Channels {
   readonly #formerSlots: FormerSlots;
   readonly #journal: Journal | null;
   readonly #barrier: SyncBarrier | null;
-  readonly #updateHolders: SlotRound;
-  readonly #syncSlots: SlotRound;
+  readonly #holdersRound: SlotRound;
+  readonly #antiEntropyRound: SlotRound;
   #appendsSinceFlush = 0;
-  /** A push has come since the last flush, so channels or memory may be over their limits. */
+  /** A peer has pushed entries since the last flush, so channels or memory may be over their limits. */
   #hasReceived = false;
-  #failure: Error | null = null;
+  #earlyFlushError: Error | null = null;
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
@@ -90,7 +90,7 @@ export class Channels {
       onLost: () => {
         this.#owner.expireQueued();
         ports.onLeaseLost?.();
-        if (this.copies.isMember) ports.warn?.(OUT_OF_TOUCH);
+        if (this.copies.isMember) ports.warn?.(LEASE_LOST_WARNING);
       },
       onRegained: (now) => this.#takeover.askAgain(now),
       idleMs: ports.idleMs,
@@ -105,8 +105,8 @@ export class Channels {
       isServed: (slot) => this.serves(slot),
       onGap: (channel, now) => this.#delivery.addGap(channel, now),
     });
-    this.#updateHolders = new SlotRound(this.store.slots, ports.slices);
-    this.#syncSlots = new SlotRound(this.store.slots, ports.slices);
+    this.#holdersRound = new SlotRound(this.store.slots, ports.slices);
+    this.#antiEntropyRound = new SlotRound(this.store.slots, ports.slices);
     this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports);
     this.#barrier = this.#journal?.barrier ?? null;
     this.#retention = new Retention(this.store, ports);
@@ -141,7 +141,7 @@ export class Channels {
       }
       this.#retention.trim(now);
       this.limitChanges.makeRoom(Number.POSITIVE_INFINITY);
-      this.#eviction.evictAbove(RESTORE_MEMORY_SHARE);
+      this.#eviction.evictAbove(RESTORE_MEMORY_FACTOR);
     }
     this.#eviction.evictAbove(1);
     this.limitChanges.onRestored(now);
@@ -171,9 +171,8 @@ export class Channels {
     this.#receiver.answerAsks(() => true, now);
   }
 
-  /** The peer uses the same table as this node. */
   onSameTable(id: NodeId, now: number): void {
-    if (this.#receiver.answerAt < Number.POSITIVE_INFINITY) this.#receiver.answerAsks((peer) => peer.id === id, now);
+    if (this.#receiver.hasWaitingAsks) this.#receiver.answerAsks((peer) => peer.id === id, now);
   }
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
@@ -196,7 +195,7 @@ export class Channels {
 
   /** Sends the holders what they lack, and checks again what is committed. */
   #onHoldersChange({ isUrgent }: { readonly isUrgent: boolean }, now: number): void {
-    this.#updateHolders.start((slot) => {
+    this.#holdersRound.start((slot) => {
       this.copies.replicateSlot(slot, now);
       for (const log of slot.logs) this.#delivery.recheckCommit(log);
     }, isUrgent);
@@ -245,12 +244,12 @@ export class Channels {
     if (++this.#appendsSinceFlush >= APPENDS_PER_FLUSH && this.copies.requiredHolders === 1) this.#flushEarly(now);
   }
 
-  /** An error must stop the node. But the publisher's caller would take it for its own, so the next `flush` throws it. */
+  /** An error of `flush` must stop the node. The caller of `append` would only fail one publish, so the next `flush` throws it. */
   #flushEarly(now: number): void {
     try {
       this.flush(now);
     } catch (error) {
-      this.#failure = error as Error;
+      this.#earlyFlushError = error as Error;
     }
   }
 
@@ -276,8 +275,8 @@ export class Channels {
   }
 
   /**
-   * Whether this node can tell readers what the channel holds and where it ends. A new owner cannot, until it has received and
-   * delivered what earlier owners stored: their publishers may have got an answer. Nor can one that may have been replaced.
+   * Whether this node can tell readers what the channel holds and where it ends. A new owner must first receive and deliver what
+   * earlier owners stored, which may have been acknowledged. An owner without its lease may have been replaced.
    */
   isReadable(channel: string): boolean {
     if (!this.lease.isHeld || this.#owner.isPaused) return false;
@@ -290,7 +289,7 @@ export class Channels {
     return this.lease.isValid(now) && !this.#owner.isPaused && this.#takeover.isDone && !this.#delivery.isBehind;
   }
 
-  /** Closes a stamp (closed-stamps.ts) that is at least `stamp`, and at least the present, and returns it. */
+  /** Returns a stamp, at least `stamp` and the present, and promises that new entries get higher ones (closed-stamps.ts). */
   closeStamps(stamp: number, now: number): number {
     const { store, copies } = this;
     const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
@@ -299,7 +298,7 @@ export class Channels {
     );
   }
 
-  /** Call it when `store.closed.notes` have changed. */
+  /** Call it when the notes about late or lost entries (`store.closed.notes`) have changed. */
   writeNotes(): void {
     judgeDamage(this.store, this.copies, this.#ports.slices.now);
     this.#journal?.onNotesChanged();
@@ -310,7 +309,7 @@ export class Channels {
     return this.#delivery.oldestUncommittedStamp;
   }
 
-  /** Whether this node holds the log up to `s`, in its journal too. If so, it may answer the publisher. */
+  /** Whether this node holds the log up to entry number `s`. If so, it flushes the journal, so that it may answer the publisher. */
   isStored(slot: Slot, id: LogId, s: number): boolean {
     if ((this.store.log(slot, id)?.end ?? 0) < s) return false;
     this.#journal?.flush();
@@ -327,7 +326,7 @@ export class Channels {
       (now) => this.#receiver.answerOverdueAsks(now),
     );
     // the core does not know the time before its first input
-    timers.after(0, () => this.#syncLater());
+    timers.after(0, () => this.#scheduleAntiEntropy());
   }
 
   #checkWaitingPublishes(now: number): void {
@@ -351,15 +350,15 @@ export class Channels {
   }
 
   /** The interval is random, so that nodes do not all compare their slots at the same moment. */
-  #syncLater(): void {
+  #scheduleAntiEntropy(): void {
     const { timers, random } = this.#ports;
-    timers.after(this.store.options.syncIntervalMs * (0.5 + random.next()), (now) => this.#sync(now));
+    timers.after(this.store.options.syncIntervalMs * (0.5 + random.next()), (now) => this.#runAntiEntropy(now));
   }
 
-  #sync(now: number): void {
-    this.#syncLater();
+  #runAntiEntropy(now: number): void {
+    this.#scheduleAntiEntropy();
     this.copies.expireExtraCopies(now);
-    this.#syncSlots.start((slot) => {
+    this.#antiEntropyRound.start((slot) => {
       this.#sender.sync(slot, now);
       this.#retention.forgetLogs(slot, now);
     });
@@ -367,13 +366,13 @@ export class Channels {
   }
 
   needsFlush(now: number): boolean {
-    if (this.#failure !== null || this.#hasReceived || this.#takeover.hasWork) return true;
+    if (this.#earlyFlushError !== null || this.#hasReceived || this.#takeover.hasWork) return true;
     return this.#delivery.hasWork || this.copies.sendTimes.earliest <= now || (this.#journal?.hasWork ?? false);
   }
 
   /** Call it at the end of each turn in which any of the above was called. */
   flush(now: number): void {
-    if (this.#failure !== null) throw this.#failure;
+    if (this.#earlyFlushError !== null) throw this.#earlyFlushError;
     this.#appendsSinceFlush = 0;
     this.#hasReceived = false;
     this.lease.update(now);
@@ -385,11 +384,11 @@ export class Channels {
     this.#retention.trim(now);
     this.limitChanges.makeRoom();
     this.#eviction.keepUp();
-    // the roster has to see the user before a short visit ends, or the user would only seem to be missing
+    // a value with `while: 'connected'` ends when its user leaves, so presence must see even a user whose visit is short
     for (const { channel, user } of this.#owner.takeBound()) this.#ports.presenceOf(channel, user, now, now);
   }
 
-  /** All but former slots, which hear of no deletions, as journal records for `restore`. The caller may read them over several turns. */
+  /** Journal records for `restore`, which may be read over several turns. Handed-over slots are left out: they miss deletions. */
   backup(): Iterable<Uint8Array> {
     return copyStore(this.store, (slot) => !this.copies.hasHandedOver(slot));
   }

@@ -49,7 +49,6 @@ export const TAG_FOLLOWS = 0x80;
 export const STAMPS_PER_MS = 4_096;
 export const S_MAX = 0xffff_ffff;
 
-/** The place that the owner gives to an entry. */
 export interface EntryPlace {
   readonly slot: Slot;
   readonly log: LogId;
@@ -71,12 +70,16 @@ let poolAt = 0;
 /** Writes a message that enters the cluster here. */
 export function newEntry(message: NewMessage): Entry {
   const tagged = taggedFieldsOf(message);
+  // a character takes up to three bytes
   const room = fieldsBytesMax(message, tagged) + message.data.length * 3;
-  if (room > POOL_BYTES / 4)
-    return createEntry(message, tagged, message.channel, bytesOf(message), 0, NO_PLACE.log, 0, 0, '');
+  if (room > POOL_BYTES / 4) return unplacedEntry(message, tagged, bytesOf(message), 0);
   const start = makeRoomInPool(room);
   poolAt = writeEntry(pool, start, message, tagged, NO_PLACE);
-  return createEntry(message, tagged, message.channel, pool, start, NO_PLACE.log, 0, 0, '');
+  return unplacedEntry(message, tagged, pool, start);
+}
+
+function unplacedEntry(message: NewMessage, tagged: TaggedFields | null, buffer: Buffer, start: number): Entry {
+  return createEntry(message, tagged, message.channel, buffer, start, NO_PLACE.log, 0, /* time */ 0, /* others */ '');
 }
 
 export function pooledCopyOf(entry: EntryBytes): EntryBytes {
@@ -129,18 +132,15 @@ export function withTime(entry: Entry, time: number): Entry {
 
 /** Returns where the body starts. */
 function writePlace(buffer: Buffer, start: number, place: EntryPlace): number {
-  const { stamp, s, slot, log } = place;
+  const { stamp, s, previous, slot, log } = place;
   writeStamp(buffer, start + STAMP_AT, stamp);
   writeUint32(buffer, start + S_AT, s);
-  let at = writeVarint(buffer, start + BACK_AT, backOf(place));
+  const back = previous === 0 ? 0 : s - previous;
+  let at = writeVarint(buffer, start + BACK_AT, back);
   buffer[at++] = slot & 0xff;
   buffer[at++] = slot >> 8;
   for (let i = 0; i < 8; i++) buffer[at++] = log.charCodeAt(i);
   return at;
-}
-
-function backOf({ s, previous }: EntryPlace): number {
-  return previous === 0 ? 0 : s - previous;
 }
 
 function writeHead(buffer: Buffer, start: number, end: number, flags: number, { isFirst }: EntryPlace): void {
@@ -251,6 +251,7 @@ function writeVarint(buffer: Buffer, start: number, value: number): number {
   let rest = value;
   while (rest >= 0x80) {
     buffer[at++] = (rest & 0x7f) | 0x80;
+    // a shift would cut the number to 32 bits
     rest = rest > 0x7fff_ffff ? Math.floor(rest / 128) : rest >>> 7;
   }
   buffer[at++] = rest;

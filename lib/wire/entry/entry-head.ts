@@ -1,5 +1,7 @@
 /** The first fields of an entry (entry-bytes.ts), at fixed offsets: flags, length, time (`stamp`) and number in its log (`s`). */
 
+/** The head begins an entry, and every other part of a push. Its lower 12 bits are flags, and the upper 20 the length. */
+export const HEAD_BYTES = 4;
 /** The two lowest bits of a head say what follows: an entry, or one of the parts in push.ts. */
 export const PART = { kept: 0, entry: 1, run: 2, removed: 3 } as const;
 const PART_MASK = 3;
@@ -27,9 +29,7 @@ export const S_AT = 11;
 const STAMP_CHARS = 11;
 const CHANGES = ['show', 'hide', 'remove'] as const;
 
-/**
- * Where an entry's bytes are. A `Buffer` per entry would be the largest object that each message leaves to the garbage collector.
- */
+/** Where an entry's bytes are. A `Buffer` per entry would be the largest object that each message leaves to the garbage collector. */
 export interface EntryBytes {
   readonly buffer: Buffer;
   readonly start: number;
@@ -70,11 +70,9 @@ export function versionOf(stamp: number, log: string): string {
 }
 
 export function laterVersion(a: string, b = ''): string {
-  if (a > b) return a;
-  return b;
+  return a > b ? a : b;
 }
 
-/** The stamp with which a version begins. */
 export function stampOfVersion(version: string): number {
   return Number.parseInt(version.slice(0, STAMP_CHARS), 36);
 }

@@ -32,13 +32,12 @@ import {
   versionOf,
 } from './entry-head.js';
 
-/**
- * Flags that a forwarded entry must not have. That includes the bit of `PART.run`, with which it would not be an entry at all.
- */
-const NOT_FOR_BODIES = LOCAL_FLAGS | IS_FIRST | PART.run;
+/** Flags that a forwarded entry must not have. With the bit of `PART.run`, it would not be an entry at all. */
+const FORBIDDEN_IF_FORWARDED = LOCAL_FLAGS | IS_FIRST | PART.run;
 
-/** For each ASCII code, 1 if it may be part of a log's name, and of a name that needs no escapes in JSON. */
+/** For each ASCII code, 1 if it may be part of a log's id. */
 const IS_OF_LOG_ID = Uint8Array.from({ length: 128 }, (_, byte) => +isLogId(String.fromCharCode(byte).repeat(8)));
+/** The same for a plain name: one that needs no escapes in JSON. */
 const IS_PLAIN = Uint8Array.from({ length: 128 }, (_, byte) => +isPublisher(String.fromCharCode(byte)));
 
 const EMPTY = Buffer.alloc(0) as BufferWithSlices;
@@ -84,7 +83,7 @@ export class EntryReader implements EntryBytes {
     this.previous = back === 0 ? 0 : this.s - back;
     this.slot = buffer[at]! | (buffer[at + 1]! << 8);
     this.logAt = at + 2;
-    at += 10;
+    at = this.logAt + 8;
     this.channelAt = at;
     at += 1 + buffer[at]!;
     this.userAt = at;
@@ -100,14 +99,14 @@ export class EntryReader implements EntryBytes {
     if (this.#flags & HAS_EXPLICIT_ID) at += 1 + buffer[at]!;
     this.#kindAt = at;
     let tag = this.#flags & HAS_KIND ? buffer[at++]! : 0;
+    // skips the tagged fields, each of which has a tag, a length and a value
     for (; tag & TAG_FOLLOWS; at += 2 + buffer[at + 1]!) tag = buffer[at]!;
     this.dataAt = at;
     return this;
   }
 
   /**
-   * Reads and checks a stored entry from a peer or from disk. The sender's local flags may still be set: see
-   * `clearLocalFlags`.
+   * Reads and checks a stored entry from a peer or from disk. The sender's local flags may still be set (`clearLocalFlags`).
    * @throws Error if the bytes are malformed
    */
   readChecked(buffer: Buffer, start: number, end: number): this {
@@ -117,7 +116,7 @@ export class EntryReader implements EntryBytes {
     return this;
   }
 
-  /** Like `readChecked`, but does not check the place. */
+  /** Like `readChecked`, but does not check the place: the fields that the owner fills in. */
   readCheckedBody(buffer: Buffer, start: number, end: number): this {
     if (start + PLACE_BYTES > end) malformed('end');
     this.read(buffer, start);
@@ -128,6 +127,7 @@ export class EntryReader implements EntryBytes {
     if (buffer[this.channelAt] === 0 || (isNumbered && (this.seq === 0 || buffer[this.publisherAt] === 0)))
       malformed('names');
     if (!isNumbered && !(flags & HAS_EXPLICIT_ID)) malformed('id');
+    // the kind may be 0 only if tagged fields follow
     if (flags & HAS_KIND && this.#storedKind === undefined && buffer[this.#kindAt] !== TAG_FOLLOWS) malformed('kind');
     if (start + this.length - this.dataAt > LIMITS.entryDataBytesMax) malformed('data');
     return this;
@@ -155,9 +155,7 @@ export class EntryReader implements EntryBytes {
     return version === undefined ? this.stamp : stampOfVersion(version);
   }
 
-  /**
-   * The id whose deletion also deletes this entry. An edit is only deleted with its message, because readers cannot undo an edit.
-   */
+  /** The id whose deletion also deletes this entry. An edit is only deleted with its message, because readers cannot undo an edit. */
   get deletedAs(): string {
     const { tagged } = this;
     return tagged?.replaces ?? tagged?.repeats ?? messageIdOf(this);
@@ -201,6 +199,7 @@ export class EntryReader implements EntryBytes {
     const [from, to] = [this.dataAt, this.#start + this.length];
     if (this.isErased) return 'null';
     if (this.#flags & DATA_IS_ASCII) return this.#buffer.latin1Slice(from, to);
+    // this copies, unlike `Buffer.slice`
     if (this.#flags & DATA_IS_BYTES) return Uint8Array.prototype.slice.call(this.#buffer, from, to);
     return this.#buffer.utf8Slice(from, to);
   }
@@ -233,7 +232,6 @@ export class EntryReader implements EntryBytes {
     return fields;
   }
 
-  /** Whether it is the last message of its channel. */
   get isEnd(): boolean {
     return isEnd(this.#storedKind);
   }
@@ -244,12 +242,10 @@ export class EntryReader implements EntryBytes {
     return kind === 'failure' || (kind === 'end' && this.data === 'null');
   }
 
-  /** Whether it deletes earlier messages. */
   get isDeletion(): boolean {
     return (this.#flags & HAS_KIND) !== 0 && this.kind === 'deletion';
   }
 
-  /** Whether it replaces the data of an earlier message. */
   get isEdit(): boolean {
     return this.tagged?.replaces !== undefined;
   }
@@ -264,17 +260,13 @@ export class EntryReader implements EntryBytes {
     return !this.isErased && ((this.#flags & HAS_KIND) === 0 || !(this.isDeletion || this.isEdit || this.isRepeat));
   }
 
-  /**
-   * Whether readers can skip it: it was deleted, and has neither a `seq` (needed to detect holes) nor a key (needed to
-   * remove it).
-   */
+  /** Readers can skip it, because it was deleted, and has neither a `seq` (to detect holes) nor a key (to remove). */
   get isVoid(): boolean {
     return this.isErased && this.seq === 0 && this.tagged?.key === undefined;
   }
 
-  /** Whether its data is `null` or was erased. */
   get isNull(): boolean {
-    return this.isErased || (this.#start + this.length - this.dataAt === 4 && this.data === 'null');
+    return this.isErased || (this.#start + this.length - this.dataAt === 'null'.length && this.data === 'null');
   }
 
   /** Whether it was deleted, so that its data is gone. */
@@ -385,13 +377,12 @@ export function readAgain({ buffer, start }: EntryBytes, channel: string): Entry
 }
 
 /**
- * Reads a publish that a peer has forwarded. Returns null if its data is not valid, because older nodes let such data
- * through.
+ * Reads a publish that a peer has forwarded. Returns null if its data is not valid, because older nodes let such data through.
  * @throws Error if the bytes are malformed
  */
 export function readForwarded({ buffer, start }: EntryBytes): Entry | null {
   reader.readCheckedBody(buffer, start, buffer.length);
-  if (buffer[start + BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(buffer, start) & NOT_FOR_BODIES)
+  if (buffer[start + BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(buffer, start) & FORBIDDEN_IF_FORWARDED)
     malformed('place');
   const entry = checkNames(reader.toEntry(NO_PLACE.log, reader.channel, ''));
   // `toEntry` has replaced invalid data
@@ -418,6 +409,7 @@ function checkLog(): LogId {
   return isLogId(log) ? log : malformed('place');
 }
 
+/** The last name that passed the check. The next entry usually has it too. */
 let checkedPublisher = '';
 
 function checkNames<E extends Omit<NewMessage, 'data'>>(entry: E): E {

@@ -5,7 +5,7 @@
  *   run       head  slot  log 8  from  upto  count  [writer  generation]  [evicted]
  *             The next `count` entries are all that is left of this log from number `from` to `upto`.
  *             An entry that continues its log without a hole needs no run. In the journal, a run from 1 to 0 begins a log.
- *             `evicted` takes the rest of the part, which readers of wire version 1 ignore.
+ *             `evicted` takes the rest of the part.
  *   kept      an entry that retention has removed from its log, and that is still the value of its key; or, since wire
  *             version 3, the deletion of a message
  *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*  removedStamp  clearedStamp
@@ -29,16 +29,14 @@
 import { LIMITS } from '../../base/limits.js';
 import { ByteReader, ByteWriter, malformed } from '../bytes.js';
 import { BACK_AT } from '../entry/entry-bytes.js';
-import { PART, partAt } from '../entry/entry-head.js';
+import { HEAD_BYTES, PART, partAt } from '../entry/entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from '../ids.js';
 
 const HAS_WRITER = 4;
-const HEAD_BYTES = 4;
 /** The flags that distinguish the parts of the kind `removed`. */
 const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16 } as const;
 const FACTS_MASK = 28;
 export const NOTE_NAME_BYTES_MAX = 96;
-/** Room for a number. */
 const NUMBER_BYTES_MAX = 8;
 /** This keeps a part below its maximum size of 1 MiB. */
 export const SURVIVORS_PER_PART = 50_000;
@@ -250,6 +248,7 @@ class PartReader extends ByteReader {
     if (flags === FACTS.notes)
       return { type: 'notes', notes: this.#rest(() => [this.text(NOTE_NAME_BYTES_MAX), this.uint()]) };
     const slot = this.#slot();
+    // no hash is 0, which marks a free bucket (known-ids.ts)
     if (flags === FACTS.ids)
       return { type: 'ids', slot, stamp: this.uint(), hashes: this.#rest(() => this.uint() || malformed('hash')) };
     const [followsAllValues, unlistedUpTo] = [this.uint() > 0, this.uint()];
@@ -281,6 +280,7 @@ class PartReader extends ByteReader {
 export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' {
   const part = partAt(bytes, start);
   if (part === PART.entry || part === PART.kept) {
+    // the slot follows the varint `back`
     let at = start + BACK_AT;
     while (bytes[at++]! >= 0x80);
     return bytes[at]! | (bytes[at + 1]! << 8);
@@ -288,10 +288,11 @@ export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' 
   const facts = part === PART.removed ? bytes[start]! & FACTS_MASK : FACTS.removed;
   if (facts === FACTS.survivors) return 'next';
   if (facts === FACTS.notes) return 'all';
+  // the other parts begin with their slot, as a varint of up to three bytes
   let slot = 0;
   for (let at = start + HEAD_BYTES, shift = 0; shift <= 14; at++, shift += 7) {
     slot |= (bytes[at]! & 0x7f) << shift;
-    if (!(bytes[at]! >= 0x80)) break;
+    if ((bytes[at]! & 0x80) === 0) break;
   }
   return slot;
 }

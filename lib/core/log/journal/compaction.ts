@@ -1,6 +1,7 @@
 /**
- * Keeps the journal within its budget, by writing snapshots of one shard after the other (journal-layout.ts). A snapshot is due
- * after a certain amount of new records (the debt), so the work is spread evenly, and the disk needs room for only one snapshot beside what it replaces.
+ * Keeps the journal within its budget on disk, by writing a snapshot of one shard of the slots after the other (journal-layout.ts).
+ * A round gives every shard one. A snapshot is due after a certain amount of new records (the debt), so the work is spread evenly,
+ * and the disk needs room for only one snapshot beside what it replaces.
  */
 
 import { assert } from '../../runtime/errors.js';
@@ -9,13 +10,13 @@ import type { Timer } from '../../runtime/timer-queue.js';
 import type { ChannelsPorts, JournalPort } from '../ports.js';
 import { COPY_STEP_BYTES, COPY_STEP_COST, copyStore } from '../replication/slot-copy.js';
 import type { ChannelStore } from '../storage/store.js';
-import { type JournalFile, newestSnapshots, SHARDS, shardOf } from './journal-layout.js';
+import { type JournalFile, NO_SNAPSHOT, newestSnapshots, SHARDS, shardOf } from './journal-layout.js';
 
 /** The journal never needs more than this many times the memory for history. */
 export const DISK_BUDGET_FACTOR = 2.5;
 /**
- * Within the budget, this share of the history is reserved for a full disk. It is room for three average snapshots, because it must hold the
- * largest one, and the new records that arrive during a round of snapshots.
+ * The reserve is a file that takes this share of the history, within the budget, and is given up when the disk is full. It has room
+ * for three average snapshots, because it must hold the largest one, and the new records that arrive during a round.
  */
 export const RESERVE_SHARE = 3 / SHARDS;
 /** Files are worth rewriting for their size if that frees this share of them. */
@@ -29,12 +30,13 @@ const LOGS_SHARE_MAX = 1 / 3;
 /** In all snapshots together, the ids of removed messages take at most this share of the memory. */
 const IDS_SHARE = 1 / 16;
 const ID_BYTES = 8;
-/** If the journal might grow beyond these shares of its budget, snapshots come early, or even block the node until they are on disk. */
+/** If the journal might grow beyond this share of its budget, snapshots come early. */
 const EARLY_SHARE = 0.88;
+/** Beyond this share, they block the node until they are on the disk. */
 const BLOCKING_SHARE = 0.96;
-/** Even then a snapshot waits until this share of the budget has been written, in case the snapshots alone nearly fill it. */
-const EARLY_STEP_SHARE = 1 / 640;
-/** A snapshot that is late is written in the turns of new records: this many bytes for each of theirs. */
+/** An early snapshot still waits for a debt of this share of the budget, in case the snapshots alone nearly fill the budget. */
+const EARLY_DEBT_SHARE = 1 / 640;
+/** If the next snapshot is due before the present one has ended, each byte of a new record writes this many bytes of the present one. */
 const LATE_BYTES_PER_BYTE = 16;
 /** A snapshot that is on time rests for `REST_MS` after every `STEPS_AT_ONCE` steps, which keeps it below 50 MB/s. The disk also has new entries to write. */
 const REST_MS = 10;
@@ -73,9 +75,10 @@ export class Compaction {
   readonly #nextStep: Timer;
   #retryAt = 0;
   #shrinkAt = 0;
-  #hasStartedFull = false;
-  /** When the last rewrite of all files was requested, and `Deletions.discarded` at that time. */
+  #hasStartedOnFullDisk = false;
+  /** When the last rewrite of all files was requested. */
   #replacedAt = 0;
+  /** `Deletions.discarded` at that time. */
   #discarded = 0;
   /** The files have records that the start did not read, because snapshots replace them. They may contain deleted messages. */
   #hasUnreadRecords = false;
@@ -100,9 +103,9 @@ export class Compaction {
     const newest = Math.max(...newestSnapshots(files));
     this.#debt = bytesOf(files.filter(({ kind, number }) => kind === 'log' && number > newest));
     this.#addedBytes = this.#store.addedBytes;
-    this.#hasStartedFull = this.#lacksRoom;
+    this.#hasStartedOnFullDisk = this.#lacksRoom;
     // the first record may come before the first snapshot
-    this.#useReserve();
+    this.#releaseReserveIfUseful();
     const hasDeleted = this.#store.deletions.discarded > 0;
     if (isDamaged || hasDeleted || files.some(({ kind }) => kind === 'import')) return this.#replaceAll(now);
     this.#replacedAt = now;
@@ -159,8 +162,8 @@ export class Compaction {
     this.#addedBytes = this.#store.addedBytes;
     this.#debt += added;
     if (this.#debt < this.#checkAtDebt) return;
-    const step = Math.min(this.#stepBytes, this.#budget * EARLY_STEP_SHARE);
-    if (this.#debt < step) this.#checkAtDebt = step;
+    const debtMin = Math.min(this.#debtPerSnapshot, this.#budget * EARLY_DEBT_SHARE);
+    if (this.#debt < debtMin) this.#checkAtDebt = debtMin;
     else this.#keepUp(added);
   }
 
@@ -174,9 +177,9 @@ export class Compaction {
         if (!hasBegun) break;
       }
     }
-    if (!this.#isEarly && this.#debt < this.#stepBytes) {
+    if (!this.#isDueEarly && this.#debt < this.#debtPerSnapshot) {
       // no check is needed until the journal has grown noticeably
-      this.#checkAtDebt = this.#debt + Math.min(this.#stepBytes, this.#usableBytes * EARLY_STEP_SHARE) / 4;
+      this.#checkAtDebt = this.#debt + Math.min(this.#debtPerSnapshot, this.#usableBytes * EARLY_DEBT_SHARE) / 4;
     } else if (this.#snapshot === null) this.#nextStep.setAtLatest(now);
     else this.#write(added * LATE_BYTES_PER_BYTE);
   }
@@ -200,8 +203,7 @@ export class Compaction {
     return Math.min(this.#budget, bytesOf(this.#port.files) + this.#port.freeBytes);
   }
 
-  /** A snapshot is due after this many bytes of new records. */
-  get #stepBytes(): number {
+  get #debtPerSnapshot(): number {
     const { journalBytesMin, journalGrowth, historyBytesPerNode } = this.#store.options;
     const logBytes = Math.max(journalBytesMin, this.#store.bytes * (journalGrowth - 1));
     return Math.min(logBytes, historyBytesPerNode * LOGS_SHARE_MAX) / SHARDS;
@@ -217,15 +219,14 @@ export class Compaction {
     return total + Math.min(this.#store.bytes, largestSnapshotBytes(files) + total - bytesOf(snapshots));
   }
 
-  /** An upper estimate of the average snapshot. */
-  get #snapshotBytes(): number {
+  get #averageSnapshotBytesMax(): number {
     return Math.min(this.#store.bytes, bytesOf(this.#port.files)) / SHARDS;
   }
 
   /** The room that snapshots take before they free any. Nothing can be deleted until every shard has one. */
   get #neededBytes(): number {
-    const shardsWithoutSnapshot = newestSnapshots(this.#port.files).filter((number) => number === 0).length;
-    return this.#snapshotBytes * Math.max(1, shardsWithoutSnapshot);
+    const shardsWithoutSnapshot = newestSnapshots(this.#port.files).filter((number) => number === NO_SNAPSHOT).length;
+    return this.#averageSnapshotBytesMax * Math.max(1, shardsWithoutSnapshot);
   }
 
   /**
@@ -234,7 +235,8 @@ export class Compaction {
    */
   get #lacksRoom(): boolean {
     const largest = Math.min(largestSnapshotBytes(this.#port.files), this.#store.bytes * RESERVE_SHARE);
-    return this.#port.freeBytes < Math.max(this.#neededBytes, largest) + Math.max(this.#snapshotBytes, FREE_BYTES_MIN);
+    const margin = Math.max(this.#averageSnapshotBytesMax, FREE_BYTES_MIN);
+    return this.#port.freeBytes < Math.max(this.#neededBytes, largest) + margin;
   }
 
   /** The disk is nearly full, and snapshots would help. */
@@ -242,7 +244,7 @@ export class Compaction {
     if (!this.#lacksRoom) return false;
     const { files } = this.#port;
     // the first round of snapshots frees little, but later there would be no room for it
-    if (this.#hasWaste || newestSnapshots(files).includes(0)) return true;
+    if (this.#hasWaste || newestSnapshots(files).includes(NO_SNAPSHOT)) return true;
     // the snapshots of a full history do not grow, so a round of them frees as much as the log files take
     const logBytes = bytesOf(files.filter(({ kind }) => kind === 'log'));
     return this.#isHistoryFull && logBytes >= bytesOf(files) * LOGS_SHARE_MIN;
@@ -252,8 +254,9 @@ export class Compaction {
    * A history that is still growing would only fill the reserve too. Such a node must stop with its reserve intact, so that it can
    * start again with less memory for history.
    */
-  #useReserve(): void {
-    if (this.#hasStartedFull && this.#lacksRoom && (this.#hasWaste || this.#isHistoryFull)) this.#port.releaseReserve();
+  #releaseReserveIfUseful(): void {
+    if (this.#hasStartedOnFullDisk && this.#lacksRoom && (this.#hasWaste || this.#isHistoryFull))
+      this.#port.releaseReserve();
   }
 
   get #isHistoryFull(): boolean {
@@ -264,21 +267,21 @@ export class Compaction {
     return this.#store.bytes < bytesOf(this.#port.files) * (1 - WASTE_SHARE);
   }
 
-  get #isEarly(): boolean {
+  get #isDueEarly(): boolean {
     const usable = this.#usableBytes;
-    return this.#debt >= usable * EARLY_STEP_SHARE && this.#peakOf(this.#port.files) > usable * EARLY_SHARE;
+    return this.#debt >= usable * EARLY_DEBT_SHARE && this.#peakOf(this.#port.files) > usable * EARLY_SHARE;
   }
 
   #isDue(): boolean {
-    return this.#isReplacing || this.#debt >= this.#stepBytes || this.#isEarly;
+    return this.#isReplacing || this.#debt >= this.#debtPerSnapshot || this.#isDueEarly;
   }
 
   // writing a snapshot
 
   /** Begins with the shard whose snapshot is oldest. Returns false if snapshots would only use up the room that new records need. */
   #begin(): boolean {
-    this.#useReserve();
-    // no pause follows, because the next record may already find room, or a reason to use the reserve
+    this.#releaseReserveIfUseful();
+    // unlike a failure, this does not wait for `RETRY_MS`: the next record may find room, or a reason to release the reserve
     if (this.#port.freeBytes < this.#neededBytes) return false;
     const snapshots = newestSnapshots(this.#port.files);
     const shard = snapshots.indexOf(Math.min(...snapshots));
@@ -288,7 +291,7 @@ export class Compaction {
     const idsMax = Math.floor((this.#store.options.historyBytesPerNode * IDS_SHARE) / SHARDS / ID_BYTES);
     this.#snapshot = copyStore(this.#store, (slot) => shardOf(slot.number) === shard, idsMax);
     // after a long delay, one round of snapshots is enough to catch up
-    this.#debt = Math.max(0, Math.min(this.#debt, SHARDS * this.#stepBytes) - this.#stepBytes);
+    this.#debt = Math.max(0, Math.min(this.#debt, SHARDS * this.#debtPerSnapshot) - this.#debtPerSnapshot);
     this.#checkAtDebt = 0;
     return true;
   }

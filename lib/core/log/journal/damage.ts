@@ -1,6 +1,7 @@
 /**
  * A node whose journal was damaged cannot know which entries it has lost. Normally other nodes send them again. If too few other nodes
- * are left, all readers from before the damage get a gap. Both facts are notes (closed-stamps.ts), so they reach disk and other owners.
+ * are left, all readers from before the damage get a gap. Damage and loss are recorded as notes: named stamps that are written to
+ * the journal and sent to the other owners.
  */
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { Copies } from '../replication/copies.js';
@@ -24,8 +25,8 @@ export function judgeDamage(store: ChannelStore, copies: Copies, now: number): v
   if (damaged.length === 0 || !copies.isMember) return;
   const lacking = new Set([...damaged.map(([name]) => name.slice(DAMAGED.length)), ...copies.failedMembers]);
   const isAlone = !copies.hasOtherMembers && ![...copies.peers].some(({ isUp }) => isUp);
-  const holders = isAlone || store.options.copies === 1 ? 1 : Math.max(2, store.options.acks);
-  if (lacking.size >= holders) store.closed.mergeNotes([[LOST, Math.max(...damaged.map(([, stamp]) => stamp))]]);
+  const holdersMin = isAlone || store.options.copies === 1 ? 1 : Math.max(2, store.options.acks);
+  if (lacking.size >= holdersMin) store.closed.mergeNotes([[LOST, Math.max(...damaged.map(([, stamp]) => stamp))]]);
 }
 
 /** Forgets a loss once all entries from before it would have expired anyway. */

@@ -11,6 +11,8 @@ import { Pieces } from '../../runtime/memory/pieces.js';
 
 /** This number is a part of the format on disk. */
 export const SHARDS = 16;
+/** Lower than the number of any file. */
+export const NO_SNAPSHOT = 0;
 /** A start collects up to this many bytes of log files before it restores them shard by shard. */
 const COLLECTED_BYTES_MAX = 32 * 1024 * 1024;
 
@@ -26,23 +28,23 @@ export function shardOf(slot: Slot): number {
   return slot % SHARDS;
 }
 
-/** For each shard, the number of its newest snapshot; 0 if it has none. */
+/** For each shard, the file number of its newest snapshot. */
 export function newestSnapshots(files: readonly JournalFile[]): number[] {
-  const numbers = new Array<number>(SHARDS).fill(0);
+  const numbers = new Array<number>(SHARDS).fill(NO_SNAPSHOT);
   for (const file of files) if (file.kind === 'snapshot') numbers[file.shard] = file.number;
   return numbers;
 }
 
 /**
- * The files that later ones have replaced. `firstNumber`: that of the first file which this process writes. Only its own snapshots
- * replace an import, because earlier processes may not have read it.
+ * The files that later ones have replaced. `firstNumber` is the number of the first file that this process writes. Only the snapshots
+ * of this process replace an import, because earlier processes may not have read the import.
  */
 export function obsoleteFiles<F extends JournalFile>(files: readonly F[], firstNumber: number): F[] {
   const snapshots = newestSnapshots(files);
   const oldest = Math.min(...snapshots);
   return files.filter((file) => {
     if (file.kind === 'snapshot') return file.number < snapshots[file.shard]!;
-    return (file.kind === 'log' ? file.number : firstNumber - 1) < oldest;
+    return file.kind === 'log' ? file.number < oldest : firstNumber <= oldest;
   });
 }
 
@@ -52,6 +54,7 @@ export function* currentRecords<F extends JournalFile>(
   read: (file: F) => Iterable<Uint8Array>,
 ): Generator<Uint8Array> {
   const snapshots = newestSnapshots(files);
+  // no file counts as written by this process, so all imports are read
   const obsolete = new Set(obsoleteFiles(files, Number.POSITIVE_INFINITY));
   const collected = new RecordsByShard();
   for (const file of files) {
@@ -83,7 +86,7 @@ class RecordsByShard {
     return this.#bytes;
   }
 
-  /** Copies the record's parts, except those of replaced shards. Notes belong to no slot, and go with the first shard. */
+  /** Copies the record's parts (push.ts), except those of replaced shards. Parts without a slot go with the first shard. */
   add(record: Uint8Array, isReplaced: readonly boolean[]): void {
     const bytes = bufferOver(record);
     visitParts(bytes, (slot, start, end) => {

@@ -9,7 +9,7 @@ import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
 import { Compaction } from './compaction.js';
 
-/** With less free space, notes wait for their next change or a snapshot. They must not stop a node that starts on a full disk. */
+/** With less free space, notes (closed-stamps.ts) wait for their next change or a snapshot, so that a node can start on a full disk. */
 const NOTES_ROOM_BYTES = 256 * 1024;
 
 export class Journal {
@@ -33,7 +33,7 @@ export class Journal {
     return this.#pieces.length > 0 || this.#failure !== null || this.barrier?.hasWork === true;
   }
 
-  /** This process has begun a log. Records its writer first, or its entries could not be read back. */
+  /** Records the writer of a new log in a run without entries (push.ts). Without it, the log's entries could not be read back. */
   onLogBegun(log: SlotLog): void {
     this.#pieces.addRun({ slot: log.slot.number, log: log.id, from: 1, upto: 0, count: 0, writer: log.writer });
   }

@@ -87,10 +87,11 @@ export function learnSummary(
     }
     slot.addSummary(from, summary);
   }
-  for (const { id, purgedUpTo } of missed.filter(({ forgottenStamp }) => forgottenStamp === 0)) {
+  const stillKnownToSender = missed.filter(({ forgottenStamp }) => forgottenStamp === 0);
+  for (const { id, purgedUpTo } of stillKnownToSender) {
     const log = slot.findLog(id) ?? store.addLog(id, slot, null, now);
     log.raisePurgedUpTo(purgedUpTo);
-    // the removals were in these entries, so readers that lack them need a gap, also when they come later
+    // the missed entries removed those values, so every reader whose position is before them needs a gap
     if (hasLostValues) log.raiseForgottenUpTo(purgedUpTo);
   }
   // without all the values, this node would treat values that are still to come as removed

@@ -1,12 +1,12 @@
 /**
- * Handles what peers send: entries, facts about removed entries, confirmations, and how much of each log they hold.
+ * Handles what peers send: pushes (entries, and facts about removed ones), confirmations, and how much of each log they hold.
  * It reads the journal in the same way. An entry is accepted only if it directly follows the last one held of its log.
  * Otherwise all further entries of its slot in this push are refused too, so that no message is stored without those before it.
  */
 
 import { LIMITS } from '../../../base/limits.js';
 import { bufferOver, isLogId, malformed } from '../../../wire/bytes.js';
-import { lengthAt, PART, partAt } from '../../../wire/entry/entry-head.js';
+import { HEAD_BYTES, lengthAt, PART, partAt } from '../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { LogId, Slot } from '../../../wire/ids.js';
 import { type Facts, type Run, readFacts, readRun, type Survivor } from '../../../wire/peer/push.js';
@@ -19,19 +19,18 @@ import type { ChannelStore } from '../storage/store.js';
 import type { Delivery } from './commits.js';
 import type { Copies } from './copies.js';
 import { learnRemoved, learnSummary } from './gone.js';
-import type { Peer } from './peer.js';
-import { NO_REQUEST } from './peer.js';
+import { NO_REQUEST, type Peer } from './peer.js';
 
-/** Every part of a push begins with its length and kind, in this many bytes. */
-const HEAD_BYTES = 4;
+/** As `heldUpTo`: the node does not know the log. */
+const UNKNOWN_LOG = -1;
 
 type Ask = Extract<ReplicationMessage, { type: 'ask' }>;
 
 interface WaitingAsk {
   readonly peer: Peer;
   readonly ask: Ask;
-  readonly until: number;
-  readonly hasEntries: boolean;
+  readonly dueAt: number;
+  readonly wereEntriesSent: boolean;
 }
 
 /** A run: the next `left` entries are all that is left of a log up to `upto`. Entries that directly continue a log need none. */
@@ -50,14 +49,16 @@ export class Receiver {
   readonly #delivery: Delivery;
   readonly #ports: Pick<ChannelsPorts, 'received'>;
   readonly #entry = new EntryReader();
+  /** Invariant: while a run is open, `left` > 0. This field and the next two last for one push. */
   #run: OpenRun | null = null;
   /** Slots whose further entries in this push are refused. */
-  #refused = new Set<Slot>();
-  /** What the next slot summary in this push lists. */
+  #refusedSlots = new Set<Slot>();
+  /** What the sender still holds of a slot. It belongs to the slot summary that follows (slot-summary.ts). */
   #survivors: readonly Survivor[] = [];
   #twoOwners = 0;
+  /** Invariant: true only during `restore`, so a peer can never make this node skip entries in this way. */
   #acceptsHoles = false;
-  /** Requests about slots that this node still owns. It answers them when the tables agree, or at `until`. */
+  /** Requests that wait for a new table (see `onAsk`). Invariant: at most `LIMITS.slotQuestionsMax`. */
   #asks: WaitingAsk[] = [];
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, ports: Pick<ChannelsPorts, 'received'>) {
@@ -83,8 +84,8 @@ export class Receiver {
   }
 
   /** Advances the log to the entry before `s`. If the log's first record is lost, the writer was an earlier process of this node. */
-  #skipLostEntries(number: Slot, id: LogId, s: number, writer: Run['writer'], now: number): void {
-    const slot = this.#store.slot(number);
+  #skipLostEntries(slotNumber: Slot, id: LogId, s: number, writer: Run['writer'], now: number): void {
+    const slot = this.#store.slot(slotNumber);
     const log = slot.findLog(id) ?? this.#store.addLog(id, slot, null, now);
     if (log.writer === null) log.setWriter(writer ?? { node: this.#copies.self.id, generation: 0 });
     log.skipTo(s - 1);
@@ -97,11 +98,11 @@ export class Receiver {
    */
   push(peer: Peer | null, pushed: Uint8Array, now: number): Uint8Array[] {
     const bytes = bufferOver(pushed);
-    const stored: Uint8Array[] = [];
-    let storedFrom = 0;
+    const forJournal: Uint8Array[] = [];
+    let pendingFrom = 0;
     this.#run = null;
     if (this.#survivors.length > 0) this.#survivors = [];
-    if (this.#refused.size > 0) this.#refused = new Set();
+    if (this.#refusedSlots.size > 0) this.#refusedSlots = new Set();
     for (let at = 0; at < bytes.length; ) {
       const length = at + HEAD_BYTES <= bytes.length ? lengthAt(bytes, at) : 0;
       if (length <= HEAD_BYTES || at + length > bytes.length) malformed('length of a part');
@@ -116,14 +117,14 @@ export class Receiver {
       } else if (part === PART.removed) this.#learn(peer, readFacts(bytes, at, length), now);
       else isNew = this.#receiveKept(peer, bytes, at, now);
       if (!isNew) {
-        if (at > storedFrom) stored.push(bytes.subarray(storedFrom, at));
-        storedFrom = at + length;
+        if (at > pendingFrom) forJournal.push(bytes.subarray(pendingFrom, at));
+        pendingFrom = at + length;
       }
       at += length;
     }
     this.#store.deduplicator.hideDuplicatesOfRemoved(now);
-    if (storedFrom < bytes.length) stored.push(storedFrom === 0 ? bytes : bytes.subarray(storedFrom));
-    return stored;
+    if (pendingFrom < bytes.length) forJournal.push(pendingFrom === 0 ? bytes : bytes.subarray(pendingFrom));
+    return forJournal;
   }
 
   get #isInRepeatedRun(): boolean {
@@ -135,25 +136,29 @@ export class Receiver {
     const run = this.#run;
     const { s, slot } = entry;
     if (run !== null && --run.left === 0) this.#run = null;
-    if (this.#refused.has(slot)) return;
+    if (this.#refusedSlots.has(slot)) return;
     if (this.#acceptsHoles && run === null) this.#skipLostEntries(slot, entry.log, s, null, now);
     const log = run === null ? (this.#store.findSlot(slot)?.logOf(entry) ?? null) : run.log;
     if (log === null) return this.#refuse(peer, slot, entry.log, 0);
-    if (run === null && s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
-    if (run !== null && (s > run.upto || slot !== log.slot.number || !entry.isOfLog(log.id)))
-      malformed('entry of a run');
-    if (s <= log.end) this.#checkIsSame(log, entry);
-    else if (log.isOwn) throw new Contradiction(`log ${log.id} of this process is written by another one`);
-    else {
-      const channel = this.#store.addReceived(log, bytes, at, entry, now);
-      if (channel !== null) {
-        this.#delivery.onEntryReceived(channel);
-        this.#ports.received?.(channel.name, now);
-      }
+    if (run === null) {
+      if (s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
+      this.#storeEntry(log, entry, now);
+      return this.#recordSender(peer, log, s, now);
     }
-    if (run !== null && run.left > 0) return;
-    if (run !== null) log.skipTo(run.upto);
-    this.#recordSender(peer, log, run?.upto ?? s, now);
+    if (s > run.upto || slot !== log.slot.number || !entry.isOfLog(log.id)) malformed('entry of a run');
+    this.#storeEntry(log, entry, now);
+    if (run.left > 0) return;
+    log.skipTo(run.upto);
+    this.#recordSender(peer, log, run.upto, now);
+  }
+
+  #storeEntry(log: SlotLog, entry: EntryReader, now: number): void {
+    if (entry.s <= log.end) return this.#checkIsSame(log, entry);
+    if (log.isOwn) throw new Contradiction(`log ${log.id} of this process is written by another one`);
+    const channel = this.#store.addReceived(log, entry.buffer, entry.start, entry, now);
+    if (channel === null) return;
+    this.#delivery.onEntryReceived(channel);
+    this.#ports.received?.(channel.name, now);
   }
 
   /** Returns false if the value must stay out of the journal. */
@@ -161,18 +166,19 @@ export class Receiver {
     const entry = this.#entry.readChecked(bytes, at, bytes.length);
     if (keptNameOf(entry) === undefined || !isLogId(entry.log)) malformed('kept entry');
     if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
-    // in a journal before format 5, new entries of a log may come before the rewritten values of their slot
+    // values from the journal always count as new, because before format 5 later entries of their log may precede them
     const isNew = peer === null || !this.#store.hasHad(entry);
     if (isNew) this.#store.addKept(entry, now);
     return isNew;
   }
 
-  #openRun(peer: Peer | null, { slot: number, log: id, from, upto, count, writer, evicted }: Run, now: number): void {
+  #openRun(peer: Peer | null, run: Run, now: number): void {
+    const { slot: slotNumber, log: id, from, upto, count, writer, evicted } = run;
     if (this.#run !== null) malformed('a run within a run');
-    if (peer !== null && !this.#copies.slotExists(number)) malformed('no such slot');
-    if (evicted !== undefined) this.#store.onEvictedElsewhere(number, evicted);
-    if (this.#acceptsHoles) this.#skipLostEntries(number, id, from, writer, now);
-    const slot = this.#store.slot(number);
+    if (peer !== null && !this.#copies.slotExists(slotNumber)) malformed('no such slot');
+    if (evicted !== undefined) this.#store.onEvictedElsewhere(slotNumber, evicted);
+    if (this.#acceptsHoles) this.#skipLostEntries(slotNumber, id, from, writer, now);
+    const slot = this.#store.slot(slotNumber);
     const log = slot.findLog(id) ?? (writer === null ? null : this.#store.addLog(id, slot, writer, now));
     const isRepeat = log !== null && log.writer !== null && upto <= log.end && evicted === undefined;
     if (log !== null && writer !== null) {
@@ -180,20 +186,20 @@ export class Receiver {
       else if (log.writer.node !== writer.node || log.writer.generation !== writer.generation)
         throw new Contradiction(`log ${id} has two writers`);
     }
-    const isNext = log !== null && log.writer !== null && from <= log.end + 1;
-    if (!isNext) this.#refuse(peer, number, id, log?.end ?? 0);
+    const continuesLog = log !== null && log.writer !== null && from <= log.end + 1;
+    if (!continuesLog) this.#refuse(peer, slotNumber, id, log?.end ?? 0);
     else if (log.isOwn && upto > log.end)
       throw new Contradiction(`log ${id} of this process is written by another one`);
-    else if (count === 0 && !this.#refused.has(number)) {
+    else if (count === 0 && !this.#refusedSlots.has(slotNumber)) {
       log.skipTo(upto);
       this.#recordSender(peer, log, upto, now);
     }
     if (count > 0) this.#run = { log, upto, left: count, isRepeat };
   }
 
-  #refuse(peer: Peer | null, slot: Slot, log: LogId, end: number): void {
-    this.#refused.add(slot);
-    peer?.queueRefusal({ slot, logId: log, heldUpTo: end });
+  #refuse(peer: Peer | null, slot: Slot, logId: LogId, heldUpTo: number): void {
+    this.#refusedSlots.add(slot);
+    peer?.queueRefusal({ slot, logId, heldUpTo });
   }
 
   /** The sender of entries holds them, which counts as a confirmation. */
@@ -209,7 +215,6 @@ export class Receiver {
     this.#copies.replicateLog(log, now);
   }
 
-  /** A repeated entry must be the same as the one held. */
   #checkIsSame(log: SlotLog, entry: EntryReader): void {
     const address = log.recentAddress(entry.s);
     const held = address !== undefined && this.#store.entries.isHeld(address) ? this.#store.entries.at(address) : null;
@@ -258,13 +263,14 @@ export class Receiver {
         this.#delivery.recheckCommit(progress.log);
       }
       if (refusedSlots.size === 0) continue;
+      // the peer was to acknowledge these publishes itself, which it cannot do without their entries
       for (const { request, log } of delegated) if (refusedSlots.has(log.slot.number)) request.ackDelegate!.revoke();
     }
     for (const { slot, logId, heldUpTo } of refused) this.#sendAgain(peer, slot, logId, Math.max(0, heldUpTo), now);
   }
 
-  #sendAgain(peer: Peer, number: Slot, refused: LogId, end: number, now: number): void {
-    const slot = this.#store.findSlot(number);
+  #sendAgain(peer: Peer, slotNumber: Slot, refused: LogId, end: number, now: number): void {
+    const slot = this.#store.findSlot(slotNumber);
     if (slot === undefined) return;
     for (const log of slot.logs) {
       const progress = log.progressOf(peer);
@@ -274,7 +280,7 @@ export class Receiver {
     this.#copies.replicateSlot(slot, now);
   }
 
-  /** A peer has said how much it holds of these logs; −1 if it does not know one. */
+  /** A peer has said how much it holds of these logs. `UNKNOWN_LOG` counts as 0. */
   onHeld(peer: Peer, held: readonly HeldLog[], now: number): void {
     for (const ofPeer of held) {
       const { slot, logId, heldUpTo } = ofPeer;
@@ -290,63 +296,68 @@ export class Receiver {
 
   /**
    * The peer asks what this node holds of these slots. It gets the entries that it lacks, and then a list of the logs held here.
-   * `hasSameTable`: both nodes use the same table. If not, this node may still, or soon, accept publishes to a slot that the peer takes
-   * over. Then it first waits for its next table, so that the peer does not judge keys while this node still does.
+   * While their tables differ, this node may still accept publishes to a slot that the peer takes over. So the answer waits for the
+   * next table, or both nodes could decide on the same key, for example for `ifAbsent`.
    */
   onAsk(peer: Peer, ask: Ask, hasSameTable: boolean, now: number): void {
     if (!ask.slots.every((slot) => this.#copies.slotExists(slot))) malformed('no such slot');
     const stillOwns = !hasSameTable && ask.slots.some((slot) => this.#copies.owns(slot));
     if (!stillOwns || this.#asks.length >= LIMITS.slotQuestionsMax) return this.#answer(peer, ask, now);
-    this.#asks.push({ peer, ask, until: now + this.#store.options.takeoverTimeoutMs / 2, hasEntries: false });
+    this.#asks.push({ peer, ask, dueAt: now + this.#store.options.takeoverTimeoutMs / 2, wereEntriesSent: false });
+  }
+
+  get hasWaitingAsks(): boolean {
+    return this.#asks.length > 0;
   }
 
   /** When to answer even if this node still owns the slots. */
   get answerAt(): number {
-    return this.#asks.reduce((at, { until }) => Math.min(at, until), Number.POSITIVE_INFINITY);
+    return this.#asks.reduce((at, { dueAt }) => Math.min(at, dueAt), Number.POSITIVE_INFINITY);
   }
 
-  /** Answers the waiting requests of these peers. */
-  answerAsks(isOf: (peer: Peer) => boolean, now: number): void {
-    const asks = this.#asks.filter(({ peer }) => isOf(peer));
-    this.#asks = this.#asks.filter(({ peer }) => !isOf(peer));
+  answerAsks(includes: (peer: Peer) => boolean, now: number): void {
+    const asks = this.#asks.filter(({ peer }) => includes(peer));
+    this.#asks = this.#asks.filter(({ peer }) => !includes(peer));
     for (const { peer, ask } of asks) if (peer.isUp) this.#answer(peer, ask, now);
   }
 
   /**
    * Handles the requests that have waited too long for a new table. The asking peer accepts messages after `takeoverTimeoutMs`, so
-   * it gets the entries now. It gets the answer, which lets it judge keys, only one lease later.
+   * it gets the entries now. It gets the answer, which lets it decide on keys, only one lease later.
    */
   answerOverdueAsks(now: number): void {
-    const overdue = this.#asks.filter(({ until }) => until <= now);
-    this.#asks = this.#asks.filter(({ until }) => until > now);
-    for (const { peer, ask, hasEntries } of overdue) {
+    const overdue = this.#asks.filter(({ dueAt }) => dueAt <= now);
+    this.#asks = this.#asks.filter(({ dueAt }) => dueAt > now);
+    for (const { peer, ask, wereEntriesSent } of overdue) {
       if (!peer.isUp) continue;
-      // request 0 does not count as an answer
-      this.#answer(peer, hasEntries ? ask : { ...ask, request: NO_REQUEST }, now);
-      if (!hasEntries && ask.request !== NO_REQUEST)
-        this.#asks.push({ peer, ask, until: now + this.#store.options.leaseMs, hasEntries: true });
+      this.#answer(peer, wereEntriesSent ? ask : { ...ask, request: NO_REQUEST }, now);
+      if (!wereEntriesSent && ask.request !== NO_REQUEST)
+        this.#asks.push({ peer, ask, dueAt: now + this.#store.options.leaseMs, wereEntriesSent: true });
     }
   }
 
   #answer(peer: Peer, { request, slots, held }: Ask, now: number): void {
     this.onHeld(peer, held, now);
-    const all: HeldLog[] = [];
-    for (const number of slots) {
-      const slot = this.#store.findSlot(number);
+    const heldHere: HeldLog[] = [];
+    for (const slotNumber of slots) {
+      const slot = this.#store.findSlot(slotNumber);
       if (slot === undefined || slot.logs.length === 0) continue;
       this.#copies.addExtraCopy(slot, peer, now);
       for (const log of slot.logs) {
         // the peer does not hold a log that it did not list; for the others this changes nothing
         log.progressOf(peer).onConfirmed(0);
-        if (all.length < LIMITS.digestItemsMax) all.push(log.held);
+        if (heldHere.length < LIMITS.digestItemsMax) heldHere.push(log.held);
       }
       this.#copies.replicateSlot(slot, now);
     }
-    peer.queueMessage({ type: 'inventory', request, slots, held: all });
+    peer.queueMessage({ type: 'inventory', request, slots, held: heldHere });
   }
 
-  /** What this node holds of the logs that a peer offers; −1 for a log that it does not know. */
   heldOf(offered: readonly HeldLog[]): HeldLog[] {
-    return offered.map(({ slot, logId }) => ({ slot, logId, heldUpTo: this.#store.log(slot, logId)?.end ?? -1 }));
+    return offered.map(({ slot, logId }) => ({
+      slot,
+      logId,
+      heldUpTo: this.#store.log(slot, logId)?.end ?? UNKNOWN_LOG,
+    }));
   }
 }

@@ -14,8 +14,9 @@ import type { ChannelStore } from '../storage/store.js';
 import { writeRemoved, writeSummary } from './gone.js';
 import { Peer } from './peer.js';
 
-/** A step of a long copy has about this many bytes. With the shortest entries it then has this cost (runtime/slices.ts). */
+/** A step of a long copy has about this many bytes. */
 export const COPY_STEP_BYTES = 32 * 1024;
+/** The cost of a step (runtime/slices.ts) if it consists of the shortest entries. */
 export const COPY_STEP_COST = 1_000;
 
 /** How many more ids of removed messages may be written. */
@@ -23,7 +24,6 @@ interface IdBudget {
   left: number;
 }
 
-/** An entry that the copy lacks. */
 interface MissingEntry {
   readonly channel: Channel;
   readonly address: number;
@@ -66,10 +66,12 @@ function* copyWholeSlot(
   pieces: Pieces,
   ids: IdBudget,
 ): Generator<Uint8Array> {
+  // a stand-in for a peer that has nothing, for which the logs record the progress
   const copy = new Peer('' as NodeId);
   try {
-    // a slot that is being filled gets its values before its logs, and will not get them again
-    for (const { bytes } of slot.logsToSend(copy).length === 0 ? store.keys.keptIn(slot.number) : []) {
+    // `copySlot` writes kept values only along with a log, but a slot that is being filled has its values before its logs
+    const valuesWithoutLogs = slot.logsToSend(copy).length === 0 ? store.keys.keptIn(slot.number) : [];
+    for (const { bytes } of valuesWithoutLogs) {
       pieces.addBytes(bytes, 0, bytes.length);
       if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
     }
@@ -94,14 +96,15 @@ export function copySlot(
 ): ReadonlySet<ReplicaProgress> {
   const lagging = slot.logsToSend(peer);
   if (lagging.length === 0) return new Set();
-  if (store.keys.keepsIn(slot.number) && !copyKept(store, slot, peer, budget, pieces)) return new Set();
+  const hasAllValues = !store.keys.keepsIn(slot.number) || copyKept(store, slot, peer, budget, pieces);
+  if (!hasAllValues) return new Set();
   const { missing, isAll } = findMissing(store, slot, lagging, budget);
   const runs = runsOf(missing, isAll ? lagging : []);
   const lastRuns = new Map(runs.map((run) => [run.progress, run]));
   // how many entries the runs would have if retention had removed none
-  let numbers = 0;
-  for (const [{ next }, { upto }] of lastRuns) numbers += upto - next + 1;
-  const hasHoles = numbers > missing.length;
+  let spanned = 0;
+  for (const [{ next }, { upto }] of lastRuns) spanned += upto - next + 1;
+  const hasHoles = spanned > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
   if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
   if (peer.wire >= WIRE_WITH_SUMMARY) {
@@ -109,11 +112,13 @@ export function copySlot(
     if (needsSummary) writeSummary(store, slot, isFirstPush, pieces);
     if (needsSummary) for (const ofLog of lagging) ofLog.onSummarySent();
     if (hasHoles && ids.left > 0) {
-      const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * numbers, ids.left));
+      // a removed message may have a second hash, which says for example that it was deleted
+      const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * spanned, ids.left));
       ids.left -= hashes.length;
       pieces.addIds(slot.number, slot.lastStamp, hashes);
     }
   }
+  // only the first run carries the names of evicted channels
   let evicted = isFirstPush || hasHoles ? store.evictedNames.partOf(slot.number) : undefined;
   for (const { progress, entries, upto } of runs) {
     const { log, next, knowsWriter } = progress;
@@ -132,20 +137,20 @@ export function copySlot(
 /** Values that are in no log go first, or the peer would confirm logs without them. Returns false if the budget runs out first. */
 function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: number, pieces: Pieces): boolean {
   const progress = slot.logs.map((log) => log.progressOf(peer));
-  const until = pieces.length + budget;
+  const lengthMax = pieces.length + budget;
   const ofOwnLog = slot.own?.progressOf(peer);
-  let last = Math.max(...progress.map(({ keptUpTo }) => keptUpTo));
+  let sentUpTo = Math.max(...progress.map(({ keptUpTo }) => keptUpTo));
   for (const kept of keys.keptIn(slot.number)) {
-    if (kept.number <= last) continue;
-    last = kept.number;
+    if (kept.number <= sentUpTo) continue;
+    sentUpTo = kept.number;
     const entry = keys.read(kept);
-    const isUnreadable = entry.isDeletion && peer.wire < WIRE_WITH_SUMMARY;
-    if (!isUnreadable && (ofOwnLog === undefined || !hasValue(ofOwnLog, entry)))
-      pieces.addBytes(kept.bytes, 0, kept.bytes.length);
-    if (pieces.length >= until) break;
+    const isPeerTooOld = entry.isDeletion && peer.wire < WIRE_WITH_SUMMARY;
+    const peerHasIt = ofOwnLog !== undefined && hasValue(ofOwnLog, entry);
+    if (!isPeerTooOld && !peerHasIt) pieces.addBytes(kept.bytes, 0, kept.bytes.length);
+    if (pieces.length >= lengthMax) break;
   }
-  for (const ofLog of progress) ofLog.onKeptSent(last);
-  return pieces.length < until;
+  for (const ofLog of progress) ofLog.onKeptSent(sentUpTo);
+  return pieces.length < lengthMax;
 }
 
 /** A copy that has confirmed an entry has its value. But it may have missed a later deletion that erased the value. */

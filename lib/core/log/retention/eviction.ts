@@ -1,7 +1,7 @@
 /**
  * Keeps history within the node's memory. A full node removes its oldest messages, whatever their channels may keep, and a
  * node with much unused space between its entries moves them together. Each turn does as much of this as its new messages
- * have made necessary, so no backlog builds up; anything beyond that runs in slices.
+ * have made necessary, and the rest runs in slices. A heavy user is one who takes too much of the memory (user-bytes.ts).
  */
 import { LIMITS } from '../../../base/limits.js';
 import { COST } from '../../runtime/slices.js';
@@ -16,6 +16,8 @@ const WASTED_SHARE_MAX = 1 / 4;
 /** Each round in bulk aims at only a share of the excess, because old messages may take more memory for their length than others. */
 const BULK = { rounds: 3, share: 3 / 4, excessMin: 1 / 100 } as const;
 const WARNING_INTERVAL_MS = 10 * 60_000;
+/** In place of a user's key in `UserBytes`. */
+const ANY_USER = null;
 
 type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
 
@@ -24,15 +26,15 @@ export class Eviction {
   readonly #ports: Ports;
   readonly #makeRoom: (budget: number) => void;
   readonly #compact: (budget: number) => void;
-  /** Where the search for the oldest entry continues: of any user (null), and of each heavy user. */
+  /** By user, where the search for the oldest entry continues. Invariant: a cursor that has ended is not in the map. */
   readonly #cursors = new Map<number | null, Iterator<number>>();
   /** Where the search for the channels and producers of heavy users continues. */
   #channelCursor: Iterator<Channel> | null = null;
-  /** The node was still full when nothing more could be removed. It tries again at the next `sweep`. */
+  /** The node was still full when nothing more could be removed. `keepUp` then starts no eviction until the next `sweep`. */
   #isStuck = false;
-  /** The same for the search through all channels, which must not be repeated in every turn. */
+  /** `#evictOverhead` has searched all channels in vain, and rests until the next `sweep`. */
   #isOverheadStuck = false;
-  /** `ChannelStore.addedBytes` at the end of the previous turn. */
+  /** `ChannelStore.addedBytes` at the end of the previous turn. Invariant: at most its present value, so no budget is negative. */
   #addedBytes = 0;
   #warnAt = 0;
 
@@ -52,17 +54,17 @@ export class Eviction {
     if (this.#wastesTooMuch) this.#compact(budget);
   }
 
-  /** For a start: if history takes more than this share of its memory, evicts at once until it fits. */
-  evictAbove(share: number): void {
+  /** While the journal is restored: if history takes more than `factor` times its memory, evicts at once until it fits. */
+  evictAbove(factor: number): void {
     const { bytes, channelCount, options } = this.#store;
-    if (bytes > options.historyBytesPerNode * share || channelCount > LIMITS.channelsMax * share) {
+    if (bytes > options.historyBytesPerNode * factor || channelCount > LIMITS.channelsMax * factor) {
       this.#cursors.clear();
       // runs all steps at once
       for (const _ of this.#evict({ inBulk: true }));
     }
     this.#addedBytes = this.#store.addedBytes;
-    // a share above 1 means that more records follow, which need the room now; after the last one it can be freed in slices
-    if (this.#wastesTooMuch) this.#compact(share > 1 ? Number.POSITIVE_INFINITY : 0);
+    // a factor above 1 means that more records follow, which need the room now; after the last one it can be freed in slices
+    if (this.#wastesTooMuch) this.#compact(factor > 1 ? Number.POSITIVE_INFINITY : 0);
   }
 
   /** Call it about once a second. */
@@ -70,7 +72,7 @@ export class Eviction {
     this.#isStuck = false;
     this.#isOverheadStuck = false;
     // the search begins again, because it has passed entries that could not be removed yet, or were moved
-    this.#cursors.delete(null);
+    this.#cursors.delete(ANY_USER);
     this.keepUp();
     if (this.#store.entries.isWasteful) this.#compact(0);
   }
@@ -85,7 +87,7 @@ export class Eviction {
     return entries.wastedBytes > options.historyBytesPerNode * WASTED_SHARE_MAX && entries.isWasteful;
   }
 
-  /** Removes first what is cleared, then what users who take too much memory have added, then any messages, and finally empty channels. */
+  /** Removes first the entries of deleted histories, then what heavy users have added, then any messages, and finally empty channels. */
   *#evict({ inBulk }: { readonly inBulk: boolean }): Generator<number, void> {
     const { userBytes } = this.#store;
     yield* this.#evictCleared();
@@ -93,7 +95,7 @@ export class Eviction {
     for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
     yield* this.#evictOverhead();
     if (inBulk) this.#evictInBulk();
-    yield* this.#evictOldest(null);
+    yield* this.#evictOldest(ANY_USER);
     for (const channel of this.#store.channels) {
       if (!this.#isFull) return;
       if (channel.length === 0) this.#store.evictChannel(channel);
@@ -110,19 +112,20 @@ export class Eviction {
         store.removeFirst(channel, 'size', this.#ports.slices.now);
         yield COST.item;
       }
-      if (channel.length === 0 || store.mayRemoveFirst(channel)) store.deletions.cleared.delete(channel);
+      const hasNoClearedLeft = channel.length === 0 || store.mayRemoveFirst(channel);
+      if (hasNoClearedLeft) store.deletions.cleared.delete(channel);
       yield COST.glance;
     }
   }
 
-  /** Evicts the oldest messages of a user, or with null of all users. Earlier messages in their channels are evicted too. */
+  /** Evicts the oldest messages of a user. Earlier messages of other users in the same channels are evicted too. */
   *#evictOldest(user: number | null): Generator<number, void> {
     const store = this.#store;
     const { entries, userBytes } = store;
-    while (this.#isFull && (user === null || userBytes.isHeavy(user))) {
+    while (this.#isFull && (user === ANY_USER || userBytes.isHeavy(user))) {
       const address = this.#nextAddress(user);
       if (address === undefined) return;
-      if (user !== null && userBytes.keyOf(entries.at(address).user) !== user) {
+      if (user !== ANY_USER && userBytes.keyOf(entries.at(address).user) !== user) {
         yield COST.glance;
         continue;
       }

@@ -12,7 +12,7 @@ import type { Keys } from '../storage/keys/keys.js';
 import { type KeptLimits, longerOf, type OtherLimits } from '../storage/longest-limits.js';
 import type { ChannelStore } from '../storage/store.js';
 
-/** Above this share of the memory, the guess for unknown limits is lowered. The rest is room for messages that arrive meanwhile. */
+/** Above this share of the memory, less is kept for members whose limits are unknown. The rest is room for new messages. */
 const FULL_SHARE = 0.95;
 
 /** Messages, or for `keyAgeMs` values of keys, that one limit removes. `isOfRule`: their channels have a rule of their own. */
@@ -37,9 +37,10 @@ export class LimitChanges {
   readonly #store: ChannelStore;
   readonly #ports: Ports;
   readonly #shorten: (budget?: number) => void;
-  /** The limits have changed since the pass over all channels began. */
+  /** The limits have changed since the pass over all channels began. Invariant: true only while `#isShortening`. */
   #hasChanged = false;
   #isShortening = false;
+  /** Invariant: one item for each pair of `limit` and `isOfRule`, with `messages` > 0. */
   readonly #dropped = new Map<string, Dropped>();
   #ranUntil: number | null = null;
   #foundAtStart: FoundAtStart | null = null;
@@ -60,7 +61,7 @@ export class LimitChanges {
     if (store.channelCount === 0) return;
     if (others.hasUnknown || others.rules.length > 0)
       for (const channel of store.channels) channel.setLimits(longerOf(channel.limits, store.limits.of(channel.name)));
-    this.#begin(budget);
+    this.#beginShortening(budget);
   }
 
   /** Lowers the guess for unknown limits while memory is nearly full. Call it before eviction. */
@@ -68,7 +69,7 @@ export class LimitChanges {
     const store = this.#store;
     while (store.limits.isGuessing && !this.#isShortening && this.#isFull) {
       store.limits.lowerGuess();
-      this.#begin(budget);
+      this.#beginShortening(budget);
     }
   }
 
@@ -85,7 +86,6 @@ export class LimitChanges {
     this.#ranUntil = time;
   }
 
-  /** Null without `setRanUntil`. */
   get foundAtStart(): FoundAtStart | null {
     return this.#foundAtStart;
   }
@@ -98,11 +98,12 @@ export class LimitChanges {
     let { entries } = store.sizes;
     let expired = 0;
     for (const channel of store.mayHoldExpired(now) ? store.channels : []) {
-      const kept = channel.limits.keptMs * STAMPS_PER_MS;
-      const oldNow = store.entries.indexOfStamp(channel, stampNow - kept);
-      const oldThen = oldNow === 0 ? 0 : Math.min(oldNow, store.entries.indexOfStamp(channel, stampThen - kept));
-      entries -= oldThen;
-      expired += oldNow - oldThen;
+      const keptStamps = channel.limits.keptMs * STAMPS_PER_MS;
+      const expiredNow = store.entries.indexOfStamp(channel, stampNow - keptStamps);
+      if (expiredNow === 0) continue;
+      const expiredThen = Math.min(expiredNow, store.entries.indexOfStamp(channel, stampThen - keptStamps));
+      entries -= expiredThen;
+      expired += expiredNow - expiredThen;
     }
     this.#foundAtStart = { entries, expired, isFull: this.#isFull };
   }
@@ -111,7 +112,7 @@ export class LimitChanges {
     return this.#store.bytes > this.#store.options.historyBytesPerNode * FULL_SHARE;
   }
 
-  #begin(budget: number): void {
+  #beginShortening(budget: number): void {
     this.#hasChanged = true;
     this.#isShortening = true;
     this.#shorten(budget);
@@ -141,11 +142,12 @@ export class LimitChanges {
     const ageMs = (store.stampAt(now) - store.entries.stampOf(channel.at(0)!)) / STAMPS_PER_MS;
     const isTooOld = this.#ports.isTimeKnown() && ageMs > limits.keptMs;
     if (!isTooOld && !store.isOverLimit(channel, limits)) return false;
-    const limit = isTooOld ? 'ageMs' : channel.messages > limits.messages ? 'messages' : 'bytes';
-    const wasDue = ageMs > channel.limits.keptMs || store.isOverLimit(channel);
+    const sizeLimit = channel.messages > limits.messages ? 'messages' : 'bytes';
+    const exceedsOldLimits = ageMs > channel.limits.keptMs || store.isOverLimit(channel);
+    const freesId = ageMs > limits.ageMs + store.options.idTtlMs;
     const before = channel.messages;
-    store.removeFirst(channel, isTooOld ? 'age' : 'size', now, ageMs > limits.ageMs + store.options.idTtlMs);
-    if (!wasDue && channel.messages < before) this.#count(channel.name, limit);
+    store.removeFirst(channel, isTooOld ? 'age' : 'size', now, freesId);
+    if (!exceedsOldLimits && channel.messages < before) this.#count(channel.name, isTooOld ? 'ageMs' : sizeLimit);
     return true;
   }
 
@@ -153,6 +155,7 @@ export class LimitChanges {
   #countExpiring(keys: Keys, keyAgeMs: number, beforeMs: number): void {
     if (keyAgeMs >= beforeMs) return;
     const stampNow = this.#store.stampAt(this.#ports.slices.now);
+    // all keys, the oldest first
     for (const { version, length } of keys.newerThan('')) {
       const ageMs = (stampNow - stampOfVersion(version)) / STAMPS_PER_MS;
       if (ageMs < keyAgeMs) return;

@@ -27,8 +27,9 @@ export class Retention {
   readonly #store: ChannelStore;
   readonly #ports: Ports;
   readonly #sweep: (budget: number) => void;
+  /** Invariant: a pass continues across sweeps until its end, so every channel gets its turn. Null between passes. */
   #uncheckedChannels: Iterator<Channel> | null = null;
-  /** How many more channels the sweep has to check. */
+  /** How many more channels the sweep has to check. Invariant: nothing is carried over into the next pass. */
   #channelsDue = 0;
   #keepsProducersUntil = 0;
 
@@ -38,14 +39,13 @@ export class Retention {
     this.#sweep = ports.slices.job(() => this.#checkChannels());
   }
 
-  /** Removes the oldest messages of channels that exceed their limits. */
   trim(now: number): void {
     const store = this.#store;
     if (store.channelsOverLimit.size === 0) return;
     const idsFreeUpTo = store.stampAt(now - store.options.idTtlMs);
     for (const channel of store.channelsOverLimit) {
-      // A journal, or a node that was unreachable, may bring messages whose ids the other nodes have long freed. This cannot wait until
-      // clocks are compared: an id that is wrongly free stores a retry twice, but one that is wrongly taken loses a message.
+      // A journal or a returning node may bring messages whose ids other nodes have long freed. Those ids are freed even before the
+      // cluster's time is known, because a wrongly free id only stores a retry twice, but a wrongly taken one loses a message.
       const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
       while (store.isOverLimit(channel) && store.mayRemoveFirst(channel))
         store.removeFirst(channel, 'size', now, store.entries.stampOf(channel.at(0)!) < longExpired);
@@ -68,13 +68,15 @@ export class Retention {
     this.#sweep(Number.POSITIVE_INFINITY);
   }
 
-  /** Publishers cannot finish their messages while too few nodes are up, so they get their full time afterwards. */
+  /** Publishers cannot retry while too few nodes are up, so their producer state lasts a full `publisherTtlMs` afterwards. */
   onRefusingPublishes(now: number): void {
     this.#keepsProducersUntil = now + this.#store.options.publisherTtlMs;
   }
 
   *#checkChannels(): Generator<number, void> {
-    this.#uncheckedChannels ??= this.#store.channels[Symbol.iterator]();
+    const store = this.#store;
+    const { slices } = this.#ports;
+    this.#uncheckedChannels ??= store.channels[Symbol.iterator]();
     for (; this.#channelsDue > 0; this.#channelsDue--) {
       const next = this.#uncheckedChannels.next();
       if (next.done === true) {
@@ -83,14 +85,11 @@ export class Retention {
         return;
       }
       const channel = next.value;
-      while (
-        this.#store.mayRemoveFirst(channel) &&
-        this.#isFirstOlderThan(channel.limits.keptMs, channel, this.#ports.slices.now)
-      ) {
-        this.#store.removeFirst(channel, 'age', this.#ports.slices.now);
+      while (store.mayRemoveFirst(channel) && this.#isFirstOlderThan(channel.limits.keptMs, channel, slices.now)) {
+        store.removeFirst(channel, 'age', slices.now);
         yield COST.check;
       }
-      this.#forgetIfIdle(channel, this.#ports.slices.now);
+      this.#forgetIfIdle(channel, slices.now);
       yield COST.check;
     }
   }
@@ -102,14 +101,14 @@ export class Retention {
   removeLongExpired(channel: Channel, now: number): boolean {
     const { length, limits } = channel;
     while (this.#isFirstOlderThan(limits.keptMs + this.#store.options.idTtlMs, channel, now))
-      this.#store.removeFirst(channel, 'age', now, true);
+      this.#store.removeFirst(channel, 'age', now, /* freesId */ true);
     return channel.length < length;
   }
 
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
     if (channel.length === 0) return false;
     const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
-    // until clocks are compared, only the reuse of an id proves that this much time has passed
+    // until the cluster's time is known, only a later message that reuses an id proves how much time has passed
     const surelyPassed = this.#ports.isTimeKnown()
       ? stampNow
       : Math.min(stampNow, this.#store.deduplicator.idUsedAgainAt(channel));
@@ -124,14 +123,12 @@ export class Retention {
     // eviction may have removed the channel between two slices of the sweep
     if (store.channel(channel.name) !== channel) return;
     const idleMs = now - Math.max(channel.lastEntryAt, store.valuesGoneAt.get(channel) ?? -Infinity);
-    // a reader that has been offline since before the first value needs a gap, to load the state again
+    // a channel with values stays, so that a reader from before its first value gets a gap, and loads the state again
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
     if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);
     else if (idleMs >= CHECK_ALL_MS && store.bytes > historyBytesPerNode * NEARLY_FULL_SHARE)
       store.evictChannel(channel);
   }
-
-  // logs
 
   /**
    * Release 1.0.0-rc.2 kept no record of the logs that it forgot, so a value from its files or nodes may belong to no known log.
@@ -154,7 +151,7 @@ export class Retention {
   forgetLogs(slot: SlotState, now: number): void {
     const { emptyChannelTtlMs } = this.#store.options;
     slot.forgetSummaries(now);
-    // by then the logs have followed their values, if they ever do
+    // values arrive before their logs, so a log that is still unknown after this time will not come
     if (now - (this.#store.withUnknownLogs.get(slot) ?? now) >= CHECK_ALL_MS) this.countOldValuesAsSeen(slot, now);
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
     // kept values and the slot summary are only sent to a peer that lacks a log of their slot, so the newest log has to stay

@@ -14,8 +14,8 @@ export class ChannelPart {
 
   constructor(log: SlotLog) {
     this.log = log;
-    // This node may have forgotten the channel, with entries up to here. They count as removed: readers who lack them get a gap.
-    // After a slot summary, what other nodes have forgotten may reach beyond entries that are still to come.
+    // This node may have forgotten the channel, so entries up to `forgottenUpTo` count as removed, and their readers get a gap.
+    // A slot summary can raise that number beyond the log's end, but the entries after the end may still come.
     this.#last = Math.min(log.forgottenUpTo, log.end);
     this.#removedUpTo = this.#last;
     this.#deliveredUpTo = this.#last;

@@ -20,12 +20,15 @@ import type { KeptLimits } from './longest-limits.js';
 import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 
+/** The `askedAt` of a deletion that another process has stored, whose clock may differ. No publish counts as earlier. */
+export const ASKED_ELSEWHERE = Number.NEGATIVE_INFINITY;
+
 /** Deletes messages that come before it in the channel's order. */
 export interface Deletion {
   readonly stamp: number;
-  /** The id of the message to delete; null for all. */
+  /** The id of the message to delete; null for all, which is called a clearing. */
   readonly id: string | null;
-  /** When the app asked for it, by this node's monotonic clock; −∞ if another process stored it, whose clock may differ. */
+  /** When the app asked for it, by this node's monotonic clock. */
   readonly askedAt: number;
 }
 
@@ -41,11 +44,11 @@ export class Channel {
   readonly name: string;
   readonly slot: ParentSlot;
   #limits: KeptLimits;
-  /** Only `SelectionIndex` (features/patterns/selection.ts) reads and sets it. */
+  /** Caches that no pattern matches the channel. Only `SelectionIndex` (features/patterns/selection.ts) reads and sets it. */
   selectionsChecked = 0;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
-  #entries = NO_ENTRIES;
-  /** Invariant: less than the length of `#entries`, or 0 if the channel is empty. */
+  #addresses = NO_ENTRIES;
+  /** Invariant: less than the length of `#addresses`, or 0 if the channel is empty. */
   #start = 0;
   #messages = 0;
   /** Invariant: the sum of the lengths of the held entries. */
@@ -66,7 +69,7 @@ export class Channel {
   #removedClearing = 0;
   /** Invariant: no held entry has a higher stamp. */
   #lastStamp = 0;
-  /** Entries in the window of `#lastStamp`, and in the one before it (rate.ts). */
+  /** For the rate: the number of entries in the time window of `#lastStamp`, and in the window before (rate.ts). */
   #inWindow = 0;
   #inWindowBefore = 0;
   #removedStamp = NO_STAMP;
@@ -74,7 +77,7 @@ export class Channel {
   #endStamp = 0;
   #isEndWithoutContent = false;
   #deliveredStamp = 0;
-  /** The last result of `othersInHead`, and the log for which it was computed; null if it is outdated. */
+  /** Caches `othersInHead` for one log, which is null if the text is outdated. */
   #othersInHead = '';
   #othersInHeadLog: SlotLog | null = null;
   #removalReason: GapReason = 'size';
@@ -109,18 +112,14 @@ export class Channel {
     return this.#producers.add(user, publisher, now);
   }
 
-  /** Number of entries held. */
   get length(): number {
-    return this.#entries.length - this.#start;
+    return this.#addresses.length - this.#start;
   }
 
   /** As far as this node knows, the channel never had an entry. */
   get isNew(): boolean {
-    return (
-      this.#lastStamp === 0 &&
-      this.#removedStamp === 0 &&
-      this.#parts.every(({ log, last }) => last <= log.forgottenUpTo)
-    );
+    if (this.#lastStamp !== 0 || this.#removedStamp !== 0) return false;
+    return this.#parts.every(({ log, last }) => last <= log.forgottenUpTo);
   }
 
   /** Number of messages that the channel's history shows: all entries but duplicates, edits, deleted messages and deletions. */
@@ -151,7 +150,7 @@ export class Channel {
     return this.#lastStamp;
   }
 
-  /** Stamp of the message that ended the channel. Only valid while `hasEnded`. */
+  /** Only valid while `hasEnded`. */
   get endStamp(): number {
     return this.#endStamp;
   }
@@ -217,7 +216,6 @@ export class Channel {
     return this.hasEnded && this.#endStamp <= this.#deliveredStamp;
   }
 
-  /** The highest stamp of a delivered entry. */
   get deliveredStamp(): number {
     return this.#deliveredStamp;
   }
@@ -262,7 +260,7 @@ export class Channel {
 
   /** The address of the entry at this index in the channel's order, where 0 is the oldest held. */
   at(index: number): number | undefined {
-    return this.#entries[this.#start + index];
+    return this.#addresses[this.#start + index];
   }
 
   findPart(log: SlotLog): ChannelPart | undefined {
@@ -305,20 +303,21 @@ export class Channel {
     }
     if (stamp > this.#lastStamp) {
       this.#countInWindow(stamp);
-      if (this.#entries.length === 0) this.#entries = [address];
-      else this.#entries.push(address);
+      // pushing would change the shared `NO_ENTRIES`
+      if (this.#addresses.length === 0) this.#addresses = [address];
+      else this.#addresses.push(address);
       this.#lastStamp = stamp;
       return;
     }
     let low = this.#start;
-    let high = this.#entries.length;
+    let high = this.#addresses.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (segments.isBefore(this.#entries[middle]!, stamp, part.log.id)) low = middle + 1;
+      if (segments.isBefore(this.#addresses[middle]!, stamp, part.log.id)) low = middle + 1;
       else high = middle;
     }
-    if (this.#entries === NO_ENTRIES) this.#entries = [address];
-    else this.#entries.splice(low, 0, address);
+    if (this.#addresses === NO_ENTRIES) this.#addresses = [address];
+    else this.#addresses.splice(low, 0, address);
   }
 
   #countInWindow(stamp: number): void {
@@ -330,13 +329,12 @@ export class Channel {
     this.#inWindow++;
   }
 
-  /** Removes the oldest entry. */
   removeFirst(part: ChannelPart, entry: EntryReader, reason: GapReason): void {
     const { s, stamp, length, isDuplicate, isMessage } = entry;
     assert(this.length > 0 && this.#bytes >= length, 'a channel holds the entry that is removed from it');
     if (this.#edits > 0 && entry.isEdit) this.#edits--;
     this.#removalReason = reason;
-    const address = this.#entries[this.#start++]!;
+    const address = this.#addresses[this.#start++]!;
     this.#bytes -= length;
     part.removeFirst(s);
     this.raiseRemovedStamp(stamp);
@@ -344,18 +342,18 @@ export class Channel {
     if (isDuplicate) this.#duplicates--;
     else if (isMessage) this.#messages--;
     if (this.#storedAgain.length > 0) this.#storedAgain = this.#storedAgain.filter((group) => !group.includes(address));
-    if (this.#start === this.#entries.length) {
-      this.#entries = NO_ENTRIES;
+    if (this.#start === this.#addresses.length) {
+      this.#addresses = NO_ENTRIES;
       this.#start = 0;
-    } else if (this.#start >= COMPACT_AT && this.#start * 2 >= this.#entries.length) {
-      this.#entries = this.#entries.slice(this.#start);
+    } else if (this.#start >= COMPACT_AT && this.#start * 2 >= this.#addresses.length) {
+      this.#addresses = this.#addresses.slice(this.#start);
       this.#start = 0;
     }
   }
 
   /** An entry has moved in memory. The search for it begins at `index` in the channel's order. */
   replaceAddress(from: number, to: number, index: number): void {
-    this.#entries[this.#entries.indexOf(from, this.#start + index)] = to;
+    this.#addresses[this.#addresses.indexOf(from, this.#start + index)] = to;
     if (this.#storedAgain.length > 0)
       this.#storedAgain = this.#storedAgain.map((group) => group.map((address) => (address === from ? to : address)));
   }
@@ -404,7 +402,7 @@ export class Channel {
     this.#storedAgain = [...others, [...new Set([...known, original, address])]];
   }
 
-  /** Undoes `addDuplicate`: the entry is another message than those at the addresses in `earlier`. */
+  /** Undoes `addDuplicate`, because the entry is not the same message as those at the addresses in `earlier`. */
   removeDuplicate({ isMessage }: EntryReader, address: number, earlier: readonly number[]): void {
     this.#duplicates--;
     if (isMessage) this.#messages++;

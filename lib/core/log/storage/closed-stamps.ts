@@ -8,19 +8,19 @@ import type { Slot } from '../../../wire/ids.js';
 import type { Note } from '../../../wire/peer/push.js';
 
 export class ClosedStamps {
-  /** The stamp of each note (features/patterns/notes.ts), by its name. */
+  /** Notes are named stamps that tell all owners of late or lost entries (features/patterns/notes.ts, journal/damage.ts). */
   readonly notes = new Map<string, number>();
-  readonly #slots: number;
+  readonly #slotCount: number;
   /** Invariant: it never falls, and no closed stamp is higher. */
   #floor = 0;
-  #highest = 0;
+  #highestStored = 0;
   /** The last closed stamp, and the slots that this node owned then. */
   #latest: { stamp: number; readonly iteration: string; readonly owned: Set<Slot> } | null = null;
   /** By slot, the last stamp that was closed under an earlier table. Null until a stamp is closed. */
   #earlier: Float64Array | null = null;
 
-  constructor(slots: number) {
-    this.#slots = slots;
+  constructor(slotCount: number) {
+    this.#slotCount = slotCount;
   }
 
   /** New entries get higher stamps than this. */
@@ -32,22 +32,21 @@ export class ClosedStamps {
     if (stamp > this.#floor) this.#floor = stamp;
   }
 
-  /** This node has stored an entry with this stamp. */
   onStored(stamp: number): void {
-    if (stamp > this.#highest) this.#highest = stamp;
+    if (stamp > this.#highestStored) this.#highestStored = stamp;
   }
 
   /** A stamp for something that is not stored. It is at least `stamp`, and lies between those of earlier and later entries. */
   take(stamp: number): number {
-    this.#floor = Math.max(stamp, this.#floor + 1, this.#highest + 1);
+    this.#floor = Math.max(stamp, this.#floor + 1, this.#highestStored + 1);
     return this.#floor;
   }
 
   /** Closes `stamp`, or a higher one that covers all entries so far, and returns it. `owned` lists the slots of this `iteration`. */
   close(stamp: number, iteration: string, owned: () => readonly Slot[]): number {
-    this.raiseFloor(Math.max(stamp, this.#highest));
+    this.raiseFloor(Math.max(stamp, this.#highestStored));
     if (this.#latest?.iteration !== iteration) {
-      this.#earlier ??= new Float64Array(this.#slots);
+      this.#earlier ??= new Float64Array(this.#slotCount);
       for (const slot of this.#latest?.owned ?? []) this.#earlier[slot] = this.#latest!.stamp;
       this.#latest = { stamp: 0, iteration, owned: new Set(owned()) };
     }

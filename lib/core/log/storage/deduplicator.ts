@@ -18,7 +18,7 @@ import type { UserBytes } from '../../runtime/memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../../runtime/slices.js';
 import type { EntryRequest } from '../append.js';
 import { SHARDS } from '../journal/journal-layout.js';
-import type { Channel, Deletion } from './channel.js';
+import { ASKED_ELSEWHERE, type Channel, type Deletion } from './channel.js';
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
 import type { SlotLog } from './log.js';
 import { isDuplicateOfRemoved, PRODUCER_BYTES, type Producer, recordRemoved } from './producers.js';
@@ -33,12 +33,14 @@ type Identified = Omit<NewMessage, 'channel' | 'data'>;
  * What happens to the id of a message that retention removes. `free`: it may be used again at once. `remember`: it stays taken for a
  * while on this node. `pass on`: it also stays taken on copies that have missed the message.
  */
-type RemovedId = 'free' | 'remember' | 'pass on';
+type IdFate = 'free' | 'remember' | 'pass on';
 
-/** A slow attempt is recognised across this many clearings of its channel. */
+/** A delayed retry of a publish is recognised across this many clearings of its channel. */
 const CLEARINGS_KEPT = 8;
 /** A list of this many ids is short enough to be searched at each publish. */
 const UNINDEXED_IDS_MAX = 1_024;
+/** The age of a forwarded request is rounded, so its `firstTriedAt` may be too early by this much. */
+const ROUNDING_MS = 1;
 
 interface Clearing {
   readonly stamp: number;
@@ -53,8 +55,9 @@ export class Deduplicator {
   readonly #entries: Entries;
   readonly #entryAt: EntryAt;
   readonly #idTtlMs: number;
-  /** A start reads one shard after the other. With a table for each, it works on one that fits into the processor's cache. */
+  /** The journal is restored one shard of slots after the other, and the table of one shard fits into the processor's cache. */
   readonly #ids = new KnownIds(SHARDS);
+  /** Removed ids are also listed by slot, to be sent to copies. */
   readonly #removedIds = new RemovedIdsBySlot();
   /** Removed ids from the journal that are not in `#ids`. Millions of them would take long to index, and expire within minutes. */
   readonly #restoredIds = new RemovedIdsBySlot();
@@ -82,7 +85,6 @@ export class Deduplicator {
     this.#entries = entries;
   }
 
-  /** Number of remembered producers in all channels. */
   get producers(): number {
     return this.#producers;
   }
@@ -91,7 +93,7 @@ export class Deduplicator {
     return this.#ids.heldCount;
   }
 
-  /** The latest `seenAt` of a forgotten producer of the user. Those that were active since then are still known. */
+  /** The latest `seenAt` among the user's forgotten producers. All producers that were seen later are still known. */
   forgottenSeenAt(user: string): number {
     return this.#forgottenSeenAt.get(this.#userOverhead.keyOf(user)) ?? Number.NEGATIVE_INFINITY;
   }
@@ -156,40 +158,41 @@ export class Deduplicator {
 
   // entries that retention removes
 
-  onEntryRemoved(channel: Channel, entry: EntryReader, id: RemovedId, now: number): void {
+  onEntryRemoved(channel: Channel, entry: EntryReader, fate: IdFate, now: number): void {
     if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
     const hasId = ownsId(entry, channel.clearedStamp);
     if (hasId) {
-      this.#markRemoved(channel, entry, hashOfHeld(channel, entry), id);
+      this.#markRemoved(channel, entry, hashOfHeld(channel, entry), fate);
     } else if (this.#freeing.size > 0) {
       // `#deleteOldHashes` will not find this entry any more
       for (const before of this.#freeing.get(channel) ?? []) this.#deleteHash(channel, entry, before);
     }
     const isIdFreed = entry.hasExplicitId && !hasId;
     // an attempt from before the clearing may still be on its way
-    if (isIdFreed && id !== 'free' && channel.clearedStamp - entry.stamp < this.#idTtlMs * STAMPS_PER_MS)
+    if (isIdFreed && fate !== 'free' && channel.clearedStamp - entry.stamp < this.#idTtlMs * STAMPS_PER_MS)
       this.#ids.addRemoved(hashOfCleared(channel, entry));
     // a repeat of a deleted message is refused for as long as its id is remembered
-    if (entry.isErased && !isIdFreed) this.#markRemoved(channel, entry, hashOfDeleted(channel, entry), id);
+    if (entry.isErased && !isIdFreed) this.#markRemoved(channel, entry, hashOfDeleted(channel, entry), fate);
   }
 
-  /** The entry is a claim that has got its key. Its retry is confirmed, whichever value the key has by then. */
-  onWinnerRemoved(channel: Channel, claim: EntryReader, id: RemovedId): void {
-    this.#markRemoved(channel, claim, hashOfWinner(channel, claim), id);
+  /** The entry is a claim (a publish with `ifAbsent`) that has got its key. Its retry is confirmed, whichever value the key has by then. */
+  onWinnerRemoved(channel: Channel, claim: EntryReader, fate: IdFate): void {
+    this.#markRemoved(channel, claim, hashOfWinner(channel, claim), fate);
   }
 
   isKnownWinner(channel: Channel, claim: Entry): boolean {
     return this.#has(channel, hashOfWinner(channel, claim));
   }
 
+  /** Whether the hash is of a message that is in history, or was until recently. */
   #has({ slot }: Channel, hash: number): boolean {
     return this.#ids.has(hash, slot.number) || this.#restoredIds.has(slot.number, hash);
   }
 
-  #markRemoved(channel: Channel, entry: EntryReader, hash: number, id: RemovedId): void {
-    if (id === 'free') return this.#ids.delete(hash, entry.slot);
+  #markRemoved(channel: Channel, entry: EntryReader, hash: number, fate: IdFate): void {
+    if (fate === 'free') return this.#ids.delete(hash, entry.slot);
     this.#ids.markRemoved(hash, entry);
-    if (id === 'pass on') this.#removedIds.add(channel.slot.number, hash);
+    if (fate === 'pass on') this.#removedIds.add(channel.slot.number, hash);
   }
 
   /** The hashes of the ids of the last `count` messages that retention has removed from the slot, for a copy that has missed them. */
@@ -220,7 +223,7 @@ export class Deduplicator {
    */
   freeIds(channel: Channel, before: number, now: number): number[] {
     const stamp = channel.clearedStamp;
-    const askedAt = channel.deletionNaming(null)?.askedAt ?? Number.NEGATIVE_INFINITY;
+    const askedAt = channel.deletionNaming(null)?.askedAt ?? ASKED_ELSEWHERE;
     const earlier = this.#lastClearings.get(channel)?.filter(({ storedAt }) => now - storedAt < this.#idTtlMs) ?? [];
     this.#lastClearings.set(channel, [...earlier, { stamp, askedAt, storedAt: now, before }].slice(-CLEARINGS_KEPT));
     const shown: number[] = [];
@@ -268,22 +271,22 @@ export class Deduplicator {
   onEntryLate(channel: Channel, entry: EntryReader, now: number): void {
     const { user, publisher, seq } = entry;
     if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
-    const duplicate = this.findTwin(channel, entry);
+    const duplicate = this.findWithSameId(channel, entry);
     if (duplicate !== undefined) this.#hide(channel, duplicate);
   }
 
   /** The address of a held entry that has the same id as `entry`, which itself is not held. */
-  findTwin(channel: Channel, entry: EntryReader): number | undefined {
+  findWithSameId(channel: Channel, entry: EntryReader): number | undefined {
     const { user, publisher, explicitId } = entry;
-    if (!ownsId(entry, channel.clearedStamp) || !this.#hasId(channel, entry)) return undefined;
-    const twin = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
-    return twin === undefined || this.#isIdUsedAgain(entry, twin, 0) ? undefined : twin;
+    if (!ownsId(entry, channel.clearedStamp) || !this.#has(channel, hashOf(channel, entry))) return undefined;
+    const other = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
+    return other === undefined || this.#isIdUsedAgain(entry, other, /* keptMs */ 0) ? undefined : other;
   }
 
   /** Retention removed messages of these producers, here or on another node. Call `hideDuplicatesOfRemoved` afterwards. */
   learnRemoved(channel: Channel, removed: readonly RemovedUpTo[], now: number): void {
     for (const { user, publisher, seq, stamp } of removed)
-      recordRemoved(this.#producer(channel, user, publisher, now), seq, stamp);
+      recordRemoved(this.#findOrAddProducer(channel, user, publisher, now), seq, stamp);
     if (removed.length > 0) this.#mayHaveDuplicates.add(channel);
   }
 
@@ -315,7 +318,7 @@ export class Deduplicator {
   ): OtherEntry | 'deleted' | null {
     const { entry } = request;
     const hasKnownNumber = producer !== undefined && entry.seq <= producer.seq;
-    const hasKnownId = entry.explicitId !== '' && this.#hasId(channel, entry);
+    const hasKnownId = entry.explicitId !== '' && this.#has(channel, hashOf(channel, entry));
     // a retry of a message that was stored and then deleted gets the answer that its first attempt has missed
     const wasCleared = channel.clearedStamp > 0 && this.#wasRemovedAndCleared(channel, request);
     const precedesClearing = wasCleared || wasTriedBefore(channel.deletionNaming(null), request);
@@ -324,6 +327,7 @@ export class Deduplicator {
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
     const address = this.#entries.find(channel, entry, precedesClearing ? 0 : channel.clearedStamp);
+    // see `onChannelForgotten` for the exception
     const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#has(channel, hashOfForgotten(channel)));
     const wasRemoved = hasRemovedId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return null;
@@ -348,7 +352,7 @@ export class Deduplicator {
   mayHideEarlierAttempt(channel: Channel, { firstTriedAt }: EntryRequest): boolean {
     return (this.#lastClearings.get(channel) ?? []).some(
       ({ askedAt, storedAt }) =>
-        askedAt > Number.NEGATIVE_INFINITY && firstTriedAt + 1 >= askedAt && firstTriedAt + 1 < storedAt,
+        askedAt > ASKED_ELSEWHERE && firstTriedAt + ROUNDING_MS >= askedAt && firstTriedAt + ROUNDING_MS < storedAt,
     );
   }
 
@@ -359,16 +363,11 @@ export class Deduplicator {
     return hasOwnDeletion || this.#has(channel, hashOfDeleted(channel, entry));
   }
 
-  /** Whether a reader already has the message of this entry from another entry. `has` tells which entries the reader has. */
-  isRepeat(channel: Channel, address: number, has: (other: number) => boolean): boolean {
+  /** Whether a reader already has the message of this entry from another entry. */
+  isRepeat(channel: Channel, address: number, readerHas: (other: number) => boolean): boolean {
     const others = channel.otherEntriesOf(address);
     // a duplicate without other entries is one whose earlier entry retention has removed
-    return others.length === 0 ? this.#entries.at(address).isDuplicate : others.some(has);
-  }
-
-  /** Whether a message with this id is in history, or was until recently. */
-  #hasId(channel: Channel, message: Identified): boolean {
-    return this.#has(channel, hashOf(channel, message));
+    return others.length === 0 ? this.#entries.at(address).isDuplicate : others.some(readerHas);
   }
 
   // producers
@@ -379,10 +378,10 @@ export class Deduplicator {
       latest.seenAt = now;
       return latest;
     }
-    return this.#producer(channel, entry.user, entry.publisher, now);
+    return this.#findOrAddProducer(channel, entry.user, entry.publisher, now);
   }
 
-  #producer(channel: Channel, user: string, publisher: string, now: number): Producer {
+  #findOrAddProducer(channel: Channel, user: string, publisher: string, now: number): Producer {
     const known = channel.producers.find(user, publisher, now);
     if (known !== undefined) return known;
     this.#producers++;
@@ -390,7 +389,7 @@ export class Deduplicator {
     return channel.addProducer(user, publisher, now);
   }
 
-  /** Learns the producers of all held messages again, because old entries are arriving, which may be other attempts of those. */
+  /** Rebuilds the expired producers from the held messages, so that an old entry that arrives is recognised if it repeats one. */
   recallProducers(channel: Channel, now: number): void {
     channel.producers.hasForgotten = false;
     for (let i = 0; i < channel.length; i++) {
@@ -401,11 +400,10 @@ export class Deduplicator {
     }
   }
 
-  /** Forgets producers that have not been seen since `oldest`. */
-  expireProducers(channel: Channel, oldest: number): void {
+  expireProducers(channel: Channel, seenBefore: number): void {
     if (channel.producers.size === 0) return;
     for (const producer of channel.producers.values())
-      if (producer.seenAt < oldest) this.forgetProducer(channel, producer);
+      if (producer.seenAt < seenBefore) this.forgetProducer(channel, producer);
   }
 
   forgetProducer(channel: Channel, producer: Producer): void {
@@ -442,8 +440,7 @@ export class Deduplicator {
 }
 
 function wasTriedBefore(deletion: Pick<Deletion, 'askedAt'> | undefined, { firstTriedAt }: EntryRequest): boolean {
-  // + 1, because the age of a request travels rounded to a millisecond
-  return deletion !== undefined && firstTriedAt + 1 < deletion.askedAt;
+  return deletion !== undefined && firstTriedAt + ROUNDING_MS < deletion.askedAt;
 }
 
 /** A deletion always has the seed 0, so that a retry of a clearing is recognised after that clearing. */
@@ -456,7 +453,7 @@ function hashOfHeld(channel: Channel, entry: EntryReader, clearedStamp = channel
   return hashOfEntryId(entry, entry.isDeletion ? 0 : seedOf(clearedStamp));
 }
 
-/** A second hash of a removed message, which records that it was deleted. */
+/** A second hash of a removed message, which records that it was deleted. Second hashes have negative seeds, unlike ids. */
 function hashOfDeleted(channel: Channel, message: Identified): number {
   return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp));
 }

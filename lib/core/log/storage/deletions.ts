@@ -1,4 +1,7 @@
-/** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
+/**
+ * Erases the data of deleted messages. A deletion is an entry too. It names one id, or null for all earlier messages, and is then
+ * called a clearing. docs/design/channels.md explains why a deleted message cannot come back.
+ */
 import { idToDelete } from '../../../wire/entry/entry.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { COST, type Slices, type Work } from '../../runtime/slices.js';
@@ -8,13 +11,15 @@ import { type Entries, editOf, hasSameNumber } from './entries.js';
 import type { KeyStore } from './keys/key-store.js';
 
 export class Deletions {
-  /** Channels that begin with entries which a clearing has erased. A full node removes those first. */
+  /** Channels that may begin with cleared entries, which a full node removes first. Invariant: none of them is empty. */
   readonly cleared = new Set<Channel>();
   readonly #entries: Entries;
   readonly #deduplicator: Deduplicator;
   readonly #keys: KeyStore;
   readonly #slices: Slices;
+  /** Invariant: it never falls, because compaction compares it with an earlier value. */
   #discarded = 0;
+  /** The deletions that are held. Invariant: each is counted before it can be removed, so this is never negative. */
   #count = 0;
 
   constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices) {
@@ -29,7 +34,6 @@ export class Deletions {
     return this.#discarded;
   }
 
-  /** Number of deletions that are held. */
   get count(): number {
     return this.#count;
   }
@@ -78,7 +82,7 @@ export class Deletions {
     this.#keys.onClearing(channel.name, stamp);
     for (const address of this.#deduplicator.freeIds(channel, before, now)) {
       const entry = this.#entries.at(address);
-      if (entry.hasTags) this.#keys.onAdded(entry, false, now);
+      if (entry.hasTags) this.#keys.onAdded(entry, /* isDisputed */ false, now);
     }
     if (channel.length > 0) this.cleared.add(channel);
     this.#slices.start(this.#eraseAll(channel, before));
@@ -102,7 +106,7 @@ export class Deletions {
    * Whether the entry at this index is a deletion that a reader would apply to later messages which it already has. After a late
    * clearing the reader may also have skipped messages whose ids are now free.
    */
-  isLate(channel: Channel, index: number, has: (address: number) => boolean): boolean {
+  isLate(channel: Channel, index: number, readerHas: (address: number) => boolean): boolean {
     const entries = this.#entries;
     const entry = entries.at(channel.at(index)!);
     if (channel.parts.length === 1 || !entry.isDeletion) return false;
@@ -111,16 +115,15 @@ export class Deletions {
     if (typeof id !== 'string')
       return channel.parts.some(({ log }) => {
         const next = entries.firstOf(channel, log, index + 1);
-        return next !== undefined && has(next);
+        return next !== undefined && readerHas(next);
       });
     for (const other of entries.candidates(channel, [id])) {
       if (entries.stampOf(other) <= stamp) break;
-      if (entries.at(other).deletedAs === id && has(other)) return true;
+      if (entries.at(other).deletedAs === id && readerHas(other)) return true;
     }
     return false;
   }
 
-  /** Retention is about to remove the entry. */
   onRemoving(channel: Channel, address: number): void {
     this.eraseIfCleared(channel, address);
     const entry = this.#entries.at(address);
@@ -136,14 +139,14 @@ export class Deletions {
     if (entry.isErased || entry.isDeletion) return;
     const isCleared = channel.isCleared(entry);
     const isDeleted = isCleared || this.isDeletedById(channel, entry);
-    const others = this.#retriesOf(channel, address);
-    if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;
+    const retries = this.#retriesOf(channel, address);
+    if (!isDeleted && !retries.some((other) => this.#entries.at(other).isErased)) return;
     // `entry` is no longer valid, because `at` always returns the same object
     channel.onErasing(this.#entries.at(address));
     this.#entries.at(address).erase();
     if (!isCleared) this.#keys.onErased(this.#entries.at(address));
     this.onDiscarded();
-    for (const other of others) this.#eraseIfDeleted(channel, other);
+    for (const other of retries) this.#eraseIfDeleted(channel, other);
   }
 
   /**

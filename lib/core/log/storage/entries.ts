@@ -17,7 +17,6 @@ export class Entries extends Segments {
   /** Invariant: the sum of `ids.bytes` over all channels. */
   #idIndexBytes = 0;
 
-  /** Memory that the indexes of ids take. */
   get idIndexBytes(): number {
     return this.#idIndexBytes;
   }
@@ -39,14 +38,14 @@ export class Entries extends Segments {
     for (let i = 0; i < channel.length; i++) this.#addIds(channel, ids, channel.at(i)!);
   }
 
-  #addIds({ length }: Channel, ids: IdIndex, address: number): void {
+  #addIds(channel: Channel, ids: IdIndex, address: number): void {
     const entry = this.at(address);
     const { user, stamp } = entry;
     this.#idIndexBytes -= ids.bytes;
-    if (entry.hasExplicitId) ids.add(entry.explicitId, user, stamp, length);
-    if (entry.seq > 0) ids.add(numberedId(entry), user, stamp, length);
+    if (entry.hasExplicitId) ids.add(entry.explicitId, user, stamp, channel.length);
+    if (entry.seq > 0) ids.add(numberedId(entry), user, stamp, channel.length);
     const earlierId = entry.tagged?.replaces ?? entry.tagged?.repeats;
-    if (earlierId !== undefined) ids.add(editOf(earlierId), user, stamp, length);
+    if (earlierId !== undefined) ids.add(editOf(earlierId), user, stamp, channel.length);
     this.#idIndexBytes += ids.bytes;
   }
 
@@ -135,8 +134,8 @@ export class Entries extends Segments {
   }
 
   /**
-   * Among the channel's entries in this log, the index of the last one up to the number `s`, or −1, and that of the first one
-   * after it, or the channel's length.
+   * Returns two indexes into the channel. `upTo`: the last entry of this log with a number up to `s`; −1 if there is none.
+   * `after`: the first entry of this log with a higher number; the channel's length if there is none.
    */
   around(channel: Channel, log: SlotLog, s: number): { readonly upTo: number; readonly after: number } {
     let upTo = -1;
@@ -144,7 +143,7 @@ export class Entries extends Segments {
     let [low, high] = this.#rangeOf(channel, log);
     while (low < high) {
       const middle = (low + high) >> 1;
-      const i = this.#nextOf(channel, log, middle, high);
+      const i = this.#nextIndexInLog(channel, log, middle, high);
       if (i < high && this.sOf(channel.at(i)!) <= s) {
         upTo = i;
         low = i + 1;
@@ -159,7 +158,7 @@ export class Entries extends Segments {
   /** The address of the channel's first entry in this log from this index on. */
   firstOf(channel: Channel, log: SlotLog, index: number): number | undefined {
     const [low, high] = this.#rangeOf(channel, log);
-    const i = this.#nextOf(channel, log, Math.max(low, index), high);
+    const i = this.#nextIndexInLog(channel, log, Math.max(low, index), high);
     return i < high ? channel.at(i) : undefined;
   }
 
@@ -170,7 +169,7 @@ export class Entries extends Segments {
     return [this.indexOfStamp(channel, log.firstStamp), this.indexOfStamp(channel, log.lastStamp + 1)];
   }
 
-  #nextOf(channel: Channel, log: SlotLog, from: number, end: number): number {
+  #nextIndexInLog(channel: Channel, log: SlotLog, from: number, end: number): number {
     let i = from;
     while (i < end && !this.at(channel.at(i)!).isOfLog(log.id)) i++;
     return i;

@@ -1,7 +1,6 @@
 /**
- * One log of a slot, as this node holds it. Only the process that began the log appends to it (rule R1 in docs/design/channels.md), so its
- * entries are numbered without holes, and the copies of two nodes never conflict. This node holds all entries up to `end`,
- * except for those that retention removed.
+ * One log of a slot, as this node holds it. Only the process that began the log appends to it, so its entries are numbered (`s`)
+ * without holes, and the copies of two nodes never conflict. This node holds all entries up to `end` that retention has not removed.
  */
 
 import type { Generation, LogId, NodeId, Slot } from '../../../wire/ids.js';
@@ -26,7 +25,9 @@ export interface Replica {
   readonly generation: Generation;
   /** Rises when what was sent to the peer may be lost: with each new link, and each new generation. */
   readonly resetCount: number;
+  /** There is a link to the peer. */
   readonly isUp: boolean;
+  /** Only then does the peer's copy count for a commit. */
   readonly seemsAlive: boolean;
 }
 
@@ -37,7 +38,7 @@ export class SlotLog {
   readonly isOwn: boolean;
   /** The commit point may be able to advance. Only `Delivery` sets it. */
   needsRecheck = false;
-  /** The number of its queue of uncommitted publishes; 0 if it has none. Only `Delivery` sets it. */
+  /** Identifies the log's queue of uncommitted publishes in `Delivery`, which alone sets it; 0 if there is none. */
   queueNumber = 0;
   /** The process that writes the log. Null if this node knows only that retention on another node removed entries of it. */
   #writer: Writer | null;
@@ -183,7 +184,6 @@ export class SlotLog {
     return this.#progress;
   }
 
-  /** The nodes whose progress is recorded. */
   get replicas(): Replica[] {
     const replicas: Replica[] = [];
     for (let progress = this.#progress; progress !== null; progress = progress.following) replicas.push(progress.peer);
@@ -191,11 +191,11 @@ export class SlotLog {
   }
 
   removePeers(gone: ReadonlySet<Replica>): void {
-    const staying = (progress: ReplicaProgress | null): ReplicaProgress | null =>
-      progress !== null && gone.has(progress.peer) ? staying(progress.following) : progress;
-    this.#progress = staying(this.#progress);
+    const skipGone = (progress: ReplicaProgress | null): ReplicaProgress | null =>
+      progress !== null && gone.has(progress.peer) ? skipGone(progress.following) : progress;
+    this.#progress = skipGone(this.#progress);
     for (let progress = this.#progress; progress !== null; progress = progress.following)
-      progress.following = staying(progress.following);
+      progress.following = skipGone(progress.following);
   }
 
   /** Number of nodes that hold the log up to `s`, including this one. */
@@ -206,7 +206,7 @@ export class SlotLog {
     return copies;
   }
 
-  /** Commits the entries up to `limit` that `required` nodes hold (R2). Returns false if all of them were committed before. */
+  /** Commits the entries up to `limit` that `required` nodes hold. Returns false if all of them were committed before. */
   commit(required: number, self: NodeId, limit: number): boolean {
     // the writer held each entry when it sent it, so every entry received of another node's log has been on two nodes
     const isReceived = this.#writer?.node !== self;
@@ -251,6 +251,7 @@ export class ReplicaProgress {
   #isMatchKnown: boolean;
   #knowsWriter = false;
   #keptUpTo = 0;
+  /** The log's `purgedUpTo` when the last slot summary was sent on this link. */
   #summaryUpTo = 0;
 
   constructor(log: SlotLog, peer: Replica, following: ReplicaProgress | null) {
@@ -322,11 +323,8 @@ export class ReplicaProgress {
   resetTo(s: number): void {
     this.#refresh();
     this.#isMatchKnown = true;
-    this.#knowsWriter = false;
-    this.#keptUpTo = 0;
-    this.#summaryUpTo = 0;
     this.#match = s;
-    this.#next = s + 1;
+    this.#forgetSent();
   }
 
   /** Resets what is uncertain after a new process or a new link of the peer. */
@@ -339,6 +337,10 @@ export class ReplicaProgress {
       this.#isMatchKnown = false;
     }
     this.#resetCount = peer.resetCount;
+    this.#forgetSent();
+  }
+
+  #forgetSent(): void {
     this.#next = this.#match + 1;
     this.#knowsWriter = false;
     this.#keptUpTo = 0;

@@ -9,8 +9,8 @@ import { assert } from '../../runtime/errors.js';
 import { type ChannelsOptions, type HistoryLimits, longestAgeMs } from '../options.js';
 
 /**
- * While some limits are unknown, the known ones are multiplied by the first of these factors, which leaves no limit. The next one
- * applies whenever memory fills up, because eviction would remove messages that every node wants, to keep some that none may want.
+ * While the limits of some members are unknown, this node guesses: it multiplies the known limits by the first factor, and so keeps
+ * everything. Whenever memory fills up, the next factor applies, because eviction would also remove messages within the known limits.
  */
 const FACTORS_IF_UNKNOWN = [2 ** 25, 256, 32, 8, 4, 2, 1];
 
@@ -66,6 +66,7 @@ export class LongestLimits {
     let limits = this.#shared.get(key);
     if (limits === undefined) {
       const factor = this.#factors[0]!;
+      // with the + 1, a limit of 0 messages grows too
       limits = { messages: (messages + 1) * factor - 1, bytes: bytes * factor, ageMs, keptMs: ageMs * factor };
       this.#shared.set(key, limits);
       this.#shortestKeptMs = Math.min(this.#shortestKeptMs, limits.keptMs);
@@ -85,7 +86,7 @@ export class LongestLimits {
     return limits;
   }
 
-  /** `ownMs`: this node's `keyAge` for the channel. Infinity if its keys do not expire. */
+  /** Returns infinity if the channel's keys do not expire. `ownMs` is this node's `keyAge` for the channel. */
   keyAgeMsOf(channel: string, ownMs: number): number {
     if (this.#others.hasUnknown) return Number.POSITIVE_INFINITY;
     return Math.max(ownMs, ...this.#rulesOf(channel).map(({ keyAgeMs }) => keyAgeMs ?? Number.POSITIVE_INFINITY));
@@ -101,6 +102,7 @@ export class LongestLimits {
     return this.#others.rules.flat().reduce((ms, { ageMs }) => Math.max(ms, ageMs), longestAgeMs(this.#options));
   }
 
+  /** The rule of each other member for the channel. Every list ends with a rule for all channels. */
   #rulesOf(channel: string): RetentionRule[] {
     return this.#others.rules.map((rules) => rules.find(({ pattern }) => matches(pattern, channel))!);
   }

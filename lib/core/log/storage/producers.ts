@@ -1,6 +1,6 @@
 /**
  * Remembers the producers that number their messages in a channel, as Kafka does for idempotent producers. So the owner
- * recognises repeated messages, and refuses those that skip a number (R4 in docs/design/channels.md). A single producer needs no map.
+ * recognises repeated messages, and refuses those that skip a number. A single producer needs no map.
  */
 
 import { identityOf } from '../../../wire/entry/identity.js';
@@ -28,7 +28,7 @@ export interface Producer {
 }
 
 export class Producers {
-  /** The channel may hold messages of producers that are not here. */
+  /** A producer has expired, although the channel may still hold its messages. */
   hasForgotten = false;
   #latest: Producer | null = null;
   /** Invariant: it includes `#latest`. It is null only while there is at most one producer. */

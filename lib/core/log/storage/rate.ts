@@ -10,8 +10,10 @@ export function windowOf(time: number): number {
 
 /** The mean over the `WINDOW_MS` before `time`. `count` is that of `window`, and `countBefore` that of the window before it. */
 export function rateAt(time: number, window: number, count: number, countBefore: number): number {
-  const passed = Math.max(0, time / WINDOW_MS - window);
-  const messages = passed < 1 ? count + countBefore * (1 - passed) : count * Math.max(0, 2 - passed);
+  const windowsPassed = Math.max(0, time / WINDOW_MS - window);
+  // each window counts with the share of it that lies within the last `WINDOW_MS`
+  const messages =
+    windowsPassed < 1 ? count + countBefore * (1 - windowsPassed) : count * Math.max(0, 2 - windowsPassed);
   return (messages * 1_000) / WINDOW_MS;
 }
 

@@ -27,6 +27,7 @@ export class SlotState implements ParentSlot {
   readonly #isServed: (slot: Slot) => boolean;
   /** Invariant: it never falls, and no held entry has a higher stamp. */
   #lastStamp = 0;
+  /** In no particular order. */
   #channels: Channel[] = [];
   /** The same channels by name. One map for all slots would block the node for a quarter of a second when it grows. */
   #channelsByName: Map<string, Channel> | null = null;
@@ -40,7 +41,7 @@ export class SlotState implements ParentSlot {
   #longerLog: HeldLog | null = null;
   #forgottenLogs = NO_LOGS;
   #unlistedUpTo = 0;
-  /** The last slot summary from each node, or the journal, kept until this node has received all entries that the summary covers. */
+  /** The last slot summary (slot-summary.ts) from each node, or with null from the journal. It stays until all entries that it covers have come. */
   #summaries = NO_SUMMARIES;
 
   constructor(number: Slot, isServed: (slot: Slot) => boolean) {
@@ -71,7 +72,7 @@ export class SlotState implements ParentSlot {
     return this.#isServed(this.number);
   }
 
-  /** The highest stamp so far. Stamps are times that order the entries of a channel, so a new entry gets a higher one. */
+  /** A new entry gets a higher stamp than this. */
   get lastStamp(): number {
     return this.#lastStamp;
   }
@@ -131,11 +132,10 @@ export class SlotState implements ParentSlot {
     return this.#unlistedUpTo;
   }
 
-  /** This node has forgotten something that an unreachable node may still have to learn. */
+  /** This node may have forgotten deletions that an unreachable node has missed, which then needs a slot summary. */
   get hasPurged(): boolean {
-    return (
-      this.#unlistedUpTo > 0 || this.#forgottenLogs.size > 0 || this.#logs.some(({ purgedUpTo }) => purgedUpTo > 0)
-    );
+    const hasForgottenLogs = this.#unlistedUpTo > 0 || this.#forgottenLogs.size > 0;
+    return hasForgottenLogs || this.#logs.some(({ purgedUpTo }) => purgedUpTo > 0);
   }
 
   /** The number up to which this node has received the log; undefined if it does not know the log. */
@@ -229,7 +229,7 @@ export class SlotState implements ParentSlot {
   removeChannel(channel: Channel): void {
     const index = this.#channels.indexOf(channel);
     assert(index >= 0, 'a slot has the channel that is removed from it');
-    // the order does not matter, so the last one takes the free place
+    // the last channel takes the free place
     this.#channels[index] = this.#channels[this.#channels.length - 1]!;
     this.#channels.pop();
     this.#channelsByName!.delete(channel.name);

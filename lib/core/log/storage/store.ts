@@ -1,6 +1,6 @@
 /**
  * All logs, channels and entries that a node holds. Entries are added and removed only here, so that counts, producers and known
- * ids always match them.
+ * ids always match them. An entry is found by its address in memory (segments.ts), and `s` is its number in its log.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -16,7 +16,7 @@ import { EvictedNames } from '../../runtime/memory/evicted-names.js';
 import { NO_USER, UserBytes } from '../../runtime/memory/user-bytes.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
-import { Channel } from './channel.js';
+import { ASKED_ELSEWHERE, Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import { ClosedStamps } from './closed-stamps.js';
 import { Deduplicator, type OtherEntry } from './deduplicator.js';
@@ -31,8 +31,8 @@ import { PRODUCER_BYTES } from './producers.js';
 import { SlotState } from './slot.js';
 
 /** Heap bytes of each such object, including its share of lists and maps, measured with one message in each channel. */
-const CHANNEL_BYTES = 420;
-const DELETION_BYTES = 150;
+export const CHANNEL_BYTES = 420;
+export const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
 const ID_BYTES = 18;
@@ -71,7 +71,7 @@ export class ChannelStore {
   /** When a slot summary last removed values of a channel. Other nodes may have forgotten that channel, including entries that this node never received. */
   readonly valuesGoneAt = new WeakMap<Channel, number>();
   readonly #ports: StorePorts;
-  /** The slots, in the order in which they were created. */
+  /** In the order of their creation. */
   readonly #slots: SlotState[] = [];
   readonly #slotsByNumber: (SlotState | undefined)[];
   /** Invariant: the number of channels in all slots. */
@@ -79,8 +79,8 @@ export class ChannelStore {
   #channelBytes = 0;
   readonly #reader = new EntryReader();
   /** Invariant: the number of entries in all channels, which is also that in all logs. */
-  #count = 0;
-  #removed = 0;
+  #entryCount = 0;
+  #removedCount = 0;
   #addedBytes = 0;
   #evictedUpTo = 0;
   #wasEvictedElsewhere = false;
@@ -96,13 +96,8 @@ export class ChannelStore {
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.userOverhead = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
-    this.deduplicator = new Deduplicator(
-      this.entries,
-      options.idTtlMs,
-      ports.slices,
-      this.entryAt.bind(this),
-      this.userOverhead,
-    );
+    const entryAt = this.entryAt.bind(this);
+    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, entryAt, this.userOverhead);
     this.keys = new KeyStore(options, {
       slices: ports.slices,
       userBytes: this.userBytes,
@@ -136,7 +131,8 @@ export class ChannelStore {
 
   get sizes() {
     const { channelCount: channels, bytes } = this;
-    return { channels, entries: this.#count, producers: this.deduplicator.producers, removed: this.#removed, bytes };
+    const { producers } = this.deduplicator;
+    return { channels, entries: this.#entryCount, producers, removed: this.#removedCount, bytes };
   }
 
   get channelCount(): number {
@@ -146,7 +142,7 @@ export class ChannelStore {
   /** The memory that history takes. Eviction, the metric and the number of wanted nodes all use this measure. */
   get bytes(): number {
     const { entries, deduplicator, deletions } = this;
-    const ofEntries = entries.heldBytes + this.#count * ADDRESS_BYTES + entries.idIndexBytes;
+    const ofEntries = entries.heldBytes + this.#entryCount * ADDRESS_BYTES + entries.idIndexBytes;
     const ofDuplicates = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
     const ofChannels = this.#channelBytes + this.keys.bytes;
     return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + ofChannels;
@@ -242,10 +238,11 @@ export class ChannelStore {
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     if (entry.stamp > channel.removedStamp && !slot.isRemovedBySummary(entry, log.id, channel.name)) {
+      // an old entry may be another attempt of a held message whose producer has expired
       if (channel.producers.hasForgotten && entry.stamp < this.stampAt(now - this.options.publisherTtlMs / 2))
         this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
-      this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
+      this.#index(channel, part, address, entry, now, ASKED_ELSEWHERE);
       if (this.#isLate(channel, address, entry.stamp)) this.#ports.onLate?.(channel, address);
       return channel;
     }
@@ -254,7 +251,8 @@ export class ChannelStore {
     this.onMissed(channel, entry.stamp);
     this.deletions.onDiscarded();
     this.deduplicator.onEntryLate(channel, entry, now);
-    if (entry.isDeletion && idToDelete(entry) === null) this.deletions.onRemovedClearing(channel, entry.stamp, now);
+    const isClearing = entry.isDeletion && idToDelete(entry) === null;
+    if (isClearing) this.deletions.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
   }
@@ -265,7 +263,7 @@ export class ChannelStore {
     return stamp <= closed || (closed > 0 && channel.slot.isServed && channel.otherEntriesOf(address).length > 0);
   }
 
-  /** Entries up to this stamp were removed before they came here. */
+  /** Entries up to this stamp were removed before they came here. Readers of patterns who are past them must learn of it. */
   onMissed(channel: Channel, stamp: number): void {
     const closed = this.closed.of(channel.slot.number);
     if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
@@ -289,10 +287,10 @@ export class ChannelStore {
     if (!slot.hasSeen(entry)) {
       this.removeUpTo(channel, entry.stamp, now);
       // a node that held both entries at once has taken the later one for a duplicate, and so may have another value for its key
-      const twin = this.deduplicator.findTwin(channel, entry);
-      if (twin !== undefined) this.#disputeOther(channel, twin, true, now);
+      const other = this.deduplicator.findWithSameId(channel, entry);
+      if (other !== undefined) this.#disputeOther(channel, other, /* isNewDisputed */ true, now);
     }
-    // otherwise the next value could get a lower version than this one
+    // the key's next value must get a higher version than this one
     slot.raiseStamp(entry.stamp);
     if (slot.seenUpTo(entry.log) === undefined) this.withUnknownLogs.set(slot, now);
     this.#addedBytes += entry.length;
@@ -331,20 +329,20 @@ export class ChannelStore {
     const { log } = part;
     const { s, stamp, length } = entry;
     log.append(s, stamp, address);
-    const known = this.deduplicator.add(channel, entry, log, now);
+    const other = this.deduplicator.add(channel, entry, log, now);
     this.#chargeUser(channel, entry);
     channel.insert(address, part, entry, this.entries, now);
     this.slot(entry.slot).raiseStamp(stamp);
     this.closed.onStored(stamp);
-    this.#count++;
+    this.#entryCount++;
     this.#addedBytes += length;
-    if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
-    const isDisputed = this.#isDisputed(log, known);
+    if (other !== null) this.deduplicator.hideDuplicate(channel, address, stamp, other);
+    const isDisputed = this.#isDisputed(log, other);
     if (entry.hasTags && !channel.isCleared(entry)) {
       const isRival = isDisputed && entry.tagged!.ifAbsent && claimedValueOf(this, channel.name, entry.tagged!.key!);
       this.keys.onAdded(this.entries.at(address), isDisputed, now, Boolean(isRival));
     }
-    if (typeof known === 'number') this.#disputeOther(channel, known, isDisputed, now);
+    if (typeof other === 'number') this.#disputeOther(channel, other, isDisputed, now);
     // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
     // a republished value keeps its older `valueStamp`, so a deletion that retention has removed may still cover it
@@ -364,7 +362,8 @@ export class ChannelStore {
     const { userBytes } = this;
     const user = entry.hasUser ? userBytes.keyOf(entry.user) : NO_USER;
     userBytes.addTo(user, entry.length);
-    if (channel.lastStamp === 0) {
+    const isFirstEntry = channel.lastStamp === 0;
+    if (isFirstEntry) {
       channel.setSoleUser(user);
       return this.#chargeChannel(channel, null, userBytes);
     }
@@ -384,7 +383,7 @@ export class ChannelStore {
   #disputeOther(channel: Channel, address: number, isNewDisputed: boolean, now: number): void {
     const entry = this.entries.at(address);
     if (!entry.hasTags || channel.isCleared(entry)) return;
-    if (entry.isDuplicate || isNewDisputed) this.keys.onAdded(entry, true, now);
+    if (entry.isDuplicate || isNewDisputed) this.keys.onAdded(entry, /* isDisputed */ true, now);
   }
 
   /** The entry as readers and copies may see it; valid until the next entry is read. */
@@ -435,7 +434,6 @@ export class ChannelStore {
     }
   }
 
-  /** Channels that hold more than they may keep. */
   get channelsOverLimit(): ReadonlySet<Channel> {
     return this.#overLimit;
   }
@@ -451,13 +449,14 @@ export class ChannelStore {
     const address = channel.at(0)!;
     if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
     const part = this.entries.partAt(channel, address);
-    const isFree = freesId || isBeatenClaim(this.entries, this.keys, channel, address);
+    const isIdFree = freesId || isBeatenClaim(this.entries, this.keys, channel, address);
     const entry = this.entries.at(address);
-    const id = isFree ? 'free' : reason === 'size' ? 'pass on' : 'remember';
-    this.deduplicator.onEntryRemoved(channel, entry, id, now);
-    // only an owner that has all earlier entries knows that no other claim has beaten this one
-    const hasWon = entry.tagged?.ifAbsent && !isFree && this.#ports.isReadable(channel.name);
-    if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, id);
+    const idIfTaken = reason === 'size' ? 'pass on' : 'remember';
+    const idFate = isIdFree ? 'free' : idIfTaken;
+    this.deduplicator.onEntryRemoved(channel, entry, idFate, now);
+    // only an owner that has all earlier entries knows that no other `ifAbsent` has beaten this one (keys/claims.ts)
+    const hasWon = entry.tagged?.ifAbsent && !isIdFree && this.#ports.isReadable(channel.name);
+    if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, idFate);
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     channel.removeFirst(part, entry, reason);
@@ -465,9 +464,9 @@ export class ChannelStore {
     this.entries.trimIds(channel);
     part.log.onEntryRemoved(now);
     this.entries.remove(address);
-    assert(this.#count > 0, 'the store holds the entry that is removed from it');
-    this.#count--;
-    this.#removed++;
+    assert(this.#entryCount > 0, 'the store holds the entry that is removed from it');
+    this.#entryCount--;
+    this.#removedCount++;
   }
 
   /** Removes all entries up to this stamp, because entries that this node has missed may have deleted them. */
@@ -553,7 +552,7 @@ export class ChannelStore {
     const slot = this.slot(log.slot.number);
     assert(log.count === 0, 'only an empty log is forgotten');
     slot.removeLog(log);
-    // if this node has never held an entry of the log, it knows only that all were written before the log became empty
+    // without a `lastStamp`, all entries are at least older than the time when the log became empty; 0 would mean "not forgotten"
     const stamp = log.lastStamp || Math.max(1, this.stampAt(log.emptySince));
     if (log.end > 0) slot.onForgotten(log.id, log.end, stamp);
   }

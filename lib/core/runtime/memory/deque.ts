@@ -48,7 +48,11 @@ export class Deque<T> {
     if (this.#head >= this.#items.length) return undefined;
     const item = this.#items[this.#head];
     this.#items[this.#head++] = undefined;
-    if (this.#head >= COMPACT_AT && this.#head * 2 >= this.#items.length) this.#compact();
+    if (this.#head >= COMPACT_AT && this.#head * 2 >= this.#items.length) {
+      this.#items = this.#items.slice(this.#head);
+      this.#base += this.#head;
+      this.#head = 0;
+    }
     return item;
   }
 
@@ -56,12 +60,6 @@ export class Deque<T> {
   clear(): void {
     this.#base = this.end;
     this.#items = [];
-    this.#head = 0;
-  }
-
-  #compact(): void {
-    this.#items = this.#items.slice(this.#head);
-    this.#base += this.#head;
     this.#head = 0;
   }
 }

@@ -12,7 +12,7 @@ const SLOT_BYTES_MIN = 8;
 const SLOT_BYTES_MAX = 16 * 1024;
 
 export class EvictedNames {
-  readonly #slots: number;
+  readonly #slotCount: number;
   /** A power of two, so that the parts of nodes with different amounts of memory can be merged. */
   readonly #slotBytes: number;
   /** The filters of the current and the previous period; null for a period in which nothing was evicted. */
@@ -20,9 +20,9 @@ export class EvictedNames {
   #period: number | null = null;
 
   /** `bytes`: the size of the filter for one period. */
-  constructor(bytes: number, slots: number) {
-    this.#slots = slots;
-    this.#slotBytes = Math.min(SLOT_BYTES_MAX, Math.max(SLOT_BYTES_MIN, 2 ** Math.floor(Math.log2(bytes / slots))));
+  constructor(bytes: number, slotCount: number) {
+    this.#slotCount = slotCount;
+    this.#slotBytes = Math.min(SLOT_BYTES_MAX, Math.max(SLOT_BYTES_MIN, 2 ** Math.floor(Math.log2(bytes / slotCount))));
   }
 
   add(slot: Slot, name: string): void {
@@ -53,7 +53,7 @@ export class EvictedNames {
     return part.some((byte) => byte !== 0) ? part : undefined;
   }
 
-  /** Adds the names in another node's `partOf`. */
+  /** Adds the names in another node's `partOf`. A smaller part is repeated, and a larger one is folded, so no name is lost. */
   merge(slot: Slot, part: Uint8Array): void {
     const length = part.length >> 1;
     for (const age of [0, 1] as const) {
@@ -74,11 +74,12 @@ export class EvictedNames {
   }
 
   #byteOf(slot: Slot, index: number): number {
-    return (slot % this.#slots) * this.#slotBytes + (index % this.#slotBytes);
+    return (slot % this.#slotCount) * this.#slotBytes + (index % this.#slotBytes);
   }
 
+  /** `age`: 0 for the current period, 1 for the previous one. */
   #filter(age: 0 | 1): Uint8Array {
-    this.#filters[age] ??= new Uint8Array(this.#slots * this.#slotBytes);
+    this.#filters[age] ??= new Uint8Array(this.#slotCount * this.#slotBytes);
     return this.#filters[age];
   }
 }

@@ -6,7 +6,7 @@
 
 const OPEN_SHARE = 3 / 4;
 const USERS_SHARE = 15 / 16;
-/** With this value, ten heavy users in a row leave about a third of the room between the two shares above. */
+/** With this value, ten heavy users in a row leave about a third of the room between `OPEN_SHARE` and `USERS_SHARE`. */
 const SHARE_OF_FREE = 1 / 8;
 
 export class FairShares {

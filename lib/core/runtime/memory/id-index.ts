@@ -1,20 +1,19 @@
 /**
  * Finds the stamps of a long channel's entries by their ids. Entries only leave a channel at its old end, so the index
  * is a list of fixed-size hash tables: new ids go into the last one, and the first is freed once its entries are
- * removed. Nothing is ever rehashed or deleted individually. An id takes 20 bytes.
+ * removed. Nothing is ever rehashed or deleted individually.
  */
 import { hash32 } from '../../../wire/slot.js';
 
-/**
- * A new table has room for this share of the channel's entries. Smaller tables slow down a search; larger ones are freed later.
- */
+/** A new table has room for this share of the channel's entries. Smaller tables slow down a search; larger ones are freed later. */
 const TABLE_SHARE = 1 / 4;
 const TABLE_IDS_MIN = 32;
+const BYTES_PER_ID = 20;
 
 /** Ids are numbered from 1 in the order in which they were added, and each bucket is a chain from its newest id to its oldest. */
 class Table {
-  readonly #newest: Uint32Array;
-  readonly #older: Uint32Array;
+  readonly #newestInBucket: Uint32Array;
+  readonly #nextOlder: Uint32Array;
   readonly #hashes: Uint32Array;
   readonly #users: Uint16Array;
   readonly #stamps: Float64Array;
@@ -22,15 +21,15 @@ class Table {
   #lastStamp = 0;
 
   constructor(capacity: number) {
-    this.#newest = new Uint32Array(capacity >> 1);
-    this.#older = new Uint32Array(capacity);
+    this.#newestInBucket = new Uint32Array(capacity >> 1);
+    this.#nextOlder = new Uint32Array(capacity);
     this.#hashes = new Uint32Array(capacity);
     this.#users = new Uint16Array(capacity);
     this.#stamps = new Float64Array(capacity);
   }
 
   get bytes(): number {
-    return this.#stamps.length * 20;
+    return this.#stamps.length * BYTES_PER_ID;
   }
 
   get isFull(): boolean {
@@ -43,9 +42,9 @@ class Table {
 
   add(hash: number, user: number, stamp: number): void {
     const number = ++this.#size;
-    const bucket = hash % this.#newest.length;
-    this.#older[number] = this.#newest[bucket]!;
-    this.#newest[bucket] = number;
+    const bucket = hash % this.#newestInBucket.length;
+    this.#nextOlder[number] = this.#newestInBucket[bucket]!;
+    this.#newestInBucket[bucket] = number;
     this.#hashes[number] = hash;
     this.#users[number] = user;
     this.#stamps[number] = stamp;
@@ -53,7 +52,8 @@ class Table {
   }
 
   collect(hash: number, user: number | undefined, stamps: number[]): void {
-    for (let number = this.#newest[hash % this.#newest.length]!; number > 0; number = this.#older[number]!) {
+    const bucket = hash % this.#newestInBucket.length;
+    for (let number = this.#newestInBucket[bucket]!; number > 0; number = this.#nextOlder[number]!) {
       const isOfUser = user === undefined || this.#users[number] === user;
       if (isOfUser && this.#hashes[number] === hash) stamps.push(this.#stamps[number]!);
     }
@@ -68,11 +68,10 @@ export class IdIndex {
     return this.#bytes;
   }
 
-  /** `length`: how many entries the channel has. */
-  add(id: string, user: string, stamp: number, length: number): void {
+  add(id: string, user: string, stamp: number, channelLength: number): void {
     let table = this.#tables.at(-1);
     if (table === undefined || table.isFull) {
-      table = new Table(Math.max(TABLE_IDS_MIN, Math.floor(length * TABLE_SHARE)));
+      table = new Table(Math.max(TABLE_IDS_MIN, Math.floor(channelLength * TABLE_SHARE)));
       this.#tables.push(table);
       this.#bytes += table.bytes;
     }

@@ -25,7 +25,7 @@ const DELETED = -1;
 /** Stands in for the previous table when no migration is in progress. */
 const NOTHING_TO_MOVE = new Float64Array(1);
 
-/** A set of numbers above 0, as a hash table with linear probing. */
+/** A set of numbers above 0, as a hash table with linear probing. 0 marks a free bucket. */
 class HashSet {
   #buckets = new Float64Array(SIZE_INITIAL);
   /** The table before it grew. Its hashes move a few at a time, because moving millions at once would block the event loop. */
@@ -75,7 +75,8 @@ class HashSet {
     // move later hashes into the free bucket, so that a search can still stop at the first free one
     for (let at = (free + 1) & mask; buckets[at] !== 0; at = (at + 1) & mask) {
       const ideal = buckets[at]! & mask;
-      if (((at - ideal) & mask) < ((at - free) & mask)) continue;
+      const wouldPrecedeIdeal = ((at - ideal) & mask) < ((at - free) & mask);
+      if (wouldPrecedeIdeal) continue;
       buckets[free] = buckets[at]!;
       free = at;
     }
@@ -113,7 +114,6 @@ export class RecentIds {
     this.#max = max;
   }
 
-  /** The hashes that were added since the last call of `forgetEarlier`. */
   get latestCount(): number {
     return this.#latest.size;
   }
@@ -143,7 +143,7 @@ export class KnownIds {
   /** Ids of messages that retention removed, kept for at least one period, unless there are too many. */
   readonly #removed = new RecentIds(LIMITS.removedIdsMax);
   readonly #shares = new QueueShares(LIMITS.removedIdsMax);
-  /** The same for users who would otherwise push out the ids of all others. Null until there is such a user. */
+  /** Removed ids of users who exceed their fair share, and would push out those of all others. Null until there is such a user. */
   #removedOfHeavy: RecentIds | null = null;
 
   /** The ids of held messages are spread over this many tables, by slot. */
@@ -155,7 +155,6 @@ export class KnownIds {
     return this.#held[slot % this.#held.length]!;
   }
 
-  /** Number of ids of messages in history. */
   get heldCount(): number {
     return this.#heldCount;
   }
@@ -191,7 +190,7 @@ export class KnownIds {
     this.#removedOfHeavy.add(hash);
   }
 
-  /** Another node has removed a message with this id. */
+  /** Like `markRemoved`, for a hash that no held entry has. */
   addRemoved(hash: number): void {
     this.#removed.add(hash);
   }

@@ -40,7 +40,10 @@ export class NumberedList<T> {
     this.#items[number - this.#base] = undefined;
     this.#size--;
     while (this.#head < this.#items.length && this.#items[this.#head] === undefined) this.#head++;
-    if (this.#head >= COMPACT_AT && this.#head * 2 >= this.#items.length) this.#compact();
+    if (this.#head < COMPACT_AT || this.#head * 2 < this.#items.length) return;
+    this.#items = this.#items.slice(this.#head);
+    this.#base += this.#head;
+    this.#head = 0;
   }
 
   /** In the order of their numbers. Items may be added and deleted meanwhile. */
@@ -49,11 +52,5 @@ export class NumberedList<T> {
       const item = this.get(number);
       if (item !== undefined) yield [number, item];
     }
-  }
-
-  #compact(): void {
-    this.#items = this.#items.slice(this.#head);
-    this.#base += this.#head;
-    this.#head = 0;
   }
 }

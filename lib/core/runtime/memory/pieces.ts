@@ -24,7 +24,6 @@ export class Pieces {
     return this.#length;
   }
 
-  /** Adds the entry at this address in `segments`. */
   addEntry(segments: Segments, address: number): void {
     const segment = segments.segmentOf(address)!;
     const start = offsetOf(address);

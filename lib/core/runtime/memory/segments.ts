@@ -34,11 +34,11 @@ const SEGMENTS_PER_ORDINARY_BUFFER = 4;
 const WASTED_BYTES_MIN = 1024 * 1024;
 /** Up to this length, a loop copies an entry faster than `Buffer.copy`, which allocates an object at each call. */
 const SHORT_ENTRY_BYTES = 512;
+/** The size of the sample in `stampAtShare`. */
 const SAMPLED = { segments: 128, stamps: 8_192 } as const;
 
 export interface Segment {
   readonly buffer: Buffer;
-  /** The same bytes. */
   readonly view: DataView;
   readonly number: number;
   /** Bytes written. */
@@ -77,10 +77,9 @@ export class Segments {
   #heldBytes = 0;
 
   constructor() {
-    this.#open = this.#add(SEGMENT_BYTES_INITIAL);
+    this.#open = this.#addSegment(SEGMENT_BYTES_INITIAL);
   }
 
-  /** Bytes of held entries. */
   get heldBytes(): number {
     return this.#heldBytes;
   }
@@ -106,7 +105,7 @@ export class Segments {
   segmentWithRoom(bytes: number): Segment {
     if (this.#open.end + bytes > this.#open.buffer.length) {
       const full = this.#open;
-      this.#open = this.#add(bytes);
+      this.#open = this.#addSegment(bytes);
       if (full.heldBytes === 0) this.#free(full);
     }
     return this.#open;
@@ -143,7 +142,6 @@ export class Segments {
     return this.#segments[Math.floor(address / ADDRESSES_PER_SEGMENT) - this.#firstNumber] ?? null;
   }
 
-  /** The entry's stamp: the fine-grained time that orders a channel's messages. */
   stampOf(address: number): number {
     return stampAt(this.segmentOf(address)!.buffer, offsetOf(address));
   }
@@ -197,6 +195,7 @@ export class Segments {
     for (let from = 0; ; ) {
       const { number, end } = this.#open;
       yield* this.#merged(from);
+      // entries that were added meanwhile need another pass
       if (this.#open.number === number && this.#open.end === end) return;
       from = number;
     }
@@ -217,13 +216,10 @@ export class Segments {
         cursor.index++;
         yield address;
       }
+      if (address === null) continue;
       const { stamp } = cursor;
-      if (address !== null)
-        cursors.splice(
-          firstIndex(cursors, (other) => other.stamp <= stamp),
-          0,
-          cursor,
-        );
+      const index = firstIndex(cursors, (other) => other.stamp <= stamp);
+      cursors.splice(index, 0, cursor);
     }
   }
 
@@ -243,10 +239,9 @@ export class Segments {
 
   /** No held entry has a lower stamp. */
   get oldestStamp(): number {
-    return this.#segments.reduce(
-      (oldest, segment) => Math.min(oldest, segment?.oldestStamp ?? oldest),
-      Number.POSITIVE_INFINITY,
-    );
+    let oldest = Number.POSITIVE_INFINITY;
+    for (const segment of this.#segments) if (segment !== null) oldest = Math.min(oldest, segment.oldestStamp);
+    return oldest;
   }
 
   /** Visits the held entries with stamps below `stamp`, one segment after the other. `visit` may remove entries. */
@@ -272,6 +267,7 @@ export class Segments {
     for (const { buffer, end } of sampled) {
       for (let at = 0; at < end; at += lengthAt(buffer, at)) {
         if (!isRemovedAt(buffer, at)) bytes += lengthAt(buffer, at);
+        // takes the stamp at the middle of every `interval` bytes
         while (bytes > (stamps.length + 0.5) * interval) stamps.push(stampAt(buffer, at));
       }
     }
@@ -316,7 +312,7 @@ export class Segments {
     const length = lengthAt(from, start);
     const full = this.#openForMoved;
     if (full === null || full.end + length > full.buffer.length) {
-      this.#openForMoved = this.#add(length);
+      this.#openForMoved = this.#addSegment(length);
       if (full?.heldBytes === 0) this.#free(full);
     }
     const segment = this.#openForMoved!;
@@ -324,23 +320,14 @@ export class Segments {
     return this.addWritten(segment, segment.end + length);
   }
 
-  #add(bytes: number): Segment {
+  #addSegment(bytes: number): Segment {
     const number = this.#firstNumber + this.#segments.length;
     const usual = Math.min(SEGMENT_BYTES, SEGMENT_BYTES_INITIAL * 2 ** number);
     const size = Math.max(usual, bytes);
-    const buffer =
-      number % SEGMENTS_PER_ORDINARY_BUFFER === 0
-        ? Buffer.allocUnsafeSlow(size)
-        : Buffer.from(new SharedArrayBuffer(size));
-    const segment = {
-      buffer,
-      view: dataViewOf(buffer),
-      number,
-      end: 0,
-      heldBytes: 0,
-      oldestStamp: Number.POSITIVE_INFINITY,
-      order: null,
-    };
+    const isOrdinary = number % SEGMENTS_PER_ORDINARY_BUFFER === 0;
+    const buffer = isOrdinary ? Buffer.allocUnsafeSlow(size) : Buffer.from(new SharedArrayBuffer(size));
+    const view = dataViewOf(buffer);
+    const segment = { buffer, view, number, end: 0, heldBytes: 0, oldestStamp: Number.POSITIVE_INFINITY, order: null };
     this.#segments.push(segment);
     this.#bytes += segment.buffer.length;
     return segment;

@@ -56,7 +56,7 @@ export class SortedList<T> {
   }
 }
 
-/** `isReached` must hold for all items after the first for which it does. */
+/** Bisects for the first item that satisfies `isReached`, which must also hold for all later items. The length if there is none. */
 export function firstIndex<T>(items: readonly T[], isReached: (item: T) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {

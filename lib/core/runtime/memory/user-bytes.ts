@@ -28,7 +28,6 @@ export class UserBytes {
     this.addTo(this.keyOf(user), bytes);
   }
 
-  /** `key`: from `keyOf`. */
   addTo(key: number, bytes: number): void {
     if (key === NO_USER) return;
     const wasHeavy = this.isHeavy(key);

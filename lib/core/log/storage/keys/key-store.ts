@@ -19,13 +19,13 @@ import { ValueBudget } from './value-budget.js';
 
 /** Values may take this share of the memory for history. They are never evicted, so the rest must be left for messages. */
 const VALUES_SHARE = 1 / 2;
-/** Tombstones may take this share. Beyond it, some are forgotten early. */
+/** Tombstones (kept removals of keys, and kept deletions) may take this share. Beyond it, some are forgotten early. */
 const TOMBSTONES_SHARE = 1 / 8;
 /** The operator is warned when the values take this share of their memory, which is a little before a user can be refused. */
 const WARNED_MEMORY_SHARE = 0.7;
-/** The same for the number of keys in a channel. */
-const NEARLY_FULL_SHARE = 3 / 4;
-/** A lower limit on the keys of a channel is probably meant to be reached. */
+/** The operator is also warned when a channel has this share of the keys that it may have. */
+const WARNED_KEYS_SHARE = 3 / 4;
+/** A limit below this many keys is probably meant to be reached, and causes no warning. */
 const WARNED_KEYS_MIN = 100;
 
 /**
@@ -60,7 +60,6 @@ export class KeyStore {
   readonly #options: ChannelsOptions;
   readonly #ports: KeyStorePorts;
   readonly #channels = new Map<string, Keys>();
-  /** The slots that have keys. */
   readonly #slots = new Map<Slot, SlotKeys>();
   readonly #withBound = new Set<Keys>();
   readonly #ofGroups = new Set<Keys>();
@@ -68,8 +67,9 @@ export class KeyStore {
   readonly #nearlyFull = new Set<Keys>();
   readonly #tombstones: Tombstones;
   readonly #reader = new EntryReader();
+  /** For use while an entry of `#reader` is still needed. */
   readonly #otherReader = new EntryReader();
-  #lastNumber = 0;
+  #lastKeptNumber = 0;
   /** Invariant: these two are the sums of `bytes` and `count` over `#channels`. */
   #bytes = 0;
   #count = 0;
@@ -126,7 +126,7 @@ export class KeyStore {
     return this.#withAge;
   }
 
-  /** This node has stored a key or an edit, which nodes of wire version 1 do not understand. */
+  /** This node has stored a key or an edit at some time. */
   get wasUsed(): boolean {
     return this.#wasUsed;
   }
@@ -148,6 +148,7 @@ export class KeyStore {
     for (const kept of this.#slots.get(slot)?.kept ?? []) if (this.#isCurrent(kept)) yield kept;
   }
 
+  /** False if the keys of its channel were dropped, and `#releaseAll` has not reached it yet. */
   #isCurrent({ keys }: Kept): boolean {
     return this.of(keys.channel) === keys;
   }
@@ -175,12 +176,12 @@ export class KeyStore {
   onAdded(entry: EntryReader, isDisputed: boolean, now: number, isRival = false): void {
     this.#wasUsed = true;
     if (isDisputed) this.#dispute(entry, now);
-    else if (this.disputes.size > 0 && this.#dropsDispute(entry)) this.disputes.delete(subjectOf(entry));
+    else if (this.disputes.size > 0 && this.#replacesDisputedValue(entry)) this.disputes.delete(subjectOf(entry));
     const key = isRival ? entry.tagged!.key : this.#keyOf(entry);
     if (key !== undefined) this.#record(key, entry);
   }
 
-  #dropsDispute(entry: EntryReader): boolean {
+  #replacesDisputedValue(entry: EntryReader): boolean {
     return !entry.isDuplicate && this.disputes.get(subjectOf(entry))?.value !== undefined;
   }
 
@@ -227,7 +228,8 @@ export class KeyStore {
   onDeletion(channel: string, id: string, stamp: number): void {
     for (const kept of this.of(channel)?.keptWithId(id) ?? []) {
       const entry = this.read(kept);
-      if (this.#isCurrent(kept) && !entry.isDeletion && entry.valueStamp < stamp) this.#keep(kept.key, entry, true);
+      if (this.#isCurrent(kept) && !entry.isDeletion && entry.valueStamp < stamp)
+        this.#keep(kept.key, entry, /* isErased */ true);
     }
     this.#dropDisputedValues(channel, stamp, id);
   }
@@ -237,7 +239,7 @@ export class KeyStore {
     this.#dropDisputedValues(channel, stamp);
     const old = this.of(channel);
     if (old === undefined) return;
-    const clearing = versionOf(stamp, '');
+    const clearing = versionOf(stamp, /* log */ '');
     this.#dropChannel(old);
     for (const newest of old.newerThan(clearing)) {
       this.#recordIn(channel, old.slot, newest);
@@ -249,8 +251,8 @@ export class KeyStore {
   /** A dispute must not publish a deleted value again. */
   #dropDisputedValues(channel: string, stamp: number, id?: string): void {
     for (const [subject, { value }] of this.disputes) {
-      if (value?.channel === channel && (id ?? value.id) === value.id && stampOf(value) < stamp)
-        this.disputes.delete(subject);
+      if (value?.channel !== channel || stampOf(value) >= stamp) continue;
+      if (id === undefined || id === value.id) this.disputes.delete(subject);
     }
   }
 
@@ -273,8 +275,7 @@ export class KeyStore {
 
   /** Makes the entry the key's value, unless the key has a newer one. Returns whether it did. */
   #record(key: string, entry: EntryReader): boolean {
-    const { channel, version, stamp, user } = entry;
-    const { tagged } = entry;
+    const { channel, version, stamp, user, tagged } = entry;
     return this.#recordIn(channel, entry.slot, {
       // reuse the string that the maps already hold, so that the key takes memory once
       key: this.of(channel)?.newestOf(key)?.key ?? key,
@@ -307,31 +308,26 @@ export class KeyStore {
     const { channel, version } = entry;
     const old = this.of(channel)?.kept.get(key);
     if (old !== undefined && old.version > version) return false;
-    if (old?.version === version && !this.#erases(old, isErased)) return false;
+    // the same version is kept again only to erase it
+    if (old?.version === version && (!isErased || this.#otherReader.read(old.bytes, 0).isErased)) return false;
     const bytes = keptCopyOf(entry, isErased ? entry.lengthWithoutData : undefined);
     const copy = this.#reader.read(bytes, 0);
     const isNew = this.#record(key, copy);
     const keys = this.of(channel)!;
     if (old !== undefined) this.#unkeep(old);
-    const id = copy.deletedAs;
-    const number = ++this.#lastNumber;
     const kept = {
       keys,
       key: keys.newestOf(key)!.key,
       version,
-      id,
+      id: copy.deletedAs,
       bytes,
-      number,
+      number: ++this.#lastKeptNumber,
       summaryName: summaryName(channel, key),
     };
     this.#change(keys, key, () => keys.keep(kept));
     this.#slots.get(keys.slot)!.kept.add(kept);
     if (copy.isNull || copy.isDeletion) this.#addTombstone(kept, copy.user);
     return isNew;
-  }
-
-  #erases(old: Kept, isErased: boolean): boolean {
-    return isErased && !this.#otherReader.read(old.bytes, 0).isErased;
   }
 
   #addTombstone(kept: Kept, user: string): void {
@@ -414,8 +410,9 @@ export class KeyStore {
   }
 
   #chargeEvictable(keys: Keys, newest: Newest | undefined, sign: 1 | -1): void {
-    const bytes = newest === undefined || newest.user === '' ? 0 : keys.evictableBytesOf(newest);
-    if (bytes > 0) this.#ports.userBytes.add(newest!.user, sign * bytes);
+    if (newest === undefined || newest.user === '') return;
+    const bytes = keys.evictableBytesOf(newest);
+    if (bytes > 0) this.#ports.userBytes.add(newest.user, sign * bytes);
   }
 
   /** Runs a change of one key, and updates the totals over all channels. */
@@ -432,13 +429,13 @@ export class KeyStore {
     if (keys.bound.size > 0) this.#withBound.add(keys);
     else this.#withBound.delete(keys);
     const limit = keys.limits.keys;
-    if (limit >= WARNED_KEYS_MIN && keys.count >= limit * NEARLY_FULL_SHARE) this.#nearlyFull.add(keys);
+    if (limit >= WARNED_KEYS_MIN && keys.count >= limit * WARNED_KEYS_SHARE) this.#nearlyFull.add(keys);
     else this.#nearlyFull.delete(keys);
     return result;
   }
 }
 
+/** What a dispute is about: a key, or an edited message. No name has a line break. */
 function subjectOf({ channel, user, tagged }: EntryReader): string {
-  // no name has a line break
   return tagged!.key === undefined ? `${channel}\n${user}\n${tagged!.replaces}` : `${channel}\n${tagged!.key}`;
 }

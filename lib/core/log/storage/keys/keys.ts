@@ -11,8 +11,8 @@ import { SortedList } from '../../../runtime/memory/sorted-list.js';
 import type { KeyLimits } from '../../options.js';
 
 /** Heap bytes of a key without its name, and of a channel that has keys, with their places in the maps. */
-const KEY_BYTES = 500;
-const CHANNEL_BYTES = 600;
+export const KEY_BYTES = 500;
+export const KEYED_CHANNEL_BYTES = 600;
 
 /** Up to this many kept entries are searched one by one for an id. */
 const UNINDEXED_MAX = 1_000;
@@ -30,7 +30,7 @@ export interface Newest {
   readonly length: number;
   /** The user, if the value lasts only while that user is present. */
   readonly boundTo: string | undefined;
-  /** Readers see the key as removed, because its user is missing. */
+  /** Readers see the key as removed, because presence has lost track of the user to whom it is bound. */
   readonly isHidden: boolean;
 }
 
@@ -44,6 +44,7 @@ export interface Kept {
   readonly bytes: Buffer;
   /** Counts the entries that this node has kept, so that a peer is sent only those after the last one that it got. */
   readonly number: number;
+  /** The hash that stands for the key in a slot summary (slot-summary.ts). */
   readonly summaryName: number;
 }
 
@@ -74,12 +75,12 @@ export function isShown(newest: Newest | undefined): boolean {
 
 /** The most memory that a kept entry takes: that is if its channel has no other key. */
 export function bytesOfKept({ key, bytes }: Kept): number {
-  return CHANNEL_BYTES + KEY_BYTES + key.length + bytes.length;
+  return KEYED_CHANNEL_BYTES + KEY_BYTES + key.length + bytes.length;
 }
 
 /** By how much `reservedBytes` grows if the key gets a value of this length. `keys`: of its channel. */
 export function growthOf(keys: Keys | undefined, key: string, length: number): number {
-  const ofChannel = (keys?.reservedBytes ?? 0) > 0 ? 0 : CHANNEL_BYTES;
+  const ofChannel = (keys?.reservedBytes ?? 0) > 0 ? 0 : KEYED_CHANNEL_BYTES;
   return ofChannel + bytesOfValue({ key, length }) - bytesOfValue(keys?.newestOf(key));
 }
 
@@ -123,12 +124,12 @@ export class Keys {
 
   /** Memory that the keys take besides the entries in the channel. */
   get bytes(): number {
-    return this.isEmpty ? 0 : CHANNEL_BYTES + this.#bytes;
+    return this.isEmpty ? 0 : KEYED_CHANNEL_BYTES + this.#bytes;
   }
 
   /** Memory that the values take once all of them are kept. Removed keys do not count, because they can be forgotten. */
   get reservedBytes(): number {
-    return this.#valueBytes === 0 ? 0 : CHANNEL_BYTES + this.#valueBytes;
+    return this.#valueBytes === 0 ? 0 : KEYED_CHANNEL_BYTES + this.#valueBytes;
   }
 
   /** The values that last only while their user is present. */
@@ -165,7 +166,9 @@ export class Keys {
   #index({ id, key }: Kept): void {
     this.#keptById ??= new Map();
     const known = this.#keptById.get(id);
-    this.#keptById.set(id, known === undefined ? key : (typeof known === 'string' ? new Set([known]) : known).add(key));
+    if (known === undefined) this.#keptById.set(id, key);
+    else if (typeof known === 'string') this.#keptById.set(id, new Set([known]).add(key));
+    else known.add(key);
   }
 
   unkeep({ key, id, bytes }: Kept): void {
@@ -176,7 +179,6 @@ export class Keys {
     else this.#keptById?.delete(id);
   }
 
-  /** The kept entries that have this id. */
   keptWithId(id: string): readonly Kept[] {
     if (this.#keptById === null) return [...this.#kept.values()].filter((kept) => kept.id === id);
     const known = this.#keptById.get(id) ?? [];
@@ -207,7 +209,8 @@ export class Keys {
     const old = this.#newest.get(key);
     if (old !== undefined) {
       // the same entry comes again without its data if it was deleted
-      if (old.version > version || (old.version === version && (length > 0 || old.length === 0))) return false;
+      const erasesOld = old.version === version && length === 0 && old.length > 0;
+      if (old.version >= version && !erasesOld) return false;
       this.#release(old);
     } else this.#bytes += KEY_BYTES + key.length;
     this.#newest.set(key, entry);
@@ -228,7 +231,8 @@ export class Keys {
 
   #release(entry: Newest): void {
     this.#sorted?.delete(entry);
-    if (this.#bound?.delete(entry) && this.#bound.size === 0) this.#bound = null;
+    this.#bound?.delete(entry);
+    if (this.#bound?.size === 0) this.#bound = null;
     this.#valueBytes -= bytesOfValue(entry);
     if (isShown(entry)) this.#count--;
     assert(this.#count >= 0 && this.#valueBytes >= 0, 'the value of a key is released only once');
@@ -244,5 +248,6 @@ export class Keys {
 /** Only a faulty peer or backup gives two keys the same version. */
 function byVersion(a: Newest, b: Newest): number {
   if (a.version !== b.version) return a.version < b.version ? -1 : 1;
-  return a.key === b.key ? 0 : a.key < b.key ? -1 : 1;
+  if (a.key !== b.key) return a.key < b.key ? -1 : 1;
+  return 0;
 }

@@ -12,7 +12,7 @@ import { keptNameOf } from './keys.js';
 
 /** The name of a channel in a slot summary, or with `key` that of one of its keys. */
 export function summaryName(channel: string, key = ''): number {
-  return hashOfId('', '', `${channel}\n${key}`);
+  return hashOfId(/* channel */ '', /* user */ '', `${channel}\n${key}`);
 }
 
 /** Two arrays that are sorted by name, because a map would allocate two objects for each survivor. */

@@ -33,24 +33,24 @@ export class Tombstones {
   }
 
   add(kept: Kept, user: string): void {
-    const key = this.#userBytes.keyOf(user);
-    this.#all.set(kept, key);
-    if (key !== NO_USER) this.#byUser.set(key, (this.#byUser.get(key) ?? new Set<Kept>()).add(kept));
-    this.#count(key, bytesOfKept(kept));
+    const userKey = this.#userBytes.keyOf(user);
+    this.#all.set(kept, userKey);
+    if (userKey !== NO_USER) this.#byUser.set(userKey, (this.#byUser.get(userKey) ?? new Set<Kept>()).add(kept));
+    this.#addBytes(userKey, bytesOfKept(kept));
   }
 
   /** Does nothing if the entry is not a tombstone. */
   delete(kept: Kept): void {
-    const key = this.#all.get(kept);
-    if (key === undefined) return;
+    const userKey = this.#all.get(kept);
+    if (userKey === undefined) return;
     this.#all.delete(kept);
-    this.#byUser.get(key)?.delete(kept);
-    this.#count(key, -bytesOfKept(kept));
+    this.#byUser.get(userKey)?.delete(kept);
+    this.#addBytes(userKey, -bytesOfKept(kept));
   }
 
-  #count(key: number, bytes: number): void {
+  #addBytes(userKey: number, bytes: number): void {
     this.#bytes += bytes;
     assert(this.#bytes >= 0, 'tombstones free no more bytes than they took');
-    this.#userBytes.addTo(key, bytes);
+    this.#userBytes.addTo(userKey, bytes);
   }
 }

@@ -5,7 +5,7 @@
 import { FairShares } from '../../../runtime/memory/fair-shares.js';
 import { bytesOfValue, type Newest } from './keys.js';
 
-/** Other nodes are asked to refuse a user who has an excess here, and holds more than this share of the memory. */
+/** Other nodes are asked to refuse a user who is in `#excess` here, and holds more than this share of the memory. */
 const HEAVY_USER_SHARE = 1 / 8;
 
 export class ValueBudget {
@@ -51,7 +51,7 @@ export class ValueBudget {
     return this.#shares.admits(user, growth, this.#countedBytes);
   }
 
-  /** The excess never makes the memory look so empty that heavy users could take more. */
+  /** The bytes without the excess. But leaving it out must not bring them below `openUpTo`, where heavy users are admitted again. */
   get #countedBytes(): number {
     return Math.max(this.#bytes - this.#excessBytes, Math.min(this.#bytes, this.#shares.openUpTo));
   }
@@ -74,7 +74,7 @@ export class ValueBudget {
     this.#bytes -= bytes;
   }
 
-  /** Stops charging the value to its user. Returns by how much that lowers the user's excess. */
+  /** Stops charging the value to its user. Returns the fall of the user's excess. `freedBytes` may include the channel's overhead. */
   release(value: Newest, freedBytes = 0): number {
     const { user } = value;
     this.#shares.add(user, -bytesOfValue(value));

@@ -29,14 +29,14 @@ export function entryOfValue(store: ValueStore, keys: Keys, newest: Newest): Ent
 }
 
 /**
- * The newest entry of each of these keys, leaving out duplicates and the entries in the channel that fail the test `counts`.
+ * The newest entry of each of these keys, leaving out duplicates and the entries in the channel that fail the test `includes`.
  * It scans the whole channel, so it is for rare cases.
  */
 export function findValues(
   store: ValueStore,
   name: string,
   keys: ReadonlySet<string>,
-  counts: (address: number) => boolean = () => true,
+  includes: (address: number) => boolean = () => true,
 ): Entry[] {
   const channel = store.channel(name);
   const newest = new Map<string, { readonly version: string; readonly address: number }>();
@@ -47,7 +47,7 @@ export function findValues(
     if (key === undefined || !keys.has(key)) continue;
     if (entry.isDuplicate || channel.isCleared(entry)) continue;
     const { version } = entry;
-    if (version > (newest.get(key)?.version ?? '') && counts(address)) newest.set(key, { version, address });
+    if (version > (newest.get(key)?.version ?? '') && includes(address)) newest.set(key, { version, address });
   }
   return [...keys].flatMap((key) => {
     const kept = store.keys.of(name)?.kept.get(key);
