@@ -41,7 +41,7 @@ import { GroupService } from '../groups/group-service.js';
 import { Inspector } from '../inspection/inspector.js';
 import type { NodeContext } from '../node-context.js';
 import { AppPatternSubscription } from './pattern-subscription.js';
-import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
+import { ALL_MESSAGES, type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
 import { AppSubscription } from './subscription.js';
 import { ChannelWriter, type WritableOptions } from './writable.js';
 
@@ -51,17 +51,15 @@ const START_WAIT_MS = 10_000;
 export abstract class AppCalls extends EventEmitter<NodeEvents> {
   protected readonly groupService = new GroupService(() => this.context);
   readonly #subscriptions = new Set<AppSubscription>();
-  /** Resolves once the node serves. */
-  #served: Promise<void>;
-  readonly #patterns = new Set<Pick<AppPatternSubscription, 'close'>>();
+  #whenServing: Promise<void>;
+  readonly #patternSubscriptions = new Set<Pick<AppPatternSubscription, 'close'>>();
   #hasServed = false;
   #wantsPresence = false;
-  /** The core whose presence events are emitted. */
-  #observedCore: Core | null = null;
+  #presenceObservedCore: Core | null = null;
 
   constructor() {
     super();
-    this.#served = new Promise((resolve, reject) => {
+    this.#whenServing = new Promise((resolve, reject) => {
       this.on('state', (state) => {
         if (state !== 'serving') return;
         resolve();
@@ -72,13 +70,13 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
         const closed = new HalodError('draining', 'the node was closed');
         reject(closed);
         // if the node has served, the first promise was resolved, but later calls must fail
-        this.#served = Promise.reject(closed);
-        this.#served.catch(() => undefined);
-        for (const subscription of [...this.#subscriptions, ...this.#patterns]) subscription.close();
+        this.#whenServing = Promise.reject(closed);
+        this.#whenServing.catch(() => undefined);
+        for (const subscription of [...this.#subscriptions, ...this.#patternSubscriptions]) subscription.close();
       });
     });
     // the rejection must not count as unhandled if no call is waiting
-    this.#served.catch(() => undefined);
+    this.#whenServing.catch(() => undefined);
     // presence costs memory, so it is only tracked if the app listens for its events
     (this as EventEmitter).on('newListener', (event) => {
       if (!PRESENCE_EVENTS.includes(event)) return;
@@ -90,21 +88,21 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /** Calls wait for this, because an app may call the node before its server listens. */
   get #ready(): Promise<void> {
-    if (this.#hasServed) return this.#served;
+    if (this.#hasServed) return this.#whenServing;
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         const awaited = this.context === undefined ? 'its server to listen' : 'the other nodes of its cluster';
         reject(new HalodError('starting', `this node waits for ${awaited}`));
       }, START_WAIT_MS);
-      this.#served.then(resolve, reject).finally(() => clearTimeout(timer));
+      this.#whenServing.then(resolve, reject).finally(() => clearTimeout(timer));
     });
   }
 
   #observePresence(): void {
     const { core, now } = this.context;
     // a node that had to start again has a new core
-    if (!this.#wantsPresence || core === this.#observedCore) return;
-    this.#observedCore = core;
+    if (!this.#wantsPresence || core === this.#presenceObservedCore) return;
+    this.#presenceObservedCore = core;
     // listeners may call the core, but not from within its callbacks
     core.observePresence(
       (event, slot) => void setImmediate(() => (this as EventEmitter).emit(event.type, event, slot)),
@@ -179,7 +177,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /** Deletes a message on all nodes and on disk. Readers of the channel receive `deleted`. @throws HalodError */
   async deleteMessage(channel: string, id: string): Promise<void> {
-    // an id that is null would delete all messages
+    // a caller without types may pass null, which means `ALL_MESSAGES`
     checkId(id);
     await this.#ready;
     await deleteMessages(this.context, channel, id);
@@ -192,7 +190,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     if (typeof id === 'string' && id !== channel)
       console.warn('halod: %s', 'deleteHistory ignores an id, and deletes all messages; for one, call deleteMessage');
     await this.#ready;
-    await deleteMessages(this.context, channel, null);
+    await deleteMessages(this.context, channel, ALL_MESSAGES);
   }
 
   /** The users who read the channel now, on all nodes. @throws HalodError */
@@ -222,7 +220,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     hintAtPatterns(channel);
     const start = last === undefined ? after : startWithLast(last);
     checkPositionTypes(start);
-    parseAfter(start);
+    parseAfter(start); // throws if it is invalid
     const subscription = new AppSubscription<D>(
       channel,
       start,
@@ -250,10 +248,10 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     warnOfIgnoredOptions(pattern, options);
     checkPattern(match);
     const { after = 'now' } = options;
-    if (after !== 'now' && after !== 'start') parsePlace(after);
+    if (after !== 'now' && after !== 'start') parsePlace(after); // throws if it is invalid
     const subscription = new AppPatternSubscription<D>(match, options, () => this.#ready.then(() => this.context));
-    this.#patterns.add(subscription);
-    return subscription.once('close', () => this.#patterns.delete(subscription));
+    this.#patternSubscriptions.add(subscription);
+    return subscription.once('close', () => this.#patternSubscriptions.delete(subscription));
   }
 
   /** The channels of the whole cluster: a page by name, or those with the highest figure. @throws HalodError */

@@ -10,7 +10,7 @@ import type { WireMessage } from '../../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
 import { readHistory } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
-import { readPageOrState, Waits } from '../patterns/pages.js';
+import { PendingReads, readPageOrState } from '../patterns/pages.js';
 import { emitIsolated } from './subscription.js';
 
 /** The least time between two requests for a page. */
@@ -30,14 +30,13 @@ export class AppPatternSubscription<T = unknown>
   position: string | undefined;
   closed = false;
   readonly #reader: PatternReader;
-  readonly #waits = new Waits();
+  readonly #pendingReads = new PendingReads();
 
-  /** `serving` resolves once the node serves. */
-  constructor(match: string, options: PatternOptions, serving: () => Promise<NodeContext>) {
+  constructor(match: string, options: PatternOptions, whenServing: () => Promise<NodeContext>) {
     super();
     this.match = match;
     this.#reader = new PatternReader(this, {
-      ask: async (request) => this.#ask(request, await serving()),
+      ask: async (request) => this.#ask(request, await whenServing()),
       emit: (event, value) => emitIsolated(this, event, value),
       hasListener: (event) => this.listenerCount(event) > 0,
       isForApplication: () => true,
@@ -49,7 +48,7 @@ export class AppPatternSubscription<T = unknown>
 
   close(): void {
     this.#reader.end();
-    this.#waits.close();
+    this.#pendingReads.close();
   }
 
   /** Ends when the subscription is closed. A later loop continues where this one stopped. */
@@ -61,7 +60,8 @@ export class AppPatternSubscription<T = unknown>
     // without `match`, the question is for a page of one channel's state, to which the limit of 1 does not apply
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
     const client = { user: '', grants: APP_GRANTS, firstConnectedAt: Date.now() };
-    const page = await readPageOrState({ context, client, match, waits: this.#waits }, after, wait * 1_000);
+    const reading = { context, client, match, pendingReads: this.#pendingReads };
+    const page = await readPageOrState(reading, after, wait * 1_000);
     return { ...page, messages: page.messages.map(({ entry, position }) => ({ ...wireMessageOf(entry), position })) };
   }
 }

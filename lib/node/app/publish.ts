@@ -36,6 +36,7 @@ const OPTION_NAMES: readonly (keyof AppPublishOptions)[] = ['id', 'as', 'keep', 
 export const ID_BYTES = 8;
 const FIRST_RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 1_000;
+export const ALL_MESSAGES = null;
 
 /** A checked message that does not have its random id yet. */
 export type Draft = Omit<AppendRequest, 'done' | 'firstTriedAt'>;
@@ -72,7 +73,7 @@ export function publish(context: NodeContext, draft: Draft): Promise<PublishedRe
 }
 
 /**
- * Deletes the message with this id or, if `id` is null, all messages so far. For a request over a `connection`, retries
+ * Deletes the message with this id, or `ALL_MESSAGES` so far. For a request over a `connection`, retries
  * end when the connection closes, and the error `copies` is not retried, so that the caller learns at once that too few
  * nodes are up.
  * @throws HalodError
@@ -83,7 +84,7 @@ export function deleteMessages(
   id: string | null,
   connection?: Duplex,
 ): Promise<PublishedResult> {
-  if (id !== null) checkId(id);
+  if (id !== ALL_MESSAGES) checkId(id);
   const explicitId = context.random.name(ID_BYTES);
   return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, connection);
 }

@@ -87,7 +87,7 @@ export class SubscriptionState {
     if (message.type !== 'subscribed' && message.type !== 'gap') return;
     this.#position = message.position;
     if (message.type === 'subscribed') this.#parent.onStart(message.position);
-    // the first time, `load` finds no subscription, and `setSubscriptions` begins the loading
+    // `setSubscriptions` starts the first load, because `load` needs a subscription; `load` reloads after a gap or a new session
     this.#state.load();
     this.#state.setSubscriptions([this]);
   }

@@ -44,7 +44,7 @@ export class AppSubscription<T = unknown>
   readonly channel: string;
   /** With the option `state`: the newest value of each key. It is always the same map, and empty until the values are known. */
   readonly state: ReadonlyMap<string, unknown>;
-  readonly #keys: SubscriptionState | undefined;
+  readonly #channelState: SubscriptionState | undefined;
   readonly #context: () => NodeContext;
   readonly #onClose: (subscription: AppSubscription) => void;
   #phase: Phase = 'detached';
@@ -65,14 +65,14 @@ export class AppSubscription<T = unknown>
     this.#after = after;
     this.#context = context;
     this.#onClose = onClose;
-    this.#keys = options.state ? this.#followKeys() : undefined;
-    this.state = this.#keys?.values ?? new Map();
+    this.#channelState = options.state ? this.#followState() : undefined;
+    this.state = this.#channelState?.values ?? new Map();
     this.#dispatcher = new Dispatcher({
       name: channel,
       emit: (event, value) => this.#emit(event, value),
       hasListener: (event) => this.listenerCount(event) > 0,
       onFull: () => this.pause(),
-      // not at once, or a deletion could overtake the message that the loop is just getting
+      // the loops' buffers have space again; resuming at once could let a deletion overtake the message that the loop is just getting
       onRoom: () =>
         setImmediate(() => {
           if (!this.#dispatcher.isFull) this.resume();
@@ -95,7 +95,7 @@ export class AppSubscription<T = unknown>
 
   /** Begins to read. Called again if the node has to rejoin the cluster, because it then has a new core. */
   attach(): void {
-    if (this.#phase !== 'closed') this.#keys?.attach(this.#hasRelativeStart ? this.#after : 'now');
+    if (this.#phase !== 'closed') this.#channelState?.attach(this.#hasRelativeStart ? this.#after : 'now');
     if (this.#phase !== 'reading' && this.#phase !== 'detached') return;
     this.#stopReading('detached');
     this.#read();
@@ -122,13 +122,13 @@ export class AppSubscription<T = unknown>
     yield* loop;
   }
 
-  /** If the last loop has left messages unread, nothing more is read until the next listener or loop. */
+  /** If the last `for await` loop has left messages unread (`unclaimed`), nothing more is read until the next listener or loop. */
   #onLoopLeft(): void {
     if (!this.#dispatcher.unclaimed?.length) this.#dispatcher.discardUnclaimed();
     else if (this.#phase === 'reading' || this.#phase === 'paused') this.#stopReading('idle');
   }
 
-  #followKeys(): SubscriptionState {
+  #followState(): SubscriptionState {
     return new SubscriptionState(this.channel, this.#context, {
       onStart: (position) => {
         // messages that are published while the state is loading must not be skipped
@@ -148,7 +148,7 @@ export class AppSubscription<T = unknown>
   }
 
   #read(): void {
-    if (this.#keys && !this.#keys.isLoaded) return this.#stopReading('detached');
+    if (this.#channelState && !this.#channelState.isLoaded) return this.#stopReading('detached');
     this.#phase = 'reading';
     this.#session = new AppSession(this.channel, this.#after, this.#context(), {
       onEntry: (entry) => this.#onEntry(entry),
@@ -210,7 +210,7 @@ export class AppSubscription<T = unknown>
   #end(error?: Error): void {
     if (this.#phase === 'closed') return;
     this.#stopReading('closed');
-    this.#keys?.close();
+    this.#channelState?.close();
     this.#onClose(this);
     this.#dispatcher.end(error);
   }

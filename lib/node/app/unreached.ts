@@ -36,11 +36,10 @@ export class Unreached implements CommitWatcher {
   readonly #post: Post | undefined;
   /** By `receiptOf`, the oldest first. */
   readonly #awaited = new Map<string, AwaitedMessage>();
-  readonly #chars = new FairShares(AWAITED_CHARS_MAX);
+  readonly #charsBySender = new FairShares(AWAITED_CHARS_MAX);
   /** Keys of `#awaited` whose senders have exceeded their share. These messages are reported at the next tick. */
   readonly #overShare = new Set<string>();
-  /** Receipts to send, by the id of the owner. */
-  readonly #receipts = new Map<string, string[]>();
+  readonly #unsentReceiptsByOwner = new Map<string, string[]>();
   #timer: NodeJS.Timeout | null = null;
   #isEnabled = false;
 
@@ -57,7 +56,7 @@ export class Unreached implements CommitWatcher {
 
   /** Call it once the core has stopped, because no receipt can arrive then. */
   reportAll(): void {
-    this.#report(Number.POSITIVE_INFINITY);
+    this.#reportDueBy(Number.POSITIVE_INFINITY);
   }
 
   #enable(): void {
@@ -86,12 +85,12 @@ export class Unreached implements CommitWatcher {
     const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
     const dueAt = this.#context().now() + TIMEOUTS.unreachedAfterMs;
     this.#awaited.set(receipt, { message: wireMessageOf({ ...entry, data }), json, sender: entry.user, dueAt });
-    if (!this.#chars.admits(entry.user, json.length)) this.#overShare.add(receipt);
-    this.#chars.add(entry.user, json.length);
+    if (!this.#charsBySender.admits(entry.user, json.length)) this.#overShare.add(receipt);
+    this.#charsBySender.add(entry.user, json.length);
     this.#tickSoon();
   }
 
-  /** Call it for each entry that a connection of this user takes. */
+  /** Call it for each entry that is delivered to a connection of this user. The channel's owner then does not report it. */
   onTaken(user: string, entry: Entry): void {
     if (!this.watches(entry.channel) || entry.channel !== `@${user}` || !isReportable(entry)) return;
     const wasAwaitedHere = this.#stopAwaiting(receiptOf(entry));
@@ -99,20 +98,21 @@ export class Unreached implements CommitWatcher {
     const { core } = this.#context();
     const owner = core.placement.table.ownerOf(core.placement.slotOf(entry.channel));
     if (owner === undefined || owner === core.id) return;
-    const receipts = this.#receipts.get(owner) ?? [];
-    this.#receipts.set(owner, receipts);
+    const receipts = this.#unsentReceiptsByOwner.get(owner) ?? [];
+    this.#unsentReceiptsByOwner.set(owner, receipts);
     receipts.push(receiptOf(entry));
     this.#tickSoon();
   }
 
   #onDeletion(channel: string, id: string | null | undefined): void {
+    const deletesAll = id === null;
     for (const [receipt, { message }] of this.#awaited)
-      if (message.channel === channel && (id === null || id === message.id)) this.#stopAwaiting(receipt);
+      if (message.channel === channel && (deletesAll || id === message.id)) this.#stopAwaiting(receipt);
   }
 
   #stopAwaiting(receipt: string): boolean {
     const awaited = this.#awaited.get(receipt);
-    if (awaited !== undefined) this.#chars.add(awaited.sender, -awaited.json.length);
+    if (awaited !== undefined) this.#charsBySender.add(awaited.sender, -awaited.json.length);
     this.#overShare.delete(receipt);
     return this.#awaited.delete(receipt);
   }
@@ -122,22 +122,22 @@ export class Unreached implements CommitWatcher {
       this.#timer = null;
       this.#sendReceipts();
       if (this.#awaited.size > 0) this.#tickSoon();
-      this.#report(this.#context().now());
+      this.#reportDueBy(this.#context().now());
     }, TICK_MS).unref();
   }
 
   #sendReceipts(): void {
-    for (const [toNode, receipts] of this.#receipts) {
+    for (const [toNode, receipts] of this.#unsentReceiptsByOwner) {
       for (let i = 0; i < receipts.length; i += RECEIPTS_PER_MESSAGE) {
         const part = receipts.slice(i, i + RECEIPTS_PER_MESSAGE);
         // this only fails if the node has stopped
         this.#node.publish(RECEIPTS_CHANNEL, part, { keep: false, toNode }).catch(() => undefined);
       }
     }
-    this.#receipts.clear();
+    this.#unsentReceiptsByOwner.clear();
   }
 
-  #report(now: number): void {
+  #reportDueBy(now: number): void {
     const byUser = new Map<string, WireMessage[]>();
     for (const [receipt, { message, json, sender, dueAt }] of this.#awaited) {
       if (dueAt > now && this.#overShare.size === 0) break;

@@ -53,14 +53,14 @@ export class Webhooks {
   readonly #unreached: { readonly json: string; readonly sender: string }[] = [];
   readonly #unreachedChars = new FairShares(UNREACHED_CHARS_MAX.waiting);
   #isSendingEvents = false;
-  #acceptedAt = 0;
+  #lastProgressAt = 0;
   #isClosed = false;
 
   constructor(node: EventEmitter<NodeEvents>, { eventsUrl }: NodeOptions, context: () => NodeContext) {
     this.#node = node;
     this.#context = context;
     this.#url = eventsUrl;
-    node.on('state', () => this.#observe());
+    node.on('state', () => this.#openEventFeed());
     node.once('closed', () => {
       this.#isClosed = true;
     });
@@ -68,9 +68,9 @@ export class Webhooks {
 
   /** Resolves when all is sent, when the app has accepted nothing for too long, or at `deadline`. Times are `performance.now()`. */
   async finish(deadline: number): Promise<void> {
-    this.#acceptedAt = performance.now();
+    this.#lastProgressAt = performance.now();
     while (this.#isSendingEvents || this.#unreached.length > 0) {
-      if (performance.now() > Math.min(deadline, this.#acceptedAt + TIMEOUTS.appAnswerMs)) {
+      if (performance.now() > Math.min(deadline, this.#lastProgressAt + TIMEOUTS.appAnswerMs)) {
         const lost = `${this.#unreached.length} unreached messages${this.#isSendingEvents ? ', and presence events,' : ''}`;
         this.#node.emit('warning', `this node stops with ${lost} not sent to ${this.#url}`, false);
         return;
@@ -79,7 +79,7 @@ export class Webhooks {
     }
   }
 
-  #observe(): void {
+  #openEventFeed(): void {
     const { core, now } = this.#context();
     // a node that had to start again has a new core
     if (core === this.#core) return;
@@ -104,6 +104,7 @@ export class Webhooks {
       const outcome = await this.#deliver(request, batch.events.length > 0 ? 'events' : 'snapshots');
       core.settleEvents(queue, outcome, this.#context().now());
       if (outcome !== 'accepted' && this.#isClosed) break;
+      // the queue offers failed events again at once, whereas it delays snapshots itself
       if (outcome === 'failed' && batch.events.length > 0) {
         const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, failures);
         await pause(waitMs * (0.5 + Math.random() / 2), undefined, { ref: false });
@@ -153,7 +154,7 @@ export class Webhooks {
     const wasFailing = this.#isFailing[kind];
     this.#isFailing[kind] = typeof status === 'string' || !isOk(status);
     if (!this.#isFailing[kind]) {
-      this.#acceptedAt = performance.now();
+      this.#lastProgressAt = performance.now();
       return 'accepted';
     }
     const why = typeof status === 'string' ? status : `the answer was ${status}${status < 500 ? this.#secretHint : ''}`;

@@ -43,7 +43,7 @@ export class ChannelWriter {
   }
 
   async write(chunk: unknown): Promise<void> {
-    const draft = this.#draftOf(chunk);
+    const draft = this.#draftOrFail(chunk);
     const now = this.#context.now();
     // after a long pause the owner may have dropped the numbering, so it begins again under a new publisher name
     if (this.#writtenAt === undefined || now - this.#writtenAt > TIMEOUTS.publisherIdleMs) {
@@ -77,7 +77,7 @@ export class ChannelWriter {
   }
 
   /** An invalid chunk ends the stream before it gets a number, for which later chunks would wait in vain. */
-  #draftOf(chunk: unknown): Draft {
+  #draftOrFail(chunk: unknown): Draft {
     try {
       return draftOf(this.#channel, chunk, { as: this.#as });
     } catch (error) {

@@ -29,18 +29,18 @@ export class ApiKeys {
     return this.#keys.map(({ app }) => app.keyId);
   }
 
-  /** undefined unless `bearer` is one of the keys, or was derived from one. */
+  /** Undefined unless `bearer`, from the Authorization header, is one of the keys or was derived from one. */
   identify(bearer: string): Principal | undefined {
     if (bearer === '' || this.isEmpty) return undefined;
     const given = Buffer.from(bearer);
-    const app = this.#keys.find(({ bytes }) => isSame(given, bytes))?.app;
+    const app = this.#keys.find(({ bytes }) => isSameSecret(given, bytes))?.app;
     return app ?? this.#verifiedLimitedKeys.get(bearer) ?? this.#verifyLimitedKey(bearer, given);
   }
 
   #verifyLimitedKey(bearer: string, given: Buffer): Principal | undefined {
     const encodedRights = claimOf(bearer);
     if (encodedRights === undefined) return undefined;
-    const signer = this.#keys.find(({ text }) => isSame(given, Buffer.from(signedKey(text, encodedRights))));
+    const signer = this.#keys.find(({ text }) => isSameSecret(given, Buffer.from(signedKey(text, encodedRights))));
     if (signer === undefined) return undefined;
     const rights = rightsOf(encodedRights);
     const grants = { ...APP_GRANTS, subscribe: rights.read, publish: rights.publish };
@@ -51,7 +51,7 @@ export class ApiKeys {
 }
 
 /** Compares in constant time, so that the timing reveals neither the key's content nor its length. */
-function isSame(given: Buffer, key: Buffer): boolean {
+function isSameSecret(given: Buffer, key: Buffer): boolean {
   const hasSameLength = given.length === key.length;
   return timingSafeEqual(given, hasSameLength ? key : given) && hasSameLength;
 }

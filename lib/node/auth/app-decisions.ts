@@ -79,7 +79,7 @@ export class AppDecisions implements Decisions {
     await Promise.all([...this.#allowedAt.subscribe.keys()].map((channel) => this.#askWithRetries(channel)));
   }
 
-  /** Retries for a while, so that an app whose database is briefly unavailable does not lose its readers. */
+  /** Retries for a while, so that an app whose database is briefly unavailable does not lose its readers. Then it withdraws the permission. */
   async #askWithRetries(channel: string): Promise<void> {
     for (let tries = 1; ; tries++) {
       try {

@@ -75,7 +75,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     const [apiKey] = this.#options.apiKey;
     const headers = apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` };
     const askedAt = performance.now();
-    await this.#waitToAsk(user);
+    await this.#reserveChannelCall(user);
     try {
       // the client has already received a timeout, so do not ask
       if (performance.now() - askedAt > TIMEOUTS.appAnswerMs)
@@ -92,14 +92,14 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   };
 
   /** Resolves when the app may get another question. The queue is fair, because one user may cause thousands of questions. */
-  async #waitToAsk(user: string): Promise<void> {
+  async #reserveChannelCall(user: string): Promise<void> {
     if (this.#openChannelCalls < OPEN_CHANNEL_CALLS_MAX) this.#openChannelCalls++;
     else if (!this.#waitingShares.tryAdd({ user: user || ANONYMOUS }, this.#waitingChannelCalls.size))
       throw plainError('overloaded');
     else await new Promise<void>((resolve) => this.#waitingChannelCalls.add(resolve, user, ''));
   }
 
-  /** `address` is '' if many clients may share it, such as that of a proxy. */
+  /** Resolves with null for an anonymous client. `address` is '' if many clients may share it, such as that of a proxy. */
   async #identify(address: string, headers: Record<string, string>): Promise<ClientIdentity | null> {
     const open = this.#openIdentityCallsByAddress.get(address) ?? 0;
     if (address !== '' && open >= LIMITS.authCallsPerAddress) throw plainError('overloaded');

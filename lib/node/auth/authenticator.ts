@@ -121,9 +121,9 @@ export class Authenticator {
     try {
       const identified = this.#identify(credentials, request);
       if (identified instanceof Promise)
-        return identified.then((client) => this.#unlessRevoked({ firstConnectedAt, ...client })).catch(refuse);
+        return identified.then((client) => this.#checkNotRevoked({ firstConnectedAt, ...client })).catch(refuse);
       // the spread comes last, because V8 gives each object its own hidden class if a new field follows a spread
-      return this.#unlessRevoked({ firstConnectedAt, ...identified });
+      return this.#checkNotRevoked({ firstConnectedAt, ...identified });
     } catch (error) {
       return refuse(error);
     }
@@ -142,7 +142,7 @@ export class Authenticator {
     try {
       const principal = await this.#tokens!.verify(token);
       if (principal.channel === channel && principal.user === user)
-        return this.#unlessRevoked({ firstConnectedAt, ...principal });
+        return this.#checkNotRevoked({ firstConnectedAt, ...principal });
       throw new HalodError('forbidden', 'the token is for another channel or user');
     } catch (error) {
       this.#ports.stats.refusedTokens++;
@@ -150,7 +150,7 @@ export class Authenticator {
     }
   }
 
-  #unlessRevoked(access: Access): Access {
+  #checkNotRevoked(access: Access): Access {
     this.#ports.permissions().checkNotRevoked(access);
     return access;
   }
@@ -209,9 +209,10 @@ export class Authenticator {
 
   async #authenticateToken(token: string, request: IncomingMessage | null): Promise<Principal> {
     try {
-      const hasKey = !this.#keys.isEmpty;
-      if (token === '') throw new HalodError('unauthorized', `${hasKey ? 'the API key or ' : ''}a token is missing`);
-      if (hasKey && !looksLikeJwt(token))
+      const nodeHasKey = !this.#keys.isEmpty;
+      if (token === '')
+        throw new HalodError('unauthorized', `${nodeHasKey ? 'the API key or ' : ''}a token is missing`);
+      if (nodeHasKey && !looksLikeJwt(token))
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
       const principal = await this.#tokens!.verify(token);
       if (principal.channel === undefined) return this.#authorizer.restrict(principal, request);

@@ -84,7 +84,7 @@ export class Authorizer {
     const key = JSON.stringify(who);
     const cached = this.#cachedGrants.get(key);
     if (cached !== undefined && performance.now() < cached.expiresAt) {
-      // the check ignores `firstConnectedAt`
+      // a `refresh` of the user outdates the decisions; that check ignores `firstConnectedAt`
       const client = { user: who.user, grants: cached.grants, firstConnectedAt: 0 };
       if (!this.#ports.permissions().hasOutdatedDecisions(client)) return cached.grants;
     }
@@ -122,11 +122,11 @@ export class Authorizer {
       (channel) => isChannel(channel) && tokenAllows(grants, user, channel) && !permissions[method](client, channel),
     );
     // no client may read another user's own channel (`@…`) or use the channels of apps (`#…`), whatever `authorize` says
-    const asked = undecided.filter(
+    const toAsk = undecided.filter(
       (channel) => !isForApps(channel) && (action === 'publish' || !channel.startsWith('@')),
     );
-    if (asked.length === 0) return null;
-    return askAll(asked, (channel) => decisions.ask(action, channel));
+    if (toAsk.length === 0) return null;
+    return askAll(toAsk, (channel) => decisions.ask(action, channel));
   }
 }
 

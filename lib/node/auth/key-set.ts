@@ -41,10 +41,10 @@ export class KeySet {
   readonly #thumbprints = new WeakMap<CryptoKey, string>();
   #keys: { readonly find: ReturnType<typeof createLocalJWKSet>; readonly readAt: number } | null = null;
   /** Thumbprints of the keys that were read last, even if they are too old to be used. */
-  #ids: ReadonlySet<string> = new Set();
+  #lastReadIds: ReadonlySet<string> = new Set();
   #reading: Promise<void> | null = null;
   #triedAt: number | null = null;
-  /** Why the keys could not be read the last time; '' if they could. */
+  /** Why the last read failed; '' if it succeeded. */
   #failure = '';
 
   constructor(source: string, ports: KeySetPorts) {
@@ -92,12 +92,12 @@ export class KeySet {
 
   /** Like `refresh`, but rejects if that fails. Resolves with whether the keys have changed. */
   async reload(): Promise<boolean> {
-    const before = this.#ids;
+    const before = this.#lastReadIds;
     // a read that is under way may have begun before the change
     await this.#reading;
     await this.refresh();
     if (this.#failure !== '') throw new Error(this.#failure);
-    return !isDeepStrictEqual(before, this.#ids);
+    return !isDeepStrictEqual(before, this.#lastReadIds);
   }
 
   async #read(): Promise<void> {
@@ -137,8 +137,8 @@ export class KeySet {
     const ids = new Set(await Promise.all(set.keys.map((jwk) => calculateJwkThumbprint(jwk).catch(() => ''))));
     // '' stands for keys of an unknown type, which sign no tokens
     ids.delete('');
-    const removed = new Set([...this.#ids].filter((id) => !ids.has(id)));
-    this.#ids = ids;
+    const removed = new Set([...this.#lastReadIds].filter((id) => !ids.has(id)));
+    this.#lastReadIds = ids;
     this.#keys = { find, readAt: this.#ports.now() };
     if (removed.size > 0) this.#ports.onRemoved(removed);
   }

@@ -37,10 +37,10 @@ export class Origins {
   /** From `--origin`. */
   readonly #patterns: readonly RegExp[];
   /** `#patterns` without those that match every site, such as `*` and `https://*`. */
-  readonly #namedPatterns: readonly RegExp[];
+  readonly #specificPatterns: readonly RegExp[];
   readonly #configuredHosts: ReadonlySet<string>;
   /** Caches the last `Host` header that is always allowed. Nearly all requests have the same one, and parsing is slow. */
-  #allowedHost: string | null = null;
+  #lastAllowedHost: string | null = null;
   #nodeHosts: ReadonlySet<string> = new Set();
   #nodeHostsExpireAt = 0;
 
@@ -60,7 +60,7 @@ export class Origins {
     this.#requiresTokens = usesTokens(options) && !usesCookies;
     this.#usesCookies = usesCookies;
     this.#patterns = options.origins.map(patternOf);
-    this.#namedPatterns = this.#patterns.filter((_, i) => !ANY_SITE.test(options.origins[i]!));
+    this.#specificPatterns = this.#patterns.filter((_, i) => !ANY_SITE.test(options.origins[i]!));
     const nodeUrls = [options.advertise, ...options.seeds.map((seed) => nodeUrlOf(seed))].filter(Boolean);
     this.#configuredHosts = new Set([options.host.toLowerCase(), ...nodeUrls.map(hostOf)]);
   }
@@ -91,7 +91,7 @@ export class Origins {
       const isPageAt = (url: string): boolean => URL.canParse(url) && new URL(url).origin === page.origin;
       const requestedOrigins = [host, publicHost].filter(Boolean).map((name) => `${page.protocol}//${name}`);
       const isOwn = /^https?:$/.test(page.protocol) && requestedOrigins.some(isPageAt);
-      if (isOwn || this.#matchesPattern(origin, this.#namedPatterns)) return;
+      if (isOwn || this.#matchesPattern(origin, this.#specificPatterns)) return;
       if (this.#nodeUrls.some(isPageAt)) return;
     }
     this.#refuse(
@@ -106,7 +106,7 @@ export class Origins {
   allowsCookies(request: RequestHead): boolean {
     const { origin } = request.headers;
     if (origin === undefined || origin === 'null' || !this.#refusesSomeSites) return false;
-    return this.#matchesPattern(origin, this.#namedPatterns) || this.#isOwnPage(origin, request);
+    return this.#matchesPattern(origin, this.#specificPatterns) || this.#isOwnPage(origin, request);
   }
 
   #refuse(why: string): never {
@@ -125,10 +125,11 @@ export class Origins {
    */
   allowsHost({ url = '/', headers }: RequestHead): boolean {
     if (this.#requiresTokens || this.#usesCookies || headers.host === undefined) return true;
-    if (headers.host === this.#allowedHost) return true;
+    if (headers.host === this.#lastAllowedHost) return true;
     const host = hostOf(`http://${headers.host}`);
-    if (isIP(host.replace(/^\[|\]$/g, '')) !== 0 || PRIVATE_NAME.test(host) || this.#configuredHosts.has(host)) {
-      this.#allowedHost = headers.host;
+    const isIpAddress = isIP(host.replace(/^\[|\]$/g, '')) !== 0;
+    if (isIpAddress || PRIVATE_NAME.test(host) || this.#configuredHosts.has(host)) {
+      this.#lastAllowedHost = headers.host;
       return true;
     }
     if (this.#isHostOfNode(host)) return true;

@@ -6,7 +6,7 @@ import { remember } from '../../base/remember.js';
 import type { AskedPattern } from '../embedding.js';
 
 /** A refusal is kept briefly, or each message of a busy channel would cause a call to the app. */
-const REFUSAL_MS = 5_000;
+const REFUSAL_CACHE_MS = 5_000;
 const PATTERNS_MAX = 128;
 const CHANNELS_MAX = 10_000;
 
@@ -16,8 +16,8 @@ export class PatternDecisions {
   /** The app was asked no earlier than this, in milliseconds since 1970. */
   readonly since = Date.now();
   readonly #ask: Ask;
-  /** For each allowed pattern, whether the app called `allowAll`. */
-  readonly #patterns = new Map<string, boolean>();
+  /** Has only the patterns that the app has allowed. */
+  readonly #allowsAllByPattern = new Map<string, boolean>();
   readonly #channels = new Map<string, { readonly isAllowed: boolean; readonly decidedAt: number }>();
 
   constructor(ask: Ask) {
@@ -26,11 +26,11 @@ export class PatternDecisions {
 
   /** `some`: the app decides about each channel. @throws HalodError if the app does not answer */
   async aboutPattern(match: string): Promise<'all' | 'some' | 'none'> {
-    let allowsAll = this.#patterns.get(match);
+    let allowsAll = this.#allowsAllByPattern.get(match);
     if (allowsAll === undefined) {
       allowsAll = false;
       if (!(await this.#ask(match, { allowAll: () => (allowsAll = true) }))) return 'none';
-      remember(this.#patterns, match, allowsAll, PATTERNS_MAX);
+      remember(this.#allowsAllByPattern, match, allowsAll, PATTERNS_MAX);
     }
     return allowsAll ? 'all' : 'some';
   }
@@ -38,7 +38,7 @@ export class PatternDecisions {
   /** @throws HalodError if the app does not answer */
   async allowsChannel(channel: string): Promise<boolean> {
     let known = this.#channels.get(channel);
-    if (known === undefined || (!known.isAllowed && performance.now() > known.decidedAt + REFUSAL_MS))
+    if (known === undefined || (!known.isAllowed && performance.now() > known.decidedAt + REFUSAL_CACHE_MS))
       known = { isAllowed: await this.#ask(channel), decidedAt: performance.now() };
     // deleting first makes the channel the last one to be evicted
     this.#channels.delete(channel);

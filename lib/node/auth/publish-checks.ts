@@ -42,7 +42,6 @@ interface Batch {
   readonly arrivedAt: number;
   /** When `authorize` last answered; at first `arrivedAt`. */
   authorizedAt: number;
-  /** The channels that `authorize` has been asked about. */
   readonly askedChannels: Set<string>;
   /** Set when a message fails with a retryable error. The later messages then fail too, so that the retry keeps their order. */
   failure?: HalodError;
@@ -75,14 +74,14 @@ export class PublishChecks {
   }
 
   /** The messages as they are to be stored; a refused one has an `error`. */
-  async check(client: Client, items: readonly PublishItem[], turns: Turns): Promise<PublishItem[]> {
+  async check(client: Client, items: readonly PublishItem[], appCalls: Turns): Promise<PublishItem[]> {
     const arrivedAt = this.#context().now();
     const batch: Batch = { client, arrivedAt, authorizedAt: arrivedAt, askedChannels: new Set() };
-    const verdicts = await Promise.all(items.map((item) => this.#enqueue(batch, item, turns)));
+    const verdicts = await Promise.all(items.map((item) => this.#enqueue(batch, item, appCalls)));
     return verdicts.map(({ checked }) => checked);
   }
 
-  #enqueue(batch: Batch, sent: PublishItem, turns: Turns): Promise<Verdict> {
+  #enqueue(batch: Batch, sent: PublishItem, appCalls: Turns): Promise<Verdict> {
     const sessionOrId = sent.publisher ?? sent.id;
     const key = JSON.stringify([batch.client.user, sent.channel, sessionOrId]);
     const previous = this.#lastPending.get(key) ?? this.#remembered.get(key);
@@ -95,7 +94,7 @@ export class PublishChecks {
         return { sent, checked: { ...sent, error } };
       }
     };
-    const verdict = turns.run(sent.channel, judge, previous);
+    const verdict = appCalls.run(sent.channel, judge, previous);
     if (sessionOrId === undefined) return verdict;
     const onSettled = (last?: Verdict): void => {
       if (this.#lastPending.get(key) !== verdict) return;
@@ -130,7 +129,7 @@ export class PublishChecks {
     if (firstAttempt !== undefined && !firstAttempt.checked.error && isSameMessage(firstAttempt.sent, item))
       return { ...firstAttempt.checked, ageMs };
     const isKnownInOrder = seq <= 1 || previous?.sent.seq === seq - 1 || this.#remembered.has(key + (seq - 1));
-    // requests and retries can arrive out of order
+    // requests and retries can arrive out of order, so ask the channel's owner whether it has the preceding message
     if (!isKnownInOrder) await publishHook.checkOrder(user, item);
     this.#refuseIfWaitedTooLong(item, batch.authorizedAt);
     const checked = await publishHook.check(client, user, item).catch((error) => failBatchIfRetryable(batch, error));

@@ -75,7 +75,7 @@ export class PublishHook {
 
   /** Resolves with the message as it is to be stored. `user`: its sender as readers will see it. @throws HalodError */
   async check(sender: Sender, user: string, item: PublishItem): Promise<PublishItem> {
-    // of the two kinds of message that end a channel, only an `end` with data is checked
+    // `end: 'error'` (the kind `failure`) and `end: true` without data close the channel, and give readers no message to check
     if (item.kind === 'failure' || (item.kind === 'end' && item.data === 'null')) return item;
     const who = { user: item.as ?? sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
     return this.#ask(who, item).catch((error: unknown) => this.#acceptIfAlreadyStored(item, user, error));
@@ -86,7 +86,7 @@ export class PublishHook {
     const { result } = await this.#probe(item, user);
     if (result.ok) return;
     const error = new HalodError(result.code, result.message);
-    // `order` is retryable. Other errors are ignored, because a probe that is in order fails as an edit of no message.
+    // Even a probe that is in order fails, because it edits no existing message, so most final errors are ignored. `order` is retryable.
     if (error.retry || error.code === 'publisher-unknown') throw error;
   }
 
@@ -97,7 +97,7 @@ export class PublishHook {
     const { channel, key, replaces, publisher = '', seq = 0 } = item;
     const id = messageIdOf({ explicitId: item.id ?? '', publisher, seq });
     const schema = this.#schemas.find(([pattern]) => matches(pattern, channel))?.[1];
-    const decide = async (): Promise<unknown> => {
+    const findReplacement = async (): Promise<unknown> => {
       const data: unknown = typeof item.data === 'string' ? JSON.parse(item.data) : item.data;
       const keep = item.kind !== 'ephemeral';
       const isRemoval = key !== undefined && keep && data === null;
@@ -110,7 +110,7 @@ export class PublishHook {
       if (isRemoval) return undefined;
       return changed === undefined ? validated : changed;
     };
-    const decision = decide().catch((error: unknown) => this.#throwForAppError(error));
+    const decision = findReplacement().catch((error: unknown) => this.#throwForAppError(error));
     const replacement = await withTimeout(decision).catch((error: HalodError) => {
       throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
     });
@@ -129,8 +129,9 @@ export class PublishHook {
     const { edit, result } = await this.#probe(item, user);
     const { kind: _, ...plain } = item;
     if (result.ok) return { ...plain, ...edit, key: undefined, while: undefined, ifAbsent: undefined };
-    const failure = new NoAnswer(result.code, result.message);
-    throw failure.retry && failure.code !== 'order' ? failure : error;
+    const probeError = new NoAnswer(result.code, result.message);
+    const mayBeStored = probeError.retry && probeError.code !== 'order';
+    throw mayBeStored ? probeError : error;
   }
 
   /**

@@ -57,7 +57,7 @@ export class Revoker {
     this.#ports = ports;
   }
 
-  /** @throws Error if the revocations cannot be read */
+  /** `directory` is '' without `--data`. @throws Error if the revocations cannot be read */
   async open(directory: string): Promise<void> {
     if (directory === '') return;
     this.#file = new RevocationFile(directory, () => this.#ports.core().revocations.all);

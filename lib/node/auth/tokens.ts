@@ -164,15 +164,15 @@ export class Tokens {
       let principal: Principal | null = null;
       // the two kinds of algorithms never share a key, so that a public key is never used as an HMAC secret
       if (keySet === null || header.alg === 'HS256') {
-        principal = await this.#checkWith(await this.#secrets, token);
+        principal = await this.#verifyWithAny(await this.#secrets, token);
         // the secret may have been removed during the check
         if (principal !== null && !this.#secretIds.includes(principal.keyId)) principal = null;
       } else {
         const keys = await keySet.keysFor(header);
-        principal = await this.#checkWith(keys, token);
+        principal = await this.#verifyWithAny(keys, token);
         // without a key id, only the signature shows that the issuer has a new key
         if (keys.length > 0 && header.kid === undefined)
-          principal ??= await this.#checkWith(await keySet.newestKeysFor(header), token);
+          principal ??= await this.#verifyWithAny(await keySet.newestKeysFor(header), token);
       }
       if (principal !== null) return principal;
     } catch (error) {
@@ -193,7 +193,7 @@ export class Tokens {
   }
 
   /** null if none of the keys has signed the token. */
-  async #checkWith(keys: readonly VerificationKey[], token: string): Promise<Principal | null> {
+  async #verifyWithAny(keys: readonly VerificationKey[], token: string): Promise<Principal | null> {
     const { jwtVerify, errors } = await import('jose');
     const { tokenIssuer, tokenLifetimeMs, centrifugo } = this.#options;
     for (const { id, key } of keys) {
@@ -318,7 +318,7 @@ function readClaims(
   const now = Date.now();
   const validFrom = iat === undefined ? now : iat * 1_000;
   if (validFrom > now + CLOCK_SKEW_MS) throw notYetValid('iat', validFrom - now);
-  // at the maximum lifetime, a year, a longer token is not refused but expires early
+  // if --token-lifetime is at its maximum of a year, a longer token is accepted, and `expiresAt` below cuts it to a year
   if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR)
     throw unauthorized('the token is valid for longer than --token-lifetime allows');
   if (typeof jti === 'string' && jti.length > LIMITS.revokedNameBytesMax)

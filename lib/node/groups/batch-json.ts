@@ -17,8 +17,8 @@ const LOG_ID_BYTES = 8;
 class BatchWriter extends ByteWriter {
   readonly #entry = new EntryReader();
   /** Consecutive messages often have the same time. */
-  #time = -1;
-  #timeJson = '';
+  #lastTime = -1;
+  #lastTimeJson = '';
 
   write(entries: readonly EntryBytes[], others: object): Uint8Array {
     this.clear();
@@ -40,26 +40,26 @@ class BatchWriter extends ByteWriter {
   #message(entry: EntryReader): void {
     const { buffer, seq } = entry;
     this.#ascii('{"id":"');
-    this.#name(buffer, entry.hasExplicitId ? entry.idAt : entry.publisherAt);
+    this.#lengthPrefixed(buffer, entry.hasExplicitId ? entry.idAt : entry.publisherAt);
     if (!entry.hasExplicitId) this.#number('.', seq, 10);
     this.#ascii('","channel":"');
-    this.#name(buffer, entry.channelAt);
+    this.#lengthPrefixed(buffer, entry.channelAt);
     this.#ascii('","data":');
     this.at += buffer.copy(this.buffer, this.at, entry.dataAt, entry.start + entry.length);
     this.#ascii(',"position":"1~');
     this.#bytes(buffer, entry.logAt, LOG_ID_BYTES);
     this.#number('.', entry.s, 36);
-    if (entry.time !== this.#time) this.#timeJson = `","time":${entry.time}`;
-    this.#time = entry.time;
-    this.#ascii(this.#timeJson);
+    if (entry.time !== this.#lastTime) this.#lastTimeJson = `","time":${entry.time}`;
+    this.#lastTime = entry.time;
+    this.#ascii(this.#lastTimeJson);
     if (entry.hasUser && !entry.isOfUser(ANONYMOUS)) {
       this.#ascii(',"user":"');
-      this.#name(buffer, entry.userAt);
+      this.#lengthPrefixed(buffer, entry.userAt);
       this.#ascii('"');
     }
     if (seq > 0) {
       this.#ascii(',"publisher":"');
-      this.#name(buffer, entry.publisherAt);
+      this.#lengthPrefixed(buffer, entry.publisherAt);
       this.#number('","seq":', seq, 10);
     }
     this.#ascii('}');
@@ -76,8 +76,7 @@ class BatchWriter extends ByteWriter {
     this.at += text.length;
   }
 
-  /** Copies a text that is stored after one byte with its length. */
-  #name(from: Buffer, at: number): void {
+  #lengthPrefixed(from: Buffer, at: number): void {
     this.#bytes(from, at + 1, from[at]!);
   }
 

@@ -34,7 +34,7 @@ export function nextFrom(fields: object): { limit: number; waitMs: number } {
   return { limit, waitMs: Math.round(1_000 * wait) };
 }
 
-/** A worker's indexes count only messages, the core's also gaps. The receipt says where the gaps are, so any node can convert them. */
+/** A worker numbers only the messages of a batch, but the core numbers its gaps too. The receipt says where the gaps are, so any node can convert them. */
 export function receiptOf({ receipt, items }: WorkBatch): string {
   const gaps = items.reduce((bits, { gap }, i) => (gap === undefined ? bits : bits | (1n << BigInt(i))), 0n);
   return `${receipt}.${items.length}${gaps === 0n ? '' : `.${gaps.toString(16)}`}`;
@@ -52,15 +52,15 @@ export function acknowledgementFrom(fields: object): Acknowledgement {
     if (isGap) gaps.push(i);
     else messages.push(i);
   }
-  const itemsOf = (name: string, indexes: unknown): number[] => {
+  const coreIndexesOf = (name: string, indexes: unknown): number[] => {
     if (!Array.isArray(indexes) || !indexes.every((i) => Number.isInteger(i) && i in messages))
       refuse(`${name} must be a list of indexes into the ${messages.length} messages of the receipt, beginning at 0`);
     return [...new Set<number>(indexes)].map((i) => messages[i]!);
   };
   return {
     receipt,
-    done: done === undefined ? done : [...gaps, ...itemsOf('done', done)],
-    failed: itemsOf('failed', failed),
+    done: done === undefined ? done : [...gaps, ...coreIndexesOf('done', done)],
+    failed: coreIndexesOf('failed', failed),
   };
 }
 

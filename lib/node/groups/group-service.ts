@@ -106,7 +106,7 @@ export class GroupService {
     return new Consumer(name, link, reads, handler, options, this.#localWorkers);
   }
 
-  /** Sends waiting workers to other nodes. If this process has workers, returns a promise that gives them some seconds to finish. */
+  /** Sends waiting workers to other nodes. If this process has workers, returns a promise that gives them as long to finish as HTTP requests get. */
   leave(): Promise<void> | undefined {
     const closed = [...this.#localWorkers].map((consumer) => consumer.close());
     this.#isLeaving = true;

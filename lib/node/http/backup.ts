@@ -52,10 +52,10 @@ export function lostNodes({ membership }: Pick<Core, 'membership'>, copies: numb
     ({ record }) => record.state !== 'left' && !hasSuccessor(record, members),
   );
   // `failed` is in the order of time, so look at each run of `copies` nodes
-  const together = failed.flatMap(({ forgottenAt }, i) => {
+  const failedTogether = failed.flatMap(({ forgottenAt }, i) => {
     const group = failed.slice(i, i + copies);
     return group.length === copies && group.at(-1)!.forgottenAt - forgottenAt < FAILED_TOGETHER_MS ? group : [];
   });
   const reason = 'failed together with all other holders of some channels, and is no longer a member';
-  return [...new Set(together)].map(({ record: { id, url } }) => ({ id, url, reason }));
+  return [...new Set(failedTogether)].map(({ record: { id, url } }) => ({ id, url, reason }));
 }

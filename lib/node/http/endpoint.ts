@@ -65,7 +65,7 @@ export class HttpEndpoint {
   constructor(ports: EndpointPorts) {
     this.#ports = ports;
     this.lastAnswers = new LastAnswers(ports.fastPath);
-    this.open(HALOD_PROTOCOL);
+    this.addProtocol(HALOD_PROTOCOL);
     this.#peerServer = createWebSocketServer({
       // raised once the link is up
       maxPayload: NEW_LINK_PAYLOAD_MAX,
@@ -74,7 +74,7 @@ export class HttpEndpoint {
   }
 
   /** Accepts WebSockets at the protocol's path. Call it before `prepare`. */
-  open(protocol: WebSocketProtocol): void {
+  addProtocol(protocol: WebSocketProtocol): void {
     const server = createWebSocketServer({
       maxPayload: LIMITS.clientFrameBytesMax,
       WebSocket: ClientSocket,
@@ -111,7 +111,7 @@ export class HttpEndpoint {
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {
     if (!this.#pipelining.admits(response)) return;
-    // `release` marks the connection as recently used; a pipelined request has no socket yet, and does not count
+    // `release` makes this connection the last to be closed for room; a pipelined request has no socket yet, and does not count
     if (response.socket !== null) this.#ports.keeper.release(request.socket);
     this.lastAnswers.onRequest(request, response);
     const isAdmitted = this.#ports.hasRoom() || MONITORING_PATHS.test(request.url ?? '');

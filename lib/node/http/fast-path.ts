@@ -100,7 +100,7 @@ class FastConnection {
     if (this.#incoming !== null) return this.#receive(this.#incoming, chunk, context);
     const head = readSimpleHead(chunk);
     if (head?.kind === 'upgrade') return this.#upgrade(head, chunk);
-    const access = head === null ? null : this.#accessOf(head, context);
+    const access = head === null ? null : this.#fastPathAccessOf(head, context);
     if (head === null || access === null) return this.#handOver(chunk);
     // only an API key protects a connection from being closed to make room
     if (context.authenticator.trustsEveryone) ports.keeper.release(this.socket);
@@ -113,7 +113,7 @@ class FastConnection {
   };
 
   /** Null unless the sender is an app to which no quota and no publish hook applies. */
-  #accessOf(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
+  #fastPathAccessOf(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
     const { headers } = head;
     if (headers.origin !== undefined) return null;
     try {
@@ -227,6 +227,7 @@ class FastConnection {
   };
 }
 
+/** Null for an invalid body, which is handed over to `node:http` and refused there. */
 function tryRead(body: Buffer, { mistakes }: NodeContext): PublishCall | null {
   try {
     return readPublishBody(bodyText(body), mistakes.checkNames);

@@ -72,7 +72,6 @@ export class StaticFiles {
   readonly #servesClientModules: boolean;
   readonly #hasConsolePage: boolean;
   readonly #assetsDirectory: string;
-  /** Read at the first request, and then kept. */
   #files: Promise<ReadonlyMap<string, StaticFile>> | null = null;
   #consoleFiles: Promise<ReadonlyMap<string, StaticFile>> | null = null;
 

@@ -30,8 +30,8 @@ export async function callGroups(
   const isRead = method === 'GET' || method === 'HEAD';
   // only a limited key has `rights`; the API key may do everything
   const { rights } = access;
-  if (rights !== undefined && !rights.group.includes(name) && !(isRead && rights.inspect.length > 0))
-    throw lacksRight(`the right group:${name.slice(0, LIMITS.groupNameBytesMax)}`);
+  const isAllowed = rights === undefined || rights.group.includes(name) || (isRead && rights.inspect.length > 0);
+  if (!isAllowed) throw lacksRight(`the right group:${name.slice(0, LIMITS.groupNameBytesMax)}`);
   if (method === 'DELETE') return groups.delete(name).then(() => JSON.stringify({ name }));
   if (isRead) return JSON.stringify(await groups.info(name));
   const fields = parseObject((await readBody(response.req)) || '{}');

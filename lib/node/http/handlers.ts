@@ -68,7 +68,8 @@ export type Handler<Given = Call> = (call: Given, context: NodeContext) => void 
 /** Answers once every message is stored or has failed. JSON data is passed on as the text that came in. */
 export async function publish(call: Call, context: NodeContext): Promise<void> {
   const { request, response, access, quotas } = call;
-  if ((call.target.query.get('author') ?? access.user) !== access.user)
+  const expectedUser = call.target.query.get('author') ?? access.user;
+  if (expectedUser !== access.user)
     throw new HalodError('unauthorized', 'the request has the login of another user than its author');
   // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
   if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
@@ -103,7 +104,8 @@ export async function stream(call: Call, context: NodeContext): Promise<void> {
  * ends when the token expires.
  */
 function endWhenKeyIsRemoved({ response, access }: Call, { expiry }: NodeContext): void {
-  if (access.grants.expiresAt !== Number.POSITIVE_INFINITY) return;
+  const hasToken = access.grants.expiresAt !== Number.POSITIVE_INFINITY;
+  if (hasToken) return;
   const bearer = { onTokenExpiry: () => void response.destroy() };
   expiry.add(bearer, access);
   response.once('close', () => expiry.delete(bearer));

@@ -14,7 +14,6 @@ import { FastPath } from './fast-path.js';
 import { endWithTimeout, rawError } from './respond.js';
 import { Sockets } from './sockets.js';
 
-/** How long a client may take to send a request. */
 export interface RequestTimeouts {
   readonly headersMs: number;
   readonly requestMs: number;
@@ -39,7 +38,7 @@ export class HttpListener {
   readonly endpoint: HttpEndpoint;
   #tls: TlsTerminator | null = null;
   /** Requests that wait until the port is closed; null unless it is being closed. */
-  #delayed: (() => void)[] | null = null;
+  #waitingForClose: (() => void)[] | null = null;
 
   constructor(stats: Pick<Stats, 'sockets'>, timeouts: RequestTimeouts) {
     this.#httpServer = createServer({
@@ -57,7 +56,7 @@ export class HttpListener {
       keeper: this.#sockets,
       idleMs: this.#httpServer.keepAliveTimeout,
       handOverAfterMs: Math.min(FAST_PATH_WAIT_MS, timeouts.checkMs),
-      context: () => (this.#delayed === null ? this.endpoint.context : null),
+      context: () => (this.#waitingForClose === null ? this.endpoint.context : null),
       onUpgrade: (request, socket, head) => this.endpoint.onUpgrade(request, socket, head),
       handOver: (socket) => this.#httpServer.emit('connection', socket),
     });
@@ -70,8 +69,8 @@ export class HttpListener {
     });
     this.#httpServer.on('clientError', onClientError);
     this.#httpServer.on('request', (request, response) => {
-      if (this.#delayed === null) this.endpoint.onRequest(request, response);
-      else this.#delayed.push(() => this.endpoint.onRequest(request, response));
+      if (this.#waitingForClose === null) this.endpoint.onRequest(request, response);
+      else this.#waitingForClose.push(() => this.endpoint.onRequest(request, response));
     });
     this.#httpServer.on('upgrade', (request, socket, head) => this.endpoint.onUpgrade(request, socket, head));
   }
@@ -120,13 +119,13 @@ export class HttpListener {
    * Meanwhile requests wait, because each answer would make its client open the next connection.
    */
   async stopAccepting(): Promise<void> {
-    if (this.#delayed !== null) return;
+    if (this.#waitingForClose !== null) return;
     const delayed: (() => void)[] = [];
-    this.#delayed = delayed;
+    this.#waitingForClose = delayed;
     await acceptBacklog(this.#netServer);
     this.#netServer.close();
     this.#closeIdle();
-    this.#delayed = null;
+    this.#waitingForClose = null;
     for (const handle of delayed) handle();
   }
 

@@ -79,7 +79,7 @@ export class Listeners {
     }
     if (this.#options.centrifugo) {
       const { CENTRIFUGO_PROTOCOL } = await import('../protocols/centrifugo/protocol.js');
-      for (const { endpoint } of this.#all) endpoint.open(CENTRIFUGO_PROTOCOL);
+      for (const { endpoint } of this.#all) endpoint.addProtocol(CENTRIFUGO_PROTOCOL);
     }
     await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#gateway);
     await this.#admin?.endpoint.prepare(context, links, 'all');

@@ -134,8 +134,7 @@ new Counter({ name: 'first', help: 'Never reported', registers: [] }).inc();
 export class Metrics {
   readonly #context: NodeContext;
   #registry: Registry | null = null;
-  /** Copies the current values into the registry. */
-  #collect: () => void = () => {};
+  #copyValuesToRegistry: () => void = () => {};
   #collectGroups = async (): Promise<void> => {};
 
   constructor(context: NodeContext) {
@@ -146,7 +145,7 @@ export class Metrics {
     this.#registry ??= this.#create();
     const registry = this.#registry;
     await this.#collectGroups();
-    this.#collect();
+    this.#copyValuesToRegistry();
     return { text: await registry.metrics(), type: registry.contentType };
   }
 
@@ -171,7 +170,7 @@ export class Metrics {
     this.#addSources(registry);
     this.#addSettings(registry);
     this.#collectGroups = addGroupMetrics(this.#context, registry);
-    this.#collect = () => {
+    this.#copyValuesToRegistry = () => {
       const { core, stats } = this.#context;
       // prom-client can only add to a counter, so start from 0 each time
       for (const counter of counters.values()) counter.reset();

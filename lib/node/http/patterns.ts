@@ -9,7 +9,7 @@ import { historyJson } from '../../wire/client/codec-json.js';
 import { PATTERN_WAIT_S } from '../../wire/client/pattern-pages.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
-import { type PatternReading, readPage, readPageOrState, readStatePage, Waits } from '../patterns/pages.js';
+import { type PatternReading, PendingReads, readPage, readPageOrState, readStatePage } from '../patterns/pages.js';
 import { PatternEventStream } from '../patterns/stream.js';
 import { afterFrom, streamStartFrom, wholeNumber } from './request.js';
 import { sendJson } from './respond.js';
@@ -20,7 +20,7 @@ const NO_WAIT_MS = 0;
 
 export interface PatternCall extends Omit<Reader, 'channels' | 'body'> {
   readonly quotas: readonly Quota[];
-  /** What follows the path of the route. */
+  /** The channel in the path, as in `/v1/history/a`; null if there is none. */
   readonly rest: string | null;
 }
 
@@ -39,9 +39,9 @@ export async function servePattern(
       'match is one pattern, read with GET, and without a channel, before or presence',
     );
   checkServing(context);
-  const waits = new Waits();
-  response.on('close', () => waits.close());
-  const reading = { context, client: access, match, waits };
+  const pendingReads = new PendingReads();
+  response.on('close', () => pendingReads.close());
+  const reading = { context, client: access, match, pendingReads };
   if (kind === 'subscribe') return stream(call, reading);
   if (kind === 'state') return sendJson(response, 200, await stateJson(reading, quotas));
   const json = await pageJson(kind, call, reading);

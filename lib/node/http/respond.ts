@@ -107,7 +107,7 @@ export function rawError(error: HalodError, ...headers: string[]): string {
   ].join('\r\n');
 }
 
-/** Call it only for an allowed origin. */
+/** Sets the CORS headers. The caller must have checked the origin. */
 export function allowOrigin(response: ServerResponse, origin: string, allowsCookies: boolean): void {
   response.setHeader('access-control-allow-origin', origin);
   if (allowsCookies) response.setHeader('access-control-allow-credentials', 'true');

@@ -37,7 +37,6 @@ export interface Reader {
   readonly response: ServerResponse;
   readonly target: Target;
   readonly access: Access;
-  /** The requested channels, in their order. */
   readonly channels: readonly string[];
   /** Only with POST. */
   readonly body: Subscriptions | undefined;
@@ -130,7 +129,7 @@ export function framingFor(accept = '*/*'): 'sse' | 'ndjson' {
 
 /**
  * With the option `relay`, clients reach the nodes through a load balancer. A node that leaves makes its clients reconnect.
- * If the balancer sends them back to it, they must retry.
+ * If the balancer sends them back to it, they must retry, and `onTurnedAway` gives them more time to move.
  * @throws HalodError `draining`
  */
 export function checkNotDraining({ core, options, now }: NodeContext): void {
@@ -153,9 +152,10 @@ export function checkServing(context: NodeContext): void {
 function tryRedirect(reader: Reader, context: NodeContext): boolean {
   const { request, response, target, access, channels } = reader;
   const { balance } = context.core;
-  const leavesUnlessRelayed = isEventSource(request) ? 'if-busy' : 'freely';
-  const leaves = mustRelay(reader, context) ? 'never' : leavesUnlessRelayed;
-  const home = balance.place({ user: access.user, channel: channels[0] ?? '', leaves });
+  // an EventSource would keep the other node's URL forever, so only a busy node redirects it
+  const redirectRuleOfClient = isEventSource(request) ? 'if-busy' : 'freely';
+  const redirectRule = mustRelay(reader, context) ? 'never' : redirectRuleOfClient;
+  const home = balance.place({ user: access.user, channel: channels[0] ?? '', leaves: redirectRule });
   if (home === 'here') return false;
   // an idle connection would use one of the file descriptors that are reserved for other nodes and the app
   if (balance.isFull) response.setHeader('connection', 'close');

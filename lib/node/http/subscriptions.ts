@@ -9,7 +9,6 @@ import type { NodeContext } from '../node-context.js';
 import { parseObject } from './request.js';
 
 export interface Subscriptions {
-  /** Where to start in each channel. */
   readonly starts: ReadonlyMap<string, After>;
   readonly presence: ReadonlyMap<string, PresenceRequest>;
   readonly waitMs: number | undefined;
@@ -36,8 +35,7 @@ export function parseSubscriptions(body: string, { options, mistakes }: NodeCont
     checkChannel(channel);
     mistakes.checkNames('field', Object.keys(item), ['channel', 'after', 'presence']);
     if (typeof after !== 'string') throw new HalodError('bad-position', 'after must be a string');
-    // only to refuse an invalid position
-    parseAfter(after);
+    parseAfter(after); // throws if it is invalid
     starts.set(channel, after);
     const request = readPresenceRequest(wanted);
     if (request !== undefined) presence.set(channel, request);

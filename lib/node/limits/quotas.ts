@@ -81,7 +81,8 @@ export class Quotas {
   connect(request: IncomingMessage, kind: 'connection' | 'poll'): Allowance {
     const address = this.#clientAddresses.of(request);
     const quota = this.#byAddress.of(address);
-    if (quota !== null && !quota.connect(kind))
+    const isAdmitted = quota === null || quota.connect(kind);
+    if (!isAdmitted)
       throw this.#refusal(`too many connections from this address; ${quota.describeConnectLimit('address')}`);
     return new Allowance(this, address, quota);
   }

@@ -19,10 +19,10 @@ export class TurnBudget {
   readonly #now: () => number;
   readonly #queue = new FairQueue<Pausable, never>();
   /** False until a client has sent something in this turn. */
-  #isCounting = false;
+  #hasTurnBegun = false;
   #beganAt = 0;
   /** The connection that has sent something in this turn, if there is exactly one. */
-  #sender: Pausable | 'none' | 'several' = 'none';
+  #onlySender: Pausable | 'none' | 'several' = 'none';
 
   constructor(now: () => number) {
     this.#now = now;
@@ -30,8 +30,8 @@ export class TurnBudget {
 
   /** If the time of this turn is used up, pauses the connection until a later turn, and returns true. */
   pauseIfUsedUp(connection: Pausable, user: string, address: string): boolean {
-    this.#sender = this.#sender === 'none' || this.#sender === connection ? connection : 'several';
-    if (!this.#isCounting) {
+    this.#onlySender = this.#onlySender === 'none' || this.#onlySender === connection ? connection : 'several';
+    if (!this.#hasTurnBegun) {
       this.#begin();
       return false;
     }
@@ -53,19 +53,19 @@ export class TurnBudget {
   }
 
   get #isUsedUp(): boolean {
-    const isAlone = this.#sender !== 'several' && this.#queue.size === 0;
+    const isAlone = this.#onlySender !== 'several' && this.#queue.size === 0;
     return this.#now() - this.#beganAt >= (isAlone ? LONE_CLIENT_TIME_MS : CLIENT_TIME_PER_TURN_MS);
   }
 
   #begin(): void {
-    this.#isCounting = true;
+    this.#hasTurnBegun = true;
     this.#beganAt = this.#now();
     setImmediate(this.#onNextTurn);
   }
 
   readonly #onNextTurn = (): void => {
-    this.#isCounting = false;
-    this.#sender = 'none';
+    this.#hasTurnBegun = false;
+    this.#onlySender = 'none';
     if (this.#queue.size === 0) return;
     this.#begin();
     this.#resumeNext();

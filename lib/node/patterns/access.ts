@@ -8,8 +8,8 @@ import { askAll } from '../auth/authorizer.js';
 import type { PatternDecisions } from '../auth/pattern-decisions.js';
 import type { NodeContext } from '../node-context.js';
 
-/** Those of the channels that the client may read now. @throws HalodError if it may not read the pattern */
-export async function allowedOf(
+/** With no `channels`, it only checks the pattern. @throws HalodError if the client may not read the pattern */
+export async function readableChannels(
   client: ClientAccess,
   match: string,
   channels: Iterable<string>,
@@ -18,7 +18,7 @@ export async function allowedOf(
   const { permissions } = context.core;
   const allowed = new Set(channels);
   const { decisions } = client.grants;
-  let decided = client;
+  let clientWithDecisions = client;
   // the client's rights come from the app's `authorize` hook, whose answers are cached
   if (decisions instanceof AppDecisions) {
     if (permissions.hasOutdatedDecisions(withDecisions(client, decisions.patterns))) decisions.forgetPatterns();
@@ -31,16 +31,16 @@ export async function allowedOf(
       await askAll([...allowed], async (channel) => {
         if (!(await patterns.allowsChannel(channel))) allowed.delete(channel);
       });
-    decided = withDecisions(client, patterns);
+    clientWithDecisions = withDecisions(client, patterns);
     // the cached answers may have been revoked while the app was being asked
-    if (patterns !== decisions.patterns || permissions.hasOutdatedDecisions(decided))
+    if (patterns !== decisions.patterns || permissions.hasOutdatedDecisions(clientWithDecisions))
       throw new HalodError('unavailable', 'the application has to be asked again; try again');
   }
   permissions.checkNotRevoked(client);
   // without the user's name, because a user named `*` does not own `@*`
   const isGranted = maySubscribe(client.grants, match.includes('*') ? '' : client.user, match);
-  if (!isGranted || !permissions.maySubscribe(decided, match)) throw refusal(client, match, context);
-  for (const channel of allowed) if (!permissions.maySubscribe(decided, channel)) allowed.delete(channel);
+  if (!isGranted || !permissions.maySubscribe(clientWithDecisions, match)) throw refusal(client, match, context);
+  for (const channel of allowed) if (!permissions.maySubscribe(clientWithDecisions, channel)) allowed.delete(channel);
   return allowed;
 }
 

@@ -11,15 +11,15 @@ import { HistoryMessage } from '../../wire/client/codec-json.js';
 import { checkPattern, type PageAnswer } from '../../wire/client/pattern-pages.js';
 import { query } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
-import { allowedOf } from './access.js';
+import { readableChannels } from './access.js';
 import { contentOf } from './page-content.js';
 
 const STATE = /^state(?:$|-)/;
-/** A cursor of the core may end with the channel at which the next page begins. */
+/** A cursor of the core has up to three parts. The third is the channel at which the next page begins. */
 const CURSOR_CHANNEL = /^\S+ \S+ (.+)$/s;
 
 /** Withdraws the reads of a reader that has gone. It is cheaper than an AbortSignal, whose listeners would change for each page. */
-export class Waits extends Set<() => void> {
+export class PendingReads extends Set<() => void> {
   isClosed = false;
 
   close(): void {
@@ -32,7 +32,7 @@ export interface PatternReading {
   readonly context: NodeContext;
   readonly client: ClientAccess;
   readonly match: string;
-  readonly waits: Waits;
+  readonly pendingReads: PendingReads;
 }
 
 export interface ReadPage extends PageAnswer {
@@ -58,12 +58,12 @@ export async function readPage(
 ): Promise<ReadPage> {
   const { context, client, match } = reading;
   checkPattern(match);
-  await allowedOf(client, match, [], context);
+  await readableChannels(client, match, [], context); // throws if the pattern is forbidden
   // the core answers `now` at once, so a reader that wants to wait needs a second read from that position
   const from = after === 'now' && waitMs > 0 ? (await readItems(reading, after, 0, 1)).position : after;
   const { items, position } = await readItems(reading, from, waitMs, Math.min(limit, LIMITS.patternPageMax));
   const all = contentOf(items);
-  const allowed = await allowedOf(client, match, all.channels, context);
+  const allowed = await readableChannels(client, match, all.channels, context);
   const isAllowed = ({ channel }: { readonly channel: string }): boolean =>
     channel === ALL_CHANNELS || allowed.has(channel);
   const messages = allowed.size === all.channels.size ? all.messages : all.messages.filter(isAllowed);
@@ -75,41 +75,42 @@ export async function readPage(
 }
 
 function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {
-  const { context, client, match, waits } = reading;
+  const { context, client, match, pendingReads } = reading;
   const user = accountOf(client.user, client.grants);
   return query<PatternPage>(context, (core, answer, now) => {
-    if (waits.isClosed) throw readerGone();
+    if (pendingReads.isClosed) throw readerGone();
     const abort = (): void => {
       withdraw();
       answer({ ok: false, error: readerGone().toBody() });
     };
     const done: typeof answer = (result) => {
-      waits.delete(abort);
+      pendingReads.delete(abort);
       answer(result);
     };
     const read = { choice: { names: [match], isLiteral: false }, after, limit, waitMs, user };
     const withdraw = core.readPattern(read, done, now);
-    waits.add(abort);
+    pendingReads.add(abort);
   });
 }
 
 /** @throws HalodError */
 export async function readStatePage(reading: PatternReading, after: string): Promise<ReadPage> {
-  const { context, client, match, waits } = reading;
+  const { context, client, match, pendingReads } = reading;
   checkPattern(match);
-  await allowedOf(client, match, [], context);
+  await readableChannels(client, match, [], context); // throws if the pattern is forbidden
   const choice = { names: [match], isLiteral: false };
   const shown: HistoryMessage[] = [];
-  for (let cursor = after.replace(STATE, ''); !waits.isClosed; ) {
+  for (let cursor = after.replace(STATE, ''); !pendingReads.isClosed; ) {
     const { entries, next } = await query<PatternStatePage>(context, (core, answer, now) =>
       core.readPatternState(choice, cursor, answer, now),
     );
-    const inCursor = CURSOR_CHANNEL.exec(next ?? '')?.slice(1) ?? [];
-    const allowed = await allowedOf(client, match, [...entries.map(({ channel }) => channel), ...inCursor], context);
+    const cursorChannels = CURSOR_CHANNEL.exec(next ?? '')?.slice(1) ?? [];
+    const channels = [...entries.map(({ channel }) => channel), ...cursorChannels];
+    const allowed = await readableChannels(client, match, channels, context);
     for (const entry of entries) if (allowed.has(entry.channel)) shown.push(new HistoryMessage(entry));
     if (next === undefined) return { messages: shown, position: '', gap: false };
     // a cursor must not tell the reader the name of a channel that it may not read
-    if (inCursor.every((channel) => allowed.has(channel)))
+    if (cursorChannels.every((channel) => allowed.has(channel)))
       return { messages: shown, position: `state-${next}`, gap: false, more: true };
     cursor = next;
   }
@@ -120,7 +121,7 @@ function readerGone(): HalodError {
   return new HalodError('bad-request', 'the connection was closed');
 }
 
-/** The bytes of the messages that were published before this time. Like missed messages, they count towards the reader's limits. */
-export function bytesBefore({ messages }: ReadPage, time: number): number {
+/** Messages from before a reader began are like missed messages, so they count towards the reader's limits. */
+export function bytesPublishedBefore({ messages }: ReadPage, time: number): number {
   return messages.reduce((sum, message) => (message.time < time ? sum + message.json.length : sum), 0);
 }

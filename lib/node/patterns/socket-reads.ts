@@ -8,7 +8,7 @@ import type { Session } from '../../core/clients/session/session.js';
 import { checkPattern, PATTERN_WAIT_S } from '../../wire/client/pattern-pages.js';
 import type { ClientMessageOf } from '../../wire/messages.js';
 import type { ClientConnection } from '../pipeline/connection.js';
-import { bytesBefore, readPageOrState, Waits } from './pages.js';
+import { bytesPublishedBefore, PendingReads, readPageOrState } from './pages.js';
 
 type Request = ClientMessageOf<'history'>;
 
@@ -18,7 +18,7 @@ const READING_MS = 2_000;
 export class SocketReads {
   readonly #session: Session;
   readonly #connection: ClientConnection;
-  readonly #waits = new Waits();
+  readonly #pendingReads = new PendingReads();
   /** Since when the client has read without a break, by pattern and next position. Only older messages count towards its quota. */
   readonly #readingSince = new Map<string, number>();
   readonly #unanswered = new Set<Request>();
@@ -47,7 +47,7 @@ export class SocketReads {
   }
 
   close(): void {
-    this.#waits.close();
+    this.#pendingReads.close();
   }
 
   async #answer({ ref, match = '', after = 'now', wait = 0, limit }: Request): Promise<void> {
@@ -59,9 +59,9 @@ export class SocketReads {
     if (connection.isInDebt) throw rateError();
     const since = this.#readingSince.get(`${match}\n${after}`) ?? Date.now();
     this.#readingSince.delete(`${match}\n${after}`);
-    const reading = { context: connection.context, client: this.#session, match, waits: this.#waits };
+    const reading = { context: connection.context, client: this.#session, match, pendingReads: this.#pendingReads };
     const page = await readPageOrState(reading, after, Math.min(wait, PATTERN_WAIT_S) * 1_000, limit);
-    const chargedBytes = bytesBefore(page, since);
+    const chargedBytes = bytesPublishedBefore(page, since);
     // one frame may ask for many pages, which together would exceed the client's limits or its queue
     if (chargedBytes > 0 && connection.isInDebt) throw rateError();
     if (connection.isBehind) throw new HalodError('too-many', 'earlier answers have not been read yet');

@@ -8,7 +8,7 @@ import type { ServerMessage } from '../../wire/messages.js';
 import type { Allowance } from '../limits/quotas.js';
 import { sseBlock, streamFrame } from '../transports/frames.js';
 import { StreamConnection, type StreamRequest } from '../transports/stream.js';
-import { bytesBefore, type PatternReading, type ReadPage, readPage } from './pages.js';
+import { bytesPublishedBefore, type PatternReading, type ReadPage, readPage } from './pages.js';
 
 const RETRY_MS = 250;
 
@@ -66,7 +66,7 @@ export class PatternEventStream extends StreamConnection {
     const { position, messages, gap } = page;
     if (messages.length === 0 && !gap && position !== after)
       this.#write('position', position, JSON.stringify({ type: 'position', position }));
-    this.chargeAnswer(bytesBefore(page, this.#openedAt));
+    this.chargeAnswer(bytesPublishedBefore(page, this.#openedAt));
     return position;
   }
 

@@ -21,12 +21,12 @@ import { WaitingMessages } from './waiting-messages.js';
 let readingFrom: ClientConnection | null = null;
 let messagesInFrame = 0;
 
-/** The limit while a token is being checked. One read of 64 KiB holds this many of the shortest JSON messages. */
+/** The limit while the client's first token is being checked. One read of 64 KiB holds this many of the shortest JSON messages. */
 const DEFERRED_COMMANDS_MAX = 4_096;
 
 export abstract class ClientPipeline<Command> extends ClientConnection implements Pausable {
   /** The commands that have arrived during `waitFor`; null at other times. */
-  #deferred: { readonly commands: Command[]; readonly isLong: boolean } | null = null;
+  #deferred: { readonly commands: Command[]; readonly pausesAtNextFrame: boolean } | null = null;
   /** Null unless the app is being asked about a message. */
   #waitingForApp: WaitingMessages | null = null;
   /** Closes the connection of a client that does not identify itself in time. */
@@ -72,7 +72,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   }
 
   protected mayRead(): boolean {
-    const isPausedByWaitFor = this.#deferred !== null && !this.#deferred.isLong;
+    const isPausedByWaitFor = this.#deferred !== null && !this.#deferred.pausesAtNextFrame;
     if (isPausedByWaitFor || this.#waitingForApp?.isFull) return false;
     // spending nothing still pauses the connection for as long as its user or address has sent too much
     const isPausedByQuota = this.allowance?.spend(this, 0, 0);
@@ -91,20 +91,20 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   }
 
   /**
-   * Pauses the connection and defers its commands until `answer` settles. With `isLong`, the pause only begins with the
-   * next frame, because a paused socket would not show that the client has given up and disconnected.
+   * Pauses the connection and defers its commands until `answer` settles. `pausesAtNextFrame` is for long waits,
+   * because a paused socket would not show that the client has given up and disconnected.
    */
   waitFor<T>(
     answer: Promise<T>,
     proceed: (value: T) => void,
     refuse: (refusal: HalodError) => void,
-    isLong = false,
+    pausesAtNextFrame = false,
   ): void {
     const { boundary } = this.context;
     const commands: Command[] = [];
     const deferredAt = this.context.now();
-    this.#deferred = { commands, isLong };
-    if (!isLong) this.pause();
+    this.#deferred = { commands, pausesAtNextFrame };
+    if (!pausesAtNextFrame) this.pause();
     const settle = (act: () => void): void => {
       if (commands.length > 0) this.closeIfStale(deferredAt);
       if (this.isClosed) return;
@@ -160,7 +160,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     this.openSession(access, placement, address);
   }
 
-  /** Replaces the client's token. `refuse` gets the error if the client may go on with its old one. */
+  /** Replaces the client's token. `forbidden`, as for another user's token, closes the connection; `refuse` gets any other error. */
   protected renew(token: string, proceed: (access: Access) => void, refuse: (refusal: HalodError) => void): void {
     const { session, context } = this;
     if (session === null) return;
@@ -177,10 +177,10 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     );
   }
 
-  /** Passes the message to the session, after the app has decided about it and about all earlier ones. */
+  /** Passes the message to the session, after the app has decided about it and about all earlier ones. A ping never waits. */
   request(message: ClientMessage): void {
     if (message.type === 'ping' || (this.#waitingForApp === null && !this.#needsApp(message)))
-      return this.#perform(message);
+      return this.#toSession(message);
     const waiting = this.#waitingForApp ?? this.#beginWaiting();
     const arrivedAt = this.context.now();
     const decision = this.#askApp(message, waiting.appCalls);
@@ -189,9 +189,9 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
         // `dropInput` has discarded the message
         if (this.#waitingForApp !== waiting) return;
         if (result instanceof HalodError) this.session?.refuse(message, result);
-        else if (result.type !== 'publish') this.#perform(result);
+        else if (result.type !== 'publish') this.#toSession(result);
         else if (mustRefuseAsStale(arrivedAt, this.context)) this.session?.refuse(message, plainError('copies'));
-        else this.#perform({ ...result, messages: withAddedAge(result.messages, this.context.now() - arrivedAt) });
+        else this.#toSession({ ...result, messages: withAddedAge(result.messages, this.context.now() - arrivedAt) });
       },
       (refusal) => this.closeWith(refusal),
     );
@@ -200,10 +200,10 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   }
 
   #beginWaiting(): WaitingMessages {
-    const afterStep = (hasRoomAgain: boolean): void => {
+    const afterStep = (isNoLongerFull: boolean): void => {
       if (this.#waitingForApp !== waiting) return;
       if (waiting.isEmpty) this.#waitingForApp = null;
-      if (hasRoomAgain && !this.isClosed) this.resume();
+      if (isNoLongerFull && !this.isClosed) this.resume();
     };
     const waiting = new WaitingMessages(this.context.boundary.guard(afterStep, (refusal) => this.closeWith(refusal)));
     this.#waitingForApp = waiting;
@@ -235,7 +235,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     return appCalls.run(channel, decide).then(() => message, refusalOf);
   }
 
-  #perform(message: ClientMessage): void {
+  #toSession(message: ClientMessage): void {
     if (message.type === 'publish') this.context.stats.publishesWs += message.messages.length;
     this.session?.onMessage(message, this.context.now());
   }

@@ -91,6 +91,7 @@ export abstract class ClientConnection
     if (entry.kind === 'ephemeral' && this.isBehind) return this.#deferOrDrop(entry);
     this.#quietTicks = 0;
     this.#newestValues?.onEntry(entry);
+    // a delivery in the user's own channel keeps the message from being reported to the app as unreached
     if (this.context.unreached.watches(entry.channel)) this.context.unreached.onTaken(this.#user, entry);
     this.context.stats.deliveries++;
     const queuedBefore = this.queuedBytes;
@@ -130,7 +131,6 @@ export abstract class ClientConnection
     else this.closeWith(error);
   }
 
-  /** An unexpected error in a request of this client, or in writing to it. */
   onUnexpectedError(error: unknown): void {
     this.end(CLOSE.internal, `internal: ${this.context.boundary.handleError(error).message}`);
   }
@@ -148,7 +148,7 @@ export abstract class ClientConnection
     setImmediate(() => this.endSession());
   }
 
-  /** Keeps the first reason for which the connection of an identified client ends. `why`: a close code, or a word such as `silent`. */
+  /** Logs the first reason for which the connection of an identified client ends. `why`: a close code, or a word such as `silent`. */
   logEnd(why: number | string, reason: string): void {
     if (!this.#mustLogEnd) return;
     this.#mustLogEnd = false;
@@ -196,7 +196,7 @@ export abstract class ClientConnection
       if (session === null) return;
       const regrant = (): void => {
         if (this.session !== session) return;
-        // the grants now hold the new decisions of the app
+        // the same grants now hold the app's new decisions, so this ends the subscriptions that are no longer allowed
         session.regrant(session.grants);
       };
       context.authorizer.refresh(session, context.boundary.guard(regrant, terminate));

@@ -10,14 +10,14 @@ const MESSAGES_MAX = 2_048;
 
 export class WaitingMessages {
   readonly appCalls = new Turns();
-  readonly #afterStep: (hasRoomAgain: boolean) => void;
+  readonly #afterStep: (isNoLongerFull: boolean) => void;
   #lastStep = Promise.resolve();
   #unfinishedSteps = 0;
   #messages = 0;
   #bytes = 0;
   #wasFull = false;
 
-  constructor(afterStep: (hasRoomAgain: boolean) => void) {
+  constructor(afterStep: (isNoLongerFull: boolean) => void) {
     this.#afterStep = afterStep;
   }
 
@@ -35,9 +35,9 @@ export class WaitingMessages {
     this.#unfinishedSteps++;
     this.#lastStep = this.#lastStep.then(step).then(() => {
       this.#unfinishedSteps--;
-      const hasRoomAgain = this.#wasFull && !this.isFull;
+      const isNoLongerFull = this.#wasFull && !this.isFull;
       this.#wasFull = this.isFull;
-      this.#afterStep(hasRoomAgain);
+      this.#afterStep(isNoLongerFull);
     });
     return this.#lastStep;
   }

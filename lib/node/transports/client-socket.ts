@@ -6,10 +6,8 @@ import { WebSocket } from 'ws';
 import type { Departures } from './departures.js';
 import { parseRest, payloadLimitOf, stopParsing } from './ws-internals.js';
 
-/** The close code of RFC 6455. */
-const TOO_BIG = 1009;
+const CLOSE_CODE_TOO_BIG = 1009;
 
-/** Receives the frames of a client. */
 export interface FrameReceiver {
   /** Set when anything arrives. */
   alive: boolean;
@@ -42,7 +40,7 @@ export class ClientSocket extends WebSocket {
 
   /** ws also calls it: to answer the client's close frame, and without a reason for a frame that is too large. */
   override close(code?: number, givenReason?: string | Buffer): void {
-    const limit = code === TOO_BIG && givenReason === undefined ? payloadLimitOf(this) : undefined;
+    const limit = code === CLOSE_CODE_TOO_BIG && givenReason === undefined ? payloadLimitOf(this) : undefined;
     const reason = limit === undefined ? givenReason : `the frame is larger than ${limit} bytes`;
     if (this.departures === null) super.close(code, reason);
     else this.departures.add(() => super.close(code, reason));

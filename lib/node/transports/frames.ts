@@ -16,7 +16,7 @@ import type { ServerMessage } from '../../wire/messages.js';
 export type ClientFrame = Buffer | string;
 
 /** Longer texts become a buffer, because a string is copied again for every socket. */
-const TEXT_BYTES_MAX = 4 * 1024;
+const STRING_FRAME_BYTES_MAX = 4 * 1024;
 
 export type Framing = 'ws-json' | 'ws-msgpack' | 'sse' | 'ndjson';
 
@@ -138,7 +138,7 @@ export function sseBlock(event: string, id: string, json: string): string {
 
 /** A frame for SSE or NDJSON, which consists of the text alone. */
 export function streamFrame(text: string): ClientFrame {
-  return text.length <= TEXT_BYTES_MAX && Buffer.byteLength(text) === text.length ? text : Buffer.from(text);
+  return text.length <= STRING_FRAME_BYTES_MAX && Buffer.byteLength(text) === text.length ? text : Buffer.from(text);
 }
 
 export function bufferOf(frame: ClientFrame): Buffer {
@@ -148,7 +148,7 @@ export function bufferOf(frame: ClientFrame): Buffer {
 export function webSocketTextFrame(text: string): ClientFrame {
   const length = Buffer.byteLength(text);
   const isAscii = length === text.length;
-  if (isAscii && length <= TEXT_BYTES_MAX) {
+  if (isAscii && length <= STRING_FRAME_BYTES_MAX) {
     if (length < LENGTH_16) return String.fromCharCode(TEXT_FRAME, length) + text;
     return String.fromCharCode(TEXT_FRAME, LENGTH_16, length >> 8, length & 0xff) + text;
   }

@@ -24,8 +24,7 @@ export interface Pingable {
 
 const TICK_MS = 1_000;
 const BUCKETS = Math.round(TIMEOUTS.clientPingMs / TICK_MS);
-/** A client has this many ticks to answer a ping. */
-const PONG_TICKS = Math.round(TIMEOUTS.clientPongMs / TICK_MS);
+const PONG_TIMEOUT_TICKS = Math.round(TIMEOUTS.clientPongMs / TICK_MS);
 export const HEARTBEAT_TICKS = Math.floor(TIMEOUTS.heartbeatMs / TICK_MS);
 
 export class Pinger {
@@ -56,7 +55,7 @@ export class Pinger {
       connection.alive = false;
       connection.ping();
     }
-    const dueToAnswer = this.#buckets[(this.#lastPingedBucket + BUCKETS - PONG_TICKS) % BUCKETS]!;
+    const dueToAnswer = this.#buckets[(this.#lastPingedBucket + BUCKETS - PONG_TIMEOUT_TICKS) % BUCKETS]!;
     const silent = [...dueToAnswer].filter(({ alive }) => !alive);
     if (silent.length > 0) this.#slices().start(timeOut(silent, dueToAnswer));
     if (this.#buckets.some(({ size }) => size > 0)) this.#slices().start(tickAll(this.#buckets));

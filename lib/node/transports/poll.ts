@@ -9,6 +9,7 @@ import { jsonOf } from './frames.js';
 import type { Pingable } from './pinger.js';
 
 type HttpPollRequest = Omit<LongPollRequest, keyof Access> & { readonly access: Access };
+const NO_ERROR = null;
 
 /** Resolves with the body of the answer. Stays pending if the client has already disconnected. @throws HalodError */
 export function poll(request: HttpPollRequest, context: NodeContext, disconnected: AbortSignal): Promise<string> {
@@ -32,6 +33,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
         },
         now: () => context.now(),
         render: (entry) => {
+          // keeps a message in the user's own channel from being reported to the app as unreached
           context.unreached.onTaken(user, entry);
           return jsonOf(entry);
         },
@@ -45,7 +47,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
         onUnexpectedError: (error) => longPoll.finish(boundary.handleError(error).toBody()),
         finishSoon: () => {
           // through the write queue, so that the answer includes all messages of this turn
-          const flush = (): void => longPoll.finish(null);
+          const flush = (): void => longPoll.finish(NO_ERROR);
           context.writes.add({ queuedFor: 'none', flushCost: 5 * COST.send, flush }, 0);
         },
         onFinished: (error) => {
@@ -79,6 +81,6 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
     stats.polls++;
     pinger.add(pingable);
     guard(() => longPoll.start())();
-    disconnected.addEventListener('abort', () => longPoll.finish(null), { once: true });
+    disconnected.addEventListener('abort', () => longPoll.finish(NO_ERROR), { once: true });
   });
 }

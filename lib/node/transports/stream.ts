@@ -111,7 +111,7 @@ export class StreamConnection extends ClientConnection {
         this.#positions.set(message.channel, message.position);
         break;
       case 'next':
-        // a stream only needs the list of fallback nodes for the failover of direct-urls.ts
+        // `next` lists fallback nodes, which a stream's client only uses if it has direct URLs for them (direct-urls.ts)
         if (this.context.directUrls === null) return;
         break;
       case 'redirect':

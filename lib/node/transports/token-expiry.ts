@@ -8,7 +8,6 @@ export interface TokenBearer {
   onTokenExpiry(isWarning: boolean): void;
 }
 
-/** How long the client has to send a new token. */
 const NEW_TOKEN_TIMEOUT_MS = 15_000;
 
 interface Deadline {
@@ -30,7 +29,7 @@ export class TokenExpiry {
 
   /** Call it again when the client has sent a new token. */
   add(connection: TokenBearer, { grants, keyId }: Pick<Principal, 'grants' | 'keyId'>): void {
-    // an API key never expires, but a reload may remove it
+    // skips only clients without a credential: an API key never expires either, but a reload may remove it
     if (grants.expiresAt === Number.POSITIVE_INFINITY && keyId === '') return;
     this.#deadlines.set(connection, { keyId, at: grants.expiresAt + CLOCK_SKEW_MS, isFinal: false });
     this.#timer ??= setInterval(() => this.tick(Date.now()), 1_000).unref();

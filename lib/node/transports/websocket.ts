@@ -18,7 +18,6 @@ import type { ClientSocket, FrameReceiver } from './client-socket.js';
 import { type ClientFrame, closeReason, isBinaryFrame, isPong, PING_FRAME, payloadOf, pongFrame } from './frames.js';
 import { bypassesWs, limitPayload, socketOf, unreadInputBytes } from './ws-internals.js';
 
-/** A protocol over WebSocket. */
 export interface WebSocketProtocol {
   readonly path: string;
   readonly subprotocols: readonly string[];
@@ -64,9 +63,10 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
 
   protected override admit(access: Access, placement: SessionPlacement): void {
     limitPayload(this.#ws, LIMITS.clientFrameBytesMax);
-    // beyond the limit of clients, only the app's own publishers may keep a descriptor
+    // on a full node, only an app's connection is protected from being closed to free a file descriptor
     const { core, options } = this.context;
-    this.keepSocket(!core.balance.isFull || (access.grants.isApp === true && options.apiKey.length > 0));
+    const isAppWithKey = access.grants.isApp === true && options.apiKey.length > 0;
+    this.keepSocket(!core.balance.isFull || isAppWithKey);
     super.admit(access, placement);
   }
 
