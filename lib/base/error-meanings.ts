@@ -45,7 +45,7 @@ export function plainError(code: ErrorCode): HalodError {
 
 type ExplainedErrors = { readonly [C in ErrorCode]: (typeof ERRORS)[C] & { readonly means: string } };
 
-/** `ERRORS` as the package exports it. The annotation lets bundlers leave it out of pages that do not use it. */
+/** `ERRORS` as the package exports it. The PURE annotation lets bundlers leave it out of pages that do not use it. */
 export const EXPLAINED_ERRORS: ExplainedErrors = /* @__PURE__ */ explainErrors();
 
 function explainErrors(): ExplainedErrors {

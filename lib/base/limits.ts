@@ -26,7 +26,7 @@ export const LIMITS = {
   queryBytesMax: 8 * KiB,
   /** Messages in the answer to a request for history without a `limit`. */
   historyMessagesDefault: 100,
-  /** The highest value of `--client-channels`. It must be below `decisionsPerClient`. */
+  /** The highest value of `--client-channels`. It must be below `decisionsPerClient`, so that each channel's permission is cached. */
   clientChannelsMax: 1_000,
   /** Requests for history or presence from one connection that other nodes have not answered. */
   queriesPerSession: 32,
@@ -178,7 +178,7 @@ export const LIMITS = {
   deliveredIdsMax: 200_000,
   /** Concurrent searches on other nodes for logs that a reader's position names, but that this node lacks. */
   logSearchesMax: 10_000,
-  /** New owners' requests for a slot's entries that wait while this node still serves the slot. Further ones do not wait. */
+  /** New owners' requests for a slot's entries that wait while this node still serves the slot. Further ones are answered at once. */
   slotQuestionsMax: 64,
   /**
    * Channels in memory. Usually `--history-memory` is the lower limit, because a channel takes at least 420 bytes: 256 MiB

@@ -28,7 +28,7 @@ function isNear(typed: string, meant: string): boolean {
 const EXPIRY = /^(?:keyAge|ttl)$/;
 const EXPIRY_ADVICE = 'set keyAge or historyAge for these channels, in the option channels of the nodes';
 
-/** Unknown options that were checked. Each is joined with the known names, which tell the kinds of calls apart. */
+/** Unknown options that were checked. Each is joined with its call's known names, so that each kind of call warns once. */
 const seen = new Set<string>();
 const SEEN_MAX = 1_000;
 

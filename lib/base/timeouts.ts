@@ -6,7 +6,7 @@ export const TIMEOUTS = {
   // the app
   /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
   appAnswerMs: 10_000,
-  /** A numbered message that waits longer for the app's check is refused with `too-many`, and the client retries. */
+  /** A message with a `seq` that waits longer while the app checks earlier ones is refused with `too-many`, and the client retries. */
   appTurnMs: 2_000,
   /** A message to a user's own channel is `unreached` if no connection of the user has received it within this time. */
   unreachedAfterMs: 5_000,

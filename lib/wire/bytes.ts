@@ -147,12 +147,13 @@ export class ByteReader {
   }
 
   protected text(bytesMax: number): string {
-    const head = this.uint();
+    const lengthAndFlag = this.uint();
     const from = this.#at;
-    this.#at += Math.floor(head / 2);
+    this.#at += Math.floor(lengthAndFlag / 2);
     if (this.#at - from > bytesMax || this.#at > this.buffer.length) malformed('text');
-    if (head === 0) return '';
-    return head & 1 ? this.buffer.utf8Slice(from, this.#at) : this.buffer.latin1Slice(from, this.#at);
+    if (lengthAndFlag === 0) return '';
+    const isUtf8 = (lengthAndFlag & 1) !== 0;
+    return isUtf8 ? this.buffer.utf8Slice(from, this.#at) : this.buffer.latin1Slice(from, this.#at);
   }
 
   /** A view of the next bytes. */

@@ -100,8 +100,7 @@ const CLOSE_MAP = 0x7d;
 const WORDS = ['true', 'false', 'null'];
 const ESCAPED = new Set(Buffer.from('"\\/bfnrt'));
 const HEX = new Set(Buffer.from('0123456789abcdefABCDEF'));
-/** A number with this many digits is always exact. */
-const EXACT_DIGITS = 15;
+const SAFE_INTEGER_DIGITS = 15;
 
 /** The keys in nearly every publish, by their first byte. A new string takes several times as long to create and to use as a key. */
 const COMMON_KEYS = new Array<string | undefined>(256).fill(undefined);
@@ -245,7 +244,8 @@ class Scanner {
     let number = 0;
     for (let i = start; i < this.#at; i++) {
       const byte = this.#bytes[i]!;
-      if (!isDigit(byte) || i - start === EXACT_DIGITS) return JSON.parse(this.#bytes.utf8Slice(start, this.#at));
+      if (!isDigit(byte) || i - start === SAFE_INTEGER_DIGITS)
+        return JSON.parse(this.#bytes.utf8Slice(start, this.#at));
       number = number * 10 + byte - ZERO;
     }
     return number;
@@ -301,7 +301,7 @@ class Scanner {
     return false;
   }
 
-  /** Skips a comma and returns true, or skips `closing`. */
+  /** Skips a comma and returns true, or skips `closing` and returns false. */
   #skipCommaOr(closing: number): boolean {
     const byte = this.#peek();
     if (byte !== COMMA && byte !== closing) this.#fail();
@@ -372,7 +372,7 @@ class Scanner {
     return true;
   }
 
-  /** Skips white space, and returns the next byte. */
+  /** Skips white space, and returns the next byte; undefined at the end. */
   #peek(): number | undefined {
     const next = this.#at < this.#end ? this.#bytes[this.#at]! : SPACE;
     return next > SPACE ? next : this.#peekAfterSpace();

@@ -37,13 +37,13 @@ export function scanMsgpack(
     if (at + lengthBytes > end) throw malformed('it ends too early');
     let { length } = kind;
     for (let i = 0; i < lengthBytes; i++) length = length * 256 + bytes[at++]!;
-    const isScalar = kind.valuesEach === 0;
+    const isScalar = kind.valuesPerItem === 0;
     if (isScalar) {
       at += length;
       if (at > end) throw malformed('a length reaches past its end');
       if (checksText && isString(head) && !isUtf8(bytes, at - length, at)) throw malformed('a string is not UTF-8');
     } else if (length > 0) {
-      const values = length * kind.valuesEach;
+      const values = length * kind.valuesPerItem;
       // each value takes at least one byte
       if (values > end - at) throw malformed('a length reaches past its end');
       if (++level > LIMITS.msgpackDepthMax) {
@@ -82,16 +82,16 @@ interface HeadKind {
   /** The length, if the head determines it; otherwise 0. */
   readonly length: number;
   /** 0: the length counts bytes. 1: it counts the elements of a list. 2: it counts the pairs of a map. */
-  readonly valuesEach: 0 | 1 | 2;
+  readonly valuesPerItem: 0 | 1 | 2;
 }
 
 /** One object for each head byte, so that a scan allocates nothing. */
 const KINDS: readonly (HeadKind | null)[] = Array.from({ length: 256 }, (_, head) => kindOfHead(head));
 
 function kindOfHead(head: number): HeadKind | null {
-  const bytes = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 0 });
-  const list = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 1 });
-  const map = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesEach: 2 });
+  const bytes = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesPerItem: 0 });
+  const list = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesPerItem: 1 });
+  const map = (lengthBytes: LengthBytes, length = 0): HeadKind => ({ lengthBytes, length, valuesPerItem: 2 });
   const fixed = (length: number): HeadKind => bytes(0, length);
   // small numbers, maps, lists and strings have their value or length in the head
   if (head < 0x80 || head >= 0xe0) return fixed(0);

@@ -42,7 +42,7 @@ export function readJsonFrame(frame: Buffer | string, handler: MessageHandler): 
 /** Extracts the data of a message to publish. JSON and MessagePack each have their own implementation. */
 type DataOf = (item: Fields) => Data;
 
-/** `CheckNames` and `CheckFields` look for misspelled names, and may throw a HalodError. */
+/** Both look for misspelled names, and may throw a HalodError. `CheckFields` is `CheckNames` with `kind` and `known` filled in. */
 type CheckNames = (kind: string, names: readonly string[], known: readonly string[]) => void;
 type CheckFields = (names: readonly string[]) => void;
 
@@ -53,7 +53,7 @@ export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandle
   for (const element of value) readMessage(element, dataOf, handler);
 }
 
-/** Expands a message with `channels` into one item per channel. @throws HalodError if the message itself is not valid */
+/** Checks a message with `channels` once, under an empty name, and copies it for each channel. @throws HalodError if the message itself is not valid */
 function toEachChannel({ channels, ...message }: Fields, checkFields: CheckFields): PublishCall {
   const conflictingField = message['channel'] ?? message['messages'] ?? message['seq'];
   if (!Array.isArray(channels) || conflictingField !== undefined)
@@ -257,12 +257,11 @@ function hasUser({ user }: Entry): boolean {
   return user !== '' && user !== ANONYMOUS;
 }
 
-/** Matches only texts that need no escapes in JSON. */
-const UNESCAPED = /^[\w@.:/~+-]*$/;
+const NEEDS_NO_ESCAPES = /^[\w@.:/~+-]*$/;
 
 /** Escapes a text for JSON. For a short text that needs no escapes, this takes a third of the time of JSON.stringify. */
 function escaped(text: string): string {
-  return UNESCAPED.test(text) ? text : JSON.stringify(text).slice(1, -1);
+  return NEEDS_NO_ESCAPES.test(text) ? text : JSON.stringify(text).slice(1, -1);
 }
 
 /** The frame of a message on a WebSocket, from `entryFields`. */

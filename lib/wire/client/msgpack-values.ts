@@ -8,7 +8,7 @@ import { isData, replaceTokens, tooDeep } from '../json.js';
 import type { Data } from '../messages.js';
 
 const LONE_SURROGATES = /\p{Surrogate}/gu;
-/** Matches all JSON texts that JSON.parse and `toMsgpack` together would change, and some others. */
+/** Finds long integers, which JSON.parse may round, and escaped surrogates, which `toMsgpack` may replace. */
 const MAY_CHANGE = /\d{16}|\\u[dD]/;
 const LONG_INTEGER = /^-?\d{16,}$/;
 /** 2 ** 64 has 20 digits. Longer integers are not converted to BigInt, which takes quadratic time. */
@@ -34,6 +34,7 @@ function keyOf(key: unknown): string {
 export function dataOf(value: unknown): Data {
   if (value instanceof Uint8Array) return value;
   const json = jsonOf(value);
+  // `jsonOf` writes valid JSON on one line, so only its depth can be wrong
   if (!isData(json)) throw tooDeep();
   return json;
 }

@@ -62,7 +62,7 @@ export function decodePacket(packet: Uint8Array): SocketPacket {
   const start = packet.indexOf(NEWLINE) + 1;
   let line = '';
   for (let i = 0; i < start; i++) line += String.fromCharCode(packet[i]!);
-  // this decodes UTF-8, for which React Native has no TextDecoder
+  // `escape` and `decodeURIComponent` together decode UTF-8, because React Native has no TextDecoder
   return { head: JSON.parse(decodeURIComponent(escape(line))) as PacketHead, data: packet.subarray(start) };
 }
 

@@ -42,6 +42,7 @@ export const PLACE_BYTES = 4 + 7 + 4 + 1 + 2 + 8;
 const BACK_EXTRA_BYTES = 4;
 /** The maximum size of the other fields: the lengths of four names, `seq`, and the kind. */
 const OTHER_BYTES = 4 + 8 + 1;
+/** Each field has a tag, a length and a value. */
 const TAGGED_BYTES_MAX = TAGGED_FIELDS.length * (2 + 255);
 export const TAG_FOLLOWS = 0x80;
 
@@ -90,7 +91,7 @@ export function pooledCopyOf(entry: EntryBytes): EntryBytes {
   return { buffer: pool, start };
 }
 
-/** Returns where the room starts. */
+/** May replace `pool`. Returns where the room starts; the caller then advances `poolAt`. */
 function makeRoomInPool(bytes: number): number {
   if (poolAt + bytes > pool.length) [pool, poolAt] = [Buffer.allocUnsafeSlow(POOL_BYTES), 0];
   return poolAt;
@@ -197,14 +198,14 @@ function writeEntry(
   return at;
 }
 
-/** `start` is the offset just after the kind. */
+/** `start` is the offset just after the kind, which gets `TAG_FOLLOWS` as if it were the first tag. */
 function writeTagged(buffer: Buffer, start: number, tagged: TaggedFields): number {
   let at = start;
-  let previousAt = start - 1;
+  let previousTagAt = start - 1;
   for (const { tag, name } of TAGGED_FIELDS) {
     if (tagged[name] === undefined) continue;
-    buffer[previousAt]! |= TAG_FOLLOWS;
-    previousAt = at;
+    buffer[previousTagAt]! |= TAG_FOLLOWS;
+    previousTagAt = at;
     buffer[at++] = tag;
     at = writeName(buffer, at, String(tagged[name]));
   }

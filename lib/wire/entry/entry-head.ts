@@ -25,7 +25,7 @@ export const LOCAL_FLAGS = IS_REMOVED | IS_DUPLICATE;
 
 export const STAMP_AT = 4;
 export const S_AT = 11;
-/** The length of a stamp in a version. */
+/** The length of the stamp in the text that `versionOf` returns. */
 const STAMP_CHARS = 11;
 const CHANGES = ['show', 'hide', 'remove'] as const;
 
@@ -86,12 +86,12 @@ export function versionAfter(version: string, time: number, change: (typeof CHAN
   // `~` sorts after the names of all logs, and seven digits hold tenths of a second until the year 2218
   const previous = version[STAMP_CHARS] === '~' ? Number.parseInt(version.slice(STAMP_CHARS + 1), 36) : 0;
   const least = Math.max(previous + 1, Math.floor(time / 100));
-  // round up until `count % 3` is the index of the change
+  // round up until `count % 3` is the index of the change; modulo 3, adding `2 * least` subtracts `least`
   const count = least + ((CHANGES.indexOf(change) + 2 * least) % 3);
   return `${version.slice(0, STAMP_CHARS)}~${count.toString(36).padStart(7, '0')}`;
 }
 
-/** Copies the entry as a `kept` part (push.ts). With `erasedLength`, the copy is marked as erased and cut to that length. */
+/** Copies the entry as a `kept` part (push.ts), whose kind is 0. With `erasedLength`, the copy is marked as erased and cut to that length. */
 export function keptCopyOf(entry: EntryBytes, erasedLength?: number): Buffer {
   // an unpooled buffer, because a small slice of a shared buffer would keep all of it alive
   const copy = Buffer.allocUnsafeSlow(erasedLength ?? lengthOf(entry));

@@ -221,7 +221,7 @@ export class EntryReader implements EntryBytes {
     return this.hasTags ? this.#readTagged() : null;
   }
 
-  /** A method of its own, because V8 allocates the scope of its closure at each call. */
+  /** Not inlined in `tagged`, because V8 would allocate the scope of the closure below even for entries without tags. */
   #readTagged(): TaggedFields {
     const buffer = this.#buffer;
     const fields: Record<string, unknown> = {};
@@ -236,7 +236,7 @@ export class EntryReader implements EntryBytes {
     return isEnd(this.#storedKind);
   }
 
-  /** Whether it ends its channel without being delivered to the app as a message: see `hasContent`. */
+  /** Whether it ends its channel without being delivered to the app as a message. */
   get isEndWithoutContent(): boolean {
     const { kind } = this;
     return kind === 'failure' || (kind === 'end' && this.data === 'null');
@@ -344,8 +344,8 @@ export class EntryReader implements EntryBytes {
   }
 
   /**
-   * Creates the object that is delivered. `others`: see `Entry`. Data is checked here and not when a copy arrives, so that copies
-   * and files keep the entry as it was stored.
+   * Creates the object that is delivered. `others`: see `Entry`. Invalid data becomes null here, and not when a copy arrives,
+   * so that copies and files keep the entry as it was stored.
    */
   toEntry(log: LogId, channel: string, others: string): Entry {
     const entry = createEntry(this, this.tagged, channel, this.#buffer, this.#start, log, this.s, this.time, others);
@@ -382,29 +382,29 @@ export function readAgain({ buffer, start }: EntryBytes, channel: string): Entry
  */
 export function readForwarded({ buffer, start }: EntryBytes): Entry | null {
   reader.readCheckedBody(buffer, start, buffer.length);
-  if (buffer[start + BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(buffer, start) & FORBIDDEN_IF_FORWARDED)
-    malformed('place');
+  const hasPrevious = buffer[start + BACK_AT] !== 0;
+  if (hasPrevious || reader.kind === 'erased' || readUint32(buffer, start) & FORBIDDEN_IF_FORWARDED) malformed('place');
   const entry = checkNames(reader.toEntry(NO_PLACE.log, reader.channel, ''));
-  // `toEntry` has replaced invalid data
-  return entry.data === 'null' && reader.data !== 'null' ? null : entry;
+  const wasDataReplaced = entry.data === 'null' && reader.data !== 'null';
+  return wasDataReplaced ? null : entry;
 }
 
 /** Reads an entry that a peer has sent for the readers of this channel. @throws Error if the bytes are malformed */
 export function readDelivered(bytes: Buffer, channel: string, others: string): Entry {
   if (reader.readCheckedBody(bytes, 0, bytes.length).length !== bytes.length) malformed('length');
   if (!reader.isOfChannel(channel)) malformed('place');
-  return checkNames(reader.toEntry(checkLog(), channel, others));
+  return checkNames(reader.toEntry(checkLogOfLastRead(), channel, others));
 }
 
 /** Like `readDelivered`, for an entry that is kept as bytes. Returns its channel. */
 export function checkDelivered({ buffer, start }: EntryBytes): string {
   if (reader.readCheckedBody(buffer, start, buffer.length).hasPlainNames) return reader.channel;
-  checkLog();
+  checkLogOfLastRead();
   const { channel, user, explicitId, publisher, seq } = reader;
   return checkNames({ channel, user, explicitId, publisher, seq }).channel;
 }
 
-function checkLog(): LogId {
+function checkLogOfLastRead(): LogId {
   const { log } = reader;
   return isLogId(log) ? log : malformed('place');
 }

@@ -45,7 +45,7 @@ export interface Entry extends NewMessage, EntryBytes {
   readonly others: string;
 }
 
-/** A copy that shares no memory with the frame or history that the entry came from. `buffer` replaces the copy of its bytes. */
+/** A copy that shares no memory with the frame or history that the entry came from. A caller that needs no bytes passes an empty `buffer`. */
 export function copyOf(entry: Entry, buffer: Buffer = Buffer.from(viewOf(entry))): Entry {
   // a string may be a slice that keeps a whole frame alive
   const data = typeof entry.data === 'string' ? Buffer.from(entry.data).toString() : new Uint8Array(entry.data);

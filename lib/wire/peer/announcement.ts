@@ -13,6 +13,7 @@ export const WIRE_WITH_ANNOUNCEMENTS = 4;
 export const ANNOUNCEMENT_MARK = 0xc1;
 
 const DIGEST_BYTES_MAX = 64;
+const NODE_ID_BYTES_MAX = 64;
 
 /** The retention of the channels that match the pattern. */
 export interface RetentionRule {
@@ -75,7 +76,7 @@ export function readMemberPolicies(value: unknown): MemberPolicies {
     const { id, generation, url, validMs, policy } = fieldsOf(member);
     if (uint(policy) >= policies.length) fail('index of a policy');
     return {
-      id: text(id, DIGEST_BYTES_MAX) as NodeId,
+      id: text(id, NODE_ID_BYTES_MAX) as NodeId,
       generation: uint(generation),
       url: text(url, LIMITS.urlBytesMax),
       validMs: uint(validMs),
@@ -85,7 +86,7 @@ export function readMemberPolicies(value: unknown): MemberPolicies {
   return { policies, members };
 }
 
-/** @throws Error if the value is malformed */
+/** A policy has the rules of `--channels`, and one more for all other channels. @throws Error if the value is malformed */
 export function readPolicy(value: unknown): RetentionPolicy {
   const fields = fieldsOf(value);
   const rules = fields['rules'] === null ? null : list(fields['rules'], LIMITS.channelRulesMax + 1).map(readRule);

@@ -16,8 +16,7 @@ const REFUSED = 0;
 const DELEGATED = 2;
 const PER_COPY = 4;
 
-/** The maximum size of a refusal's message. */
-const REFUSAL_BYTES_MAX = 4_096;
+const REFUSAL_MESSAGE_BYTES_MAX = 4_096;
 
 /** All releases send this code in place of `deleted`. Owners never use `bad-id` otherwise. */
 const DELETED_BETWEEN_NODES = 'bad-id';
@@ -35,14 +34,14 @@ export class AnswersWriter extends ByteWriter {
    * stored the entry at this position. Such an answer must be sent after the push that has the entry.
    */
   add(req: number, result: AppendResult, isDelegated: boolean): void {
-    this.reserve(LIMITS.positionBytesMax + REFUSAL_BYTES_MAX);
+    this.reserve(LIMITS.positionBytesMax + REFUSAL_MESSAGE_BYTES_MAX);
     this.zigzag(req - this.#lastReq);
     this.#lastReq = req;
     if (!result.ok) {
       this.uint(REFUSED);
       this.text(result.code === 'deleted' ? DELETED_BETWEEN_NODES : result.code);
       // a character takes up to three bytes
-      this.text(result.message.slice(0, REFUSAL_BYTES_MAX / 3));
+      this.text(result.message.slice(0, REFUSAL_MESSAGE_BYTES_MAX / 3));
       return;
     }
     this.uint(result.copies * PER_COPY + (isDelegated ? DELEGATED : 0));
@@ -65,7 +64,7 @@ export class AnswersReader extends ByteReader {
     // a success has at least one copy
     if (this.#status !== REFUSED && this.#status < PER_COPY) malformed('answer');
     this.#positionOrCode = this.text(LIMITS.positionBytesMax);
-    this.#message = this.#status === REFUSED ? this.text(REFUSAL_BYTES_MAX) : '';
+    this.#message = this.#status === REFUSED ? this.text(REFUSAL_MESSAGE_BYTES_MAX) : '';
     if (this.#status !== REFUSED && !isPosition(this.#positionOrCode)) malformed('position');
     if (this.#status === REFUSED && !Object.hasOwn(ERRORS, this.#positionOrCode)) malformed('code');
     return true;

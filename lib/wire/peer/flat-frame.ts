@@ -66,6 +66,7 @@ function writeField(frame: Buffer, start: number, field: number | Uint8Array | [
   return at + field.length;
 }
 
+/** `format8`: `UINT_8` for a number, or `BYTES_8` for the length of bytes. */
 function writeNumber(frame: Buffer, start: number, format8: number, value: number): number {
   const width = widthOf(value);
   frame[start] = format8 + (width >> 1);

@@ -5,12 +5,11 @@
  *   (req−previous(zigzag)  hops  ageMs  toNode  entry)*
  */
 
-import { LIMITS } from '../../base/limits.js';
 import { ByteReader, ByteWriter, NAME_LENGTH_BYTES_MAX, UINT_BYTES_MAX } from '../bytes.js';
 import { type EntryBytes, lengthOf } from '../entry/entry-head.js';
 import type { NodeId } from '../ids.js';
 
-const NODE_ID_BYTES_MAX = LIMITS.publisherBytesMax;
+const NODE_ID_BYTES_MAX = 64;
 /** The maximum size of the fields before the entry. */
 const FIELDS_BYTES_MAX = 3 * UINT_BYTES_MAX + NAME_LENGTH_BYTES_MAX + NODE_ID_BYTES_MAX;
 

@@ -133,7 +133,7 @@ export function encodeFirstHello(ephemeralKey: Uint8Array): Uint8Array {
   return joinBytes(PROBE, ephemeralKey);
 }
 
-/** The refusal for a hello of another version of the handshake; null if the bytes are anything else. */
+/** The refusal for a hello of another version of the handshake; null for this version, for a `PROBE`, and for other bytes. */
 export function refusalOfOtherHello(bytes: Uint8Array): Refusal | null {
   const version = ANY_MAGIC.exec(String.fromCharCode(...bytes.subarray(0, 16)))?.[1];
   const isProbe = PROBE.every((byte, i) => bytes[i] === byte);

@@ -7,7 +7,7 @@ import { bool, fail, list, text } from './fields.js';
 
 export type EncodedMessage = readonly unknown[];
 
-/** Checks a value from a peer. `earlier`: the fields before this one. @throws MalformedFrame */
+/** Checks a value from a peer and returns it. `earlier`: the message's fields that are already read, by name. @throws MalformedFrame */
 type Read<T> = (value: unknown, earlier?: Record<string, unknown>) => T;
 
 /** A field that has another form in a frame than in memory. */

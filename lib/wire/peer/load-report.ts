@@ -32,7 +32,7 @@ export interface ClientsReport {
 
 export interface LoadReport {
   readonly use: NodeUse;
-  /** In the last `fallMs` (usually 5 min), at least this many nodes were needed for `riseMs` (40 s) without a break. */
+  /** At least this many nodes were needed for 40 s without a break, within the last 5 min (the usual `riseMs` and `fallMs` of scaling). */
   readonly nodesNeeded: number;
   /** This many nodes would have been enough during all of the last `fallMs`. 0 if the sender has not run for that long. */
   readonly nodesEnough: number;

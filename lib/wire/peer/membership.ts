@@ -26,7 +26,7 @@ const member = record(
     version: textUpTo(LIMITS.versionBytesMax),
     signature: exactBytes(64),
   },
-  10,
+  /* lengthMax */ 10,
 );
 
 export type ClaimKind =

@@ -72,6 +72,7 @@ class ItemsWriter extends ByteWriter {
 class ItemsReader extends ByteReader {
   readAll(): PatternItem[] {
     const items: PatternItem[] = [];
+    // the piece of the frame that was copied last (see `COPY_BYTES`), and its offset in the frame
     let [copy, copiedFrom] = [NO_ENTRY.buffer, 0];
     while (!this.atEnd) {
       const stamp = this.uint();

@@ -1,6 +1,6 @@
 /**
  * Messages between nodes about patterns and groups, with the numbers 160 to 179. A request has a number `req`, which its answer
- * repeats. Any request may be answered with a refusal. `iteration` is the sender's table: a node with another one refuses.
+ * repeats. Any request may be answered with a refusal. `iteration` is the digest of the sender's table: a node with another table refuses.
  * A stream reads the chosen channels from all their owners. A place is a (stamp, rank) in the order of its items.
  */
 import { ERRORS, type ErrorCode } from '../../base/errors.js';
@@ -41,8 +41,8 @@ const note: Field<Note> = {
 const MESSAGES = {
   'pattern-refusal': [160, { req: uint, code: errorCode, message: textUpTo(1_000) }],
   /**
-   * Asks for up to about `limit` more items of a stream. The first request has `opening`, whose `after` is 0 for `now`. The answer
-   * should reach the stamp `closeAt`.
+   * Asks for up to about `limit` more items of a stream. The first request has `opening`, whose `after` is 0 for `now`. The receiver
+   * should give new entries only stamps after `closeAt`, so that the `upTo` of its page can reach that stamp.
    */
   'pattern-pull': [
     161,

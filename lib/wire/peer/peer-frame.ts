@@ -12,8 +12,7 @@ import type { EncodedMessage } from './routing.js';
 /** More than this is sent as several frames, so that a large transfer does not delay the messages after it. */
 export const FRAME_BYTES_TARGET = 1024 * 1024;
 
-/** msgpackr writes frames into a buffer of this size. */
-const PACK_BUFFER_BYTES = 64 * 1024;
+const PACKR_BUFFER_BYTES = 64 * 1024;
 
 const DIGEST_CHARS_MAX = 16;
 
@@ -43,7 +42,7 @@ function pack(values: readonly unknown[]): Buffer {
   // copy the result, so that msgpackr can reuse its buffer: a new one is so large that it needs fresh pages from the system
   const bytes = Buffer.from(packr.pack(values, RESET_BUFFER_MODE));
   // after a large frame msgpackr would keep a buffer of four times its size, so give it a small one again
-  if (bytes.length > FRAME_BYTES_TARGET) packr.useBuffer(Buffer.allocUnsafe(PACK_BUFFER_BYTES));
+  if (bytes.length > FRAME_BYTES_TARGET) packr.useBuffer(Buffer.allocUnsafe(PACKR_BUFFER_BYTES));
   return bytes;
 }
 

@@ -11,7 +11,7 @@
  *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*  removedStamp  clearedStamp
  *             Facts about entries that retention has removed: the channel's last such entry in each log, and for each producer
  *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
- *             and format 4 the last two numbers are missing, and ignored.
+ *             and disk format 4, nodes neither write nor read the last two numbers.
  *
  * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
  *
@@ -27,7 +27,7 @@
  */
 
 import { LIMITS } from '../../base/limits.js';
-import { ByteReader, ByteWriter, malformed } from '../bytes.js';
+import { ByteReader, ByteWriter, malformed, UINT_BYTES_MAX } from '../bytes.js';
 import { BACK_AT } from '../entry/entry-bytes.js';
 import { HEAD_BYTES, PART, partAt } from '../entry/entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from '../ids.js';
@@ -37,7 +37,6 @@ const HAS_WRITER = 4;
 const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16 } as const;
 const FACTS_MASK = 28;
 export const NOTE_NAME_BYTES_MAX = 96;
-const NUMBER_BYTES_MAX = 8;
 /** This keeps a part below its maximum size of 1 MiB. */
 export const SURVIVORS_PER_PART = 50_000;
 /** Room for the numbers and the log of a run, and the id of its writer. */
@@ -46,6 +45,7 @@ const RUN_BYTES_MAX = 128;
 const NAMES_BYTES_MAX = 1_024;
 /** A log and the number of its last entry. */
 const LOG_BYTES_MAX = 20;
+const NODE_ID_BYTES_MAX = 64;
 const NOTHING = new Uint8Array(0);
 
 export interface Run {
@@ -193,7 +193,7 @@ export class PartWriter extends ByteWriter {
   }
 
   #numbers(numbers: readonly number[]): void {
-    this.reserve(numbers.length * NUMBER_BYTES_MAX);
+    this.reserve(numbers.length * UINT_BYTES_MAX);
     for (const number of numbers) this.uint(number);
   }
 
@@ -219,7 +219,7 @@ class PartReader extends ByteReader {
     const log = this.logId();
     const [from, upto, count] = [this.uint(), this.uint(), this.uint()];
     if (from < 1 || upto < from - 1 || count > upto - from + 1) malformed('range');
-    const writer = hasWriter ? { node: this.text(64) as NodeId, generation: this.uint() } : null;
+    const writer = hasWriter ? { node: this.text(NODE_ID_BYTES_MAX) as NodeId, generation: this.uint() } : null;
     if (this.atEnd) return { slot, log, from, upto, count, writer };
     return { slot, log, from, upto, count, writer, evicted: this.remainder() };
   }
@@ -276,7 +276,7 @@ class PartReader extends ByteReader {
   }
 }
 
-/** The slot that a part belongs to. Survivors belong to the slot of the `next` part, and notes to `all`. Malformed bytes give some number. */
+/** The slot that a part belongs to. Survivors belong to the slot of the `next` part, and notes to `all`. Malformed bytes give an arbitrary slot. */
 export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' {
   const part = partAt(bytes, start);
   if (part === PART.entry || part === PART.kept) {

@@ -32,7 +32,7 @@ const revocation = record(
     /** After this time the revocation can be forgotten, because all tokens to which it applies have expired. */
     expiresAt: uint,
   },
-  7,
+  /* lengthMax */ 7,
 );
 
 const MESSAGES = {

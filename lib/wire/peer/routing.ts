@@ -93,7 +93,7 @@ const MESSAGES = {
   'feed-position': [49, { ...stream, position }],
   /** The sender does not own the channel, or cannot read it yet, so ask again. */
   'feed-end': [50, stream],
-  /** `after` as in after.ts; '' for the latest messages. For the rest see `ReadRequest` in core/delivery/history. */
+  /** `after` as in after.ts, or '' for the latest messages. `now` means `waitedMs` ago. `isEdited` asks for messages with their edits applied. */
   read: [51, { req: uint, channel, after: positionOrState, limit: uint, waitedMs: optional(uint), isEdited: flag }],
   /** A `ReadResult` (core/delivery/history). If `owner` is false, the sender cannot answer for the channel now, so ask again. */
   'read-answer': [
@@ -122,7 +122,7 @@ const MESSAGES = {
 export type RoutingMessage = MessageOf<typeof MESSAGES>;
 export const { encode: encodeRouting, decode: decodeRouting } = codecOf(MESSAGES);
 
-/** Checks only characters, so `now` and an entry's `others` are valid. */
+/** Checks only the length and the characters, because `now` and an entry's `others` must pass too. */
 function position(value: unknown): string {
   const position = text(value, LIMITS.positionBytesMax);
   return isPosition(position) ? position : fail('not a position');

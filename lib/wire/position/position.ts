@@ -15,7 +15,7 @@ export const EMPTY_POSITION: Position = new Map();
 
 /** A position that names this many logs need not name older ones: their entries count as read. */
 export const NEWEST_LOGS = 16;
-/** How far apart in time those logs may be, see `isImplied`. */
+/** How far apart in time those logs may be, see `countsAsRead`. */
 const HISTORY_DAYS_MAX = 365;
 const NEWEST_LOGS_SPAN_DAYS = 90;
 
@@ -38,7 +38,7 @@ export function isLostName(log: LogId): boolean {
   return log.length > 8;
 }
 
-/** The number of the last entry that the position names in this log, even if the log was lost. */
+/** The number of the last entry that the position names in this log, even if the log was lost; 0 if it names none. */
 export function lastEntryOf(position: Position, log: LogId): number {
   const s = position.get(log) ?? 0;
   return Math.max(s, position.get(lostName(log)) ?? 0);
@@ -49,7 +49,7 @@ export function lastEntryOf(position: Position, log: LogId): number {
  * So positions stay short, although a slot gets a new log with each new owner.
  */
 export function readUpTo(position: Position, log: LogId): number {
-  return position.get(log) ?? (isImplied(position, log) ? WHOLE_LOG : 0);
+  return position.get(log) ?? (countsAsRead(position, log) ? WHOLE_LOG : 0);
 }
 
 /**
@@ -57,7 +57,7 @@ export function readUpTo(position: Position, log: LogId): number {
  * newer than any given log, but their apparent times are spread over years. So the newer logs must lie close together:
  * either all within `HISTORY_DAYS_MAX`, or at least `NEWEST_LOGS` of them within `NEWEST_LOGS_SPAN_DAYS`.
  */
-function isImplied(position: Position, log: LogId): boolean {
+function countsAsRead(position: Position, log: LogId): boolean {
   if (position.size < NEWEST_LOGS) return false;
   const newerByDays = Array.from(position.keys(), (id) => daysNewer(id, log)).filter((days) => days > 0);
   if (newerByDays.length < NEWEST_LOGS) return false;
@@ -69,7 +69,7 @@ function isImplied(position: Position, log: LogId): boolean {
 /** Leaves out logs that need not be named. The first one stays, because in a message's position it is the message's log. */
 export function shortened(position: Position): Position {
   if (position.size <= NEWEST_LOGS) return position;
-  const named = [...position].filter(([log], i) => i === 0 || !isImplied(position, log));
+  const named = [...position].filter(([log], i) => i === 0 || !countsAsRead(position, log));
   // logs begun within the same ten minutes are not newer than each other, so more than `NEWEST_LOGS` may remain
   return new Map(named.slice(0, PUBLIC_LIMITS.positionLogsMax));
 }
