@@ -25,7 +25,8 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
     return printLine(`${url} is draining`);
   }
   const nodeBefore = clusterBefore.nodes.find((node) => node.id === id);
-  const plan = clusterBefore.nodes.some((node) => node.id !== id && ['alive', 'suspect'].includes(node.state))
+  const othersServe = clusterBefore.nodes.some((node) => node.id !== id && ['alive', 'suspect'].includes(node.state));
+  const plan = othersServe
     ? `it hands over ${countOf(nodeBefore?.slots ?? 0, 'slot')} and moves its clients`
     : 'no other node serves, so it disconnects its clients, and only --data keeps its history';
   if (!options.json) note(`${url} is draining: ${plan}`);
@@ -47,7 +48,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   else printLine(`${colour('green', 'done')} ${url} has left`);
 }
 
-/** With the header `halod-wait`, a node keeps its response open until it has stopped. Older releases end it at once. */
+/** With the header `halod-wait`, a node sends one line, and keeps its response open until it has stopped. Older releases end it at once. */
 async function startWatchedDrain(options: CommonOptions): Promise<Drain> {
   const input = Readable.from(
     await openStream(options, '/v1/drain', { method: 'POST', headers: { 'halod-wait': '1' } }),

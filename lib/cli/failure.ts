@@ -52,7 +52,7 @@ export function describeFailure(error: unknown): Failure {
   if (code === 'EADDRINUSE') return usage('port-taken', `${addressOf(error)} is already in use; choose another port`);
   if (code === 'EACCES' || code === 'EADDRNOTAVAIL') return usage('bad-address', message);
   if (code === 'history-failed') return failed(code, message);
-  // Lower-case codes, such as `bad-option`, are halod's own. All that are left mean that an argument is wrong.
+  // Lower-case codes, such as `bad-option`, are halod's own. Apart from those above, they all mean that an argument is wrong.
   if (code !== undefined && /^[a-z][a-z-]*$/.test(code)) return usage(code, message);
   return { ...failed(code ?? 'internal', message), stack: error.stack };
 }

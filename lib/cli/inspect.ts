@@ -72,12 +72,12 @@ async function showChannel(channel: string, flags: ListFlags): Promise<void> {
       ? get<{ state: Record<string, unknown> }>(flags, 'state', { channel }).catch(emptyIfForbidden)
       : { state: {} },
   ]);
-  return show({ ...info, state, latest: messages }, flags, ({ retention: kept, users, holders }) => {
-    const limits = kept && [
-      countOf(kept.messages, 'message'),
-      formatSize(kept.bytes),
-      formatAge(kept.ageMs),
-      countOf(kept.keys, 'key'),
+  return show({ ...info, state, latest: messages }, flags, ({ retention, users, holders }) => {
+    const limits = retention && [
+      countOf(retention.messages, 'message'),
+      formatSize(retention.bytes),
+      formatAge(retention.ageMs),
+      countOf(retention.keys, 'key'),
     ];
     const facts = {
       readers: formatCount(info.readers) + (users.length > 0 ? `: ${users.join(', ')}` : ''),

@@ -86,7 +86,7 @@ SIGHUP reads secrets and certificates again, from their files and the config fil
     // an unknown command arrives as an argument of this default command, which takes none
     if (command.args.length > 0) throw unknownCommand(command.args[0]!);
     const { runStart } = await import('./start/start.js');
-    process.exitCode = await runStart(givenFlags(command), options['config'] as string | undefined);
+    process.exitCode = await runStart(commandLineFlags(command), options['config'] as string | undefined);
   });
 
 program
@@ -321,7 +321,7 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
     else command.option(`--${spec.name}`, spec.help);
     return;
   }
-  const help = `${spec.help}${defaultNote(spec)}`;
+  const help = `${spec.help}${describeDefaultAndBounds(spec)}`;
   if (spec.kind.type === 'list' || spec.kind.type === 'secrets')
     command.option(`--${spec.name} <${spec.placeholder}>`, help, collect);
   else command.option(`--${spec.name} <${spec.placeholder}>`, help);
@@ -329,8 +329,7 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
   if (spec.kind.type === 'secrets') command.option(`--${spec.name}-file <FILE>`, fileHelp);
 }
 
-/** The note in the help that gives an option's default and, for a number, its bounds. */
-function defaultNote({ kind, default: value }: OptionSpec): string {
+function describeDefaultAndBounds({ kind, default: value }: OptionSpec): string {
   const formats: Record<string, (value: number) => string> = { bytes: formatBytes, duration: formatDuration };
   const format = formats[kind.type] ?? String;
   const hasPlainDefault = value !== '' && typeof value !== 'object';
@@ -339,8 +338,7 @@ function defaultNote({ kind, default: value }: OptionSpec): string {
   return 'minMs' in kind ? `${shown} [${format(kind.minMs)} to ${format(kind.maxMs)}]` : shown;
 }
 
-/** The options that were given on the command line, by name. */
-function givenFlags(command: Command): Map<string, unknown> {
+function commandLineFlags(command: Command): Map<string, unknown> {
   const flags = new Map<string, unknown>();
   for (const option of command.options) {
     const attribute = option.attributeName();

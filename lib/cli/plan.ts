@@ -38,7 +38,7 @@ export async function runPlan(options: PlanOptions): Promise<void> {
     throw new UsageError('plan needs at least one change: --add N, --remove ID or --weight ID=N');
   const cluster = await getCluster(options);
   const changes = readChanges(options, cluster);
-  // nodes compute their tables with the same parameters
+  // nodes also compute their tables without a tolerance: each owns its exact share of the slots, rounded
   const parameters = { slots: cluster.slots, copies: cluster.copies, loadTolerance: 0 };
   const plan = planChange(parameters, membersOf(cluster), changes);
   const moves = forecastOf(plan, cluster, await fetchFigures(cluster, options));

@@ -31,7 +31,7 @@ const TRIES_MAX = 5;
 const BACKOFF_MS = { base: 100, cap: 2_000 } as const;
 /** Limits of one request with lines of standard input. */
 const BATCH_LINES_MAX = 200;
-/** A JSON value takes at least one character, so a batch stays within a node's limits for both values and bytes. */
+/** A JSON value takes at least one character, so such a batch is within a node's limit for values, and far below that for bytes. */
 const BATCH_CHARACTERS_MAX = LIMITS.jsonValuesMax;
 
 export async function runPublish(channel: string, data: string, options: PublishFlags): Promise<void> {
@@ -144,7 +144,7 @@ function* inBatches(messages: readonly string[]): Generator<string[]> {
 }
 
 async function publishBatch(messages: readonly string[], options: PublishFlags): Promise<Outcome[]> {
-  // a line that is too large for a request is alone in its batch, and must not keep the later ones from being sent
+  // such a long line is alone in its batch. If it is too large for a request, the later lines must still be sent
   if (messages[0]!.length > BATCH_CHARACTERS_MAX) return [await publishAlone(messages[0]!, options)];
   const { results } = await postWithRetries<{ results: Outcome[] }>(`{"messages":[${messages.join()}]}`, options);
   for (const [i, result] of results.entries()) {

@@ -9,8 +9,7 @@ export interface Rates {
 }
 
 export class RateMeter {
-  /** Totals since the node started. */
-  #last: { readonly atMs: number; readonly published: number; readonly delivered: number } | undefined;
+  #lastTotals: { readonly atMs: number; readonly published: number; readonly delivered: number } | undefined;
 
   /** The rates since the last reading; undefined if there was none, or if the metrics cannot be read. */
   async read(nodeUrl: string, headers: Record<string, string>, timeoutMs: number): Promise<Rates | undefined> {
@@ -21,10 +20,10 @@ export class RateMeter {
   }
 
   update(metrics: string, atMs: number): Rates | undefined {
-    const previous = this.#last;
+    const previous = this.#lastTotals;
     const published = counterTotal(metrics, 'halod_published_total');
     const delivered = counterTotal(metrics, 'halod_delivered_total');
-    this.#last = { atMs, published, delivered };
+    this.#lastTotals = { atMs, published, delivered };
     if (previous === undefined) return undefined;
     // a node that has restarted counts from 0 again; its rate is then 0, not negative
     const rate = (from: number, to: number): number => Math.max(0, (1_000 * (to - from)) / (atMs - previous.atMs));

@@ -52,7 +52,7 @@ export function pathOf(name: 'history' | 'locate' | 'state', channel: string, id
   return query.length === 0 ? path : `${path}?${new URLSearchParams(query)}`;
 }
 
-/** `body`: a value, or a string of JSON, which is sent as it is. */
+/** Makes a request and returns the parsed answer. `body`: a value, or a string of JSON, which is sent as it is. */
 export async function call<T>(
   target: NodeTarget,
   path: string,

@@ -47,12 +47,11 @@ function readBefore(text: string): string {
   }
 }
 
-/** `success`: the text to print, such as "alice is disconnected". */
-async function postAndReport(options: CommonOptions, path: string, body: object, success: string): Promise<void> {
+async function postAndReport(options: CommonOptions, path: string, body: object, successText: string): Promise<void> {
   const result = await call<RevokeResult>(options, path, body);
   const { nodes, missing } = result;
   if (options.json) printJson(result);
-  else printLine(`${escaped(success)} on ${countOf(nodes, 'node')}`);
+  else printLine(`${escaped(successText)} on ${countOf(nodes, 'node')}`);
   if (missing === 0) return;
   const subject = `${formatCount(missing)} ${missing === 1 ? 'node has' : 'nodes have'}`;
   const message = `${subject} not confirmed it yet, and will apply it once reachable`;

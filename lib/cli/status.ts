@@ -75,7 +75,6 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
   ];
 }
 
-/** The number of nodes that the cluster needs, the reason, and how much the change would move. */
 function formatWanted({ nodes, why, moves }: WantedNodes): string {
   const wanted = `${countOf(nodes, 'node')} wanted: ${escaped(why)}`;
   if (moves === 0) return wanted;

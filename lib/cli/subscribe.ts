@@ -87,10 +87,10 @@ function printGap(gap: MissedMessages, { json, match = '' }: SubscribeOptions): 
   note(noteColour('yellow', `messages of ${escaped(gap.channel || match)} are missing here (${gap.reason})`));
 }
 
-function checkAfter(after: string, parse: (position: string) => unknown): void {
+function checkAfter(after: string, throwIfInvalid: (position: string) => unknown): void {
   if (isStartWord(after)) return;
   try {
-    parse(after);
+    throwIfInvalid(after);
   } catch (error) {
     if (!(error instanceof HalodError)) throw error;
     throw new UsageError(`--after must be now, start or the position of a message: ${error.message}`, error.code);

@@ -34,7 +34,7 @@ export async function runTrace(channel: string, data: string | undefined, option
   if (data !== undefined) checkEncoding('the data', data);
   const location = await call<ChannelLocation>(options, pathOf('locate', channel));
   const events = new EventEmitter<ReaderEvents>();
-  const readers = await openReaders(location, options, events);
+  const readers = await openReaderAtEachNode(location, options, events);
   try {
     if (data === undefined) note(`waiting for the next message of ${escaped(channel)}`);
     const startedAt = performance.now();
@@ -60,8 +60,7 @@ export async function runTrace(channel: string, data: string | undefined, option
   }
 }
 
-/** Connects a reader to each node. */
-async function openReaders(
+async function openReaderAtEachNode(
   location: ChannelLocation,
   options: CommonOptions,
   events: EventEmitter<ReaderEvents>,

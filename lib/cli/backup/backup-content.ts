@@ -24,7 +24,7 @@ export interface ChannelContent {
 
 interface Tally extends ChannelContent {
   lastProducer: string;
-  /** The size of the largest value of each key. */
+  /** The size of the largest value of each key; null if the channel has no keys. */
   keys: Map<string, number> | null;
 }
 
@@ -66,7 +66,8 @@ export class BackupContent {
   }
 
   #addEntry(entry: EntryReader, part: number): void {
-    if (!this.#markCounted(`${part} ${entry.slot} ${entry.log}`, entry.s)) return;
+    const isNew = this.#markCounted(`${part} ${entry.slot} ${entry.log}`, entry.s);
+    if (!isNew) return;
     const tally = this.#tallyOf(entry.channel);
     const key = entry.tagged?.key;
     if (key !== undefined) this.#addValue(tally, key, entry.length);

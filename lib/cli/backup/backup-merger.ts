@@ -49,7 +49,7 @@ export class BackupMerger {
     const knownUpTo = this.#lastEntries.get(name) ?? 0;
     this.#lastEntries.set(name, Math.max(knownUpTo, run.upto));
     let [from, count] = [start + lengthAt(bytes, start), run.count];
-    // skip the entries whose number `s` the backup already has
+    // skip the entries whose number in the log (`sAt`) the backup already has
     for (; count > 0 && sAt(bytes, from) <= knownUpTo; count--) from += lengthAt(bytes, from);
     let end = from;
     for (let i = 0; i < count; i++) end += lengthAt(bytes, end);

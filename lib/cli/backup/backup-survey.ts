@@ -99,7 +99,7 @@ function findIncompleteness(
 function holdersMin({ nodes, acks = 1 }: ClusterAnswer, reached: readonly ReachedNode[]): number {
   const machines = new Set(nodes.filter(({ state }) => state !== 'left' && state !== 'joining').map(({ url }) => url));
   const policies = reached.map(({ source }) => source?.whenShort ?? 'auto');
-  // `--when-short` decides whether a node acknowledges messages while fewer than `acks` nodes are up
+  // with `--when-short accept`, or `auto` in a cluster of one or two, a node acknowledges while fewer than `acks` nodes are up
   const mayAckAlone = policies.includes('accept') || (policies.includes('auto') && machines.size <= 2);
   return mayAckAlone ? 1 : acks;
 }

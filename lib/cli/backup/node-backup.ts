@@ -24,7 +24,7 @@ export class NodeBackup {
 
   /** Sends the request. Returns what the node says about itself, or null for a node before 1.0.0-rc.4. */
   async open(): Promise<BackupSource | null> {
-    const record = await this.#next();
+    const record = await this.#nextRecord();
     this.#header = record && parseHeader(record, `the history of ${this.#target.node}`);
     if (this.#header === null) throw new CommandError('damaged', `${this.#target.node} did not answer with a backup`);
     return parseSource(record!);
@@ -32,7 +32,7 @@ export class NodeBackup {
 
   /** Writes the history in the current format. Returns the end mark, or null for a node before 1.0.0-rc.4. */
   async copy(write: (record: Uint8Array) => Promise<void>, converter: Format1Converter): Promise<EndMark | null> {
-    for (let record = await this.#next(); record !== null; record = await this.#next()) {
+    for (let record = await this.#nextRecord(); record !== null; record = await this.#nextRecord()) {
       const end = parseEndMark(record);
       if (end !== null) return end;
       const isFormatStated = this.#header!.records !== null;
@@ -41,7 +41,8 @@ export class NodeBackup {
       if (!isWhole) throw this.#brokenOff('a record cannot be converted');
       if (converted.length > 0) await write(converted);
     }
-    if (hasEndMark(this.#header!)) throw this.#brokenOff('the end mark is missing');
+    const needsEndMark = hasEndMark(this.#header!);
+    if (needsEndMark) throw this.#brokenOff('the end mark is missing');
     return null;
   }
 
@@ -53,7 +54,7 @@ export class NodeBackup {
     yield* await openStream(this.#target, '/v1/backup', { method: 'GET', signal: this.#abort.signal });
   }
 
-  async #next(): Promise<Uint8Array | null> {
+  async #nextRecord(): Promise<Uint8Array | null> {
     const timeoutError = (): Error => new Error(`no answer within ${REQUEST_TIMEOUT_MS / 1_000} s`);
     const timer = setTimeout(() => this.#abort.abort(timeoutError()), REQUEST_TIMEOUT_MS);
     try {

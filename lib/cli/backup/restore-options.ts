@@ -94,7 +94,8 @@ function raiseRetention(
   const raised = new Set<Limit | 'above-maximum'>();
   for (const [name, { messages, bytes, oldestAt, removedUpTo }] of content.channels) {
     const rule = rules.find(({ pattern }) => matches(pattern, name));
-    if (oldestAt === null || rule?.history === 0 || name.startsWith(SOURCE_PREFIX)) continue;
+    const hasFixedRetention = name.startsWith(SOURCE_PREFIX);
+    if (oldestAt === null || rule?.history === 0 || hasFixedRetention) continue;
     /** If the limit is below `needed`, sets it to `wanted`, which includes some headroom. */
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];

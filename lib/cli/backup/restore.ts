@@ -36,7 +36,7 @@ export async function runRestore(
   options: { readonly data: string; readonly json?: true },
 ): Promise<void> {
   const { data } = options;
-  checkFormat(data);
+  checkFormat(data); // throws if a later release wrote the directory, or if it cannot be read
   const content = new BackupContent();
   const backup = readBackup(file, content);
   const hasOtherHistory = addHistoryOf(data, content);
@@ -79,8 +79,8 @@ function readBackup(file: string, content: BackupContent): Backup {
     if (end === null) content.add(record);
     else historyBytes -= frameOf(record).length;
   }
-  if (end === null && hasEndMark(header))
-    throw new CommandError('damaged', `${file} was cut short: it has no end mark`);
+  const needsEndMark = hasEndMark(header);
+  if (end === null && needsEndMark) throw new CommandError('damaged', `${file} was cut short: it has no end mark`);
   return { file, header, end, historyBytes };
 }
 
@@ -89,7 +89,7 @@ function addHistoryOf(data: string, content: BackupContent): boolean {
   const converter = new Format1Converter();
   let hasHistory = false;
   for (const { path } of existsSync(data) ? journalFilesIn(data) : []) {
-    for (const record of recordsOf(path, () => undefined, converter)) {
+    for (const record of recordsOf(path, /* onDamage */ () => undefined, converter)) {
       content.add(record);
       hasHistory = true;
     }
@@ -146,7 +146,7 @@ async function copyInto(data: string, { file, header, end, historyBytes }: Backu
   await truncate(`${path}.new`, historyBytes);
   await syncToDisk(`${path}.new`);
   if (end?.revocations?.length) {
-    const stored = await new RevocationFile(data, () => []).read();
+    const stored = await new RevocationFile(data, /* nothing to save */ () => []).read();
     await new RevocationFile(data, () => joinRevocations([stored, end.revocations!])).save();
   }
   await rename(`${path}.new`, path);

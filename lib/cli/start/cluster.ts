@@ -16,7 +16,7 @@ import { addOneCommand } from './start-command.js';
 type ClusterOptions = Readonly<Record<string, string | number | true>>;
 
 const NODES_DEFAULT = 3;
-const OPTIONS_FOR_NODES = ['copies', 'acks', 'slots', 'history', 'assets', 'target-clients', 'target-cpu'];
+const FLAGS_PASSED_TO_NODES = ['copies', 'acks', 'slots', 'history', 'assets', 'target-clients', 'target-cpu'];
 
 interface NodeCountRange {
   readonly min: number;
@@ -27,11 +27,11 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
   const json = options['json'] === true;
   const flags = flagsForNodes(options).set('port', String(options['port']));
   const { options: nodeOptions } = await resolveOptions({ flags, environment: process.env });
-  const limits = limitsOf(options, nodeOptions);
+  const scaling = scalingRangeOf(options, nodeOptions);
   const nodes = new LocalNodes(options);
   const signalled = stopOnSignals(nodes, json);
-  let initialCount = count ?? limits?.min ?? NODES_DEFAULT;
-  if (limits !== null) initialCount = Math.min(limits.max, Math.max(limits.min, initialCount));
+  let initialCount = count ?? scaling?.min ?? NODES_DEFAULT;
+  if (scaling !== null) initialCount = Math.min(scaling.max, Math.max(scaling.min, initialCount));
   try {
     for (let i = 0; i < initialCount && !nodes.isStopping; i++) await nodes.start();
   } catch (error) {
@@ -41,10 +41,10 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
     throw error;
   }
   onHangup(() => killAll(nodes.processes, 'SIGHUP'));
-  if (!json && !nodes.isStopping) printWelcome(nodes.processes, nodeOptions, limits);
-  if (limits !== null && !nodes.isStopping) {
+  if (!json && !nodes.isStopping) printWelcome(nodes.processes, nodeOptions, scaling);
+  if (scaling !== null && !nodes.isStopping) {
     const scaler = new Scaler(nodes, {
-      ...limits,
+      ...scaling,
       apiKey: nodeOptions.apiKey[0],
       onDecision(from, to, why) {
         if (json) printJson({ event: 'scale', from, to, why });
@@ -62,7 +62,7 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
 }
 
 /** Returns null if the number of nodes is fixed. */
-function limitsOf({ min, max }: ClusterOptions, { copies }: NodeOptions): NodeCountRange | null {
+function scalingRangeOf({ min, max }: ClusterOptions, { copies }: NodeOptions): NodeCountRange | null {
   if (min === undefined && max === undefined) return null;
   if (max === undefined) throw new UsageError('--min needs --max, the maximum number of nodes');
   const minimum = Number(min ?? Math.min(Number(max), copies));
@@ -142,7 +142,7 @@ class LocalNodes implements ScaledNodes {
 }
 
 function flagsForNodes(options: ClusterOptions): Map<string, string> {
-  const given = OPTIONS_FOR_NODES.flatMap((name): [string, string][] => {
+  const given = FLAGS_PASSED_TO_NODES.flatMap((name): [string, string][] => {
     const camelCase = name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
     const value = options[camelCase];
     return value === undefined ? [] : [[name, String(value)]];
@@ -150,12 +150,12 @@ function flagsForNodes(options: ClusterOptions): Map<string, string> {
   return new Map([['preset', 'local'], ...given]);
 }
 
-function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, limits: NodeCountRange | null): void {
+function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, scaling: NodeCountRange | null): void {
   const rows = nodes.map(({ id, url, pid }, i) => [colour(nodeColour(i), id), url, `${url}/console`, String(pid)]);
   for (const line of formatTable(['node', 'url', 'console', ...rightAligned('pid')], rows)) printLine(line);
   printLine();
-  if (limits === null) printLine(`Add one      ${addOneCommand(options, nodes[0]!.url)}`);
-  else printLine(`Scales       with the load, from ${limits.min} to ${limits.max} nodes`);
+  if (scaling === null) printLine(`Add one      ${addOneCommand(options, nodes[0]!.url)}`);
+  else printLine(`Scales       with the load, from ${scaling.min} to ${scaling.max} nodes`);
   printLine(`Look at it   halod status --node ${nodes[0]!.url}`);
   printLine(`Kill one     kill -9 ${nodes.at(-1)!.pid}`);
   printLine('Stop all     Ctrl-C');

@@ -27,7 +27,7 @@ export function tuneGarbageCollector(): void {
   steerOldSpace();
 }
 
-/** V8 takes the growth as a percentage of the heap, and reads it at the end of each major GC. */
+/** V8 takes the growth as a percentage of the heap, and reads it at the end of each major GC. With 0, V8 chooses the growth. */
 function steerOldSpace(): void {
   const update = (): void => {
     const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'));
@@ -42,7 +42,7 @@ function steerOldSpace(): void {
   }).observe({ entryTypes: ['gc'] });
 }
 
-/** V8 reads the maximum only when the process starts, but the factor each time the space grows. */
+/** V8 reads the maximum size only at the start, but the growth factor each time the space grows. A factor of 1 stops the growth. */
 function steerSemiSpace(): void {
   let factor = 0;
   const update = (): void => {

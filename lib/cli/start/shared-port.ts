@@ -33,7 +33,7 @@ export class SharedPort<W> {
   readonly #waiting: Waiting[] = [];
   #stallCheckedAt = performance.now();
   readonly #stallTimer = setInterval(() => void this.#dropBacklogIfStalled(), STALL_CHECK_MS).unref();
-  /** While a drop is running, new connections are closed, because they may have waited in the kernel during a stall. */
+  /** A drop accepts all connections that waited in the kernel during a stall. While one runs, `#onConnection` closes them. */
   #runningDrops = 0;
   #listening: Promise<unknown> | null = null;
 
@@ -73,7 +73,7 @@ export class SharedPort<W> {
   }
 
   onTaken(worker: W): void {
-    // this closes only the file descriptor of this process
+    // the worker now has its own file descriptor, so the connection stays open
     this.#unconfirmed.get(worker)?.socket.destroy();
     this.#unconfirmed.delete(worker);
     this.#distribute();

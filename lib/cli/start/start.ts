@@ -76,7 +76,7 @@ async function start(node: Node, options: NodeOptions, reporter: StartReporter, 
 
 function reloadOnHangup(node: Reloadable, running: NodeOptions, sources: OptionSources, reporter: StartReporter): void {
   const readOptions = async (): Promise<NodeOptions> => (await resolveOptions(sources)).options;
-  // only stderr reaches the user of `halod cluster`, whereas the primary process passes on a worker's stdout too
+  // An alarm also goes to stderr, which is all that `halod cluster` shows. A worker needs none, because its stdout is passed on.
   const warn = (text: string): void => reporter.warn(text, { isAlarm: !cluster.isWorker });
   let lastReload = Promise.resolve();
   onHangup(() => {
@@ -145,7 +145,7 @@ class StartReporter {
     if (!this.#json || isAlarm || !this.#serving) note(`${noteColour('yellow', 'warning')} ${escaped(text)}`);
   }
 
-  /** `changed`: the names of options. Also writes to stderr with --json, because `halod cluster` shows only stderr. */
+  /** `changed`: the names of options. With --json, all but workers also write to stderr, because `halod cluster` shows only stderr. */
   reportReloaded(changed: readonly string[]): void {
     if (this.#isSilent) return;
     if (this.#json) printJson({ event: 'reloaded', changed });
@@ -177,11 +177,11 @@ class StartReporter {
     const others = this.#node.core
       .cluster()
       .nodes.filter((node) => node.id !== id && node.state !== 'failed' && node.state !== 'left').length;
-    const company = others === 0 ? 'alone so far' : `with ${countOf(others, 'other node')}`;
+    const peersText = others === 0 ? 'alone so far' : `with ${countOf(others, 'other node')}`;
     const storage = options.data === '' ? 'in memory' : `on disk in ${options.data}`;
     const seconds = (tookMs / 1_000).toFixed(2);
     printLine(`${colour('bold', 'halod')} node ${id} serves ${colour('cyan', url)} after ${seconds} s`);
-    printLine(`  cluster   ${options.cluster}, ${company}; history ${storage}`);
+    printLine(`  cluster   ${options.cluster}, ${peersText}; history ${storage}`);
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
     printLine(`  add one   ${addOneCommand(options, url)}`);

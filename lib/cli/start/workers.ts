@@ -97,9 +97,8 @@ class WorkerGroup {
   readonly #mustReload = new WeakSet<Worker>();
   #portNumber = 0;
   #isStopping = false;
-  /** These two settle the promise of `run`. */
-  #end!: (code: number) => void;
-  #fail!: (error: Error) => void;
+  #resolveRun!: (code: number) => void;
+  #rejectRun!: (error: Error) => void;
 
   constructor(options: NodeOptions, json: boolean) {
     this.#options = options;
@@ -110,8 +109,8 @@ class WorkerGroup {
     const { host, workers } = this.#options;
     this.#portNumber = await probePort(host, this.#options.port);
     const ended = new Promise<number>((resolve, reject) => {
-      this.#end = resolve;
-      this.#fail = reject;
+      this.#resolveRun = resolve;
+      this.#rejectRun = reject;
     });
     // a failure must not count as an unhandled rejection before it is awaited below
     ended.catch(() => undefined).finally(() => this.#sharedPort.close());
@@ -155,7 +154,8 @@ class WorkerGroup {
       if (hasExited) return;
       this.#serving.set(index, message);
       this.#sharedPort.add(worker);
-      if (this.#mustReload.delete(worker)) worker.process.kill('SIGHUP');
+      const hasMissedReload = this.#mustReload.delete(worker);
+      if (hasMissedReload) worker.process.kill('SIGHUP');
       // the port opens only now, because nodes that have it as a seed must find a worker behind it
       this.#sharedPort.listen(this.#options.host, this.#portNumber).then(onReady, (error) => this.#abort(error));
     });
@@ -166,12 +166,12 @@ class WorkerGroup {
     if (type === 'left') this.#sharedPort.remove(worker);
     else {
       this.#askedToDrain.add(worker);
-      this.#stopOnce();
+      this.#stopUnlessStopping();
     }
     this.#continueStop();
   }
 
-  /** Takes the steps of a stop that have become possible: closing the shared port, and releasing `#askedToDrain`. */
+  /** Takes the steps of a stop that have become possible: closing the shared port, and letting the last workers end. */
   #continueStop(): void {
     if (!this.#isStopping) return;
     if (!this.#sharedPort.hasWorkers) this.#sharedPort.close();
@@ -195,7 +195,7 @@ class WorkerGroup {
     // So the next port, which is that of the group's first worker, is a seed too.
     const firstWorkers = seeds.map((seed) => seed.replace(/(?<=:)\d+$/, (shared) => String(Number(shared) + 1)));
     for (const seed of [...seeds, ...firstWorkers, ...others]) own.push('--seed', seed);
-    // this worker must not wait for the others, because they only start once it serves
+    // a worker without seeds begins the cluster at once, because the others only start once it serves
     if (seeds.length + others.length === 0 && !this.#workersKnowEachOther) own.push('--bootstrap');
     return [...process.argv.slice(2), ...own];
   }
@@ -227,17 +227,17 @@ class WorkerGroup {
 
   #abort(error: Error): void {
     this.#flushEarlyOutput();
-    this.#fail(error);
+    this.#rejectRun(error);
   }
 
   #onExit(index: number, code: number | null, ranMs: number, onReady: () => void): void {
     this.#workers.delete(index);
     this.#serving.delete(index);
     if (this.#isStopping) {
-      if (this.#workers.size === 0) this.#end(EXIT.done);
+      if (this.#workers.size === 0) this.#resolveRun(EXIT.done);
       return;
     }
-    if (code === EXIT.done) return this.#stopOnce();
+    if (code === EXIT.done) return this.#stopUnlessStopping();
     if (code === EXIT.usage) {
       const message = `worker ${index} did not accept its options; see its message above`;
       return this.#abort(new UsageError(message, 'bad-option'));
@@ -261,13 +261,13 @@ class WorkerGroup {
   }
 
   /** When one worker leaves, the whole group drains. Unlike a second signal, a second leaving worker kills nothing. */
-  #stopOnce(): void {
+  #stopUnlessStopping(): void {
     if (!this.#isStopping) this.#stop();
   }
 
   /** The first request drains the workers together, the second kills them. */
   #stop(): void {
-    if (this.#workers.size === 0) this.#end(EXIT.done);
+    if (this.#workers.size === 0) this.#resolveRun(EXIT.done);
     if (this.#isStopping) {
       this.#signalAll('SIGKILL');
       process.exit(EXIT.failed);
