@@ -159,11 +159,10 @@ export class ValueChannel<T> {
    * Returns null if some of them are no longer kept.
    */
   async valuesAfter(position: string): Promise<Received<T>[] | null> {
-    // a position between two values of one message also has that message's id and an index: see `Assembler.add`
+    // a position between two values of one message is `<position before the message>#<start of its id>#<index of the value>`
     const [start = '', id, index] = position.split('#');
     const found: Received<T>[] = [];
-    /** For each message id, the length of `found` once that message was added. */
-    const lengths = new Map<string, number>();
+    const foundCountAfterMessage = new Map<string, number>();
     const assembler = new Assembler<T>();
     assembler.startAt(start);
     let isPastPosition = id === undefined;
@@ -175,12 +174,12 @@ export class ValueChannel<T> {
         const containsPosition = !isPastPosition && message.id.startsWith(id!);
         found.push(...(containsPosition ? values.slice(Number(index) + 1) : values));
         isPastPosition ||= containsPosition;
-        lengths.set(message.id, found.length);
+        foundCountAfterMessage.set(message.id, found.length);
       }
       last = messages.at(-1) ?? last;
       if (messages.length === 0) await this.#untilReceived(last);
       // stop at the listener's newest message, because an empty page may never come while others keep publishing
-      const length = last === undefined ? 0 : lengths.get(this.#newestReceivedId);
+      const length = last === undefined ? 0 : foundCountAfterMessage.get(this.#newestReceivedId);
       if (length !== undefined) return isPastPosition && !assembler.lacksFirstPart ? found.slice(0, length) : null;
       after = next;
     }

@@ -25,6 +25,7 @@ export class FieldCheck {
     readNewest: () => Promise<readonly EntryContent[]>,
     known: readonly string[] = [],
   ): Promise<void> {
+    // `hasField` is undefined for an unreadable entry, which says nothing about the option
     const missingField = (): string | undefined =>
       this.#unseenFields.find((field) => entries.some((entry) => hasField(entry, field) === false));
     this.#markSeenFields(entries);

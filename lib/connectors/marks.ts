@@ -68,7 +68,7 @@ export class Marks {
   readonly #entriesRead: number;
   #cachedText: { readonly bytesMax: number; readonly text: string } | undefined;
 
-  /** `count`: the entries that were read without marks. */
+  /** `count`: how many entries were read without marks. Pass 1 if there were some, but their number is unknown. */
   static empty(count = 0): Marks {
     return new Marks([], count);
   }

@@ -67,7 +67,6 @@ export class Core {
   #liveMembers: readonly NodeId[] = [];
   #startedAt = 0;
   // the parts only record these changes, and the core acts on them at the end of the input
-  /** The list of members has changed. */
   #viewChanged = true;
   /** `Placement.nextTable` or `Placement.homeTable` has changed. */
   #planChanged = false;
@@ -101,7 +100,7 @@ export class Core {
         this.#becameReadable = true;
       },
       stateChanged: (state) => {
-        this.#storeMembers(state);
+        this.#saveMembersForRestart(state);
         ports.onStateChange(state);
       },
       isTableShared: () =>
@@ -143,7 +142,7 @@ export class Core {
     this.slices.setTime(now);
     this.#parts.clock.followWallClock(now);
     const restored = this.channels.restore(records, now, damage);
-    // history from disk shows that the cluster did not begin with this process
+    // history from disk shows that the cluster began before this process, at an unknown time (0)
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
     return restored;
   }
@@ -225,8 +224,9 @@ export class Core {
     this.slices.setTime(now);
     this.#inbox.onPeerEvent(peer, 'link-up', now);
     this.channels.onPeerUp(peer, generation, now, wire);
-    const hadLeaseLapse = now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs;
-    this.#parts.network.onLinkUp(peer, wire, now, hadLeaseLapse);
+    // a request from before this node was cut off may be under way for as long as a publish may take
+    const wasRecentlyCutOff = now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs;
+    this.#parts.network.onLinkUp(peer, wire, now, wasRecentlyCutOff);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
@@ -274,9 +274,9 @@ export class Core {
       this.#parts.network.markReachable(peer);
     } catch (error) {
       if (error instanceof InvariantBroken || error instanceof JournalError) throw error;
-      const isExpected = [MalformedFrame, HalodError, Contradiction].some((type) => error instanceof type);
+      const isPeersFault = [MalformedFrame, HalodError, Contradiction].some((type) => error instanceof type);
       const reason = error instanceof Error ? error.message : String(error);
-      this.#ports.closeLink(peer, 'misbehaved', reason, isExpected ? undefined : error);
+      this.#ports.closeLink(peer, 'misbehaved', reason, isPeersFault ? undefined : error);
     }
     this.#afterInput(now);
   }
@@ -472,7 +472,7 @@ export class Core {
     // publishes wait while nodes have different tables, so a table that has been computed in advance is adopted at once
     else if (this.placement.hasPlanComeTrue) this.membership.adoptTableNow(now);
     // the planned table is kept until the new one is adopted, so that a node that has just joined goes on getting its copies
-    else this.placement.prepare();
+    else this.placement.precomputeTable();
   }
 
   #onPlanChange(now: number): void {
@@ -498,7 +498,7 @@ export class Core {
     const gone = this.#liveMembers.filter((id) => !live.some((m) => m.id === id));
     for (const id of gone) this.#inbox.onPeerEvent(id, 'gone', now);
     this.#liveMembers = members.map((m) => m.id);
-    this.#storeMembers(this.#parts.lifecycle.state);
+    this.#saveMembersForRestart(this.#parts.lifecycle.state);
     if (table.iteration === previousIteration) return;
     this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
     this.#tableChanged = true;
@@ -510,7 +510,7 @@ export class Core {
     this.sessions.updateFallbacks(now);
   }
 
-  #storeMembers(state: NodeState): void {
+  #saveMembersForRestart(state: NodeState): void {
     if (this.#ports.savedMembership === undefined || state === 'starting' || state === 'joining') return;
     const changed = this.#parts.memberMemory.takeChange(this.membership.members(), state === 'left');
     if (changed !== null) this.#ports.savedMembership.write(changed);

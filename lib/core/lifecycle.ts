@@ -51,7 +51,7 @@ export class Lifecycle {
   readonly #parts: LifecycleParts;
   readonly #isFirstNode: boolean;
   /** The iteration of the table for which this node last began to fetch data. */
-  #preparedFor = '';
+  #preparedIteration = '';
   #prepareDeadline: number | null = null;
   #hasAnnouncedAlive = false;
   #adoptionDeadline = 0;
@@ -99,9 +99,9 @@ export class Lifecycle {
     const { membership, placement, handover, presence } = this.#parts;
     if (!membership.hasSynced(now)) return;
     if (!this.#others().some(isLive)) return this.#becomeAlive(now);
-    const table = placement.withSelf();
-    if (table.iteration !== this.#preparedFor) {
-      this.#preparedFor = table.iteration;
+    const table = placement.tableAfterOwnJoin();
+    if (table.iteration !== this.#preparedIteration) {
+      this.#preparedIteration = table.iteration;
       // peers delay their answers to a node that uses a different table
       membership.adoptTableNow(now);
       handover.prepare(table, now);
@@ -130,7 +130,7 @@ export class Lifecycle {
   #continueDrain(now: number): void {
     this.#nextStep.setAt(now + LIFECYCLE_TIMES.drainStepMs);
     if (this.#leftAt !== null) return this.#linger(this.#leftAt, now);
-    // the table that assigns this node's slots and clients to others is computed in slices
+    // wait for the table that assigns this node's slots and clients to others, which is computed in slices
     const isPlanned = !this.#parts.placement.homeTable.members.some(({ id }) => id === this.#parts.self);
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
@@ -185,7 +185,8 @@ export class Lifecycle {
     const { entriesLeft, oldestMs, countedAt } = unconfirmed;
     // entries written more than `gossipMs` after this node left are those of the new owners, and need not be handed over
     const isCopied = countedAt >= leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - gossipMs);
-    if (lingeredMs < lingerMs + (!isCopied && this.#hasSuccessor() ? extraLingerMs : 0)) return;
+    const isStillHandingOver = !isCopied && this.#hasSuccessor();
+    if (lingeredMs < lingerMs + (isStillHandingOver ? extraLingerMs : 0)) return;
     if (!isCopied && entriesLeft > 0)
       this.#parts.ports.warn?.(
         `this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied()}`,
@@ -203,7 +204,7 @@ export class Lifecycle {
     return this.#others().some((member) => isLive(member) && member.record.state !== 'draining');
   }
 
-  /** All other nodes have failed during this drain, and one of them might be unreachable rather than dead. */
+  /** All other nodes have failed during this drain, and one of them may still run, because its address does not refuse connections. */
   #mayBeCutOff(): boolean {
     const peers = this.#others().filter((member) => isLive(member) || member.stateSince >= this.#drainBeganAt);
     const haveAllFailed = peers.every(({ state, record }) => state === 'failed' && record.state === 'alive');

@@ -46,7 +46,6 @@ export interface LongPollPorts<M> {
   setTimer(ms: number): void;
   /** Must call `finish(null)`, but not before the end of this turn, so that all its messages go into one answer. */
   finishSoon(): void;
-  /** An error that the core threw while it handled the poll. */
   onUnexpectedError?(error: unknown): void;
   /** The poll is over. Must call `release` and send the answer, but only after the core has returned. */
   onFinished(error: ErrorBody | null): void;
@@ -61,7 +60,6 @@ export class LongPoll<M> implements SessionSink {
   readonly gaps: { readonly channel: string; readonly reason: GapReason }[] = [];
   /** Channels that have ended, if the reader has all their messages. */
   readonly #ended: string[] = [];
-  /** Messages about the members of the channels. */
   readonly presence: ServerMessage[] = [];
   readonly #request: LongPollRequest;
   readonly #ports: LongPollPorts<M>;
@@ -69,13 +67,13 @@ export class LongPoll<M> implements SessionSink {
   #fallbacks: { readonly next: readonly string[]; readonly spreadMs: number } | undefined;
   /** Channels with a message that did not fit into the answer. Their positions stay before it, so the next poll returns it. */
   readonly #truncated = new Set<string>();
-  /** Ephemeral messages with a key that did not fit into the answer. */
+  /** Ephemeral messages with a key that did not fit into the answer. `finish` still adds the newest of each key. */
   #newestValues: NewestValues | null = null;
   #missedBytes = 0;
   /** The poll has something to deliver or has waited long enough, and is answered once all positions are known. */
   #isDue = false;
   /** The wait is over, and the timer now limits the wait for missing positions. */
-  #isLate = false;
+  #awaitsPositions = false;
   #isCatchingUp = false;
   #isFinishScheduled = false;
   #isFinished = false;
@@ -210,13 +208,14 @@ export class LongPoll<M> implements SessionSink {
       info,
       relay: true,
       isOnlyForPresence,
-      // `relay` prevents moves anyway, and only movable sessions get new fallback URLs
+      // only movable sessions get new fallback URLs; this one still never moves, because `relay` keeps it on this node
       movable: this.#request.directUrlOf !== undefined,
       directUrlOf: this.#request.directUrlOf,
       hidden: this.#isHidden,
       ...(user === '' ? {} : { after: startOf(`@${user}`) }),
     };
-    this.#session?.onClosed(now(), true);
+    const pollsAgain = true;
+    this.#session?.onClosed(now(), pollsAgain);
     this.#session = core.openSession(sink, sessionRequest, now());
     for (const channel of positions.channels) {
       if (user !== '' && channel === `@${user}`) continue;
@@ -300,7 +299,7 @@ export class LongPoll<M> implements SessionSink {
     this.finish((refusal === undefined ? plainError('draining') : new HalodError(refusal, reason)).toBody());
   }
 
-  /** Ends this poll, because the next one asks the app again. */
+  /** The app must authorize the client again. Ending this poll is enough, because each poll is authorized. */
   refresh(): void {
     this.#finishSoon();
   }
@@ -316,8 +315,8 @@ export class LongPoll<M> implements SessionSink {
     if (this.#isFinished) return;
     if (this.#isCatchingUp) return this.#openSession(DISCARDING_SINK);
     if (this.#request.positions.isComplete) return this.finish(null);
-    if (this.#isLate) return this.finish(plainError('timeout').toBody());
-    this.#isLate = true;
+    if (this.#awaitsPositions) return this.finish(plainError('timeout').toBody());
+    this.#awaitsPositions = true;
     this.#isDue = true;
     this.#ports.setTimer(TIMEOUTS.readMs);
   }
@@ -326,8 +325,8 @@ export class LongPoll<M> implements SessionSink {
   finish(error: ErrorBody | null): void {
     if (this.#isFinished) return;
     this.#isFinished = true;
-    const values = error === null ? this.#newestValues : null;
-    for (const entry of values?.release((channel) => this.#request.positions.positionOf(channel)) ?? [])
+    const heldValues = error === null ? this.#newestValues : null;
+    for (const entry of heldValues?.release((channel) => this.#request.positions.positionOf(channel)) ?? [])
       this.messages.push(this.#ports.render(entry));
     this.#ports.onFinished(error);
   }

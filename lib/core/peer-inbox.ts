@@ -34,7 +34,7 @@ export class PeerInbox {
     const { membership, presence } = this.#parts;
     if (m.type === 'ask') {
       const member = membership.get(from);
-      // an `ask` without slots only renews the sender's lease, which a node that has been replaced must not do
+      // an `ask` without slots only renews the sender's lease, which a failed node must not do: its slots have new owners
       if (member === undefined || (member.state === 'failed' && m.slots.length === 0)) return;
       // A joining node must know who is present before it takes slots over. Until then its request is dropped, and it asks again.
       if (member.record.state === 'joining' && !presence.hasPrepared(from)) return;
@@ -96,7 +96,7 @@ export class PeerInbox {
     this.#parts.handover.onPeerReset(peer);
     this.#parts.groups.onPeerReset(peer);
     this.#parts.patterns.onPeerReset(peer);
-    this.#parts.balance.onReport(peer, undefined);
+    this.#parts.balance.onReport(peer, undefined); // discards the peer's last report
     this.#parts.presence.onPeerReset(peer, now);
   }
 }

@@ -93,8 +93,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   readonly #emptyRooms = new EmptyRooms((server, note) => {
     this.#channel.sendToNodes({ uid: this.uid, type: 'rooms', note: portable(note) }, [nodeOf(server)]);
   });
-  /** Stores the sessions of clients for connection state recovery; null without it. */
-  readonly #sessions: SavedSessions | null;
+  /** Stores the sessions of clients; null if connection state recovery is off. */
+  readonly #recovery: SavedSessions | null;
   /** The pending save for each socket whose rooms changed in this turn of the event loop, so that each is saved only once. */
   readonly #pendingSaves = new Map<string, Promise<void>>();
   /** By socket id. */
@@ -105,7 +105,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     const channel = `${name}#${this.nsp.name}`;
     this.#channel = new ValueChannel(node, channel);
     const recovery = this.nsp.server.opts?.connectionStateRecovery;
-    this.#sessions = recovery === undefined ? null : new SavedSessions(node, name, recovery.maxDisconnectionDuration);
+    this.#recovery = recovery === undefined ? null : new SavedSessions(node, name, recovery.maxDisconnectionDuration);
     this.#admission = new Admission(namespace as MiddlewareRunner);
     this.on('create-room', (room: string) => this.#emptyRooms.onFirstClient(room));
     this.#servers = new Servers(node, channel, {
@@ -124,7 +124,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     const waiting = this.#waitingSends;
     if (waiting === null) return;
     this.#waitingSends = null;
-    this.uid = this.#servers.idWith(this.uid);
+    this.uid = this.#servers.fullIdOf(this.uid);
     if (this.#closing === null) {
       this.#introduce(this.#servers.start(), { isNew: true });
       void this.#channel.untilNodesReceived().then(() => this.#admission.open());
@@ -160,7 +160,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     const opts = { rooms: [...options.rooms], except: [...(options.except ?? [])], flags: options.flags ?? {} };
     if (opts.flags.local) return this.#deliverHere(packet, opts);
     const message = { type: MessageType.BROADCAST, data: { packet, opts } } as const;
-    if (this.#sessions === null) {
+    if (this.#recovery === null) {
       // `publish` would postpone the heartbeat, so servers that do not get this event would consider this server dead
       this.publishAndReturnOffset(message).catch(() => undefined);
       if (this.#hasClientIn(opts.rooms)) this.#deliverHere(packet, opts);
@@ -224,7 +224,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   async #send(given: ClusterMessage): Promise<string> {
-    // Socket.IO closes an empty namespace before its last `disconnect` event, whose listeners may still emit
+    // Socket.IO closes an empty namespace before its last `disconnect` event, whose listeners may still emit. Such
+    // an event must not make other servers list this one again.
     const isServer = this.#closing === null;
     try {
       const message = this.#toPortable(given);
@@ -244,7 +245,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
 
   #route(message: ClusterMessage, isServer: boolean): Promise<void> | void {
     message.uid = isServer ? this.uid : NOT_A_SERVER;
-    if (this.#sessions !== null) return this.#channel.send(message, { keep: mustBeKept(message) });
+    if (this.#recovery !== null) return this.#channel.send(message, { keep: mustBeKept(message) });
     // heartbeats are stored so that none is lost, because events are only sent to servers whose heartbeats arrive
     if (isHeartbeatOrClose(message)) return this.#channel.send(message);
     this.#channel.sendToNodes(message, this.#nodesFor(message));
@@ -290,13 +291,13 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   override persistSession(session: SavedSession): void {
-    void this.#sessions?.save({ ...session, data: this.#sendable('data', session.data) });
+    void this.#recovery?.save({ ...session, data: this.#sendable('data', session.data) });
   }
 
   override async restoreSession(pid: string, offset: string): Promise<RestoredSession> {
     // a recovered client may skip the middleware, where new clients wait for admission
     await this.#admission.opened();
-    const session = await this.#sessions?.take(pid).catch(() => undefined);
+    const session = await this.#recovery?.take(pid).catch(() => undefined);
     if (session === undefined) return NO_SESSION;
     // the client may have events that this server has not received yet; catch up first, or it would get them twice
     try {
@@ -325,7 +326,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   #saveSession(id: string): Promise<void> | undefined {
-    if (this.#sessions === null) return undefined;
+    if (this.#recovery === null) return undefined;
     if (!this.#pendingSaves.has(id)) this.#pendingSaves.set(id, this.#saveAtEndOfTurn(id));
     return this.#pendingSaves.get(id);
   }
@@ -338,7 +339,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     const rooms = this.socketRooms(id);
     if (socket === undefined || rooms === undefined) return;
     const data = this.#sendable('data', socket.data);
-    await this.#sessions!.save({ sid: id, pid: socket.pid, rooms: [...rooms], data, isConnected: true });
+    await this.#recovery!.save({ sid: id, pid: socket.pid, rooms: [...rooms], data, isConnected: true });
   }
 
   /** `socket.io-adapter` has this property, but not in its types. */
@@ -369,7 +370,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#start();
     const { uid: sender } = message;
     // without state recovery, the clients of this server already have its own events
-    if (sender === this.uid && this.#sessions === null) return;
+    if (sender === this.uid && this.#recovery === null) return;
     if (message.type === 'rooms') return this.#emptyRooms.onNote(sender, original(message.note));
     if ('isNew' in message && message.isNew && this.#closing === null)
       this.#introduce([nodeOf(sender)], { isNew: false });
@@ -397,14 +398,15 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       const value: Broadcast = { ...request, data: { packet: event, opts } };
       for (const buffer of this.#reconnectBuffers.values()) buffer.add({ value, position: offset, id });
     }
-    // a message from another server also shows that the server is alive
+    // the base class does not get this event, so a heartbeat shows it that the sender is alive
     this.onMessage({ uid: sender, nsp: request.nsp, type: MessageType.HEARTBEAT });
     if (this.#hasClientIn(opts.rooms)) {
-      if (this.#sessions !== null && isRecoverable(request)) packet.data.push(offset);
+      if (this.#recovery !== null && isRecoverable(request)) packet.data.push(offset);
       this.#deliverHere(packet, opts);
-    } else if (this.#sessions === null && sender !== NOT_A_SERVER) this.#emptyRooms.onUnneededEvent(sender, opts.rooms);
+    } else if (this.#recovery === null && sender !== NOT_A_SERVER) this.#emptyRooms.onUnneededEvent(sender, opts.rooms);
   }
 
+  /** An event without rooms is for all clients. */
   #hasClientIn(rooms: readonly string[]): boolean {
     return rooms.length === 0 || rooms.some((room) => this.rooms.has(room));
   }
@@ -425,12 +427,11 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
    * reconnect by themselves. `socket.recovered` then tells the app whether a client missed something.
    */
   #onGap(): void {
-    if (this.#sessions === null) return;
+    if (this.#recovery === null) return;
     for (const socket of this.nsp.sockets.values()) socket.conn.close();
   }
 }
 
-/** Whether servers use this message to find each other. */
 function isHeartbeatOrClose({ type }: ClusterMessage): boolean {
   return type === MessageType.INITIAL_HEARTBEAT || type === MessageType.HEARTBEAT || type === MessageType.ADAPTER_CLOSE;
 }

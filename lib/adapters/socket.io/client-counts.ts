@@ -6,7 +6,7 @@ export class ClientCounts {
   /** For each request: whether a server's count has arrived. */
   readonly #requests = new Map<string, Map<string, boolean>>();
 
-  /** Counts may arrive before `servers` resolves. */
+  /** A server whose count arrives before `servers` resolves stays counted. */
   expect(requestId: string, servers: Promise<Iterable<string>>, timeoutMs = 0): void {
     const isCounted = new Map<string, boolean>();
     this.#requests.set(requestId, isCounted);

@@ -42,7 +42,7 @@ export class ClusterNodes {
     return this.#alive;
   }
 
-  /** False for a node that this one has not heard of yet. */
+  /** Whether the node has failed or left. False if this node has not heard of it yet, or has forgotten it. */
   isGone(id: string): boolean {
     return this.#gone.has(id);
   }

@@ -21,8 +21,7 @@ const NOTE_BATCH_MS = 50;
 
 export class EmptyRooms {
   readonly #send: (server: string, note: RoomNote) => void;
-  /** By server. */
-  readonly #emptyElsewhere = new Map<string, RecentNames>();
+  readonly #emptyRoomsByServer = new Map<string, RecentNames>();
   /** Empty rooms on this server that are in notes it has sent, by the server that got the note. */
   readonly #reported = new Map<string, RecentNames>();
   /** Empty rooms on this server that will be in the next note, by the server that will get the note. */
@@ -32,16 +31,16 @@ export class EmptyRooms {
     this.#send = send;
   }
 
-  /** Whether a server has no client in any of these rooms. */
+  /** Whether a server has no client in any of these rooms. False without rooms, because such an event is for all clients. */
   areEmptyAt(server: string, rooms: readonly string[]): boolean {
-    const emptyRooms = this.#emptyElsewhere.get(server);
+    const emptyRooms = this.#emptyRoomsByServer.get(server);
     return emptyRooms !== undefined && rooms.length > 0 && rooms.every((room) => emptyRooms.has(room));
   }
 
   onNote(server: string, { empty = [], joined = [] }: RoomNote): void {
-    removeExpired(this.#emptyElsewhere);
-    const emptyRooms = this.#emptyElsewhere.get(server) ?? new RecentNames(NOTE_VALID_MS);
-    this.#emptyElsewhere.set(server, emptyRooms);
+    removeExpired(this.#emptyRoomsByServer);
+    const emptyRooms = this.#emptyRoomsByServer.get(server) ?? new RecentNames(NOTE_VALID_MS);
+    this.#emptyRoomsByServer.set(server, emptyRooms);
     for (const room of empty) emptyRooms.add(room);
     for (const room of joined) emptyRooms.delete(room);
   }
@@ -54,7 +53,6 @@ export class EmptyRooms {
     for (const room of rooms) unreported.add(room);
   }
 
-  /** The first client on this server joins the room. */
   onFirstClient(room: string): void {
     for (const unreported of this.#unreported.values()) unreported.delete(room);
     for (const [server, reported] of this.#reported) {

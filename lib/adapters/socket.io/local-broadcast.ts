@@ -55,7 +55,7 @@ export function broadcastLocally(adapter: object, packet: object, opts: Broadcas
   const { compress, volatile } = opts.flags ?? {};
   const packetOptions: PacketOptions = { preEncoded: true, compress, volatile };
   const encoded = _encode.call(adapter, Object.assign(packet, { nsp: nsp.name }), packetOptions);
-  // Socket.IO drops volatile events for slow clients
+  // a volatile event is left to Socket.IO, which drops it for slow clients
   const frame = !volatile && packetOptions.wsPreEncodedFrame && Buffer.concat(packetOptions.wsPreEncodedFrame);
   apply.call(adapter, opts, (socket) => {
     // early versions have no `writeToEngine`, or one with other arguments

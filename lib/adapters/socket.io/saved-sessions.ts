@@ -1,4 +1,4 @@
-/** Stores client sessions, so that any server can restore them. Each session is the newest message of a channel of its own. */
+/** Stores client sessions, so that any server can restore them. Each session is the newest message of its own channel; null deletes it. */
 import { unpack } from 'msgpackr';
 import type { HalodError, Node } from '../../index.js';
 import { privateName } from '../private-name.js';
@@ -52,7 +52,7 @@ export class SavedSessions {
     try {
       await this.#node.publish(channel, encode(portable(session)));
     } catch (error) {
-      // the node is stopping or partitioned, and reports that itself
+      // no warning for a temporary error: the node is stopping or partitioned, and reports that itself
       if ((error as Partial<HalodError>).retry) return;
       warn(this.#node, `the rooms and data of a Socket.IO client cannot be saved for its recovery: ${String(error)}`);
       // an earlier state of the session must not be restored
@@ -68,7 +68,6 @@ export class SavedSessions {
     if (!(last?.data instanceof Uint8Array)) return undefined;
     const session = original(unpack(last.data) as SavedSession);
     if (!session.isConnected && last.time < Date.now() - this.#maxAgeMs) return undefined;
-    // a later call then finds no session
     await this.#node.publish(channel, null);
     return session;
   }

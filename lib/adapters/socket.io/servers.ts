@@ -59,7 +59,7 @@ export class Servers implements NodeWatcher {
   }
 
   /** The id for this server. The node only has an id once it has started. */
-  idWith(random: string): string {
+  fullIdOf(random: string): string {
     return `${this.#node.id}${this.#nodes.run}${random}`;
   }
 
@@ -76,7 +76,7 @@ export class Servers implements NodeWatcher {
     this.#resolveKnown();
   }
 
-  /** The nodes that have not answered the greeting yet, or all nodes once this server is closed. */
+  /** The nodes that have not answered the greeting yet, or all nodes once this server is closed and no longer tracks the others. */
   nodesOfUnlisted(): Set<string> {
     if (this.#isClosed) return new Set(this.#nodes.alive);
     if (this.#greetingTimer === null) return new Set();

@@ -45,7 +45,7 @@ const METADATA_AGE_MS = 1_000;
 /** The timeout once fetches cannot shrink any further, because a broker always sends at least one whole batch. */
 const PATIENT_TIMEOUT_MS = 6 * ANSWER_TIMEOUT_MS;
 
-/** Returns a function that connects. Aborting its signal closes the connection. `isPatient` allows `PATIENT_TIMEOUT_MS`. */
+/** Returns a function that connects. Aborting its signal closes the connection. `isPatient`: fetches have their smallest size. */
 export async function kafkaConnector(
   topic: string,
   settings: QueueSettings,
@@ -67,16 +67,16 @@ export async function kafkaConnector(
       throw new Error(`the mechanism of the URL must be one of ${MECHANISMS.join(', ')}`);
     // rotate the list, because the library skips a broker that refuses connections, but not one that does not answer
     const brokers = [...seeds, ...discoveredBrokers];
-    const first = failures % brokers.length;
+    const firstBroker = failures % brokers.length;
     // the attempt counts as failed until a broker answers
     failures++;
     const consumer = new library.Consumer({
       clientId: 'halod',
       // the library demands a name, but the group is never joined
       groupId: 'halod',
-      bootstrapBrokers: [...brokers.slice(first), ...brokers.slice(0, first)],
+      bootstrapBrokers: [...brokers.slice(firstBroker), ...brokers.slice(0, firstBroker)],
       connectTimeout: ANSWER_TIMEOUT_MS,
-      requestTimeout: isPatient && first === 0 ? PATIENT_TIMEOUT_MS : ANSWER_TIMEOUT_MS,
+      requestTimeout: isPatient && firstBroker === 0 ? PATIENT_TIMEOUT_MS : ANSWER_TIMEOUT_MS,
       metadataMaxAge: METADATA_AGE_MS,
       autocreateTopics: false,
       retries: 0,

@@ -107,7 +107,7 @@ export class PartitionLog {
   }
 
   async #divergenceFrom(mark: Mark | undefined): Promise<Divergence | undefined> {
-    // a broker refuses an epoch that it does not know
+    // a log only diverges under a later leader, and a broker refuses an epoch that it does not know
     if (mark === undefined || Number(mark.place) < this.#startOffset || epochOf(mark) >= this.#partition.leaderEpoch)
       return undefined;
     const wanted = { partition: this.#partition, offset: offsetAfter(mark), lastEpoch: epochOf(mark) };

@@ -30,6 +30,7 @@ const BYTES_PER_ENTRY = 1_024;
 const ALL_MARKS_BYTES = 9_000;
 /** With more partitions, not even one mark per partition fits into the position. */
 const MARKED_PARTITIONS_MAX = 250;
+/** The `topicId` before the first read. */
 const NEVER_READ = '';
 
 export async function topicReader(topic: string, settings: QueueSettings): Promise<Source['read']> {
@@ -66,8 +67,7 @@ class TopicReader {
   readonly #checkedEpochs = new Map<number, number>();
   /** For each partition, the last stable offset: where its first open transaction begins, or else its end. */
   readonly #ends = new Map<number, number>();
-  /** The fetch in flight to each broker. */
-  readonly #fetches = new Map<number, Promise<readonly [broker: number, Fetched[]]>>();
+  readonly #fetchesByBroker = new Map<number, Promise<readonly [broker: number, Fetched[]]>>();
 
   constructor(connection: TopicConnection, progress: Progress, pageSize: PageSize, fieldCheck: FieldCheck) {
     this.#connection = connection;
@@ -82,21 +82,21 @@ class TopicReader {
     const all = await this.#connection.partitions();
     const withLeader = all.filter(({ leader }) => leader >= 0);
     const leaderless = all.filter(({ leader }) => leader < 0).map(({ index }) => index);
-    const noLeader =
+    const noLeaderReport =
       leaderless.length > 0 ? `partition ${leaderless.slice(0, 10).join(', ')} has no leader` : undefined;
     const isSameTopic = all[0]!.topicId === before.topicId || before.topicId === NEVER_READ;
-    if (withLeader.length === 0 || (noLeader !== undefined && !isSameTopic)) throw new Error(noLeader);
+    if (withLeader.length === 0 || (noLeaderReport !== undefined && !isSameTopic)) throw new Error(noLeaderReport);
     const lost = isSameTopic ? await this.#checkPartitions(all) : await this.#checkReplaced(all);
     this.#askIdleBrokers(withLeader);
-    const [broker, fetched] = await Promise.race(this.#fetches.values());
-    this.#fetches.delete(broker);
+    const [broker, fetched] = await Promise.race(this.#fetchesByBroker.values());
+    this.#fetchesByBroker.delete(broker);
     const entries = fetched.flatMap((partition) => this.#entriesOf(partition));
     await this.#fieldCheck.check(entries, () => this.#readNewest(withLeader));
     let lag = 0;
     for (const [i, { offset }] of this.#progress.partitions.entries())
       lag += Math.max(0, (this.#ends.get(i) ?? 0) - offset);
     const tooMany = `cannot check more than ${MARKED_PARTITIONS_MAX} partitions for a log that was cut back and has grown again`;
-    const caveat = noLeader ?? (all.length > MARKED_PARTITIONS_MAX ? tooMany : undefined);
+    const caveat = noLeaderReport ?? (all.length > MARKED_PARTITIONS_MAX ? tooMany : undefined);
     return { entries, lag, lost, caveat, ...(this.#progress !== before && { position: positionOf(this.#progress) }) };
   }
 
@@ -137,8 +137,8 @@ class TopicReader {
 
   /** First waits for the fetches in flight and discards them, because a broker answers one request at a time. */
   async #logsOf(partitions: readonly TopicPartition[]): Promise<(readonly [TopicPartition, PartitionLog])[]> {
-    await Promise.allSettled(this.#fetches.values());
-    this.#fetches.clear();
+    await Promise.allSettled(this.#fetchesByBroker.values());
+    this.#fetchesByBroker.clear();
     const { starts, ends } = await this.#connection.bounds(partitions);
     return partitions.map((partition) => {
       const { index } = partition;
@@ -157,13 +157,13 @@ class TopicReader {
   /** Each broker has a request of its own, so that one without new records does not hold up the others. */
   #askIdleBrokers(partitions: readonly TopicPartition[]): void {
     for (const broker of new Set(partitions.map(({ leader }) => leader))) {
-      if (this.#fetches.has(broker)) continue;
+      if (this.#fetchesByBroker.has(broker)) continue;
       const wanted = partitions
         .filter(({ leader }) => leader === broker)
         .map((partition) => ({ partition, offset: this.#progress.partitions[partition.index]!.offset }));
       const fetch = (size: number) => this.#connection.fetch(wanted, size * BYTES_PER_ENTRY, 'read');
       const answer = this.#pageSize.read(fetch, () => true).then((fetched) => [broker, fetched] as const);
-      this.#fetches.set(broker, answer);
+      this.#fetchesByBroker.set(broker, answer);
     }
   }
 

@@ -86,6 +86,7 @@ export class PostgresConnection {
       // with several statements `pg` returns a result for each, which its types do not say
       return (results as unknown as pg.QueryArrayResult[]).at(-1)!.rows;
     } catch (error) {
+      // an error with a code (from the server or the system) names its cause; one from `pg` may only say that the connection has ended
       throw 'code' in (error as Error) ? error : (this.#failure ?? error);
     } finally {
       this.#socket.setTimeout(0);

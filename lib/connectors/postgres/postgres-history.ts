@@ -11,7 +11,7 @@ export interface OutboxPosition extends ReadIds {
   readonly file: string;
   /** The digest of the data in the row `last`. */
   readonly digest: string;
-  /** Identifies the run of the server in which the marks were last checked: `OutboxPage.life` and `statisticsSince`. */
+  /** The server's run at the last check of the marks: `<file> <start time of the server> <time of its last statistics reset>`. */
   readonly life: string | undefined;
   /**
    * Identifies the table across failovers. While it is unchanged, a row from another transaction is a new row, even if its data is
@@ -61,9 +61,9 @@ export class HistoryCheck {
   readonly #topId: bigint;
   readonly #isSameServerRun: boolean;
   /** A row has appeared among ids that were already read and deleted. */
-  readonly #hasRefilled: boolean;
+  readonly #hasReusedIds: boolean;
   /** A marked row has the same content as before, but another transaction has written it. */
-  #hasOtherWriters = false;
+  #hasRewrittenRows = false;
   #hasUpdatedRows = false;
   /** No marked row is unchanged, so the app may have replaced the rows instead of updating them. */
   #mayBeReplaced = false;
@@ -78,16 +78,17 @@ export class HistoryCheck {
     this.#topId = BigInt(top);
     this.#isSameServerRun =
       position.life === undefined ? position.file === this.#filenode : position.life === page.life;
-    this.#hasRefilled = this.#topId > BigInt(position.top) && !isWithin([top, top], position.gaps);
+    this.#hasReusedIds = this.#topId > BigInt(position.top) && !isWithin([top, top], position.gaps);
   }
 
   /** `isFirstCheck`: the table was not watched since the position was saved. If the result has `lost`, the read must be repeated. */
   async run(isFirstCheck: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
-    const { marks: former, origin: formerOrigin } = this.#position;
+    const { marks: formerMarks, origin: formerOrigin } = this.#position;
     // without rows up to the position, there is nothing that could be new
-    const fork = this.#topId === 0n ? null : await former.findFork((marks) => this.#lookUp(marks));
-    const isUpdated = formerOrigin === null || (this.#isSameServerRun && !this.#hasRefilled && this.#hasOtherWriters);
-    const origin = isUpdated ? null : this.#origin;
+    const fork = this.#topId === 0n ? null : await formerMarks.findFork((marks) => this.#lookUp(marks));
+    const appUpdatesRows =
+      formerOrigin === null || (this.#isSameServerRun && !this.#hasReusedIds && this.#hasRewrittenRows);
+    const origin = appUpdatesRows ? null : this.#origin;
     const checked = {
       ...this.#position,
       file: this.#filenode,
@@ -114,7 +115,7 @@ export class HistoryCheck {
     const sequence = await this.#table.lastOfSequence();
     const isLostByFork = (id: bigint): boolean => {
       if (id <= this.#topId) return false;
-      if (this.#hasRefilled) return true;
+      if (this.#hasReusedIds) return true;
       if (typeof sequence === 'bigint') return id > sequence;
       // a clean-up is unlikely to remove the newest rows, leave older ones, and coincide with a restart
       return !this.#isSameServerRun && id <= BigInt(this.#position.top);
@@ -125,13 +126,13 @@ export class HistoryCheck {
       if (this.#position.fields === undefined) return fingerprint === fingerprintOf([row.digest]) ? 'same' : 'other';
       if (fingerprint === markOf(row)) return 'same';
       if (fingerprint.slice(0, -XMIN_DIGITS) !== row.fingerprint) return 'other';
-      this.#hasOtherWriters = true;
+      this.#hasRewrittenRows = true;
       const isSameOrigin = this.#origin !== null && this.#origin === this.#position.origin;
       return !this.#isSameServerRun && isSameOrigin ? 'other' : 'same';
     });
     const last = BigInt(this.#position.last);
     const isSequenceBehind = typeof sequence === 'bigint' && sequence < last;
-    if (!this.#isSameServerRun || this.#hasRefilled || isSequenceBehind) return findings;
+    if (!this.#isSameServerRun || this.#hasReusedIds || isSequenceBehind) return findings;
     // a server that has not restarted loses no rows, so rows that differ were updated, unless all were replaced after a `setval`
     this.#hasUpdatedRows = findings.includes('other');
     this.#mayBeReplaced = this.#hasUpdatedRows && !findings.includes('same');
@@ -150,7 +151,7 @@ export class HistoryCheck {
       return isSameTable ? { last: String(this.#topId), repeated: 0 } : { last: '0', repeated: Number(this.#topId) };
     }
     const validIds = validMarks.all.map(({ place }) => BigInt(place));
-    if (this.#isSameServerRun && this.#hasRefilled) validIds.push(BigInt(top));
+    if (this.#isSameServerRun && this.#hasReusedIds) validIds.push(BigInt(top));
     // a failover keeps or loses a transaction as a whole, so the rest of the last valid mark's transaction is valid too
     if (lastValid !== undefined && unsure > 0)
       validIds.push(BigInt((await this.#table.endOfTransaction(lastValid.place, firstInvalid.place)) ?? 0));
@@ -161,7 +162,7 @@ export class HistoryCheck {
 
   /** If the position has no marks, or some are outdated, creates them from the table's current rows. */
   async #withMarks(position: OutboxPosition): Promise<OutboxPosition> {
-    const isOutdated = this.#hasUpdatedRows || (this.#hasOtherWriters && position.origin !== null);
+    const isOutdated = this.#hasUpdatedRows || (this.#hasRewrittenRows && position.origin !== null);
     if (position.fields !== undefined && !isOutdated) return position;
     const top = BigInt(position.top);
     const ids = Array.from(agesOfMarks(Number(top) - 1), (age) => String(top - BigInt(age)));

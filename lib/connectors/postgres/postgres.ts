@@ -93,6 +93,7 @@ class OutboxReader {
   readonly #pageSize: PageSize;
   readonly #fieldCheck: FieldCheck;
   #position: OutboxPosition;
+  /** The server that answered the first read. `life` changes when it or the sequence is restarted or replaced. */
   #firstServer: ({ readonly life: string } & ServerIdentity) | undefined;
   /** The id and transaction that the highest row up to the position should have; undefined until the history is checked. */
   #expectedTop: string | undefined;
@@ -110,7 +111,6 @@ class OutboxReader {
     this.#fieldCheck = fieldCheck;
   }
 
-  /** Whether the next call need not wait. */
   get hasMore(): boolean {
     return this.#hasMore;
   }
@@ -162,7 +162,7 @@ class OutboxReader {
         if (!isDataException(error)) throw error;
         if (size > 1) continue;
         const alone = await read(1, error as Error);
-        // another row may have committed before it meanwhile
+        // this read marks its row as unreadable, so check that it is not a good row that has committed meanwhile
         if (alone.isFull && !(await this.#table.canSend(alone.page.rows[0]!.id))) return alone;
       }
     }
@@ -173,7 +173,8 @@ class OutboxReader {
     const top = `${page.top?.id} ${page.top?.xmin}`;
     if (top === this.#expectedTop) return undefined;
     const check = new HistoryCheck(this.#table, this.#position, page, origin);
-    const { position, lost } = await check.run(this.#expectedTop === undefined);
+    const isFirstCheck = this.#expectedTop === undefined;
+    const { position, lost } = await check.run(isFirstCheck);
     const compared = ['life', 'origin', 'top', 'marks'] as const;
     if (compared.some((key) => position[key] !== this.#position[key])) this.#position = position;
     if (lost !== undefined) this.#sweep = null;
@@ -223,10 +224,10 @@ class OutboxReader {
     if (gaps.length === 0 || this.#expectedTop === undefined) return null;
     if (performance.now() < this.#nextSweepAt && gaps.length < GAPS_MAX) return null;
     this.#nextSweepAt = performance.now() + SWEEP_INTERVAL_MS;
-    const isPassed = ([, to]: IdGap): boolean =>
+    const isPassedBySequence = ([, to]: IdGap): boolean =>
       typeof this.#lastOfSequence === 'bigint' && BigInt(to) <= this.#lastOfSequence;
-    const ahead = gaps.filter((gap) => !isPassed(gap));
-    const closing = [...gaps.filter(isPassed), ...withoutWidest(ahead, WATCHED_GAPS)];
+    const aheadOfSequence = gaps.filter((gap) => !isPassedBySequence(gap));
+    const closing = [...gaps.filter(isPassedBySequence), ...withoutWidest(aheadOfSequence, WATCHED_GAPS)];
     if (closing.length === 0 && BigInt(gaps.at(-1)![1]) <= BigInt(swept)) return null;
     const writers = await this.#table.writers();
     const sweep = this.#sweep ?? { upTo: BigInt(last), closing, writers };
@@ -243,12 +244,13 @@ class OutboxReader {
     const upTo = sweep.upTo < shownUpTo ? sweep.upTo : shownUpTo;
     const unfillable = gaps.filter(([, to]) => BigInt(to) <= upTo);
     const closed = new Set(unfillable.filter((gap) => isWithin(gap, sweep.closing)));
-    const first = unfillable.find(([, to]) => BigInt(to) > BigInt(swept));
-    if (closed.size === 0 && first === undefined) return undefined;
+    const firstUnswept = unfillable.find(([, to]) => BigInt(to) > BigInt(swept));
+    if (closed.size === 0 && firstUnswept === undefined) return undefined;
     const open = gaps.filter((gap) => !closed.has(gap));
-    this.#position = { ...this.#position, gaps: open, swept: first === undefined ? swept : String(upTo) };
+    this.#position = { ...this.#position, gaps: open, swept: firstUnswept === undefined ? swept : String(upTo) };
     // most gaps are rollbacks; a clean-up removes the oldest rows first, so it leaves no row before its gap
-    if (first === undefined || first[0] === '1' || (await this.#table.hasRowBefore(first[0]))) return undefined;
-    return `the ids ${first[0]} to ${first[1]} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
+    if (firstUnswept === undefined || firstUnswept[0] === '1' || (await this.#table.hasRowBefore(firstUnswept[0])))
+      return undefined;
+    return `the ids ${firstUnswept[0]} to ${firstUnswept[1]} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
   }
 }

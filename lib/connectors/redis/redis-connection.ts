@@ -84,7 +84,7 @@ export class RedisConnection {
   /** @throws Error if this server cannot deliver the stream */
   async open(stream: string): Promise<void> {
     await this.#client.connect();
-    await this.role();
+    await this.role(); // throws for a Sentinel, or for a replica without its primary
     // this empty read fails without permission, or with MOVED if another node of a Redis Cluster has the stream
     await this.send(['XRANGE', stream, '0', '0-0']);
   }
@@ -99,18 +99,18 @@ export class RedisConnection {
 
   /** @throws Error if the server is a Sentinel, or a replica that has lost its primary */
   async role(): Promise<RedisRole> {
-    const ask = (...command: string[]): Promise<unknown[]> =>
+    const askOrEmpty = (...command: string[]): Promise<unknown[]> =>
       this.send<unknown[]>(command).catch((error: unknown) => {
         if (!this.#client.isReady) throw error;
         return [];
       });
     // HELLO needs no permission, but says nothing about a replica's link to its primary
-    const hello = await ask('HELLO', '2');
+    const hello = await askOrEmpty('HELLO', '2');
     const helloField = (name: string): unknown => (hello.includes(name) ? hello[hello.indexOf(name) + 1] : undefined);
     if (helloField('mode') === 'sentinel')
       throw new Error('the server is a Sentinel; list the primary and its replicas in the URL instead');
     if (helloField('role') === 'master') return 'primary';
-    const [role, , , link] = await ask('ROLE');
+    const [role, , , link] = await askOrEmpty('ROLE');
     if (role !== 'slave') return role === 'master' ? 'primary' : 'unchecked';
     if (link === 'connected') return 'replica';
     throw new Error('the server is a replica that has lost its primary, so it gets no entries; use the primary');

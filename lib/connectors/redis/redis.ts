@@ -49,8 +49,9 @@ const NO_STREAM: StreamInfo = {
   lastId: BEFORE_ALL,
   lastDeletedId: BEFORE_ALL,
 };
-const REPLACED = 'the stream was deleted or has lost its newest entries; any that were not read are gone';
-const UNCHECKED = 'cannot check whether the server is a replica that has lost its primary; allow the command ROLE';
+const REPLACED_REPORT = 'the stream was deleted or has lost its newest entries; any that were not read are gone';
+const UNCHECKED_CAVEAT =
+  'cannot check whether the server is a replica that has lost its primary; allow the command ROLE';
 
 export async function streamReader(stream: string, settings: QueueSettings): Promise<Source['read']> {
   const connect = await redisConnector(stream, settings);
@@ -106,13 +107,14 @@ class StreamReader {
     const from = this.#position;
     const hasGoneBack = info.added < (from.count ?? 0) || (info !== NO_STREAM && isBefore(info.lastId, from.id));
     const hasUnread = isBefore(from.id, info.lastId);
-    const [{ page, isFull }, newest] = await Promise.all([
+    const [{ page, isFull }, lastReadEntry] = await Promise.all([
       hasUnread ? this.#readPage(info) : { page: [], isFull: false },
       // the stream may have been replaced without a new connection
       hasUnread ? this.#entryAt(from.marks.newest?.place ?? BEFORE_ALL) : undefined,
     ]);
-    const hasChanged = hasUnread && from.marks.newest && findingOf(from.marks.newest, newest, info) === 'other';
-    const mustCheck = !this.#isHistoryChecked || hasGoneBack || hasChanged;
+    const isLastReadEntryReplaced =
+      hasUnread && from.marks.newest && findingOf(from.marks.newest, lastReadEntry, info) === 'other';
+    const mustCheck = !this.#isHistoryChecked || hasGoneBack || isLastReadEntryReplaced;
     const reset = mustCheck ? await this.#checkHistory(info, hasGoneBack) : null;
     const batch = reset ?? batchOf(from, info, page, isFull);
     await this.#fieldCheck.check(batch.entries, () => this.#readNewest());
@@ -120,7 +122,7 @@ class StreamReader {
     this.#hasMore = isFull;
     if (info === NO_STREAM)
       return { ...batch, caveat: `the stream ${this.#stream} does not exist; waiting for its first entry` };
-    return { ...batch, caveat: this.#role === 'unchecked' ? UNCHECKED : undefined };
+    return { ...batch, caveat: this.#role === 'unchecked' ? UNCHECKED_CAVEAT : undefined };
   }
 
   async waitForEntries(): Promise<void> {
@@ -156,15 +158,16 @@ class StreamReader {
     const from = this.#position;
     // a stream that is missing may yet be restored, so it is checked once it is back
     this.#isHistoryChecked = info !== NO_STREAM;
-    const isReplica = hasGoneBack && (await this.#connection.role()) === 'replica';
-    const fork = info === NO_STREAM ? null : await from.marks.findFork((marks) => this.#lookUp(marks, isReplica));
+    const isLaggingReplica = hasGoneBack && (await this.#connection.role()) === 'replica';
+    const fork =
+      info === NO_STREAM ? null : await from.marks.findFork((marks) => this.#lookUp(marks, isLaggingReplica));
     if (fork !== null) return afterFork(from, fork, info);
-    if (isReplica) throw new Error('the server is a replica that lacks entries that were read; use the primary');
+    if (isLaggingReplica) throw new Error('the server is a replica that lacks entries that were read; use the primary');
     if (!hasGoneBack) return null;
     const hasTimestampIds = isTimestampId(from.id) && (info === NO_STREAM || isTimestampId(info.lastId));
     const id = info !== NO_STREAM && isBefore(info.lastId, from.id) ? info.lastId : from.id;
     const position = hasTimestampIds ? { ...from, id, count: null } : beginningOf(from.stream, from.epoch + 1);
-    return { entries: [], position, lost: REPLACED };
+    return { entries: [], position, lost: REPLACED_REPORT };
   }
 
   /** `mayCatchUp`: entries beyond the end of the stream may still come. */
@@ -248,7 +251,7 @@ function batchOf(
     ...(missing > 0 && {
       lost: `the stream dropped ${missing} unread ${missing === 1 ? 'entry' : 'entries'} after ${from.id}`,
     }),
-    ...(missing < 0 && { lost: REPLACED }),
+    ...(missing < 0 && { lost: REPLACED_REPORT }),
     ...(page.length === 0 && count !== from.count && { position: { ...from, count } }),
   };
 }

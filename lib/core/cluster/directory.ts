@@ -106,8 +106,7 @@ export class Directory {
     const nodeIndices = table.members.map((m) => indexById.get(m.id) ?? -1);
     const owners = new Array<number>(table.owners.length);
     for (let slot = 0; slot < owners.length; slot++) owners[slot] = nodeIndices[table.owners[slot]!] ?? -1;
-    // the table limits weights that are far above the median
-    const effectiveWeights = new Map(table.members.map((m) => [m.id, m.weight]));
+    const cappedWeights = new Map(table.members.map((m) => [m.id, m.weight]));
     const slotCounts = new Array<number>(members.length).fill(0);
     for (const index of owners) if (index >= 0) slotCounts[index]!++;
     return {
@@ -121,7 +120,7 @@ export class Directory {
         boot: record.generation,
         url: record.url,
         state,
-        weight: effectiveWeights.get(id) ?? record.weight,
+        weight: cappedWeights.get(id) ?? record.weight,
         zone: record.zone,
         slots: slotCounts[i]!,
         connections: id === self.id ? connections : this.#network.connectionsOf(id),

@@ -15,7 +15,7 @@ export interface OwnershipEpoch {
 export class OwnershipEpochs {
   readonly #current = new Map<Slot, { readonly owner: NodeId; state: OwnershipEpoch['state'] }>();
 
-  /** `owner` must be the node that serves the slot now. */
+  /** The slot's current epoch, which begins now if there is none. `owner` must be the node that serves the slot now. */
   of(slot: Slot, owner: NodeId): OwnershipEpoch {
     return this.#current.get(slot) ?? this.#current.set(slot, { owner, state: 'current' }).get(slot)!;
   }

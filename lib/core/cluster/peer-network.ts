@@ -77,16 +77,15 @@ export class PeerNetwork {
     return this.#unreachable.keys();
   }
 
-  /** Undefined if the peer is not a member, or not yet. */
-  #urlOf(peer: NodeId): string | undefined {
+  #urlIfMember(peer: NodeId): string | undefined {
     return this.#parts.membership.get(peer)?.record.url;
   }
 
-  /** `hadLeaseLapse`: this node was recently cut off, so the first frames may carry requests that have timed out. */
-  onLinkUp(peer: NodeId, wire: number, now: number, hadLeaseLapse = false): void {
+  /** If this node was recently cut off, the first frames may carry requests that have timed out. */
+  onLinkUp(peer: NodeId, wire: number, now: number, wasRecentlyCutOff = false): void {
     this.#wireVersions.set(peer, wire);
     this.#linked.add(peer);
-    this.#heard.set(peer, { at: now, resumedAt: hadLeaseLapse ? now : Number.NEGATIVE_INFINITY });
+    this.#heard.set(peer, { at: now, resumedAt: wasRecentlyCutOff ? now : Number.NEGATIVE_INFINITY });
     this.markReachable(peer);
     this.#sendLoadAndTime(peer, now);
   }
@@ -97,7 +96,7 @@ export class PeerNetwork {
     // empties the outbox, because `#toFlush` may still list it
     this.#outboxes.get(peer)?.take();
     this.#outboxes.delete(peer);
-    if (this.#urlOf(peer) === undefined) {
+    if (this.#urlIfMember(peer) === undefined) {
       this.#clientCounts.delete(peer);
       this.#wireVersions.delete(peer);
     } else if (why !== 'idle') this.#unreachable.set(peer, why);
@@ -137,7 +136,8 @@ export class PeerNetwork {
   }
 
   onTime(peer: NodeId, message: Extract<RoutingMessage, { type: 'time' }>, now: number): void {
-    if (this.#parts.clock.onMessage(peer, message, now)) this.#sendTime(peer, now);
+    const needsAnswer = this.#parts.clock.onMessage(peer, message, now);
+    if (needsAnswer) this.#sendTime(peer, now);
   }
 
   #forget(peer: NodeId): void {
@@ -153,7 +153,7 @@ export class PeerNetwork {
     return this.#clientCounts.get(peer) ?? -1;
   }
 
-  /** Undefined if this node has had no link with the peer. */
+  /** The peer's version of the protocol; undefined if this node has had no link with it. */
   wireOf(peer: NodeId): number | undefined {
     return this.#wireVersions.get(peer);
   }
@@ -186,7 +186,7 @@ export class PeerNetwork {
 
   /** Sends with the next flush. */
   send(to: NodeId, message: EncodedMessage): void {
-    this.#outboxOf(to).add(message);
+    this.#scheduleOutbox(to).add(message);
     this.#parts.core.requestFlush();
   }
 
@@ -195,19 +195,19 @@ export class PeerNetwork {
   }
 
   forward(to: NodeId, forward: Forward): void {
-    this.#outboxOf(to).forward(forward);
+    this.#scheduleOutbox(to).forward(forward);
     this.#parts.core.requestFlush();
   }
 
   /** `isDelegated`: the publish has succeeded once `to` has stored the entry. */
   answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void {
-    this.#outboxOf(to).answer(req, result, isDelegated);
+    this.#scheduleOutbox(to).answer(req, result, isDelegated);
     this.#parts.core.requestFlush();
   }
 
   /** Sends to a member with the next flush; to any other node immediately, over its link or a new one to `url`. */
   sendToAnyNode(to: NodeId, url: string, message: EncodedMessage): void {
-    if (this.#urlOf(to) === undefined) this.#parts.ports.sendFrame(to, url, this.frameOf(message));
+    if (this.#urlIfMember(to) === undefined) this.#parts.ports.sendFrame(to, url, this.frameOf(message));
     else this.send(to, message);
   }
 
@@ -226,8 +226,8 @@ export class PeerNetwork {
     const { membership, placement, ports } = this.#parts;
     const to = outbox.peer;
     for (const messages of outbox.take()) {
-      // a node that joins or returns may send requests before this one has its record, and then waits for the answers
-      const url = this.#urlOf(to);
+      // a linked peer gets its frames even without a URL, because a joiner may send requests before this node has its record
+      const url = this.#urlIfMember(to);
       if (url === undefined && !this.#linked.has(to)) this.#outboxes.delete(to);
       else ports.sendFrame(to, url ?? '', encodeFrame(membership.digest(), placement.table.iteration, messages));
     }
@@ -237,8 +237,8 @@ export class PeerNetwork {
     return encodeFrame(this.#parts.membership.digest(), this.#parts.placement.table.iteration, [message]);
   }
 
-  /** Also schedules the outbox for the next flush, so the caller must add a message to it. */
-  #outboxOf(peer: NodeId): PeerOutbox {
+  /** Returns the peer's outbox, and lists it for the next flush. The caller must add a message to it. */
+  #scheduleOutbox(peer: NodeId): PeerOutbox {
     const outbox = this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox(peer)).get(peer)!;
     if (outbox.isEmpty) this.#toFlush.push(outbox);
     return outbox;

@@ -24,7 +24,7 @@ const noMember = () => false;
 const isJoining = ({ state }: Member) => state === 'joining';
 const isDraining = ({ state }: Member) => state === 'draining';
 
-/** The current table, the next one, the one for homes, and that of `withSelf`. */
+/** The current table, the next one, the one for homes, and that of `tableAfterOwnJoin`. */
 const TABLES_KEPT = 4;
 /** A small table is planned within this budget (slices.ts), and so at once. */
 const PLAN_AT_ONCE_BUDGET = 100;
@@ -47,18 +47,18 @@ export class Placement {
   #nextTable: Table | null = null;
   /** Null if no node is draining. */
   #homeTable: Table | null = null;
-  /** The members have changed since the work of `#runPlanning` last began. */
+  /** The members have changed since `#computePlan` last read them. */
   #isPlanOutdated = false;
   readonly #runPlanning: (budget: number) => void;
   /** Begins to compute in slices what `adopt` is about to need. */
-  readonly prepare: () => void;
+  readonly precomputeTable: () => void;
 
   constructor(parameters: TableParameters, parts: PlacementParts) {
     this.#parameters = parameters;
     this.#parts = parts;
     this.#table = buildTable(parameters, [], this.#layouts);
     this.#runPlanning = parts.slices.backgroundJob(() => this.#computePlan());
-    this.prepare = parts.slices.job(() => this.#computeAhead());
+    this.precomputeTable = parts.slices.job(() => this.#cacheTable());
   }
 
   get table(): Table {
@@ -114,11 +114,11 @@ export class Placement {
   }
 
   /** The table as if this node had joined. It shows which slots the node must copy before it may own any. */
-  withSelf(): Table {
+  tableAfterOwnJoin(): Table {
     return finish(this.#build({ hasJoined: (m) => m.id === this.#parts.self }));
   }
 
-  *#computeAhead(): Steps<void> {
+  *#cacheTable(): Steps<void> {
     yield* this.#build();
   }
 

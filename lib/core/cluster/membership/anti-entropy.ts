@@ -11,7 +11,7 @@ import type { Claim, MemberRecord, MembershipMessage, SyncList, SyncPart } from 
 import type { Random } from '../../runtime/random.js';
 import { BITS_PER_LEVEL, FANOUT } from './hash-tree.js';
 import type { MembershipTiming } from './options.js';
-import { hashOf, type MemberEntry, type MembershipView, sortById } from './view.js';
+import { hashWithVerdict, type MemberEntry, type MembershipView, sortById } from './view.js';
 
 /** A part with at most this many members is sent as a list. */
 const LIST_MAX = 8;
@@ -184,13 +184,13 @@ export class AntiEntropy {
         const peerHash = peerHashes.get(entry.id);
         peerHashes.delete(entry.id);
         if (peerHash === entry.stateHash >>> 0) continue;
-        if (peerHash === hashOf(entry, undefined)) {
-          // The peer has the same record, and only lacks the claim that the member failed.
+        const peerOnlyLacksVerdict = peerHash === hashWithVerdict(entry, undefined);
+        if (peerOnlyLacksVerdict) {
           const claim = this.#ports.claimOf(entry.id);
           if (claim && claims.length < LIMITS.newsClaimsMax) claims.push(claim);
           continue;
         }
-        const peerDeclaredFailed = peerHash === hashOf(entry, entry.record);
+        const peerDeclaredFailed = peerHash === hashWithVerdict(entry, entry.record);
         // This node has already heard that claim, and is giving the member time to refute it.
         if (peerDeclaredFailed && entry.suspicion?.failedElsewhere) continue;
         // the peer may have a newer record, or a claim that this node lacks

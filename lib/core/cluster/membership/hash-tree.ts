@@ -21,7 +21,7 @@ export class HashTree<Entry extends Hashed> {
   /** The sums of the 16 largest parts (4 bits), then of the 256 leaves (8 bits). Invariant: a part's sum is that of its leaves. */
   readonly #sums = new Int32Array(LEAF_SUMS_OFFSET + (1 << LEAF_BITS));
 
-  /** Does not change the sums: see `addToSums`. */
+  /** `add` and `delete` leave the sums as they are. The caller updates those with `addToSums`. */
   add(entry: Entry): void {
     const at = leafOf(entry.idHash);
     const members = this.#membersByLeaf[at];

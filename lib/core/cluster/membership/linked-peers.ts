@@ -8,8 +8,7 @@ export class LinkedPeers {
   /** Invariant: it maps exactly the `#peers`, each to its index there. */
   readonly #indexOf = new Map<NodeId, number>();
   readonly #peers: NodeId[] = [];
-  /** Peers that `next` returns before it starts again. */
-  #remaining: NodeId[] = [];
+  #restOfRound: NodeId[] = [];
 
   has(peer: NodeId): boolean {
     return this.#indexOf.has(peer);
@@ -38,8 +37,8 @@ export class LinkedPeers {
 
   /** Returns each peer once, then starts again in a new random order, so that consecutive gossip rounds reach different peers. */
   next(random: Random): NodeId | undefined {
-    for (let id = this.#remaining.pop(); id !== undefined; id = this.#remaining.pop()) if (this.has(id)) return id;
-    this.#remaining = shuffle([...this.#peers], random);
-    return this.#remaining.pop();
+    for (let id = this.#restOfRound.pop(); id !== undefined; id = this.#restOfRound.pop()) if (this.has(id)) return id;
+    this.#restOfRound = shuffle([...this.#peers], random);
+    return this.#restOfRound.pop();
   }
 }

@@ -398,7 +398,7 @@ export class Membership {
     this.#ports.onViewChange();
   }
 
-  /** A node whose record is unknown gets the message only if it is already linked. */
+  /** A node whose record is unknown has no URL (''), so it gets the message only if it is already linked. */
   #send(to: NodeId, message: MembershipMessage): void {
     this.#ports.send(to, this.#view.recordOf(to)?.url ?? '', message);
   }

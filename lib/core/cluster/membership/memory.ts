@@ -73,7 +73,7 @@ export class MemberMemory {
     return saved;
   }
 
-  /** Adds the leaving members, unless this node has a copy of every slot, or has handed its history to members that stay. */
+  /** Adds the leaving members if they may hold history that this node lacks. It then counts as stopped with them, not as having left. */
   #withLeaving(staying: SavedMembership): SavedMembership {
     const members = [...staying.members, ...this.#leaving.values()];
     const holdsAllSlots = members.length < this.#copies;

@@ -11,7 +11,7 @@ export class Neighbours {
   readonly #view: MembershipView;
   readonly #self: MemberEntry;
   readonly #ringCount: number;
-  /** The view's `liveChanges` and `liveGains` at the last check. */
+  /** How often the set of live members had changed, and how often it had grown, at the last check. */
   #checkedChanges: number | undefined;
   #checkedGains: number | undefined;
   /** Invariant: it contains only live members, and not this node, as long as `#checkedChanges` equals the view's count. */

@@ -115,7 +115,7 @@ export const TIMINGS = {
   },
 } as const satisfies Record<string, MembershipTiming>;
 
-/** Peers that have answered a node do not declare it failed for `suspicionMinMs`. A quarter is left for clock drift. */
+/** How long a node can be sure that peers which have answered it do not declare it failed. A quarter is left for clock drift. */
 export function leaseMsOf({ suspicionMinMs }: MembershipTiming): number {
   return 0.75 * suspicionMinMs;
 }

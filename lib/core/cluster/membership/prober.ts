@@ -78,8 +78,7 @@ export class Prober {
   readonly #probes = new Map<number, Probe>();
   readonly #indirectPings = new Map<number, IndirectPing>();
   #seq = 0;
-  /** The members that are still to be probed in the current round. */
-  #round: MemberEntry[] = [];
+  #restOfRound: MemberEntry[] = [];
   #regularProbeCount = 0;
   /** Members that have failed to answer since any member last answered. */
   readonly #unreached = new Set<MemberEntry>();
@@ -298,8 +297,8 @@ export class Prober {
     }
     // first the rest of the current round, then a new one
     for (let round = 0; round < 2; round++) {
-      for (let next = this.#round.pop(); next; next = this.#round.pop()) if (next.live) return next;
-      this.#round = shuffle(
+      for (let next = this.#restOfRound.pop(); next; next = this.#restOfRound.pop()) if (next.live) return next;
+      this.#restOfRound = shuffle(
         this.#neighbours.watched.filter((entry) => entry.live && entry !== this.#self),
         this.#ports.random,
       );

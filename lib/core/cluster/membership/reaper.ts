@@ -48,8 +48,7 @@ export class Reaper {
     if (now < this.#nextExpiryAt && this.#checkedStateChanges === this.#view.stateChanges) return;
     this.#nextExpiryAt = Number.POSITIVE_INFINITY;
     this.#checkedStateChanges = this.#view.stateChanges;
-    // the number of live members before this node, in id order
-    let ownTurn: number | undefined;
+    let liveMembersBeforeSelf: number | undefined;
     for (const entry of [...this.#view.entries]) {
       if (entry.live) continue;
       // a member that this node has never met may not exist (unmet-members.ts)
@@ -58,8 +57,8 @@ export class Reaper {
       // One interval early, so that a rounding error does not delay the removal.
       this.#nextExpiryAt = Math.min(this.#nextExpiryAt, entry.stateSince + afterMs - CHECK_INTERVAL_MS);
       if (now - entry.stateSince < afterMs || (isCutOff && !isForgottenSoon)) continue;
-      ownTurn ??= this.#view.entries.filter((e) => e.live).indexOf(this.#self);
-      if (now - entry.stateSince < afterMs + ownTurn * ANNOUNCE_TURN_MS) continue;
+      liveMembersBeforeSelf ??= this.#view.entries.filter((e) => e.live).indexOf(this.#self);
+      if (now - entry.stateSince < afterMs + liveMembersBeforeSelf * ANNOUNCE_TURN_MS) continue;
       this.forget(entry, entry.failed ?? entry.record, now);
     }
   }

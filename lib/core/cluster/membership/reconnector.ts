@@ -42,8 +42,7 @@ export class Reconnector {
   /** Seeds that led back to this node when they were last dialled. A DNS name may lead to another node later. */
   readonly #ownSeeds = new Set<string>();
   readonly #ports: ReconnectorPorts;
-  /** The node that last answered at each seed's URL. */
-  readonly #seedPeers = new Map<string, NodeId>();
+  readonly #lastPeerBySeed = new Map<string, NodeId>();
   /** Invariant: `SEED_RETRY_MIN_MS` <= `#seedRetryMs` <= `SEED_RETRY_MAX_MS`. */
   #seedRetryMs = SEED_RETRY_MIN_MS;
   dueAt = Number.POSITIVE_INFINITY;
@@ -73,7 +72,7 @@ export class Reconnector {
 
   onSeedAnswered(url: string, peer: NodeId): void {
     if (!this.#seeds.includes(url)) return;
-    this.#seedPeers.set(url, peer);
+    this.#lastPeerBySeed.set(url, peer);
     this.#ownSeeds.delete(url);
   }
 
@@ -118,7 +117,7 @@ export class Reconnector {
     const groups = { absent: [] as string[], answered: [] as string[] };
     const memberUrls = new Set(this.#view.entries.filter((entry) => entry.live).map(({ record }) => record.url));
     for (const url of this.#seeds) {
-      const peer = this.#seedPeers.get(url);
+      const peer = this.#lastPeerBySeed.get(url);
       if (url === this.#selfUrl) groups.answered.push(url);
       else if (memberUrls.has(url)) continue;
       else if (this.#ownSeeds.has(url) || (peer !== undefined && this.#view.get(peer)?.live)) groups.answered.push(url);

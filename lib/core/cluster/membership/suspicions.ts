@@ -165,7 +165,7 @@ export class Suspicions {
     }
   }
 
-  /** Lifeguard's buddy rule: notify the suspect first. */
+  /** Sends the suspect the claim against it, so that it can refute it without waiting for gossip (Lifeguard's buddy system). */
   notifySuspect(entry: MemberEntry): void {
     const claim = this.claimOf(entry.id);
     if (claim) this.#ports.send(entry.id, { type: 'news', records: [], claims: [claim] });
@@ -267,7 +267,8 @@ export class Suspicions {
   #evaluate(entry: MemberEntry, suspicion: Suspicion, now: number, hasNewEvidence = true): void {
     assert(entry.suspicion === suspicion, 'only an open suspicion is evaluated');
     const refusersNeeded = Math.min(REFUSALS_NEEDED, this.#view.liveCount - 1);
-    if (suspicion.refusedHere && (suspicion.failedElsewhere || suspicion.refusedBy.length >= refusersNeeded))
+    const isConfirmed = suspicion.failedElsewhere || suspicion.refusedBy.length >= refusersNeeded;
+    if (suspicion.refusedHere && isConfirmed)
       return this.declareFailed(entry, suspicion.version, suspicion.refusedBy[0] as NodeId, now, 'refuses connections');
     if (hasNewEvidence || !this.#deadlines.isCurrent(this.#confirmationsNeeded)) {
       suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
@@ -276,8 +277,8 @@ export class Suspicions {
     const waitedMs = now - suspicion.startedAt;
     if (suspicion.failedElsewhere && waitedMs >= this.#timing.refuteMs)
       return this.declareFailed(entry, entry.record, suspicion.reporters[0]!, now, 'declared failed by other nodes');
-    // in time for the final probe
-    this.dueAt = Math.min(this.dueAt, suspicion.deadline - this.#timing.refuteMs);
+    const finalProbeAt = suspicion.deadline - this.#timing.refuteMs;
+    this.dueAt = Math.min(this.dueAt, finalProbeAt);
   }
 
   get #timeout(): SuspicionTimeout {
@@ -325,7 +326,7 @@ export class Suspicions {
     this.#deadlines.invalidate();
   }
 
-  /** True on the member's regular probers. They may have died too, so also on about 3 × `confirmations` random nodes. */
+  /** A new suspect is probed by the nodes that watch it and, as those may have died too, by about 3 × `confirmations` random nodes. */
   #shouldProbe(entry: MemberEntry): boolean {
     if (this.#parts.neighbours.watches(entry)) return true;
     return this.#ports.random.next() * this.#view.liveCount < 3 * this.#timing.confirmations;

@@ -329,11 +329,11 @@ function highHashOf(entry: MemberEntry): number {
 
 function currentHashOf(entry: MemberEntry): number {
   const { failed } = entry;
-  return hashOf(entry, failed && compareVersions(failed, entry.record) >= 0 ? failed : undefined);
+  return hashWithVerdict(entry, failed && compareVersions(failed, entry.record) >= 0 ? failed : undefined);
 }
 
 /** The `stateHash` that the member would have with its current record if `failed` were the version declared failed. */
-export function hashOf(entry: MemberEntry, failed: RecordVersion | undefined): number {
+export function hashWithVerdict(entry: MemberEntry, failed: RecordVersion | undefined): number {
   const hash = combine(combine(entry.idHash, entry.record.generation), entry.record.incarnation);
   return failed ? combine(combine(hash, failed.generation), failed.incarnation + 1) : hash;
 }

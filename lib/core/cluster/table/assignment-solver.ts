@@ -57,9 +57,8 @@ class Solver {
   readonly #previousNode: Int32Array;
   /** 1 if the distance is final. */
   readonly #settled: Uint8Array;
-  /** A list of the nodes that the search has reached. */
-  readonly #touched: Int32Array;
-  #touchedCount = 0;
+  readonly #reachedNodes: Int32Array;
+  #reachedCount = 0;
   readonly #queue = new NodeQueue();
 
   constructor(input: AssignmentProblem, prices: Float64Array) {
@@ -80,7 +79,7 @@ class Solver {
     this.#viaSlot = new Int32Array(nodeCount + 1);
     this.#previousNode = new Int32Array(nodeCount + 1);
     this.#settled = new Uint8Array(nodeCount + 1);
-    this.#touched = new Int32Array(nodeCount + 1);
+    this.#reachedNodes = new Int32Array(nodeCount + 1);
     this.prices = prices;
   }
 
@@ -144,7 +143,7 @@ class Solver {
         this.#raisePrices(this.#distances[target]!);
         this.#moveAlongPath(target, source);
         // the search may have looked at all slots of each node that it reached
-        const entries = (this.#touchedCount * slots * depth) / this.#hub;
+        const entries = (this.#reachedCount * slots * depth) / this.#hub;
         this.#resetSearch();
         yield entries / ENTRIES_PER_COST;
       }
@@ -157,8 +156,8 @@ class Solver {
   /** Whether no slot could be cheaper on a node outside its candidates, which costs at least as much as the last candidate. */
   provesOptimal(): boolean {
     const { slots, stride, depth, costs } = this.#input;
-    // all nodes are candidates
-    if (depth >= this.#hub) return true;
+    const nodeCount = this.#hub;
+    if (depth >= nodeCount) return true;
     let lowestPrice = Number.POSITIVE_INFINITY;
     for (const price of this.prices) lowestPrice = Math.min(lowestPrice, price);
     for (let slot = 0; slot < slots; slot++) {
@@ -239,7 +238,7 @@ class Solver {
   }
 
   #reach(node: number, distance: number, via: number, from: number): void {
-    if (this.#distances[node] === Number.POSITIVE_INFINITY) this.#touched[this.#touchedCount++] = node;
+    if (this.#distances[node] === Number.POSITIVE_INFINITY) this.#reachedNodes[this.#reachedCount++] = node;
     this.#distances[node] = distance;
     this.#viaSlot[node] = via;
     this.#previousNode[node] = from;
@@ -248,8 +247,8 @@ class Solver {
 
   /** Raises the prices of nodes nearer than the target. Then the path to it has zero reduced cost, and no edge a negative one. */
   #raisePrices(targetDistance: number): void {
-    for (let i = 0; i < this.#touchedCount; i++) {
-      const node = this.#touched[i]!;
+    for (let i = 0; i < this.#reachedCount; i++) {
+      const node = this.#reachedNodes[i]!;
       const rise = targetDistance - this.#distances[node]!;
       if (rise <= 0) continue;
       if (node === this.#hub) this.#hubPrice += rise;
@@ -275,12 +274,12 @@ class Solver {
   }
 
   #resetSearch(): void {
-    for (let i = 0; i < this.#touchedCount; i++) {
-      const node = this.#touched[i]!;
+    for (let i = 0; i < this.#reachedCount; i++) {
+      const node = this.#reachedNodes[i]!;
       this.#distances[node] = Number.POSITIVE_INFINITY;
       this.#settled[node] = 0;
     }
-    this.#touchedCount = 0;
+    this.#reachedCount = 0;
     this.#queue.clear();
   }
 

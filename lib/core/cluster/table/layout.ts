@@ -45,7 +45,7 @@ export class LayoutCache {
       else yield step.value;
     }
     const layout = this.#layouts.get(key)!;
-    this.#layouts.delete(key);
+    this.#layouts.delete(key); // so that the layout becomes the most recently used
     this.#layouts.set(key, layout);
     return layout;
   }
@@ -109,7 +109,7 @@ export function loadBounds({ slots, loadTolerance }: TableParameters, members: r
     exactHigh,
     low: Int32Array.from(exactLow, Math.floor),
     high: Int32Array.from(exactHigh, Math.ceil),
-    // prices.ts derives this step
+    // a node loses about one slot if its price rises by this much (see `tunedPrices`)
     priceSteps: Float64Array.from(members, ({ weight }) => COST_SCALE / (slots * weight)),
   };
 }

@@ -88,7 +88,7 @@ function checkMembers(sorted: readonly TableMember[]): void {
   }
 }
 
-/** Made by `buildTable`. */
+/** Made by `buildTable`, which fills `owners` and `holders`. */
 export class Table {
   readonly parameters: TableParameters;
   /** The members in id order, including failed ones. The indices below refer to this list. */

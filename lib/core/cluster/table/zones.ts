@@ -10,8 +10,7 @@ export class ZoneInterleaver {
   readonly zones: Int32Array;
   readonly #nodesByZone: readonly (readonly number[])[];
   // Scratch memory of one pass over `base`. The nodes of each zone are a linked list, in which a node is its index in `base`.
-  /** Zones in the order in which they first appear. */
-  readonly #zoneOrder: Int32Array;
+  readonly #zonesByFirstAppearance: Int32Array;
   readonly #heads: Int32Array;
   readonly #tails: Int32Array;
   /** By index in `base`: the next node of the same zone; -1 after the last. */
@@ -32,7 +31,7 @@ export class ZoneInterleaver {
       nodesByZone[zone].push(node);
     }
     this.#nodesByZone = nodesByZone;
-    this.#zoneOrder = new Int32Array(nodesByZone.length);
+    this.#zonesByFirstAppearance = new Int32Array(nodesByZone.length);
     this.#heads = new Int32Array(nodesByZone.length);
     this.#tails = new Int32Array(nodesByZone.length);
     this.#successors = new Int32Array(zoneNames.length);
@@ -49,7 +48,7 @@ export class ZoneInterleaver {
     let count = 0;
     for (let rank = 0; count < out.length && count < length; rank++) {
       for (let i = 0; i < zoneCount; i++) {
-        const zone = this.#zoneOrder[i]!;
+        const zone = this.#zonesByFirstAppearance[i]!;
         // -1 if `base` has no further node of this zone
         const index = this.#heads[zone]!;
         if (index >= 0) {
@@ -82,7 +81,7 @@ export class ZoneInterleaver {
       if (this.#seenIn[zone] === this.#pass) this.#successors[this.#tails[zone]!] = index;
       else {
         this.#seenIn[zone] = this.#pass;
-        this.#zoneOrder[zoneCount++] = zone;
+        this.#zonesByFirstAppearance[zoneCount++] = zone;
         this.#heads[zone] = index;
       }
       this.#tails[zone] = index;
