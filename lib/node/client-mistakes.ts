@@ -43,7 +43,7 @@ export class ClientMistakes {
   };
 
   /**
-   * Refuses the typos that `checkForTypos` finds. Others only cause a warning, because earlier releases accept them.
+   * Refuses the typos that `checkForTypos` finds. Other misspellings only cause a warning, because earlier releases accept them.
    * @throws HalodError `bad-request`
    */
   readonly checkNames = (kind: string, names: readonly string[], known: readonly string[]): void => {

@@ -24,7 +24,7 @@ const CLIENTS_SHARE = 0.8;
  * The internal channels in which sources (such as Kafka) and groups of workers store their positions as keys. They need
  * no history, and the app's limits must not apply to them.
  */
-const SOURCE_CHANNELS = {
+const SOURCE_CHANNELS_RULE = {
   pattern: `${SOURCE_PREFIX}*`,
   history: { messages: 1, bytes: LIMITS.entryDataBytesMax, ageMs: 60_000 },
   hasPresence: false,
@@ -55,8 +55,8 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       acks: options.acks,
       whenShort: options.whenShort,
       history: { messages: options.history, bytes: options.historyBytes, ageMs: options.historyAgeMs },
-      rules: [SOURCE_CHANNELS, ...channelRules(options)],
-      keyLimits: [SOURCE_CHANNELS, ...keyLimits(options)],
+      rules: [SOURCE_CHANNELS_RULE, ...channelRules(options)],
+      keyLimits: [SOURCE_CHANNELS_RULE, ...keyLimits(options)],
       historyBytesPerNode: options.historyMemory,
       fsync: options.fsync,
       fillBytesPerSecond: options.fillRate,

@@ -64,7 +64,7 @@ export function readHistory(
     const chargeAndAnswer: typeof answer = (result) => {
       const entries = result.ok ? result.value.entries : [];
       const bytes = entries.reduce((sum, { data }) => sum + data.length + FIELDS_BYTES, 0);
-      for (const quota of quotas) quota.spend(0, bytes);
+      for (const quota of quotas) quota.spend(/* messages */ 0, bytes);
       answer(result);
     };
     const mayContinue = (): boolean => !areInDebt(quotas);
@@ -83,14 +83,14 @@ export async function readState(
 ): Promise<HistoryResult> {
   const values = new Map<string, Entry>();
   // a page of the state ignores the limit of messages, and `state-<version>` asks for the page after that version
-  const first = await readHistory(context, channel, 'state', 1, quotas);
-  for (let page = first; ; ) {
+  const firstPage = await readHistory(context, channel, 'state', 1, quotas);
+  for (let page = firstPage; ; ) {
     for (const entry of page.entries) {
       const isRemoval = entry.data === 'null';
       if (isRemoval) values.delete(entry.key!);
       else values.set(entry.key!, entry);
     }
-    if (!page.hasMore) return { ...first, entries: [...values.values()], hasMore: false };
+    if (!page.hasMore) return { ...firstPage, entries: [...values.values()], hasMore: false };
     await setImmediate();
     page = await readHistory(context, channel, `state-${shownFieldsOf(page.entries.at(-1)!)!.version}`, 1, quotas);
   }

@@ -34,8 +34,7 @@ const CREATE_NODE_ONLY_OPTIONS: readonly (keyof CreateNodeOptions)[] = [
   'onPublish',
 ];
 
-/** Options that cannot be combined with `server`. */
-const DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers'] as const;
+const OPTIONS_DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers'] as const;
 
 /**
  * Resolves once the node serves. If `listen` has not been called on `server` yet, resolves at once; the node then starts when
@@ -69,14 +68,14 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
     ...(authorize && { authorize }),
     ...(onPublish && { onPublish }),
   };
-  const mayFailOver = isMounted && complete.relay && given.relay === undefined;
+  const relaysByDefault = isMounted && complete.relay && given.relay === undefined;
   const usesCookies = authenticate !== undefined || complete.authUrl !== '';
   const node = new Node(
     complete,
     (nodeOptions, identity, url, ports) =>
       new Core(coreOptions(nodeOptions, identity, url, sharesPort(embedding)), ports),
     embedding,
-    { isApp: true, failover: mayFailOver ? { usesCookies } : undefined },
+    { isApp: true, failover: relaysByDefault ? { usesCookies } : undefined },
   );
   const started = node.start();
   // a failure is handled below, and must not count as an unhandled rejection until then
@@ -108,7 +107,7 @@ function mountedOptions(given: GivenOptions, path: string, server: AppServer): N
       'server',
       'server: must be an http.Server, such as the result of app.listen(), not the app itself',
     );
-  const superfluous = DECIDED_BY_SERVER.find((key) => given[key] !== undefined);
+  const superfluous = OPTIONS_DECIDED_BY_SERVER.find((key) => given[key] !== undefined);
   if (superfluous !== undefined)
     throw new OptionError(superfluous, `${superfluous}: cannot be set together with server, which decides it`);
   const defaults = { console: false, relay: given.advertise === undefined };

@@ -24,7 +24,7 @@ export class DirectUrls {
     this.#usesCookies = usesCookies;
   }
 
-  /** Undefined if the request may have come through a proxy. */
+  /** A function from a node's URL to the one that this client can use; undefined if the request may have come through a proxy. */
   for({ headers, socket }: IncomingMessage): DirectUrlOf | undefined {
     if (PROXY_HEADERS.some((name) => headers[name] !== undefined)) return undefined;
     const asked = this.#parseIfKnownHost(`${this.#own.protocol}//${headers.host}`);

@@ -55,8 +55,8 @@ async function loadFrom(files: IdentityFiles): Promise<Identity> {
   if (keyFile === '') return makeIdentity(key, Date.now(), undefined);
   const generationFile = files.data ? join(files.data, 'generation') : `${keyFile}.generation`;
   // 0.1.0 and the first 1.0.0-rc.1 named this file `boot`
-  const oldFile = generationFile.replace(/generation$/, 'boot');
-  const previous = Math.max(await readGeneration(generationFile), await readGeneration(oldFile));
+  const bootFile = generationFile.replace(/generation$/, 'boot');
+  const previous = Math.max(await readGeneration(generationFile), await readGeneration(bootFile));
   const generation = Math.max(previous + 1, Date.now());
   await saveGeneration(generationFile, generation);
   return makeIdentity(key, generation, generationFile);

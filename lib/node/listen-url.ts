@@ -1,8 +1,7 @@
 /** The URL at which others reach a server that listens on a host and a port. */
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 
-/** IPv6 addresses that only work within one network segment. */
-const LINK_LOCAL_PREFIX = 'fe80';
+const IPV6_LINK_LOCAL = 'fe80';
 
 /** Puts brackets around an IPv6 address, and replaces `0.0.0.0` and `::` with an address that others can reach. */
 export function listenUrl(host: string, port: number, hasTls: boolean): string {
@@ -23,7 +22,7 @@ export function bareAddress(host: string): string {
 
 /** An address at which other machines reach this one, preferably IPv4; 127.0.0.1 if there is none. */
 function outsideAddress(allowsV6: boolean): string {
-  const outside = ownAddresses().filter(({ internal, address }) => !internal && !address.startsWith(LINK_LOCAL_PREFIX));
+  const outside = ownAddresses().filter(({ internal, address }) => !internal && !address.startsWith(IPV6_LINK_LOCAL));
   const found = outside.find(({ family }) => family === 'IPv4') ?? (allowsV6 ? outside[0] : undefined);
   return found?.address ?? '127.0.0.1';
 }

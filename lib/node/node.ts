@@ -72,8 +72,7 @@ export interface Reloadable {
  * chose too low a generation, so it starts over. After this time, it means that another process has replaced this one.
  */
 const GENERATION_CHECK_MS = 10_000;
-/** A node that is still waiting for other nodes this long after its start emits a warning. */
-const SLOW_START_MS = 5_000;
+const WARN_OF_SLOW_START_AFTER_MS = 5_000;
 /** A drain is aborted if it takes this much longer than `--drain-timeout`. The core gives up and warns about a second earlier. */
 const DRAIN_GRACE_MS = TIMEOUTS.lingerMs + TIMEOUTS.extraLingerMs + 1_000;
 
@@ -94,7 +93,7 @@ export class Node extends AppCalls {
   readonly #webhooks: Webhooks | undefined;
   readonly #starter: Starter;
   readonly #sharesPort: boolean;
-  // `start` sets the fields with `!`. Code that may run earlier casts them to `| undefined`.
+  // `start` sets the fields that are marked with `!`. Code that may run earlier casts them to `| undefined`.
   #identity!: Identity;
   #url = '';
   #core!: Core;
@@ -113,11 +112,11 @@ export class Node extends AppCalls {
   #hasStartedOver = false;
   #wasReplaced = false;
   #draining: Promise<void> | null = null;
-  /** Null unless the node stops gracefully, in which case it still sends its pending webhooks. */
+  /** When a graceful stop began. If this is null, the node stops without waiting for its pending webhooks. */
   #gracefulStopSince: number | null = null;
   #otherWorkersEnded: Promise<void> | null = null;
   /** Called once the ports and `--data` are free for another process. */
-  readonly #onFreed: (() => void)[] = [];
+  readonly #onFreedCallbacks: (() => void)[] = [];
   #stopping: Promise<void> | null = null;
 
   constructor(options: NodeOptions, createCore: CreateCore, embedding: Embedding = {}, starter: Starter = {}) {
@@ -300,9 +299,9 @@ export class Node extends AppCalls {
     });
     this.#log('node', `${this.id} generation ${this.#identity.generation} at ${this.#url}`);
     const slowStart = setTimeout(() => {
-      const former = this.#disk!.ports.savedMembership?.read()?.members ?? [];
-      if (this.#stopping === null) this.#linkWarnings.warnIfWaiting(former.map(({ url }) => url));
-    }, SLOW_START_MS).unref();
+      const formerMembers = this.#disk!.ports.savedMembership?.read()?.members ?? [];
+      if (this.#stopping === null) this.#linkWarnings.warnIfWaiting(formerMembers.map(({ url }) => url));
+    }, WARN_OF_SLOW_START_AFTER_MS).unref();
     await serving.finally(() => clearTimeout(slowStart));
   }
 
@@ -449,7 +448,7 @@ export class Node extends AppCalls {
       now: () => this.#scheduler.now(),
       wasStalled: () => this.#scheduler.checkStall(),
       drainAndStop: (onFreed) => {
-        if (onFreed !== undefined) this.#onFreed.push(onFreed);
+        if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);
         this.emit('draining');
         void this.drain();
       },
@@ -487,8 +486,8 @@ export class Node extends AppCalls {
     if (this.state === 'starting') return this.#stop();
     this.#gracefulStopSince ??= performance.now();
     // the app's group workers must finish first, because they can only acknowledge while the node is a member
-    const finishing = this.groupService.leave();
-    if (finishing !== undefined) await finishing;
+    const workersFinished = this.groupService.leave();
+    if (workersFinished !== undefined) await workersFinished;
     if (this.#stopping !== null) return this.#stopping;
     const left = whenLeft(this, this.options.drainTimeoutMs + DRAIN_GRACE_MS);
     this.#listeners.closeAfterAnswers();
@@ -522,7 +521,7 @@ export class Node extends AppCalls {
     this.#unreached.reportAll();
     if (this.#gracefulStopSince !== null)
       await this.#webhooks?.finish(this.#gracefulStopSince + this.options.drainTimeoutMs + TIMEOUTS.lastWebhooksMs);
-    for (const report of this.#onFreed) report();
+    for (const onFreed of this.#onFreedCallbacks) onFreed();
     if (wasDrained) await this.#listeners.close();
     this.#pinger.stop();
     this.#accessControl.stop();

@@ -1,6 +1,5 @@
 /** Reads the body of a response with a limit, because the other server may send any amount. */
 
-/** @throws Error if the body is longer than `charactersMax` */
 export async function readText(response: Response, charactersMax: number): Promise<string> {
   const text = await readStart(response, charactersMax);
   if (text.length > charactersMax) throw new Error('its answer is too long');

@@ -40,7 +40,7 @@ export class Scheduler {
   start(): void {
     this.#running = true;
     this.#lastRunAt = this.now();
-    this.#stallTimer = setInterval(() => this.#recordRun(), STALL_CHECK_INTERVAL_MS).unref();
+    this.#stallTimer = setInterval(() => this.#checkStallAndRecordRun(), STALL_CHECK_INTERVAL_MS).unref();
     this.requestFlush();
   }
 
@@ -71,7 +71,7 @@ export class Scheduler {
     this.#timer = null;
     this.#timerAt = NEVER;
     if (!this.#running) return;
-    this.#recordRun();
+    this.#checkStallAndRecordRun();
     this.#tick(this.now());
     this.requestFlush();
   };
@@ -97,7 +97,7 @@ export class Scheduler {
     return true;
   }
 
-  #recordRun(): void {
+  #checkStallAndRecordRun(): void {
     this.checkStall();
     this.#lastRunAt = this.now();
   }

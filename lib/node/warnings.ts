@@ -4,8 +4,7 @@ import { escapeControls } from '../base/control-characters.js';
 import { OPTIONS } from '../config/options.js';
 import type { NodeEvents } from './events.js';
 
-/** The same warning is emitted again only after this time. */
-const REPEAT_INTERVAL_MS = 30_000;
+const SUPPRESS_REPEATS_MS = 30_000;
 const REMEMBERED_WARNINGS_MAX = 100;
 const FLAG = /(?<![\w-])--[a-z][a-z-]*[a-z]/g;
 
@@ -44,7 +43,7 @@ export class Warnings {
   #emit(text: string, key: string, { mustBeSeen }: { mustBeSeen: boolean }): void {
     const now = this.#now();
     const emittedAt = this.#emittedAt.get(key);
-    if (emittedAt !== undefined && now - emittedAt < REPEAT_INTERVAL_MS) return;
+    if (emittedAt !== undefined && now - emittedAt < SUPPRESS_REPEATS_MS) return;
     if (this.#emittedAt.size > REMEMBERED_WARNINGS_MAX) this.#emittedAt.clear();
     this.#emittedAt.set(key, now);
     this.#log(text);

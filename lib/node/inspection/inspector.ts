@@ -87,7 +87,7 @@ export class Inspector {
   }
 
   async user(user: string): Promise<UserInfo> {
-    const { connections, events } = await this.#user(user, '');
+    const { connections, events } = await this.#user(user, /* channel */ '');
     const latest = (type: UserIncident['type']): UserIncident[] =>
       events.filter((event) => event.type === type).slice(0, EVENTS_PER_USER);
     return {
@@ -109,9 +109,8 @@ export class Inspector {
     return { user, channel, ...explain(facts), ...this.#missingNodes };
   }
 
-  /** `after`: only samples after this time. */
-  async trends(after: number): Promise<Trends> {
-    return { nodes: await this.#ask('trend', after), marks: this.#context.trend.marks, ...this.#missingNodes };
+  async trends(afterTime: number): Promise<Trends> {
+    return { nodes: await this.#ask('trend', afterTime), marks: this.#context.trend.marks, ...this.#missingNodes };
   }
 
   async #user(user: string, channel: string): Promise<AnswerOf<'user'>> {
@@ -155,7 +154,7 @@ function readOptions(options: ListOptions<string>, sorts: readonly string[]) {
  */
 function topNames(ranks: readonly { readonly first: readonly Ranked[] }[], { count }: RankQuestion): string[] {
   const sums = new Map<string, number>();
-  for (const { first } of ranks) for (const [name, value] of first) sums.set(name, value + (sums.get(name) ?? 0));
+  for (const { first: top } of ranks) for (const [name, value] of top) sums.set(name, value + (sums.get(name) ?? 0));
   return [...sums]
     .sort(byRank)
     .slice(0, count)

@@ -27,7 +27,7 @@ export class LocalChannels {
     this.#time = core.clock.at(core.slices.now);
   }
 
-  /** `total` counts the matching channels that this node owns. */
+  /** `first` lists the top channels, and `total` counts the matching channels that this node owns. */
   *rank(question: RankQuestion) {
     const { match, sort } = question;
     const { feeds } = this.#core;

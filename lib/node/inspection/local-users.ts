@@ -55,7 +55,7 @@ export class LocalUsers {
     return [...(yield* this.#figuresByUser((user) => wanted.has(user))).values()];
   }
 
-  /** `channel`: the one that `InspectedConnection` is about, or ''. */
+  /** Also reports each connection's relation to `channel`, which is '' if the question is only about the user. */
   *describe(user: string, channel: string): Scan<{ connections: InspectedConnection[]; events: UserIncident[] }> {
     const { id: node, sessions, slices } = this.#core;
     const connections: InspectedConnection[] = [];

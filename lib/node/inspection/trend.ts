@@ -46,7 +46,7 @@ export class Trend {
     clearTimeout(this.#timer);
   }
 
-  /** The hot path. `storedAt`: the time of the message. */
+  /** Runs for every delivery, so it must be cheap. `storedAt` is in the cluster's time. */
   onDelivery(storedAt: number): void {
     this.#deliveriesUntilMeasuring--;
     if (this.#deliveriesUntilMeasuring > 0) return;

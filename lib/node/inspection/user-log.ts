@@ -14,7 +14,7 @@ const EVENTS_MAX = 4_000;
 export const EVENTS_PER_USER = 10;
 const EVENTS_KEPT_MS = 3_600_000;
 const TEXT_LENGTH_MAX = 400;
-const POLLS_MAX = 20_000;
+const POLLED_CHANNELS_MAX = 20_000;
 /** A client whose poll was answered counts as connected for this long, because it is about to poll again. */
 const POLL_KEPT_MS = 2_000;
 
@@ -83,7 +83,7 @@ export class UserLog {
     // separate, because one client can claim to be any number of users
     unidentified: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
   };
-  readonly #polls = new RecentByUser<AnsweredPoll>(POLLS_MAX);
+  readonly #polls = new RecentByUser<AnsweredPoll>(POLLED_CHANNELS_MAX);
 
   onRefusal(user: string, action: RefusedAction, channel: string, { code, message }: Omit<ErrorBody, 'retry'>): void {
     this.#add({ type: 'refusal', user, action, channel: truncate(channel), code, message: truncate(message) });

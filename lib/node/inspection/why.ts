@@ -23,6 +23,8 @@ type Verdict = readonly [reason: Explanation['reason'], predicate: string];
 
 /** A refusal, a gap or a disconnect explains what follows it for this long. */
 const RECENT_MS = 60_000;
+/** A client counts as slow once its backlog makes it miss messages that are published with `keep: false`. */
+const SLOW_BACKLOG_BYTES = LIMITS.ephemeralQueueBytesMax;
 const CHANNELS_NAMED = 5;
 
 const quoted = (name: string): string => JSON.stringify(name);
@@ -43,15 +45,15 @@ function verdictOf(facts: Facts): Verdict {
 
 function whyAbsent(facts: Facts): Verdict {
   const { events, channel } = facts;
-  const isEnd = ({ type, action }: UserIncident): boolean => type === 'disconnect' || action === 'connect';
-  const end = events.find(isEnd);
+  const isEndOrFailure = ({ type, action }: UserIncident): boolean => type === 'disconnect' || action === 'connect';
+  const end = events.find(isEndOrFailure);
   // a refusal shortly before a normal close counts too, because a refused client often closes the connection itself
   const since = end === undefined ? 0 : end.time - (isProblem(end) ? 0 : RECENT_MS);
   const last = events.find((event) => isRefusalOf(channel, event) && event.time >= since) ?? end;
   if (last === undefined)
     return ['not-connected', 'is not connected, and no node remembers an attempt under this name'];
   const when = ago(facts, last.time);
-  if (!isEnd(last)) return refused(facts, last.message, ` ${when}, and is not connected now`);
+  if (!isEndOrFailure(last)) return refused(facts, last.message, ` ${when}, and is not connected now`);
   if (last.code === 'slow') return ['behind', `was disconnected ${when} for reading too slowly, and has not come back`];
   const what = last.type === 'refusal' ? 'a connection was refused' : 'the last connection ended';
   return ['not-connected', `is not connected: ${what} ${when} (${last.code}: ${last.message})`];
@@ -83,8 +85,7 @@ function whyBehind(facts: Facts, subscribed: readonly InspectedConnection[]): Ve
   const { events, channel, now } = facts;
   const behind = (why: string): Verdict => ['behind', `is subscribed to ${quoted(channel.channel)}, but ${why}`];
   const backlog = Math.max(...subscribed.map((connection) => connection.backlog));
-  if (backlog > LIMITS.ephemeralQueueBytesMax)
-    return behind(`reads too slowly: ${formatSize(backlog)} wait to be sent`);
+  if (backlog > SLOW_BACKLOG_BYTES) return behind(`reads too slowly: ${formatSize(backlog)} wait to be sent`);
   const recent = events.filter(({ time }) => now - time < RECENT_MS);
   const slow = recent.find(({ type, code }) => type === 'disconnect' && code === 'slow');
   if (slow !== undefined) return behind(`was disconnected ${ago(facts, slow.time)} for reading too slowly`);
@@ -105,7 +106,8 @@ function whatWasPublished(facts: Facts): Verdict {
   const { channel, similar, connections } = facts;
   const { lastPublished, rate, retention } = channel;
   const subscribed = `is subscribed to ${quoted(channel.channel)}`;
-  if (retention === null) return ['receiving', `${subscribed}, but it is not known whether anything was published`];
+  const isOwnerMissing = retention === null;
+  if (isOwnerMissing) return ['receiving', `${subscribed}, but it is not known whether anything was published`];
   if (lastPublished === null && rate === 0) {
     const pattern = channel.channel.includes('*') ? '; a * in the name of a channel is not a pattern' : '';
     const hint = similar === undefined ? pattern : `; ${quoted(similar)} has messages`;
@@ -113,6 +115,7 @@ function whatWasPublished(facts: Facts): Verdict {
   }
   if (rate > 0) return ['receiving', `${subscribed} and is sent its messages, ${rate} a second`];
   const last = `the last message was published ${ago(facts, lastPublished!)}`;
+  // the age of a poll does not say since when its client has been polling
   const predatesConnections = connections.every(
     ({ ageMs, transport }) => transport !== 'poll' && facts.now - ageMs > lastPublished!,
   );

@@ -5,15 +5,14 @@ import { nodeUrlOf } from '../../config/node-url.js';
 import { PEER_PATH } from '../../wire/peer/handshake.js';
 import { bareAddress } from '../listen-url.js';
 
-/** At most this many addresses of one DNS name are dialled. */
-const ADDRESSES_MAX = 64;
+const ADDRESSES_PER_NAME_MAX = 64;
 
 export interface Address {
   /** The URL for `new WebSocket`. It keeps the name, for the Host header and for TLS. */
   readonly url: string;
   /** The IP address to connect to; undefined to let the system resolve the host in `url`. */
   readonly ip: string | undefined;
-  /** How the log names the address. */
+  /** Names the address in the log, and identifies it among the addresses of a seed. */
   readonly label: string;
 }
 
@@ -30,6 +29,6 @@ export async function resolveAddresses(seed: string): Promise<Address[]> {
   const peerUrl = peerUrlOf(nodeUrl);
   if (isIP(host) !== 0) return [{ url: peerUrl, ip: undefined, label: `${host} ${port}` }];
   const found = await lookup(host, { all: true });
-  const ips = [...new Set(found.map((each) => each.address))].slice(0, ADDRESSES_MAX);
+  const ips = [...new Set(found.map((each) => each.address))].slice(0, ADDRESSES_PER_NAME_MAX);
   return ips.map((ip) => ({ url: peerUrl, ip, label: `${ip} ${port}` }));
 }

@@ -15,7 +15,7 @@ const SILENCE_MS = 50;
 /** Call it when the socket of `link` is open. `connect` opens another socket to the same address. */
 export function rejectIfFirstRelease(link: PeerLink, connect: () => WebSocket | null): void {
   setTimeout(() => {
-    const socket = link.hasSpoken ? null : connect();
+    const socket = link.hasHeardFromPeer ? null : connect();
     if (socket === null) return;
     const hello = encodeFirstHello(makeEphemeralKeys().publicKey);
     socket.on('error', () => undefined);
@@ -23,7 +23,7 @@ export function rejectIfFirstRelease(link: PeerLink, connect: () => WebSocket | 
     socket.once('message', (answer: Buffer) => {
       socket.terminate();
       const refusal = refusalOfOtherHello(answer);
-      if (refusal !== null && !link.hasSpoken) link.reject(refusal);
+      if (refusal !== null && !link.hasHeardFromPeer) link.reject(refusal);
     });
     setTimeout(() => socket.terminate(), LIMITS.handshakeMs).unref();
   }, SILENCE_MS).unref();

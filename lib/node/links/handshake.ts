@@ -24,7 +24,6 @@ import type { Identity } from '../identity.js';
 import { idOfKey, verifySignature } from '../identity.js';
 import { computeSharedSecret, hashTranscript, LinkCipher, makeEphemeralKeys } from './link-cipher.js';
 
-/** What every handshake needs to know about this node. */
 export interface LocalNode {
   readonly identity: Identity;
   readonly settings: ClusterSettings;

@@ -76,8 +76,9 @@ export class LinkWarnings {
   onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void {
     const isRepeated = this.#failures.get(seed) === why;
     this.#failures.set(seed, why);
-    if (why === 'rejected' || why === 'incompatible') return this.#reportUnlessAccepted(seed, end, isRepeated);
-    if (why === 'self' || (why === 'refused' && seed === this.#self.url)) return;
+    if (why === 'rejected' || why === 'incompatible') return this.#reportUnlessAcceptedSoon(seed, end, isRepeated);
+    const isOwnAddress = why === 'self' || (why === 'refused' && seed === this.#self.url);
+    if (isOwnAddress) return;
     const { state, membership } = this.#ports.core();
     // A seed may have been stopped on purpose, so a closed port only matters while some member has failed. A seed that
     // keeps timing out may be running a cluster of its own.
@@ -101,7 +102,7 @@ export class LinkWarnings {
       if (isOtherRelease(end) && end.endedByUs) this.#warn(`a node at ${remote} connects, but ${end.text}`, 'release');
       return;
     }
-    // other refusals are expected, because another cluster may have taken over the address of a failed member
+    // once this node has joined, a refusal at a failed member's address is expected, because another cluster may use it now
     const matters = seed !== undefined || isOtherRelease(end) || isJoining;
     if (matters && end.kind === 'rejected' && ['secret', 'differs', 'quarantined'].includes(end.code))
       this.#warn(`${seed ?? remote}: ${describe(end)}`);
@@ -126,7 +127,7 @@ export class LinkWarnings {
     this.#warn(`this node waits for the other nodes of its cluster${where}; ${advice}`);
   }
 
-  #reportUnlessAccepted(seed: string, { code, text }: LinkEnd, isRepeated: boolean): void {
+  #reportUnlessAcceptedSoon(seed: string, { code, text }: LinkEnd, isRepeated: boolean): void {
     if (isRepeated || (code !== 'secret' && code !== 'differs')) return;
     const check = ({ isLastCheck }: { isLastCheck: boolean }): void => {
       if (this.#hasHadLink || this.#ports.core().state !== 'joining') return;

@@ -47,7 +47,7 @@ export function localEnd(kind: LinkEnd['kind'], text: string): LinkEnd {
   return { kind, code: '', text, endedByUs: true };
 }
 
-/** Whether the node is certainly not there: nothing listens at its address, or what listens there has refused for good. */
+/** Whether the node is certainly not at its address: nothing listens there, or the link was rejected for a lasting reason. */
 export function isGone({ kind, code }: LinkEnd): boolean {
   return kind === 'refused' || (kind === 'rejected' && !['busy', 'quarantined', 'timeout'].includes(code));
 }
@@ -100,9 +100,9 @@ export class PeerLink {
   /** Only the first cause is kept, because a socket that is being closed reports more errors. */
   #end: LinkEnd | null = null;
   #hasReportedEnd = false;
-  #hasSpoken = false;
+  #hasHeardFromPeer = false;
 
-  /** `secretIndex`: the index of the secret that a dialer uses. */
+  /** `secretIndex`: which of `self.secrets` a dialer uses. */
   constructor(socket: WebSocket, role: Role, remote: string, self: LocalNode, owner: LinkOwner, secretIndex = 0) {
     this.#socket = socket;
     this.role = role;
@@ -130,8 +130,8 @@ export class PeerLink {
     return this.#peer;
   }
 
-  get hasSpoken(): boolean {
-    return this.#hasSpoken;
+  get hasHeardFromPeer(): boolean {
+    return this.#hasHeardFromPeer;
   }
 
   get isUp(): boolean {
@@ -143,7 +143,7 @@ export class PeerLink {
     return this.#awaitingSince !== null;
   }
 
-  /** How long the other side has been silent although something was sent; 0 if no answer is due. */
+  /** How long an answer has been awaited; 0 if none is due. Restarts that time if bytes have arrived since the last call. */
   silentMs(now: number): number {
     if (this.#awaitingSince === null) return 0;
     // bytes count as well, because a large frame arrives in many pieces
@@ -212,7 +212,7 @@ export class PeerLink {
     this.#awaitingSince = null;
     if (this.#end !== null) return;
     if (this.#handshake === null) return this.#onFrame(data, isBinary);
-    this.#hasSpoken = true;
+    this.#hasHeardFromPeer = true;
     let step: HandshakeStep;
     try {
       if (!isBinary) throw new HandshakeError('protocol', 'messages between nodes must be binary');

@@ -32,7 +32,7 @@ export interface PeerLinksPorts {
   onDown(peer: NodeId, why: LinkDownReason): void;
   onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void;
   onHandshakeFailed(link: Pick<PeerLink, 'role' | 'remote' | 'peer'>, end: LinkEnd, dialledSeed?: string): void;
-  /** Whether a link with `peer` may be used, although it was dialled at `url` to reach another node. */
+  /** Whether `peer`, which has answered at `url` in place of the wanted node, belongs to this cluster. */
   belongs(peer: NodeId, url: string): boolean;
   /** The number of live members that have the peer's URL, including the peer; 0 if the peer is not live. */
   countAtUrlOf(peer: NodeId): number;
@@ -55,12 +55,13 @@ interface WaitingFrames {
   bytes: number;
   /** The link that is being opened for them. */
   link: PeerLink | null;
+  /** Dials that were answered by another node. */
   misses: number;
 }
 
-/** How a link was dialled: where, and with which of `LocalNode.secrets`. */
 interface Dialled {
   readonly address: Address;
+  /** An index into `LocalNode.secrets`. */
   readonly secretIndex: number;
   /** The node that is wanted; undefined for a seed. */
   readonly wanted: NodeId | undefined;
@@ -73,7 +74,6 @@ const KEEP_ALIVE_INTERVAL_MS = 10_000;
 const MISSED_KEEP_ALIVES_MAX = 3;
 /** A peer that has not answered for this long is reported to the core, which probes it. */
 const PROBE_AFTER_SILENCE_MS = 400;
-/** A link that is silent for this long is closed if other nodes reach the peer. */
 const CLOSE_AFTER_SILENCE_MS = 600;
 /** How long a failed dial is remembered after its backoff is over. */
 const BACKOFF_MEMORY_MS = 60_000;
@@ -207,7 +207,7 @@ export class PeerLinks implements LinkOwner {
     const wanted = this.#dialled.get(link)?.wanted;
     const isMiss = wanted !== undefined && wanted !== peer.id;
     if (isMiss && !this.#ports.belongs(peer.id, link.remote)) return STRANGER_REFUSAL;
-    // a listener only refuses in `onReady`, because the dialer cannot trust it before it has proved its identity
+    // a listener reports a conflict only in `onReady`, because the dialer cannot trust it before it has proved its identity
     const refusal = link.role === 'dialer' ? this.#conflictWithExisting(link, peer) : null;
     // an older process of the peer is accepted for one frame: the proof that it was replaced
     return refusal?.code === 'superseded' ? null : refusal;
@@ -243,7 +243,7 @@ export class PeerLinks implements LinkOwner {
     if (this.#ports.announcement !== undefined) link.announce(this.#ports.announcement());
     for (const frame of frames) link.send(frame);
     this.#ports.onUp(peer, seed);
-    // the link may have been dialled to reach another node
+    // frames that still wait for this link are for another node than the one that has answered
     for (const [wanted, waiting] of this.#waitingFrames) if (waiting.link === link) this.#onMiss(wanted, waiting);
     return null;
   }

@@ -23,8 +23,8 @@ export class UnprovenLinks<T> {
     links.add(link);
     this.#byAddress.set(address, links);
     this.#addressOf.set(link, address);
-    if (links.size > LIMITS.unprovenLinksPerAddressMax) return first(links);
-    return this.#addressOf.size > LIMITS.unprovenLinksMax ? first(this.#largestGroup) : undefined;
+    if (links.size > LIMITS.unprovenLinksPerAddressMax) return oldestOf(links);
+    return this.#addressOf.size > LIMITS.unprovenLinksMax ? oldestOf(this.#largestGroup) : undefined;
   }
 
   delete(link: T): void {
@@ -47,7 +47,7 @@ export class UnprovenLinks<T> {
   }
 }
 
-function first<T>(set: Set<T>): T {
+function oldestOf<T>(set: Set<T>): T {
   return set.values().next().value as T;
 }
 

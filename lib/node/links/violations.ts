@@ -3,8 +3,7 @@
 import { LIMITS } from '../../base/limits.js';
 import type { NodeId } from '../../wire/ids.js';
 
-/** A peer that breaks the protocol this often within a minute is refused for five minutes. */
-const VIOLATIONS_MAX = 3;
+const VIOLATIONS_FOR_QUARANTINE = 3;
 const VIOLATION_WINDOW_MS = 60_000;
 const QUARANTINE_MS = 300_000;
 
@@ -24,7 +23,7 @@ export class ProtocolViolations {
     if (entry === undefined || now - entry.firstAt >= VIOLATION_WINDOW_MS)
       entry = { count: 0, firstAt: now, quarantinedUntil: 0 };
     entry.count++;
-    if (entry.count >= VIOLATIONS_MAX) entry.quarantinedUntil = now + QUARANTINE_MS;
+    if (entry.count >= VIOLATIONS_FOR_QUARANTINE) entry.quarantinedUntil = now + QUARANTINE_MS;
     // the most recent goes to the end, so that the oldest is dropped if there are too many
     this.#byPeer.delete(peer);
     this.#byPeer.set(peer, entry);

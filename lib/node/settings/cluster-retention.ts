@@ -30,7 +30,7 @@ export class ClusterRetention {
   readonly #known: KnownPolicies;
   /** The policies that applied to the previous process. Emptied once those of all members are known. */
   #inherited: readonly RetentionPolicy[] = [];
-  /** Set if the history shows peers whose policies were not saved. Until then, even a lone node keeps `#inherited`. */
+  /** Until this time, even a lone node keeps `#inherited`. Null unless the history has logs of peers whose policies were not saved. */
   #awaitsMembersUntil: number | null = null;
   #applied: readonly RetentionPolicy[];
   /**
@@ -53,7 +53,7 @@ export class ClusterRetention {
   restore(now: number): void {
     const { core, disk } = this.#ports;
     const { saved, lastHeld } = disk.retention;
-    if (saved !== null) this.#known.learn(saved, null, now);
+    if (saved !== null) this.#known.learn(saved, /* sender */ null, now);
     if (this.#options.data !== '')
       this.#inherited = (saved?.applied ?? [UNKNOWN_POLICY]).map((p) => this.#known.intern(p));
     this.#apply();
@@ -99,10 +99,10 @@ export class ClusterRetention {
     const { core } = this.#ports;
     const members = core.membership.members();
     const isServing = core.state === 'serving';
-    this.#known.expire(members, !isServing, now);
+    this.#known.expire(members, /* isWaiting */ !isServing, now);
     const hasLivePeer = members.some((member) => member.id !== core.id && isLive(member));
     const awaitsMembers = !hasLivePeer && now < (this.#awaitsMembersUntil ?? 0);
-    if (isServing && this.#known.covers(members) && !awaitsMembers) this.#inherited = [];
+    if (isServing && this.#known.hasPoliciesOf(members) && !awaitsMembers) this.#inherited = [];
     const hasChanged = this.#apply();
     if (isServing) this.#warnOfAbsent(members);
     this.#reportDropped();
@@ -126,8 +126,8 @@ export class ClusterRetention {
     const before = JSON.stringify(this.#otherLimits());
     this.#applied = [...policies];
     const others = this.#otherLimits();
-    const budget = trimsAtOnce ? Number.POSITIVE_INFINITY : 0;
-    if (JSON.stringify(others) !== before) this.#ports.core.channels.limitChanges.setOthers(others, budget);
+    const trimBudget = trimsAtOnce ? Number.POSITIVE_INFINITY : 0;
+    if (JSON.stringify(others) !== before) this.#ports.core.channels.limitChanges.setOthers(others, trimBudget);
     return true;
   }
 
@@ -153,6 +153,7 @@ export class ClusterRetention {
       warn(describeSmallerMemory(evicted, historyMemory, saved.historyMemory));
   }
 
+  /** Does nothing while the history is still being trimmed. */
   #reportDropped(): void {
     const dropped = this.#ports.core.channels.limitChanges.takeDropped();
     if (dropped === null) return;
@@ -166,7 +167,7 @@ export class ClusterRetention {
     const { rules, hasUnknown } = this.#otherLimits();
     const live = members.filter(isLive);
     const agrees = ({ id }: Member): boolean => (this.#known.of(id) ?? this.ownPolicy) === this.ownPolicy;
-    const isForAbsent = (rules.length > 0 || hasUnknown) && this.#known.covers(live) && live.every(agrees);
+    const isForAbsent = (rules.length > 0 || hasUnknown) && this.#known.hasPoliciesOf(live) && live.every(agrees);
     if (isForAbsent && !this.#hasWarnedOfAbsent)
       this.#ports.warn(
         'members that are away may have other history limits than this node; the longer ones apply until those members are back, or have been gone for 15 to 30 minutes',

@@ -40,7 +40,7 @@ export class KnownPolicies {
     return this.#byText.get(text)!;
   }
 
-  /** `sender` is always right about itself; for other members, the later generation wins. */
+  /** `sender` (null for policies from disk) is always right about itself; for other members, the later generation wins. */
   learn({ policies, members }: MemberPolicies, sender: NodeId | null, now: number): void {
     const interned = policies.map((policy) => this.intern(policy));
     for (const { id, generation, url, validMs, policy: policyIndex } of members) {
@@ -64,7 +64,7 @@ export class KnownPolicies {
   }
 
   /** Whether the policy of each other member is known, unless the member has left or was replaced. */
-  covers(members: readonly Member[]): boolean {
+  hasPoliciesOf(members: readonly Member[]): boolean {
     return members.every(
       ({ id, state, record }) =>
         id === this.#self.id || this.#others.has(id) || state === 'left' || hasSuccessor(record, members),

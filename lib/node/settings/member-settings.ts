@@ -73,7 +73,7 @@ export class MemberSettings {
 
   /** For each setting, the number of live members that differ from this node. */
   countDiffering(): (readonly [setting: string, members: number])[] {
-    const settings = this.#compareAll(this.#ports.now());
+    const settings = this.#compareAllAndWarn(this.#ports.now());
     return ['retention', ...COMPARED_NAMES].map((name) => [name, settings.filter((other) => other === name).length]);
   }
 
@@ -117,13 +117,14 @@ export class MemberSettings {
 
   #check(): void {
     this.#ports.step((now) => {
-      if (this.#retention.update(now)) this.#ports.announce(this.announcement());
-      this.#compareAll(now);
+      const havePoliciesChanged = this.#retention.update(now);
+      if (havePoliciesChanged) this.#ports.announce(this.announcement());
+      this.#compareAllAndWarn(now);
     });
   }
 
-  /** Warns of new differences. Returns the settings that differ, once for each member. */
-  #compareAll(now: number): string[] {
+  /** Returns the name of a setting once for each live member that differs in it. */
+  #compareAllAndWarn(now: number): string[] {
     return [...this.#peers].flatMap(([id, peer]) => {
       const member = this.#ports.core.membership.get(id);
       if (member !== undefined && isLive(member)) return this.#compare(member, peer, now);

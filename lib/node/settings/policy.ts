@@ -39,7 +39,7 @@ export function policyOf(options: RetentionOptions): RetentionPolicy & { readonl
   };
 }
 
-/** The flags in which two policies differ; empty if they agree, as far as that is known. */
+/** The flags in which two policies differ. If one has only a digest (from an earlier release), that is all flags or none. */
 export function differingFlags(a: RetentionPolicy, b: RetentionPolicy): string[] {
   if (a.rules === null || b.rules === null)
     return a.digest === b.digest ? [] : [...Object.values(LIMIT_FLAGS), '--channels'];

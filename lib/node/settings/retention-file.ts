@@ -38,6 +38,7 @@ export interface LastHeld {
 }
 
 export class RetentionFile {
+  /** '' without `--data`. */
   readonly #directory: string;
   readonly #warn: (text: string) => void;
   #saved: SavedRetention | null = null;
@@ -62,7 +63,8 @@ export class RetentionFile {
     const text = await readTextIfThere(join(directory, LAST_HELD_FILE)).catch(() => null);
     const [, time, entries, bytes] = /^(\d{1,15}) (\d{1,15}) (\d{1,15})\s*$/.exec(text ?? '') ?? [];
     if (time !== undefined) file.#lastHeld = { time: Number(time), entries: Number(entries), bytes: Number(bytes) };
-    if (file.#saved !== null || journalFilesIn(directory).length > 0) return file;
+    const wasUsedBefore = file.#saved !== null || journalFilesIn(directory).length > 0;
+    if (wasUsedBefore) return file;
     // a new directory must record its limits before it gets its first message
     const applied = [policyOf(options)];
     file.write({ policies: [], members: [], applied, historyMemory }, { time: Date.now(), entries: 0, bytes: 0 });

@@ -54,6 +54,7 @@ export class WebSocketCarrier implements PacketCarrier, MessageReceiver {
     return this.#tunnel?.user ?? '';
   }
 
+  /** No further packet is read until the tunnel for the first one is found. */
   get isFull(): boolean {
     return this.#state === 'finding';
   }

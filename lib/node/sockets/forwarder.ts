@@ -96,7 +96,7 @@ export class Forwarder {
   #agentFor({ id, record }: Member): http.Agent {
     const known = this.#agents.get(id);
     if (known !== undefined) return known;
-    // a new agent is the occasion to delete those of nodes that are gone
+    // before adding an agent, delete those of nodes that are gone
     for (const [other, agent] of this.#agents) {
       const member = this.#context.core.membership.get(other);
       if (member !== undefined && isLive(member)) continue;

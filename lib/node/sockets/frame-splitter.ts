@@ -6,8 +6,7 @@ import type { Duplex } from 'node:stream';
 
 /** A multiple of 4, so that each piece begins with the first byte of the mask. */
 const PIECE_BYTES = 32_768;
-/** A whole message up to this size stays as it is. */
-const WHOLE_BYTES_MAX = 2 * PIECE_BYTES;
+const UNSPLIT_MESSAGE_BYTES_MAX = 2 * PIECE_BYTES;
 const [FINAL, RESERVED, OPCODE, MASKED, LENGTH] = [0x80, 0x70, 0x0f, 0x80, 0x7f];
 const [CONTINUATION, BINARY] = [0, 2];
 const [LENGTH_16, LENGTH_64] = [126, 127];
@@ -71,7 +70,7 @@ export class FrameSplitter {
     // a stray continuation, or a new message inside another: pass on a continuation, which ws refuses as unexpected
     if ((opcode === CONTINUATION) !== this.#expectsContinuation)
       return Buffer.concat([Buffer.of(FINAL | CONTINUATION), header.subarray(1)]);
-    if (isFinal && !this.#expectsContinuation && length <= WHOLE_BYTES_MAX) return null;
+    if (isFinal && !this.#expectsContinuation && length <= UNSPLIT_MESSAGE_BYTES_MAX) return null;
     this.#expectsContinuation = !isFinal;
     this.#mask = Buffer.from(header.subarray(-MASK_BYTES));
     this.#laterBytes = length;

@@ -114,7 +114,7 @@ export class SocketGateway {
     const holder = this.#otherHolder(call);
     const packet = await (holder === null
       ? exchange(body, response, this.#finderFor(call))
-      : this.#forwarder.exchange(holder, name, body, signalOf(response)));
+      : this.#forwarder.exchange(holder, name, body, abortOnEarlyClose(response)));
     if (response.headersSent) return;
     response.writeHead(200, {
       'content-type': 'application/octet-stream',
@@ -135,7 +135,7 @@ export class SocketGateway {
     this.#forwarder.stop();
   }
 
-  /** The live node, other than this one, that holds the socket; null if this node can answer. @throws HalodError */
+  /** The node to forward to; null if the socket is new, is held here, or its holder is gone. @throws HalodError */
   #otherHolder({ request, name, query }: SocketCall): Member | null {
     const { core } = this.#context;
     const id = query.get('node');
@@ -249,8 +249,7 @@ function upgrade(server: WebSocketServer, request: IncomingMessage, socket: Dupl
   return upgraded;
 }
 
-/** A signal that aborts if the client disconnects before it has the answer. */
-function signalOf(response: ServerResponse): AbortSignal {
+function abortOnEarlyClose(response: ServerResponse): AbortSignal {
   const abort = new AbortController();
   response.once('close', () => response.writableEnded || abort.abort());
   return abort.signal;

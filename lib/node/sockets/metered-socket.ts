@@ -17,7 +17,7 @@ export interface MessageReceiver {
   readonly isFull: boolean;
   /** @throws HalodError, which closes the socket */
   onMessage(data: Buffer): void;
-  /** A regular occasion to count the memory that the connection takes. */
+  /** Lets the receiver recount at regular times how much memory the connection takes. */
   onPingSent?(): void;
   close(why: SocketClose): void;
   onDisconnected(): void;
@@ -91,7 +91,7 @@ export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
     const receiver = this.#receiver;
     if (!this.#ws.isPaused || (!this.#isClosed && receiver.isFull)) return;
     this.alive = true;
-    const isStillInDebt = receiver.allowance.spend(this, 0, 0);
+    const isStillInDebt = receiver.allowance.spend(this, /* messages */ 0, /* bytes */ 0);
     if (!isStillInDebt) this.#ws.resume();
   }
 

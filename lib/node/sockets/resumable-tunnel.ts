@@ -14,7 +14,7 @@ import { Tunnel, type TunnelParts } from './tunnel.js';
 
 /** Longer than the client tries to resume, because the node may notice a break first. */
 const RESUME_WAIT_MS = RESUME_MS + 10_000;
-/** A client has one poll and one other request, and may have abandoned earlier ones. */
+/** A client needs two at a time, a poll and one other request. The rest is for requests that it has abandoned. */
 const WAITING_REQUESTS_MAX = 8;
 
 /** The current connection to the client: a WebSocket, or a poll. */

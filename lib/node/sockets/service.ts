@@ -31,7 +31,7 @@ async function readAuthority(name: string, file: string): Promise<string> {
   };
   const pem = await readTextFile(file).catch((error: Error) => refuse(error.message));
   try {
-    // TLS would ignore a file without a certificate, and then trust no one
+    // throws if the file has no certificate; TLS would ignore such a file, and then trust no server
     new X509Certificate(pem);
   } catch {
     refuse(`${file} has no certificate in PEM`);

@@ -37,12 +37,12 @@ export interface Checkpoint extends SourceProgress {
 /** `json` is null if the message is so large that its data has a key of its own. */
 type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
 
-/** The position of an outbox may have 14 KB of gaps and 3.5 KB of marks (connectors/marks.ts). */
+/** Enough for the position in a PostgreSQL outbox, which may have 14 KB of gaps and 3.5 KB of marks (connectors/marks.ts). */
 const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
 export const MESSAGES_BYTES_MAX = LIMITS.entryDataBytesMax - POSITION_BYTES_MAX - 4 * 1024;
 const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;
-const REMOVED = 'null';
+const KEY_REMOVAL = 'null';
 
 /** Another node has run the source meanwhile, or runs it now. */
 export class Replaced extends Error {}
@@ -114,7 +114,7 @@ export class Checkpoints {
     );
     await this.#write(KEY.checkpoint + this.#term, JSON.stringify({ ...checkpoint, messages: stored }));
     this.#last = checkpoint;
-    for (const key of this.#formerKeys.splice(0)) await this.#write(key, REMOVED);
+    for (const key of this.#formerKeys.splice(0)) await this.#write(key, KEY_REMOVAL);
   }
 
   saveStatus(status: SourceStatus): Promise<void> {

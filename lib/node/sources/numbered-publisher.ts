@@ -83,7 +83,8 @@ export class NumberedPublisher {
           if (code === 'publisher-unknown' || isHolePermanent) listOf.set(channel, toRenumber);
           else if (ERRORS[code]?.retry) {
             listOf.set(channel, toRetry);
-            if (toRetry.length === 0 && waitMs === RETRY_DELAY_MAX_MS) this.#listener.onWaiting(result.message);
+            const hasWaitedLong = waitMs === RETRY_DELAY_MAX_MS;
+            if (toRetry.length === 0 && hasWaitedLong) this.#listener.onWaiting(result.message);
           } else {
             withHole.add(channel);
             // `deleted`: an earlier attempt has stored the message, and the app has deleted it since

@@ -21,7 +21,7 @@ export type Item = {
 
 /** Reading pauses while this much waits to be published. */
 const AHEAD_BYTES_MAX = 4 * MESSAGES_BYTES_MAX;
-const NOTICE_BYTES = 64;
+const NON_MESSAGE_ITEM_BYTES = 64;
 const FIRST_RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 2_000;
 
@@ -33,7 +33,7 @@ export class ReadAhead {
   readonly #items: Item[] = [];
   #bytes = 0;
   #last: Item['after'] = {};
-  /** The number of entries in the source that have not become items yet. */
+  /** The number of entries in the source that have not become items yet; null if it is unknown. */
   #unread: number | null = null;
   #hasAnswered = false;
   #failure: unknown = null;
@@ -115,14 +115,14 @@ export class ReadAhead {
     this.#hasAnswered = true;
     this.#failure = null;
     this.#caveat = caveat;
-    if (lost !== undefined) this.#add({ type: 'lost', text: lost, after: this.#last, bytes: NOTICE_BYTES });
+    if (lost !== undefined) this.#add({ type: 'lost', text: lost, after: this.#last, bytes: NON_MESSAGE_ITEM_BYTES });
     for (const [i, entry] of entries.entries()) {
       this.#unread = lag === undefined ? null : lag + entries.length - i;
       while (this.#bytes > AHEAD_BYTES_MAX) await once(this.#changes, 'taken', { signal: this.#signal });
       this.#add(this.#itemOf(entry));
     }
     this.#unread = lag ?? null;
-    if (position !== undefined) this.#add({ type: 'moved', after: { position }, bytes: NOTICE_BYTES });
+    if (position !== undefined) this.#add({ type: 'moved', after: { position }, bytes: NON_MESSAGE_ITEM_BYTES });
     // a source that never waits for anything would keep the event loop from running
     if (entries.length === 0) await nextTurn();
     while (this.#bytes > AHEAD_BYTES_MAX) await once(this.#changes, 'taken', { signal: this.#signal });
@@ -135,7 +135,7 @@ export class ReadAhead {
       return { type: 'message', message, after: entry, bytes: storedBytesOf(message) };
     } catch (error) {
       const id = `${this.#source.name}:${entry.id}`;
-      return { type: 'skipped', id, why: (error as Error).message, after: entry, bytes: NOTICE_BYTES };
+      return { type: 'skipped', id, why: (error as Error).message, after: entry, bytes: NON_MESSAGE_ITEM_BYTES };
     }
   }
 

@@ -33,8 +33,8 @@ export class SourceRun {
   readonly #publisher: NumberedPublisher;
   #progress: SourceProgress = { skipped: 0, losses: 0, notice: null };
   #inFlight = 0;
-  /** Why the cluster does not accept the messages in flight. */
-  #waitsFor: string | null = null;
+  /** Why the cluster does not accept the messages in flight; null while it does. */
+  #waitingReason: string | null = null;
 
   constructor(context: NodeContext, source: Source, listener: RunListener) {
     const { signal } = this.#stopped;
@@ -45,7 +45,7 @@ export class SourceRun {
     this.#reader = new ReadAhead(source, signal);
     const onRefused = ({ id }: SourceMessage, why: string): void => this.#onSkipped(id, why);
     const onWaiting = (why: string): void => {
-      this.#waitsFor = why;
+      this.#waitingReason = why;
     };
     this.#publisher = new NumberedPublisher(context, { onRefused, onWaiting }, signal);
   }
@@ -54,10 +54,10 @@ export class SourceRun {
     const { failure, hasAnswered, lag, caveat } = this.#reader;
     const { skipped, losses, notice } = this.#progress;
     let state: SourceStatus['state'] = hasAnswered ? 'running' : 'starting';
-    if (this.#waitsFor !== null) state = 'waiting';
+    if (this.#waitingReason !== null) state = 'waiting';
     else if (failure !== null) state = 'retrying';
     const remarks = caveat === undefined ? notice : [notice, caveat].filter(Boolean).join('. ');
-    const error = this.#waitsFor ?? (failure === null ? remarks : this.#listener.describe(failure));
+    const error = this.#waitingReason ?? (failure === null ? remarks : this.#listener.describe(failure));
     const node = this.#context.core.id;
     return { name: this.#name, node, state, lag: lag === null ? null : lag + this.#inFlight, error, skipped, losses };
   }
@@ -125,7 +125,7 @@ export class SourceRun {
     await this.#checkpoints.save(checkpoint);
     const toRenumber = await this.#publisher.publish(checkpoint);
     this.#inFlight = 0;
-    this.#waitsFor = null;
+    this.#waitingReason = null;
     if (toRenumber.length > 0) await this.#publish(this.#checkpointOf(toRenumber));
   }
 

@@ -56,7 +56,8 @@ export class Sources implements SourceList {
 }
 
 async function sourceOf(options: SourceOptions, listener: RunListener): Promise<Source> {
-  if ('read' in options) return options;
+  const isAppsOwnSource = 'read' in options;
+  if (isAppsOwnSource) return options;
   const { name, channel } = options;
   const { loadReader } = await import('../../connectors/load.js');
   return { name, channel, read: await loadReader(options, (text) => listener.warn(text, text)) };

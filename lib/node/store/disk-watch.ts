@@ -4,8 +4,7 @@ import { MiB } from '../../config/kinds.js';
 import type { Stats } from '../stats.js';
 
 const SLOW_SYNC_MS = 2_000;
-/** A warning is repeated after this time. */
-const REPEAT_MS = { space: 10 * 60_000, sync: 60_000 } as const;
+const REPEAT_WARNING_AFTER_MS = { space: 10 * 60_000, sync: 60_000 } as const;
 
 export type DiskStats = Pick<Stats, 'diskBytes' | 'diskWritten' | 'diskSyncMs' | 'diskFreeBytes'>;
 
@@ -18,7 +17,7 @@ export class DiskWatch {
   #usableBytes = Number.POSITIVE_INFINITY;
   /** The running fsyncs, the oldest first. They are objects because two may begin at the same time. */
   readonly #syncs = new Set<{ readonly since: number }>();
-  readonly #warnAt = { space: 0, sync: 0 };
+  readonly #mayWarnAt = { space: 0, sync: 0 };
 
   /** `neededBytes` returns how much more room the history may need. */
   constructor(directory: string, neededBytes: () => number, stats: DiskStats, warn: (text: string) => void) {
@@ -81,9 +80,9 @@ export class DiskWatch {
     );
   }
 
-  #warnOf(topic: keyof typeof REPEAT_MS, text: string): void {
-    if (performance.now() < this.#warnAt[topic]) return;
-    this.#warnAt[topic] = performance.now() + REPEAT_MS[topic];
+  #warnOf(topic: keyof typeof REPEAT_WARNING_AFTER_MS, text: string): void {
+    if (performance.now() < this.#mayWarnAt[topic]) return;
+    this.#mayWarnAt[topic] = performance.now() + REPEAT_WARNING_AFTER_MS[topic];
     this.#warn(text);
   }
 }

@@ -23,7 +23,7 @@ import { Reserve } from './reserve.js';
 import { SnapshotWriter } from './snapshot-writer.js';
 
 const SYNC_INTERVAL_MS = 1_000;
-/** Room for the last entries that nodes send each other when they start on full disks. */
+/** Room for a start on a full disk, at which the node must store the last entries that its peers send it. */
 const START_RESERVE_BYTES = 512 * 1024;
 /** Imports (restored backups, and files of older formats) are converted to snapshots, which take up to this many times their size. */
 const CONVERSION_FACTOR = 9 / 8;
@@ -146,8 +146,8 @@ export class JournalFiles implements JournalPort {
     const { historyMemory } = this.#options;
     const { diskBytes } = this.#stats;
     const imported = this.files.reduce((sum, { kind, bytes }) => sum + (kind === 'import' ? bytes : 0), 0);
-    const toConvert = Math.min(imported, historyMemory) * CONVERSION_FACTOR - (diskBytes - imported);
-    return Math.max(historyMemory * DISK_BUDGET_FACTOR - diskBytes - this.#reserve.bytes, toConvert);
+    const forConversion = Math.min(imported, historyMemory) * CONVERSION_FACTOR - (diskBytes - imported);
+    return Math.max(historyMemory * DISK_BUDGET_FACTOR - diskBytes - this.#reserve.bytes, forConversion);
   }
 
   get #snapshotReserveBytes(): number {
@@ -160,7 +160,7 @@ export class JournalFiles implements JournalPort {
     if (this.freeBytes >= 2 * bytes && this.files.every(({ kind }) => kind !== 'import')) this.#reserve.growTo(bytes);
   }
 
-  /** Before `restore`, the manifest of the previous process must stay. */
+  /** The previous process's manifest must stay until `restore` has read it, and until that process's files are synced. */
   async #writeManifest(): Promise<void> {
     if (!this.#isRestored || !this.#areInitialFilesSynced) return;
     const own = this.files.filter(({ kind }) => kind !== 'import');

@@ -24,7 +24,7 @@ export type StoredFile = JournalFile & { readonly path: string; bytes: number };
 /** @throws Error if a file cannot be read, or belongs to another cluster or a later release */
 export function findFiles(directory: string, scope: JournalScope): StoredFile[] {
   return journalFilesIn(directory).map(({ number, path }) => {
-    // a file without a readable header is reported when it is read
+    // a file whose header is unreadable or has no role counts as an import; damage is reported when it is read
     const header = readHeader(path);
     const why = header === null ? null : mismatchOf(header, scope);
     if (why !== null)
@@ -51,9 +51,9 @@ export class JournalReader {
   readonly #warn: (text: string, isAlarm: boolean) => void;
   readonly #converter = new Format1Converter();
   /** Reading goes on after a damaged record. In a cluster it must not, because peers only send what follows the end of a log, and would never fill the hole. */
-  readonly #salvages: boolean;
-  /** The previous process ran with `--fsync always`. */
-  #awaitedSync = false;
+  readonly #skipsDamaged: boolean;
+  /** The previous process ran with `--fsync always`, so it acknowledged no record that is not whole on the disk. */
+  #wasFsyncAlways = false;
   #damagedPlaces = 0;
   #hasLostRecords = false;
 
@@ -67,8 +67,8 @@ export class JournalReader {
     this.#directory = directory;
     this.#files = files;
     this.#warn = warn;
-    // an import may have records out of order, which must be refused rather than taken for the successors of a hole
-    this.#salvages = isAlone && files.every(({ kind }) => kind !== 'import');
+    // an import (a restored backup or an older format) may have records out of order, which would look like a skipped record
+    this.#skipsDamaged = isAlone && files.every(({ kind }) => kind !== 'import');
   }
 
   get damagedPlaces(): number {
@@ -81,23 +81,23 @@ export class JournalReader {
   }
 
   get acceptsHoles(): boolean {
-    return this.#salvages && this.#hasLostRecords;
+    return this.#skipsDamaged && this.#hasLostRecords;
   }
 
   /** The oldest file first. Warns about damage. */
   *records(manifest: ManifestContent): Generator<Uint8Array> {
-    this.#awaitedSync = manifest.awaitedSync;
+    this.#wasFsyncAlways = manifest.awaitedSync;
     this.#checkNothingIsMissing(manifest);
     const read = (file: StoredFile) => (file.kind === 'snapshot' ? this.#readSnapshot(file) : this.#read(file));
     yield* currentRecords(this.#files, read);
   }
 
   #checkNothingIsMissing({ files: expected }: ManifestContent): void {
-    const neededFrom = Math.min(...newestSnapshots(this.#files));
+    const firstNeededNumber = Math.min(...newestSnapshots(this.#files));
     const sizes = new Map(this.#files.map(({ number, bytes }) => [number, bytes]));
     for (const [number, bytes] of expected) {
       const size = sizes.get(number);
-      if (number < neededFrom || (size ?? 0) >= bytes) continue;
+      if (number < firstNeededNumber || (size ?? 0) >= bytes) continue;
       const { path } = journalFile(this.#directory, number);
       this.#onLoss(size === undefined ? `${path} is missing` : `${path} has ${size} bytes, but had ${bytes}`);
     }
@@ -113,13 +113,13 @@ export class JournalReader {
   }
 
   #read(file: StoredFile): Generator<Uint8Array> {
-    return recordsOf(file.path, (damage) => this.#onDamage(file, damage), this.#converter, this.#salvages);
+    return recordsOf(file.path, (damage) => this.#onDamage(file, damage), this.#converter, this.#skipsDamaged);
   }
 
   #onDamage(file: StoredFile, { path, offset, skippedBytes, kind }: Damage): void {
     const text = `${path} ${DAMAGE_TEXTS[kind]} at byte ${offset}: skipping ${skippedBytes} bytes`;
     // an interrupted write was never acknowledged, so it is no loss; if the file has lost more, the manifest shows that
-    const mayBeInterrupted = (this.#awaitedSync && file.kind === 'log') || file.bytes % PAGE_BYTES === 0;
+    const mayBeInterrupted = (this.#wasFsyncAlways && file.kind === 'log') || file.bytes % PAGE_BYTES === 0;
     const wasInterrupted = kind === 'torn' && file.kind !== 'snapshot' && mayBeInterrupted;
     this.#damagedPlaces++;
     this.#hasLostRecords ||= !wasInterrupted;

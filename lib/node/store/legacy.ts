@@ -62,7 +62,7 @@ export class Format1Converter {
     let isWhole = true;
     try {
       for (const part of new Format1Reader(record).parts()) {
-        if (part.type === 'removed') pieces.push(this.#take(this.#writer.removed(part.removed)));
+        if (part.type === 'removed') pieces.push(this.#takeWritten(this.#writer.removed(part.removed)));
         else if (!this.#convertRun(part.run, part.entries, pieces)) isWhole = false;
       }
     } catch {
@@ -77,7 +77,7 @@ export class Format1Converter {
     this.#logs.set(run.log, log);
     const unseen = entries.filter(({ s }) => s > log.end);
     log.end = Math.max(log.end, run.upto);
-    pieces.push(this.#take(this.#writer.run({ ...run, count: unseen.length })));
+    pieces.push(this.#takeWritten(this.#writer.run({ ...run, count: unseen.length })));
     for (const entry of unseen) {
       const { s, previous } = entry;
       const stamp = this.#stamp(entry, log.stamps);
@@ -103,7 +103,7 @@ export class Format1Converter {
     return stamp;
   }
 
-  #take(start: number): Uint8Array {
+  #takeWritten(start: number): Uint8Array {
     const part = this.#writer.slice(start, this.#writer.length);
     this.#writer.clear();
     return part;

@@ -27,10 +27,10 @@ export class LogWriter {
   #current: CurrentLog | null = null;
   /** The current file, and earlier ones that are not synced yet, by their numbers. */
   readonly #open = new Map<number, OpenFile>();
-  /** Counts of records. Neither `#synced` nor `#requested` exceeds `#appended`. */
+  /** Counts of records. Neither `#synced` nor `#syncRequested` exceeds `#appended`. */
   #appended = 0;
   #synced = 0;
-  #requested = 0;
+  #syncRequested = 0;
   #syncing: Promise<void> | null = null;
   #maySync = true;
 
@@ -101,7 +101,7 @@ export class LogWriter {
 
   /** Syncs all records so far, after the running fsync if there is one. */
   requestSync(): void {
-    this.#requested = this.#appended;
+    this.#syncRequested = this.#appended;
     this.syncIfIdle();
   }
 
@@ -109,10 +109,10 @@ export class LogWriter {
     if (this.#syncing !== null || !this.#maySync || this.#synced === this.#appended) return;
     const covered = this.#appended;
     this.#syncing = this.#watch.timeSync(this.#syncFiles()).then(() => {
-      const wasRequested = this.#requested > this.#synced;
+      const wasRequested = this.#syncRequested > this.#synced;
       this.#synced = covered;
       this.#syncing = null;
-      if (this.#requested > covered) this.syncIfIdle();
+      if (this.#syncRequested > covered) this.syncIfIdle();
       if (wasRequested) this.#events.onSynced();
     }, this.#events.onSyncFailed);
   }

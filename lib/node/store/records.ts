@@ -10,7 +10,6 @@ import { LIMITS } from '../../base/limits.js';
 import { type Header, parseHeader } from './header.js';
 import { Format1Converter, isFormat1 } from './legacy.js';
 
-/** Where the damage in a file begins. */
 export interface Damage {
   readonly path: string;
   readonly offset: number;
@@ -124,7 +123,7 @@ class RecordReader {
     this.size = fstatSync(fd).size;
   }
 
-  /** The next record. It is valid until the next call. */
+  /** The buffer is valid until the next call. */
   next(): Buffer | 'end' | 'torn' | 'damaged' {
     try {
       return this.#next();

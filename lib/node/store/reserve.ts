@@ -12,6 +12,7 @@ export class Reserve {
   readonly #onResized: () => void;
   #bytes: number;
   #growing: Promise<void> | null = null;
+  /** Setting it to 0 ends a running `#grow`. */
   #wantedBytes = 0;
 
   constructor(directory: string, onResized: () => void) {

@@ -1,4 +1,4 @@
-/** A snapshot that is being written. It gets its name only once it is whole and on the disk, so a failure leaves nothing behind. */
+/** A snapshot that is being written. It gets its final name only once it is whole and on the disk, so a failure leaves nothing behind. */
 import { renameSync, rmSync } from 'node:fs';
 import { syncDirectory, syncDirectoryNow } from './directory.js';
 import { SNAPSHOT_END } from './journal-reader.js';
@@ -9,7 +9,7 @@ export class SnapshotFile {
   readonly shard: number;
   readonly path: string;
   readonly #file: OpenFile;
-  #state: 'writing' | 'ended' | 'named' | 'discarded' = 'writing';
+  #state: 'writing' | 'ended' | 'renamed' | 'discarded' = 'writing';
 
   /** This and all methods throw the errors of the file system. */
   constructor(path: string, number: number, shard: number) {
@@ -27,6 +27,7 @@ export class SnapshotFile {
     return this.#state === 'writing';
   }
 
+  /** This and `end` return the number of bytes written. */
   write(record: Uint8Array): number {
     return this.#file.write(record);
   }
@@ -52,17 +53,17 @@ export class SnapshotFile {
   #rename(): void {
     if (this.#state !== 'ended') return;
     renameSync(this.#file.path, this.path);
-    this.#state = 'named';
+    this.#state = 'renamed';
     this.#file.close();
   }
 
   /** Does not throw. */
   discard(): void {
-    const isNamed = this.#state === 'named';
+    const isRenamed = this.#state === 'renamed';
     this.#state = 'discarded';
-    if (!isNamed) this.#file.close();
+    if (!isRenamed) this.#file.close();
     try {
-      rmSync(isNamed ? this.path : this.#file.path, { force: true });
+      rmSync(isRenamed ? this.path : this.#file.path, { force: true });
     } catch {
       // the next start deletes it, or uses it if it is whole
     }

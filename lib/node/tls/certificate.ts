@@ -134,7 +134,7 @@ export class Certificate {
   };
 }
 
-/** Only the leaf of a chain is checked, because clients may find another path. At least one authority must be valid. */
+/** Only the leaf of a chain is checked, because clients may verify it through other intermediates. At least one authority must be valid. */
 function dateProblemOf({ cert, ca }: Files): string | undefined {
   const [leafProblem] = cert === undefined ? [] : whyOutOfDate(cert);
   if (leafProblem !== undefined) return `the certificate of --tls-cert ${leafProblem}`;

@@ -50,8 +50,8 @@ export class ChannelTokens {
     );
   }
 
-  /** The core only knows the connection's own token, so the connection calls this at each ping. */
-  checkRevoked(): void {
+  /** Calls `onEnded` for each revoked token. The core does not know these tokens, so the connection calls this at each ping. */
+  endRevoked(): void {
     const { user, firstConnectedAt } = this.#session;
     for (const [channel, { grants }] of this.#tokens) {
       try {

@@ -20,7 +20,6 @@ import type { CommandOf, ProtocolCommand, ProtocolReply } from './schema.js';
 import type { TakeResult } from './starting.js';
 import { ClientSubscriptions, expiryOf, type SubscriptionsHost } from './subscriptions.js';
 
-/** What the upgrade request says about the client. */
 export interface UpgradeCredentials {
   readonly credentials: Credentials;
   /** Kept only if the app's `authenticate` needs it. */
@@ -228,7 +227,8 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       this.reply('error' in outcome ? { id, error: errorOf(outcome.error) } : { id, publish: {} });
     } else if (message.type === 'presence') {
       const id = Math.abs(message.ref);
-      if (message.ref < 0) this.reply({ id, presence_stats: presenceStatsOf(message) });
+      const wantsStats = message.ref < 0;
+      if (wantsStats) this.reply({ id, presence_stats: presenceStatsOf(message) });
       else this.reply({ id, presence: { presence: presenceOf(message) } });
     } else if (message.type === 'error' && message.ref !== undefined) {
       this.reply({ id: Math.abs(message.ref), error: errorOf(message.error) });
@@ -266,7 +266,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   override ping(): void {
     super.ping();
     if (this.#hasSentConnectReply) this.sendHeartbeat();
-    this.#subscriptions.checkRevoked();
+    this.#subscriptions.endRevoked();
   }
 
   protected sendHeartbeat(): void {

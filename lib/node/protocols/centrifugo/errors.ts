@@ -44,7 +44,6 @@ export function errorOf({ code, message }: { readonly code: ErrorCode; readonly 
   return custom === undefined ? (ERROR_OF[code] ?? ERROR.internal) : { code: custom, message };
 }
 
-/** Why a connection or a subscription ends. */
 export interface EndReason {
   readonly code: number;
   readonly reason: string;

@@ -29,7 +29,7 @@ export class JoinsAndLeaves {
     const { channel, anonymous } = message;
     const join = (info: ClientInfo): ProtocolReply => ({ push: { channel, join: { info } } });
     const leave = (info: ClientInfo): ProtocolReply => ({ push: { channel, leave: { info } } });
-    const { joined, left } = message.type === 'members' ? this.#changesIn(message) : message;
+    const { joined, left } = message.type === 'members' ? this.#applyList(message) : message;
     for (const { user } of joined) this.#known?.add(user);
     for (const user of left) this.#known?.delete(user);
     const events = [
@@ -47,7 +47,7 @@ export class JoinsAndLeaves {
     return [];
   }
 
-  #changesIn({ members, complete, anonymous }: ServerMessageOf<'members'>) {
+  #applyList({ members, complete, anonymous }: ServerMessageOf<'members'>) {
     const known = this.#known;
     const listed = new Set(members?.map(({ user }) => user));
     this.#known = complete || members === null ? null : new Set([...(known ?? []), ...listed]);

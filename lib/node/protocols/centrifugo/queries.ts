@@ -35,6 +35,7 @@ export interface PublicationPage extends StreamPosition {
 /** The most reads for one page, so that a channel full of deletions cannot keep a node busy. */
 const READS_MAX = 16;
 
+/** By the longest limits that any member is known to have. */
 export function keepsHistory({ core }: NodeContext, channel: string): boolean {
   return core.channels.store.limits.knownOf(channel).messages > 0;
 }

@@ -109,8 +109,8 @@ export class ChannelSubscription {
     state.onStart({ recovered });
   }
 
-  /** Returns false if the error is not the answer to a `subscribe`. */
-  onRefused(error: ErrorBody): boolean {
+  /** Fails the pending `subscribe` with this error. Returns false if none is pending. */
+  failStart(error: ErrorBody): boolean {
     const state = this.#state;
     if (state.at === 'starting') state.onStart({ error });
     return state.at === 'starting';
@@ -211,7 +211,7 @@ export class ChannelSubscription {
   }
 
   end(): void {
-    this.onRefused(endedError().toBody());
+    this.failStart(endedError().toBody());
     this.joinsAndLeaves?.stopWaiting();
     this.#discardBufferAndSetLive();
     this.#state = { at: 'ended' };

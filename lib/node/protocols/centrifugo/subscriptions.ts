@@ -107,7 +107,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
     }
   }
 
-  /** Sends nothing before the subscribe reply, because that reply will then be an error. */
+  /** Sends nothing if the client still waits for its subscribe reply, because that reply will report the end as an error. */
   #announceEnd({ channel, state }: ChannelSubscription, reason: EndReason): void {
     if (state === 'live' || state === 'interrupted') this.#host.reply({ push: { channel, unsubscribe: reason } });
   }
@@ -219,8 +219,8 @@ export class ClientSubscriptions implements ParentOfSubscription {
     (this.#tokens ?? this.#host.session)?.regrant(grants);
   }
 
-  checkRevoked(): void {
-    this.#tokens?.checkRevoked();
+  endRevoked(): void {
+    this.#tokens?.endRevoked();
   }
 
   onClosed(): void {
@@ -243,7 +243,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
     else if (message.type === 'members' || message.type === 'members-changed')
       for (const event of subscription.joinsAndLeaves?.onChange(message) ?? []) this.#host.reply(event);
     else if (message.type === 'error') {
-      const wasStarting = subscription.onRefused(message.error);
+      const wasStarting = subscription.failStart(message.error);
       if (wasStarting) return;
       // the client may no longer read the channel
       this.#announceEnd(subscription, UNSUBSCRIBE.server);

@@ -34,10 +34,10 @@ export async function callApi(method: string, body: string, queue: CommandQueue)
   return replies.map((reply, i) => replyJson(reply, 'result', ids[i])).join('\n');
 }
 
-/** `{"publish":{…}}` */
+/** `{"publish":{…}}`. An unknown method becomes '', which is answered with "method not found". */
 function commandOfBatch(value: unknown): ApiCommand {
   const command = new Params(value);
-  const method = command.names.find(isMethod) ?? '';
+  const method = command.nonNullNames.find(isMethod) ?? '';
   return { method, params: new Params(command.any(method)) };
 }
 

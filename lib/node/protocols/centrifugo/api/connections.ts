@@ -30,6 +30,7 @@ export async function disconnect(params: Params, { context }: Caller): Promise<s
   return '{}';
 }
 
+/** Without `channel`, it applies to all channels; without `client`, to all connections of the user. */
 export async function unsubscribe(params: Params, { context }: Caller): Promise<string> {
   const user = userOf(params);
   const client = params.text('client');

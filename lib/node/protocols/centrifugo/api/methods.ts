@@ -55,7 +55,7 @@ export function checkCommand(method: string, params: Params, access: Access): vo
   if (right !== 'publish' && right !== 'read') return;
   const may = right === 'publish' ? mayPublish : maySubscribe;
   for (const channel of method === 'broadcast' ? params.texts('channels') : [params.text('channel')]) {
-    if (!may(access.grants, '', channel))
+    if (!may(access.grants, /* user */ '', channel))
       throw lacksRight(`the right ${right}:${channel.slice(0, LIMITS.channelBytesMax)}`);
   }
 }
@@ -81,7 +81,7 @@ async function history(params: Params, { context }: Caller): Promise<string> {
 async function removeHistory(params: Params, { context, socket }: Caller): Promise<string> {
   const channel = params.channel();
   if (!keepsHistory(context, channel)) throw new HalodError('not-acceptable', 'this channel keeps no history');
-  await deleteMessages(context, channel, null, socket);
+  await deleteMessages(context, channel, /* all ids */ null, socket);
   return '{}';
 }
 

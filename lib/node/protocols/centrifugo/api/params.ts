@@ -18,8 +18,7 @@ export class Params {
     this.#fields = (value ?? {}) as Record<string, unknown>;
   }
 
-  /** The names of the fields that are not null. */
-  get names(): string[] {
+  get nonNullNames(): string[] {
     return Object.keys(this.#fields).filter((name) => this.#fields[name] !== null);
   }
 
