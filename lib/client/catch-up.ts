@@ -25,7 +25,7 @@ export class CatchUp {
   #deferred: (() => void)[] | undefined = [];
   /** More deliveries have arrived than `#deferred` has room for, so the history must be read further. */
   #overflowed = false;
-  /** Deletions that were delivered early, ahead of the messages that precede them. */
+  /** Deletions that were delivered early, ahead of the messages that precede them. An `id` of null deletes all of those. */
   #earlyDeletions: ListedDeletion[] = [];
   /** Ends the subscription after the last message. Set if the channel ended before the history was read. */
   #onCaughtUp: (() => void) | undefined;
@@ -40,7 +40,7 @@ export class CatchUp {
     void this.#readHistory(after);
   }
 
-  /** The subscription's iterators are full. Later messages are read from the history once there is room again. */
+  /** The subscription's iterators are full. Later messages are read from the history once the application has read enough. */
   fallBehind(): void {
     if (this.#deferred === undefined) void this.#readHistory(this.#reader.resumeAfter);
   }
@@ -49,7 +49,7 @@ export class CatchUp {
     // a deletion is not deferred, because its message may be on the screen or among the unread ones
     if (message.delete && this.#deferred !== undefined && this.isActive && !this.#reader.covers(message.position)) {
       const deletion = { id: message.data as string | null, position: message.position };
-      // keep only the newest `deferredMax`
+      // keep only the newest `deferredMax` deletions
       this.#earlyDeletions = [...this.#earlyDeletions.slice(1 - CLIENT_LIMITS.deferredMax), deletion];
       this.#subscription.onDeleted(deletion.id, this.#reader.position);
     }
@@ -62,10 +62,10 @@ export class CatchUp {
   }
 
   onGap(gap: ClientGap, before: After): void {
-    // if the gap has not moved the position, it is not known where the missing messages were
-    const hasMoved = isStartWord(before) || !covers(before, gap.position);
+    // a gap that has not moved the position may be anywhere, so even a subscription that is past that position gets it
+    const isLocated = isStartWord(before) || !covers(before, gap.position);
     this.#afterHistory(() => {
-      if (hasMoved && this.#reader.covers(gap.position)) return;
+      if (isLocated && this.#reader.covers(gap.position)) return;
       this.#reportGap(gap);
       this.#reader.onGap(gap.position, gap.reason);
     });
@@ -87,7 +87,7 @@ export class CatchUp {
   async #readHistory(start: After): Promise<void> {
     const subscription = this.#subscription;
     for (let after = start; !subscription.closed; ) {
-      // from here on, deliveries are deferred
+      // defer deliveries already while waiting for the application to read its backlog
       this.#deferred = [];
       // `now` is requested at once, so that the request precedes the application's next publish
       if (after !== 'now') await subscription.waitForRoom();
@@ -148,7 +148,7 @@ export class CatchUp {
     for (const deletion of deletions) this.#applyDeletion(deletion);
     // the subscription uses the versions to skip edits that it already has
     for (const edit of page.edited ?? []) this.#subscription.deliver(edit);
-    // after a gap, the page's position no longer names the logs that are lost
+    // the reason `unknown` makes the reader remove the lost logs, which the page's position no longer names
     if (page.gap) this.#reader.onGap(page.position, 'unknown');
     else this.#reader.onPosition(page.position);
   }

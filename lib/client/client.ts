@@ -83,17 +83,17 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   readonly #channels = new Map<string, SharedChannel>();
   /**
    * Channels that ended recently, or when the client closed. `exportState` needs them, because the application may not have
-   * received all their messages.
+   * received all their messages. It keeps as many as a client may read at once by default.
    */
   readonly #ended = new Map<string, SharedChannel>();
   /** A bounded set, with `<id>\n<channel>` of each recent message with `echo: false`. */
-  readonly #unechoed = new Map<string, true>();
+  readonly #noEchoIds = new Map<string, true>();
   /** The number of subscriptions to patterns that are not active yet. */
   #startingPatterns = 0;
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
   readonly #stopWatching: () => void;
-  /** Messages of the user's own channel that the application asked to resume, buffered until it adds a `message` listener. */
-  #bufferedOwn: WireMessage<T>[] | undefined;
+  /** If the application resumes its own channel: the messages that wait for its first `message` listener. Otherwise undefined. */
+  #ownChannelBuffer: WireMessage<T>[] | undefined;
   /** The `message` listeners have a position in the user's own channel, which a subscription to that channel must not move. */
   #hasOwnPosition: boolean;
 
@@ -103,7 +103,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#options = options;
     const { user = '', token, getToken, apiKey, state } = options;
     this.#hasOwnPosition = state !== undefined || (options.after ?? 'now') !== 'now';
-    if (this.#hasOwnPosition) this.#bufferedOwn = [];
+    if (this.#hasOwnPosition) this.#ownChannelBuffer = [];
     const names = checkTransports(options.transports ?? platform.transports);
     const loaders = names.map((name) => loaderOf(name, platform, apiKey));
     const clientAgeMs = startAgeClock();
@@ -145,7 +145,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#stopWatching = platform.watch((hasNetworkChanged) => this.#checkConnection({ hasNetworkChanged }));
     this.#runtime.start(this.#core);
     this.#outbox = options.outbox && this.#startOutbox();
-    // each `publish` reports a failure to load the outbox
+    // prevents an unhandled rejection; each `publish` reports a failure to load the outbox
     this.#outbox?.catch(() => {});
   }
 
@@ -156,8 +156,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   override on<K extends keyof ClientEvents<T>>(event: K, listener: Listener<ClientEvents<T>[K]>): this {
     if (event === 'message') {
-      for (const message of this.#bufferedOwn ?? []) queueMicrotask(() => this.emit('message', message));
-      this.#bufferedOwn = undefined;
+      for (const message of this.#ownChannelBuffer ?? []) queueMicrotask(() => this.emit('message', message));
+      this.#ownChannelBuffer = undefined;
     }
     return super.on(event, listener);
   }
@@ -268,7 +268,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       let { ownId } = options as OwnPublishOptions;
       if (options.echo === false) {
         ownId ??= this.#runtime.ports.random.name(OWN_ID_BYTES);
-        remember(this.#unechoed, `${item.id ?? ownId}\n${channel}`, true, CLIENT_LIMITS.unechoedMax);
+        remember(this.#noEchoIds, `${item.id ?? ownId}\n${channel}`, true, CLIENT_LIMITS.unechoedMax);
       }
       const done: PublishDone = (outcome) => ('error' in outcome ? reject(asError(outcome.error)) : resolve(outcome));
       if (this.#outbox && options.keep !== false && !this.#core.isClosed) {
@@ -339,32 +339,32 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #emitOwn(message: WireMessage<T>, shared: SharedChannel | undefined): void {
     if (message.replaces) {
       const edit = { ...message, id: message.replaces };
-      this.#bufferedOwn = this.#bufferedOwn?.map((buffered) => withEdit(buffered, edit));
+      this.#ownChannelBuffer = this.#ownChannelBuffer?.map((buffered) => withEdit(buffered, edit));
       return void this.emit('edited', edit);
     }
     this.#hasOwnPosition = true;
     this.emit('message', message);
-    // an application that reads the channel through a subscription, or not at all, never adds a listener
-    if (shared) this.#bufferedOwn = undefined;
-    this.#bufferedOwn?.push(message);
-    if (this.#bufferedOwn?.length !== CLIENT_LIMITS.deferredMax) return;
-    this.#bufferedOwn = undefined;
+    // stop buffering if no listener is likely to come: a subscription reads the channel, or the buffer is full
+    if (shared) this.#ownChannelBuffer = undefined;
+    this.#ownChannelBuffer?.push(message);
+    if (this.#ownChannelBuffer?.length !== CLIENT_LIMITS.deferredMax) return;
+    this.#ownChannelBuffer = undefined;
     warnUnheard(gapError({ channel: message.channel, reason: 'overflow', position: message.position }));
   }
 
   #isForApplication(message: WireMessage): boolean {
     if (isRemoval(message) || message.repeats) return false;
-    const hasUnechoedId = this.#unechoed.size > 0 && this.#unechoed.has(`${message.id}\n${message.channel}`);
+    const hasNoEchoId = this.#noEchoIds.size > 0 && this.#noEchoIds.has(`${message.id}\n${message.channel}`);
     // ids are unique only for each user
-    return !(hasUnechoedId && message.user === this.user);
+    return !(hasNoEchoId && message.user === this.user);
   }
 
   #onGap(gap: ClientGap, before: After): void {
     const shared = this.#channels.get(gap.channel);
     shared?.onGap(gap, before);
-    const isHeard = this.emit('gap', gap);
+    const hasGapListener = this.emit('gap', gap);
     // a channel without subscriptions is the user's own
-    if (!isHeard && !shared && this.hasListener('message')) warnUnheard(gapError(gap));
+    if (!hasGapListener && !shared && this.hasListener('message')) warnUnheard(gapError(gap));
   }
 
   #checkConnection({ hasNetworkChanged }: { hasNetworkChanged: boolean }): void {

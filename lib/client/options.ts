@@ -148,7 +148,7 @@ export function checkOptions(options: object, known: readonly string[]): void {
   for (const name in options) if (!known.includes(name)) warnOfMisspellings([name], known);
 }
 
-/** Its groups are the `s` of a secure scheme, the host, the port and the path. */
+/** The capture groups are the `s` of a secure scheme, the host, the port and the path. */
 const NODE_URL =
   /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?(\[[\da-f:.]+\]|[^\s/?#:<>[\]\\^|%]+)(?::(\d*))?((?:\/[^?#]*)?)(?:[?#].*)?$/i;
 

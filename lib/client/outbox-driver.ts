@@ -41,7 +41,8 @@ export function runOutbox(
     },
     onUnsent: (saved, { code, message }, isAwaited) =>
       queueMicrotask(() => {
-        if (emit('unsent', { message: pendingOf(saved), error: new HalodError(code, message) }) || isAwaited) return;
+        const hasListener = emit('unsent', { message: pendingOf(saved), error: new HalodError(code, message) });
+        if (hasListener || isAwaited) return;
         report(new HalodError(code, `a message to ${saved.message.channel} has left the outbox: ${message}`));
       }),
     onStorageError: (error) => queueMicrotask(() => report(error as Error)),
@@ -64,20 +65,20 @@ export function runOutbox(
     reportOtherUser();
   };
   // a microtask, because a browser delays the timers of a hidden tab
-  const stepSoon = (): void =>
+  const stepSoonIfDue = (): void =>
     queueMicrotask(() => {
       if (outbox.stepAt === AT_ONCE || core.isClosed) step();
     });
   core.onHeard = (message, now) => {
     outbox.onMessage(message, now);
-    if (outbox.stepAt === AT_ONCE) stepSoon();
+    if (outbox.stepAt === AT_ONCE) stepSoonIfDue();
   };
-  client.on('state', stepSoon);
+  client.on('state', stepSoonIfDue);
   // the first step waits until the client has added the messages that it saved while this code was loading
   timer = setTimeout(step);
   return (key, done) => {
     outbox.add(key, done);
-    stepSoon();
+    stepSoonIfDue();
   };
 }
 

@@ -34,8 +34,7 @@ export interface PatternCalls {
   onActive(): void;
 }
 
-/** The number of each client's open subscriptions to patterns. */
-const patternCounts = new WeakMap<object, number>();
+const openPatternsByClient = new WeakMap<object, number>();
 
 export function runPattern(
   subscription: PatternSubscription,
@@ -49,28 +48,28 @@ export function runPattern(
     ask: (request) => ask(request, calls, isActive),
     ...listeners,
     isForApplication: calls.isForApplication,
-    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_PER_PATTERN_MS * patternCounts.get(client)!),
+    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_PER_PATTERN_MS * openPatternsByClient.get(client)!),
   });
   const onState = (state: ClientState): void => {
     if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));
     else if (state.state === 'connected' && isActive)
       listeners.emit('subscribed', { position: subscription.position! });
   };
-  const onSettled = (): void => {
+  const onActiveOrClosed = (): void => {
     if (!isActive) calls.onActive();
     isActive = true;
   };
-  patternCounts.set(client, (patternCounts.get(client) ?? 0) + 1);
+  openPatternsByClient.set(client, (openPatternsByClient.get(client) ?? 0) + 1);
   client.on('state', onState);
-  subscription.on('subscribed', onSettled).on('close', () => {
-    patternCounts.set(client, patternCounts.get(client)! - 1);
+  subscription.on('subscribed', onActiveOrClosed).on('close', () => {
+    openPatternsByClient.set(client, openPatternsByClient.get(client)! - 1);
     client.off('state', onState);
-    onSettled();
+    onActiveOrClosed();
   });
   try {
     warnOfIgnoredOptions(pattern, options);
     checkPattern(subscription.match);
-    if (patternCounts.get(client)! > CLIENT_LIMITS.patternsMax)
+    if (openPatternsByClient.get(client)! > CLIENT_LIMITS.patternsMax)
       throw new HalodError('too-many', `a client may read at most ${CLIENT_LIMITS.patternsMax} patterns`);
     onState(client.state);
     reader.start(options);
@@ -90,8 +89,8 @@ async function ask(request: PageQuestion, { core, query }: PatternCalls, isActiv
     // an older node ignores `match`, and complains that the request has no channel
     if (request.match && (code === 'bad-channel' || code === 'not-found'))
       throw new HalodError('not-upgraded', 'patterns need a newer halod on all nodes');
-    const mayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);
-    if (!mayHelp || core.isClosed || !token.request()) throw error;
+    const newTokenMayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);
+    if (!newTokenMayHelp || core.isClosed || !token.request()) throw error;
     while (token.isAwaited) await pause(TOKEN_CHECK_MS);
     return query(request);
   }

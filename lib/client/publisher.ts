@@ -111,6 +111,7 @@ export class Publisher {
 
   /** The fastest way to publish. `done` is called once, with the result or error. @throws HalodError if the message is invalid */
   send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void): void {
+    // a typo in a field about keys, such as `ifabsent`, throws; any other only warns
     checkKeyOptions(message, FIELD_NAMES);
     checkOptions(message, FIELD_NAMES);
     let item = itemOf(message.channel, message.data, message);

@@ -23,7 +23,7 @@ export function startAgeClock(): () => number {
 /** The longest delay for `setTimeout`, which fires immediately above 2^31 ms. Waking the core too early does no harm. */
 const TIMER_MS_MAX = 3_600_000;
 
-/** Runs a task at the end of this turn of the event loop. */
+/** Runs a task after pending I/O; in a browser, which has no `setImmediate`, in a microtask. */
 const afterTurn: (task: () => void) => void =
   (globalThis as { setImmediate?: typeof queueMicrotask }).setImmediate ?? queueMicrotask;
 
@@ -36,7 +36,7 @@ export class Runtime {
       this.#connections.get(conn)?.close(code, reason);
       this.#connections.delete(conn);
     },
-    flushSoon: () => afterTurn(() => this.#notify((core, now) => core.flush(now))),
+    flushSoon: () => afterTurn(() => this.#runIfOpen((core, now) => core.flush(now))),
     requestToken: () => this.#requestToken(),
   };
   readonly #transports: TransportSelector;
@@ -60,7 +60,7 @@ export class Runtime {
   /** The core starts after this turn, so that listeners added right after `connect` get all events. */
   start(core: BaseCore): void {
     this.#core = core;
-    queueMicrotask(() => this.#notify((core, now) => core.start(now)));
+    queueMicrotask(() => this.#runIfOpen((core, now) => core.start(now)));
   }
 
   /** Every call to the core goes through here, because its next wake-up may then be earlier. */
@@ -84,13 +84,13 @@ export class Runtime {
   #open(conn: ConnectionId, url: string): void {
     // the core ignores late events of a connection that it has closed
     const connection = this.#transports.open(url, {
-      onOpen: () => this.#notify((core, now) => core.onOpen(conn, now)),
+      onOpen: () => this.#runIfOpen((core, now) => core.onOpen(conn, now)),
       // only the transport selector needs this event
       onWorking: () => {},
-      onMessage: (message) => this.#notify((core, now) => core.onMessage(conn, message, now)),
+      onMessage: (message) => this.#runIfOpen((core, now) => core.onMessage(conn, message, now)),
       onClose: (code, reason) => {
         this.#connections.delete(conn);
-        this.#notify((core, now) => core.onClose(conn, code, reason, now));
+        this.#runIfOpen((core, now) => core.onClose(conn, code, reason, now));
       },
     });
     this.#connections.set(conn, connection);
@@ -98,21 +98,20 @@ export class Runtime {
 
   #requestToken(): void {
     void this.#tokens!.request(
-      (token) => this.#notify((core, now) => core.setToken(token, now)),
+      (token) => this.#runIfOpen((core, now) => core.setToken(token, now)),
       (error) => {
         this.#onTokenError(error);
-        this.#notify((core, now) => core.tokenFailed(error.message, now));
+        this.#runIfOpen((core, now) => core.tokenFailed(error.message, now));
       },
     );
   }
 
   #wake(): void {
     this.#timerAt = NEVER;
-    this.#notify((core, now) => core.tick(now));
+    this.#runIfOpen((core, now) => core.tick(now));
   }
 
-  /** Passes an event to the core, unless it is closed. */
-  #notify(event: (core: BaseCore, now: number) => void): void {
+  #runIfOpen(event: (core: BaseCore, now: number) => void): void {
     if (!this.#core.isClosed) this.run((now) => event(this.#core, now));
   }
 }

@@ -21,7 +21,7 @@ export class SharedChannel implements SubscriptionParent {
   /** The map that subscriptions with the option `state` share. `#state` fills it. */
   readonly #values = new Map<string, unknown>();
   #state: ChannelState | undefined;
-  #stateImport: Promise<void> | undefined;
+  #pendingStateImport: Promise<void> | undefined;
   #lastSubscribed: Subscribed | undefined;
   /** The client has stopped reading the channel for these subscriptions. Later ones get a new `SharedChannel`. */
   #hasEnded = false;
@@ -52,7 +52,7 @@ export class SharedChannel implements SubscriptionParent {
     const start = startsWithReader ? undefined : this.#separateStart(after);
     const catchUp = start === undefined ? undefined : new CatchUp(subscription, this.#calls, start);
     this.#subscriptions.set(subscription, catchUp);
-    if (wantsState && this.#reader.started) this.#provideState();
+    if (wantsState && this.#reader.started) this.#loadState();
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
     if (!catchUp && subscribed && this.#calls.core.isFullySubscribed) {
@@ -68,23 +68,23 @@ export class SharedChannel implements SubscriptionParent {
     return [...this.#subscriptions.keys()].filter(({ state }) => state === this.#values);
   }
 
-  /** Loads the state and its code. The reader must already be active, or it would miss messages that follow the state. */
-  #provideState(): void {
+  /** Imports the code on first use. The reader must already be active, or it would miss messages that follow the state. */
+  #loadState(): void {
     const isWanted = (): boolean => this.#subscriptionsWithState.some(({ closed }) => !closed);
     const source: StateSource = {
       readPage: (after) => this.#calls.client.history(this.channel, { after }),
       position: () => this.#calls.core.readers.get(this.channel)?.position,
       onLoaded: () => this.#calls.onActive(),
     };
-    this.#stateImport ??= this.#calls
+    this.#pendingStateImport ??= this.#calls
       .load(() => import('../reader/channel-state.js'), isWanted)
       .then(
         ({ ChannelState }) => {
-          this.#stateImport = undefined;
+          this.#pendingStateImport = undefined;
           this.#state ??= new ChannelState(source, this.#values);
           this.#state.setSubscriptions(this.#subscriptionsWithState);
         },
-        () => (this.#stateImport = undefined),
+        () => (this.#pendingStateImport = undefined),
       );
   }
 
@@ -113,7 +113,7 @@ export class SharedChannel implements SubscriptionParent {
 
   onSubscribed(event: Subscribed): void {
     this.#lastSubscribed = event;
-    if (this.#subscriptionsWithState.length > 0) this.#provideState();
+    if (this.#subscriptionsWithState.length > 0) this.#loadState();
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onSubscribed(event);
   }
 
@@ -132,8 +132,8 @@ export class SharedChannel implements SubscriptionParent {
         else end();
       }
     };
-    if (hasChannelEnded && (this.#stateImport || this.#state))
-      void Promise.resolve(this.#stateImport)
+    if (hasChannelEnded && (this.#pendingStateImport || this.#state))
+      void Promise.resolve(this.#pendingStateImport)
         .then(() => this.#state?.loading)
         .then(endAll);
     else endAll();

@@ -28,8 +28,8 @@ export interface ResumerHost {
 interface ResumerPorts {
   onOpen(url: string): void;
   onData(data: Uint8Array): void;
-  /** The node may have acknowledged bytes. */
-  onRoom(): void;
+  /** Called after each packet, because it may have acknowledged bytes. */
+  onSendBufferSpace(): void;
   onClose(code: number, reason: string): void;
   /** Bytes that the application has not read yet. */
   unreadBytes(): number;
@@ -52,7 +52,7 @@ export class SocketResumer {
   readonly #host: ResumerHost;
   readonly #ports: ResumerPorts;
   readonly #stream = new StreamEnd();
-  readonly #heartbeat = setInterval(() => this.#beat(), HEARTBEAT_MS);
+  readonly #heartbeat = setInterval(() => this.#onHeartbeat(), HEARTBEAT_MS);
   readonly #stopWatching: () => void;
   /** The routes that this round has not tried yet. */
   #routes: [url: string, open: typeof overHttp][] = [];
@@ -63,15 +63,15 @@ export class SocketResumer {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #lastWorkingUrl: string | undefined;
   /** The socket's secret name, and the node that is connected to its service. Undefined until the socket has opened. */
-  #key: string | undefined;
+  #resumeKey: string | undefined;
   #node: string | undefined;
   /** The token for the next packet. */
   #token: string | undefined;
   #isRenewingToken = false;
-  /** When the last working link broke; undefined while one works. */
+  /** When the last working link broke, or at first when the socket was created; undefined while one works. */
   #brokenAt: number | undefined = Date.now();
   #isHeartbeatAnswered = true;
-  #owesPacket = false;
+  #owesPing = false;
   #announcedLimit = 0;
   /** What to send after the last byte, and whether it has been sent on the current link. */
   #ending: 'end' | 'close' | undefined;
@@ -86,7 +86,7 @@ export class SocketResumer {
     this.#host = host;
     this.#ports = ports;
     this.#stopWatching = host.platform.watch((hasNetworkChanged) => {
-      if (hasNetworkChanged && this.#key) this.#onBreak();
+      if (hasNetworkChanged && this.#resumeKey) this.#onBreak();
     });
     this.#fetchToken().then(
       () => this.#connect(),
@@ -128,8 +128,8 @@ export class SocketResumer {
         const owesEnding = this.#ending && !this.#hasSentEnding && stream.hasSentAll;
         // acknowledgements are batched, because each packet counts towards the user's rate limit
         const owesLimit = this.#receiveLimit - this.#announcedLimit >= WINDOW_BYTES / 4;
-        if (!(this.#owesPacket || owesEnding || owesLimit || stream.sendable > 0)) return;
-        this.#owesPacket = false;
+        if (!(this.#owesPing || owesEnding || owesLimit || stream.sendable > 0)) return;
+        this.#owesPing = false;
         const [at, data] = stream.take();
         const ending = stream.hasSentAll ? this.#ending : undefined;
         this.#hasSentEnding = ending !== undefined;
@@ -145,10 +145,10 @@ export class SocketResumer {
 
   #packet(fields?: Partial<PacketHead>, data?: Uint8Array): Uint8Array<ArrayBuffer> {
     const limit = this.#receiveLimit;
-    const head = { at: 0, received: this.#stream.received, limit, key: this.#key, token: this.#token, ...fields };
+    const head = { at: 0, received: this.#stream.received, limit, key: this.#resumeKey, token: this.#token, ...fields };
     this.#announcedLimit = limit;
     // until the socket has opened, every packet carries the token, because each may go to another node
-    if (this.#key) this.#token = undefined;
+    if (this.#resumeKey) this.#token = undefined;
     return encodePacket(head, data);
   }
 
@@ -169,7 +169,7 @@ export class SocketResumer {
       url,
       platform,
       apiKey: options.apiKey,
-      isNew: !this.#key,
+      isNew: !this.#resumeKey,
       target: () => `${url}${path}?${this.#node ? `node=${this.#node}` : `age=${clientAgeMs()}${user}`}`,
       packet: (fields) => this.#packet(fields),
       onConnected: () => {
@@ -204,7 +204,7 @@ export class SocketResumer {
   #onPacket(packet: SocketPacket, nodeUrl: string, socketUrl: string): void {
     const { head } = packet;
     const stream = this.#stream;
-    const isNew = !this.#key;
+    const isNew = !this.#resumeKey;
     // the node has refused to open the socket
     if (isNew && head.close && !head.key) return this.#onBreak(...head.close);
     const pendingBefore = stream.pending;
@@ -222,7 +222,7 @@ export class SocketResumer {
     }
     this.#isHeartbeatAnswered = true;
     if (isNew) {
-      this.#key = head.key;
+      this.#resumeKey = head.key;
       this.#node = head.node;
       this.#token = undefined;
       this.#ports.onOpen(socketUrl.replace(/^http/i, 'ws'));
@@ -240,7 +240,7 @@ export class SocketResumer {
         () => {},
       );
     }
-    this.#ports.onRoom();
+    this.#ports.onSendBufferSpace();
     this.flush();
   }
 
@@ -251,8 +251,8 @@ export class SocketResumer {
     this.#link = undefined;
     const isRoundOver = this.#routes.length === 0;
     this.#brokenAt ??= Date.now();
-    if (!this.#key) {
-      // another node may accept what this one cannot at the moment
+    if (!this.#resumeKey) {
+      // a refusal is final, unless the node could not be reached or is draining
       const isFinal = code !== CLOSED_ABNORMALLY && code !== CLOSE.draining;
       if (isFinal || (isRoundOver && this.#round >= OPEN_ROUNDS)) return this.#finish(code, reason);
     } else if (Date.now() - this.#brokenAt > RESUME_MS)
@@ -265,7 +265,7 @@ export class SocketResumer {
   }
 
   /** Counts heartbeats instead of measuring time, because browsers delay the timers of hidden tabs. */
-  #beat(): void {
+  #onHeartbeat(): void {
     if (this.#ending === 'close') this.#stuckBeats++;
     if (this.#stuckBeats > RESUME_MS / HEARTBEAT_MS)
       return this.#finish(CLOSED_ABNORMALLY, 'the service has not read the last bytes');
@@ -278,7 +278,7 @@ export class SocketResumer {
   }
 
   #ping(): void {
-    this.#owesPacket = true;
+    this.#owesPing = true;
     this.flush();
   }
 

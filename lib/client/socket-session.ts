@@ -42,12 +42,12 @@ export class SocketSession {
   /** Bytes that wait in `readable`, and a promise that resolves once all of them are read. */
   #unreadBytes = 0;
   #allRead: Promise<unknown> = Promise.resolve();
-  /** Data that was sent after a Blob waits here until the Blob has been read. */
+  /** A Blob (which has `size`) and the data sent after it wait here until the Blob has been read. */
   readonly #queue: (Blob | Uint8Array)[] = [];
   #requestedClose: [code: number, reason: string] | undefined;
   /** The socket has opened, and the application has not closed `writable`. */
   #isWritable = false;
-  #onRoom: (() => void) | undefined;
+  #resumeOutgoing: (() => void) | undefined;
 
   constructor(shell: SocketShell, host: SocketHost) {
     const { socket, name } = shell;
@@ -58,7 +58,7 @@ export class SocketSession {
     this.#resumer = new SocketResumer(name, host, {
       onOpen: (url) => this.#onOpen(url),
       onData: (data) => this.#onData(data),
-      onRoom: () => this.#onRoom?.(),
+      onSendBufferSpace: () => this.#resumeOutgoing?.(),
       onClose: (code, reason) => this.#onClose(code, reason),
       unreadBytes: () => (this.#usesReadable ? this.#unreadBytes : 0),
     });
@@ -156,7 +156,7 @@ export class SocketSession {
       const { done, value } = await this.#outgoingReader.read();
       if (!done) this.send(value);
       while (this.#resumer.pending >= WINDOW_BYTES || this.#queue.length > 0)
-        await new Promise<void>((resolve) => (this.#onRoom = resolve));
+        await new Promise<void>((resolve) => (this.#resumeOutgoing = resolve));
       this.#isWritable = !done;
       if (done) return this.#resumer.end('end');
     }

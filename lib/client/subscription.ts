@@ -104,10 +104,8 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   #scrolledTo: string | undefined;
   /** By id and user: the newest version of each recently edited message. */
   readonly #versions = new Map<string, string>();
-  /** Resolves `waitForRoom`. */
-  #onRoom: (() => void) | undefined;
-  /** The position when the subscription ended. */
-  #endPosition: string | undefined;
+  #resolveWaitForRoom: (() => void) | undefined;
+  #positionAtEnd: string | undefined;
 
   constructor(
     channel: string,
@@ -128,7 +126,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
       emit: (event, value) => this.emit(event, value as never) || (event === 'gap' && calls.listensToGaps()),
       hasListener: (event) => this.hasListener(event),
       onFull: () => parent.onFull(this),
-      onRoom: () => this.#onRoom?.(),
+      onRoom: () => this.#resolveWaitForRoom?.(),
     });
     // the application gets the state before the first message
     if (state) this.#dispatcher.suspend();
@@ -140,7 +138,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    */
   get position(): string | undefined {
     const next = this.#dispatcher.unread.find(({ message }) => message?.keep !== false);
-    if (!next) return this.closed ? this.#endPosition : this.reader.knownPosition;
+    if (!next) return this.closed ? this.#positionAtEnd : this.reader.knownPosition;
     return next.before ?? positionBefore([next.message!]);
   }
 
@@ -216,11 +214,12 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   // calls from the `SharedChannel`
 
   deliver(message: WireMessage<T>): void {
+    // a deletion's data is the id of the deleted message, or null for all messages so far
     if (message.delete) return this.onDeleted(message.data as string | null, message.position);
     if (!this.#calls.isForApplication(message)) return;
-    if (message.replaces !== undefined && !this.#recordVersion(message.replaces, message)) return;
+    if (message.replaces !== undefined && !this.#recordIfNewer(message.replaces, message)) return;
     // the history shows a message with its newest data, so earlier edits are outdated
-    if (message.edited) this.#recordVersion(message.id, message);
+    if (message.edited) this.#recordIfNewer(message.id, message);
     this.#dispatcher.push({ message });
   }
 
@@ -242,7 +241,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   }
 
   /** Records the version of an edited message, and returns false if it is outdated, as may happen after a partition. */
-  #recordVersion(id: string, { user, version = '' }: WireMessage): boolean {
+  #recordIfNewer(id: string, { user, version = '' }: WireMessage): boolean {
     const name = `${id}\n${user ?? ''}`;
     if (version <= (this.#versions.get(name) ?? '')) return false;
     remember(this.#versions, name, version, CLIENT_LIMITS.versionsMax);
@@ -268,16 +267,16 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   /** `isReported`: the client reports the error to the application, so no warning is needed. */
   end(error: Error | undefined, isReported = false): void {
     if (this.closed) return;
-    this.#endPosition = this.reader.knownPosition;
-    this.#onRoom?.();
+    this.#positionAtEnd = this.reader.knownPosition;
+    this.#resolveWaitForRoom?.();
     this.#dispatcher.end(error, isReported);
   }
 
-  /** Resolves once the iterators have room, or the subscription has ended. */
+  /** Resolves once the backlogs of unread messages are no longer full, or the subscription has ended. */
   waitForRoom(): Promise<void> {
     if (!this.#dispatcher.isFull || this.closed) return Promise.resolve();
     return new Promise((resolve) => {
-      this.#onRoom = resolve;
+      this.#resolveWaitForRoom = resolve;
     });
   }
 

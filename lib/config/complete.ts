@@ -103,7 +103,7 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   for (const origin of options.origins) checkOrigin(origin);
   checkNetworks(options.trustProxy);
   if (options.tokenJwks !== '') checkKeySet(options);
-  // these two are called only for the errors that they throw
+  // these two parsers throw if their option is invalid; their results are not needed here
   readChannelPatterns(options.channels);
   readSockets(options.sockets);
   checkSources(options.sources);
@@ -189,6 +189,7 @@ function checkOrigin(text: string): void {
 
 function checkNetworks(networks: readonly string[]): void {
   try {
+    // the constructor throws at an invalid network
     new Networks(networks);
   } catch (error) {
     throw optionError('trustProxy', `${(error as Error).message}, such as 10.0.0.0/8`);

@@ -59,7 +59,7 @@ export async function readEnvironment(environment: OptionSources['environment'])
   return valuesOf(await layersOf({ flags: new Map(), environment }));
 }
 
-/** Warns about a variable such as `HALOD_API_KEY=first,second`, which looks like a list but counts as one secret. */
+/** Returns a warning for each variable such as `HALOD_API_KEY=first,second`, which looks like a list but counts as one secret. */
 export function joinedSecrets(environment: OptionSources['environment']): string[] {
   const variables = OPTIONS.filter(({ kind }) => kind.type === 'secrets').map(({ name }) => environmentName(name));
   return variables

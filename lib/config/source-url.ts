@@ -53,10 +53,10 @@ export function parseSourceUrl(url: unknown): SourceUrl {
   const parsed = {
     key,
     isSecure: SECURE_SCHEMES.includes(scheme),
-    user: decoded(user),
-    password: decoded(password.join(':')),
-    addresses: isUnixSocket ? [{ host: decoded(path), port: undefined }] : addresses,
-    path: isUnixSocket ? '' : decoded(path.replace(/^\//, '')),
+    user: percentDecoded(user),
+    password: percentDecoded(password.join(':')),
+    addresses: isUnixSocket ? [{ host: percentDecoded(path), port: undefined }] : addresses,
+    path: isUnixSocket ? '' : percentDecoded(path.replace(/^\//, '')),
     parameters,
   };
   if (key === 'stream' && !/^\d*$/.test(parsed.path || (parameters.get('db') ?? '')))
@@ -69,11 +69,11 @@ export function parseSourceUrl(url: unknown): SourceUrl {
 export function addressOf(text: string): QueueAddress | null {
   const [match, ipv6, name, port] = ADDRESS.exec(text.trim()) ?? [];
   if (match === undefined || Number(port) > PORT_MAX || (name === '' && port)) return null;
-  return { host: ipv6 ?? decoded(name!), port: port ? Number(port) : undefined };
+  return { host: ipv6 ?? percentDecoded(name!), port: port ? Number(port) : undefined };
 }
 
-/** Percent-decodes the text. A `%` that does not begin a valid escape is kept. */
-function decoded(text: string): string {
+/** A `%` that does not begin a valid escape is kept, and so is the whole text if its escapes are not UTF-8. */
+function percentDecoded(text: string): string {
   const result = unescapeText(text);
   return result.includes('\ufffd') ? text : result;
 }

@@ -14,7 +14,8 @@ export async function readTextFile(path: string): Promise<string> {
     return decodeText(await readFile(path));
   } catch (error) {
     const { message, code } = error as NodeJS.ErrnoException;
-    if (message.includes(`'${path}'`)) throw error;
+    const namesFile = message.includes(`'${path}'`);
+    if (namesFile) throw error;
     throw new Error(`${path}: ${code === 'EISDIR' ? 'it is a directory' : message}`, { cause: error });
   }
 }

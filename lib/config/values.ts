@@ -93,7 +93,7 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
   }
 }
 
-/** Splits a text into secrets, one per line. A comma does not separate secrets, because a secret may contain one. */
+/** Splits a text into secrets, one per line. A secret may contain commas. Only blank lines give `['']`, an empty secret. */
 export function secretsIn(text: string): string[] {
   if (!text.includes('\n')) return [text];
   const lines = text.split('\n').flatMap((line) => line.trim() || []);

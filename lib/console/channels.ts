@@ -17,7 +17,7 @@ import {
   show,
   table,
 } from './text.js';
-import { ago, bindAction, bindList, channelLink, joined, type OpenView, showMissing, userLink } from './view.js';
+import { ago, bindAction, bindList, channelLink, joined, type OpenView, showMissingNodes, userLink } from './view.js';
 
 type ClientModule = typeof import('../client/index.js');
 type ShownMessage = Pick<WireMessage, 'time' | 'user' | 'data' | 'key' | 'id'>;
@@ -39,7 +39,7 @@ export const openChannels: OpenView = (query) => {
       const titles = ['channel', ...numeric('readers', 'per second', 'messages', 'bytes', 'keys')];
       show('list', table(titles, rows, 'No channel matches.'));
       show('count', `${formatNumber(rows.length)} of ${countOf(list.total, 'channel')} `, nextLink(list.next));
-      showMissing(list);
+      showMissingNodes(list);
     };
   };
 };
@@ -91,7 +91,7 @@ function showFacts(info: ChannelInfo): void {
     Holders: joined(holders.map(({ id }, i) => element('span', link('#/overview', id), i === 0 ? ' (owner)' : ''))),
   };
   show('facts', ...Object.entries(facts).flatMap(([name, fact]) => [element('dt', name), element('dd', fact)]));
-  showMissing(info);
+  showMissingNodes(info);
 }
 
 function showMessages(messages: readonly ShownMessage[], whenEmpty: string): void {

@@ -35,7 +35,7 @@ const BYTE_STEPS = Array.from({ length: 40 }, (_, i) => 2 ** i);
 const samples = new Map<number, Map<string, TrendSample>>();
 let marks: readonly TrendMark[] = [];
 
-/** The time from which to request samples. The last ten seconds are read again, in case a node was late. */
+/** 0, for all samples, until there are some. The last ten seconds are read again, in case a node was late. */
 export function samplesWantedAfter(): number {
   return Math.max(10_000, ...samples.keys()) - 10_000;
 }

@@ -5,7 +5,7 @@ import { get } from './api.js';
 import { openCharts, samplesWantedAfter } from './charts.js';
 import { countOf, isLive } from './cluster.js';
 import { type Content, element, formatNumber, link, numeric, show, table } from './text.js';
-import { incidentTable, type OpenView, showMissing } from './view.js';
+import { incidentTable, type OpenView, showMissingNodes } from './view.js';
 
 const COLOURS = 8;
 const PROBLEMS_SHOWN = 5;
@@ -23,7 +23,7 @@ export const openOverview: OpenView = (_, signal) => {
       draw(trends);
       const latest = problems.slice(0, PROBLEMS_SHOWN);
       show('problems', incidentTable(latest, 'No refusal, gap or unusual disconnect in the last hour.'));
-      showMissing(trends);
+      showMissingNodes(trends);
     };
   };
 };
@@ -68,8 +68,8 @@ function percentOf(part: number, whole: number): string {
   return `${((100 * part) / whole).toFixed(1)}%`;
 }
 
-export const openSources: OpenView = () => async (read) => () => {
-  const rows = read.sources.map(({ name, node, state, lag, skipped, error }) => [
+export const openSources: OpenView = () => async (clusterState) => () => {
+  const rows = clusterState.sources.map(({ name, node, state, lag, skipped, error }) => [
     name,
     element(`span.${state === 'running' ? 'good' : state === 'starting' ? 'warn' : 'bad'}`, state),
     element('code', node),

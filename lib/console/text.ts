@@ -50,7 +50,7 @@ export function byId<T extends HTMLElement = HTMLElement>(id: string): T {
   return document.getElementById(id) as T;
 }
 
-/** Changes only what differs, so that a refresh keeps the focus and the selection. The new content must have no listeners. */
+/** Changes only what differs, so that a refresh keeps the focus and the selection. The content must have no listeners; none empties the element. */
 export function show(id: string, ...content: Content[]): void {
   patchChildren(byId(id), element('div', ...content));
 }

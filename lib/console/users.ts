@@ -14,7 +14,7 @@ import {
   incidentTable,
   joined,
   type OpenView,
-  showMissing,
+  showMissingNodes,
   userLink,
 } from './view.js';
 
@@ -33,7 +33,7 @@ export const openUsers: OpenView = (query) => {
       const counts = `${countOf(rows.length, 'user')} shown · ${countOf(list.anonymous, 'anonymous connection')} `;
       show('count', counts, nextLink(list.next));
       show('problems', incidentTable(list.problems, 'No refusal, gap or unusual disconnect in the last hour.'));
-      showMissing(list);
+      showMissingNodes(list);
     };
   };
 };
@@ -61,7 +61,7 @@ export const openUser: OpenView = (query) => {
       const titles = ['transport', 'node', 'channels', ...numeric('age', 'backlog')];
       show('connections', table(titles, rows, 'Not connected.'));
       show('problems', incidentTable(incidents, 'None in the last hour.', { hasUsers: false }));
-      showMissing(info);
+      showMissingNodes(info);
     };
   };
 };

@@ -42,7 +42,7 @@ export function ago(time: number): string {
   return `${formatAge(Date.now() - time)} ago`;
 }
 
-export function showMissing({ missing }: ClusterWide): void {
+export function showMissingNodes({ missing }: ClusterWide): void {
   const reasons = missing.map(
     ({ node, why }) => `${node} ${why === 'silent' ? 'has not answered' : 'runs an earlier release'}`,
   );

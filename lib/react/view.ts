@@ -104,5 +104,5 @@ export abstract class View<Shown extends ViewStatus> {
   }
 }
 
-/** A listener for events that a hook does not need. Without one, the subscription would buffer them for its first listener. */
+/** A listener for events that a hook does not need. Without one, the subscription would buffer messages, and warn of gaps. */
 export function ignore(): void {}

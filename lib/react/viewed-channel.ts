@@ -52,7 +52,7 @@ export class ViewedChannel extends View<ChannelView> {
   /** By id, in the order in which they were published. */
   readonly #pending = new Map<string, ShownMessage>();
   /** The identities of own messages that were appended when their publish resolved. Each moves to its place on arrival. */
-  readonly #unplaced = new Set<string>();
+  readonly #appendedEarly = new Set<string>();
   /** Where `loadOlder` continues. It may be before the first shown message, because messages with a key are not shown. */
   #olderThan: string | undefined;
   /** Edits that have arrived during `loadOlder`, which its page may lack. */
@@ -89,8 +89,8 @@ export class ViewedChannel extends View<ChannelView> {
     const { id = randomId(), keep, key, replaces, end, echo } = options;
     const belongsInList = keep !== false && echo !== false && !key && !replaces && !end;
     const { user } = client;
-    const isShown = options.id !== undefined && (this.#pending.has(id) || this.#stored.has({ id, user }));
-    if (!belongsInList || isShown) return client.publish(this.source.channel, data, options);
+    const isAlreadyListed = options.id !== undefined && (this.#pending.has(id) || this.#stored.has({ id, user }));
+    if (!belongsInList || isAlreadyListed) return client.publish(this.source.channel, data, options);
     const message = { id, channel: this.source.channel, data, position: '', time: Date.now(), ...(user && { user }) };
     this.#pending.set(id, { ...message, pending: true });
     this.render();
@@ -99,7 +99,7 @@ export class ViewedChannel extends View<ChannelView> {
       if (this.#pending.has(id)) {
         // the client may only have learnt its user since
         const stored = { ...message, ...(client.user && { user: client.user }), position: result.position };
-        this.#unplaced.add(identityOf(stored));
+        this.#appendedEarly.add(identityOf(stored));
         this.#stored.push(stored);
       }
       return result;
@@ -115,7 +115,7 @@ export class ViewedChannel extends View<ChannelView> {
     const wasPreloaded = this.#preloaded.delete(identity);
     if (wasPreloaded) return;
     if (user === this.#client!.user) this.#pending.delete(id);
-    if (this.#unplaced.delete(identity)) this.#stored.delete(id, (other) => other.user === user);
+    if (this.#appendedEarly.delete(identity)) this.#stored.delete(id, (other) => other.user === user);
     this.#stored.push(message);
     if (this.#stored.trim(MESSAGES_MAX)) this.#olderThan = undefined;
     this.renderSoon();

@@ -48,8 +48,8 @@ export class ViewedPresence {
       (other) => other !== this && other.#channel === this.#channel && other.#client() === this.#client(),
     );
     const remaining: PresenceState = Object.assign({}, ...others.map((other) => other.#state));
-    const undone = Object.keys(this.#state).map((name) => [name, remaining[name]]);
-    this.#subscription?.setPresence({ ...Object.fromEntries(undone), ...state });
+    const fallbackFields = Object.keys(this.#state).map((name) => [name, remaining[name]]);
+    this.#subscription?.setPresence({ ...Object.fromEntries(fallbackFields), ...state });
     this.#state = state;
     // move this hook to the end
     mounted.delete(this);

@@ -23,7 +23,7 @@ export type Unread<T> =
   | { readonly message?: undefined; readonly gap: MissedMessages; readonly before?: After };
 
 interface BacklogParent<T> {
-  /** The queue has become shorter, and `hasRoom` is true. */
+  /** The queue has become shorter, and takes at most a quarter of `BACKLOG_BYTES_MAX`. */
   onRoom(): void;
   /** The loop has ended early. The parent may take over `items`. */
   onLeft(backlog: Backlog<T>): void;

@@ -26,7 +26,7 @@ interface StateSubscription {
 const RETRY_MS = 1_000;
 
 /**
- * The delays between reloads of a state that `isBehind`. By the last reload, the nodes have either recovered the
+ * The delays between reloads of a state that lags behind the reader (`isBehind`). By the last reload, the nodes have either recovered the
  * entries that the reader has, or reported a gap to the reader.
  */
 export const RELOAD_WAITS_MS = [1_000, 2_000, 4_000, 8_000, 16_000];

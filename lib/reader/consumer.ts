@@ -36,7 +36,7 @@ export class Consumer {
   readonly #link: GroupLink;
   readonly #handler: WorkHandler;
   readonly #options: ConsumeOptions;
-  readonly #created: Promise<unknown>;
+  readonly #groupCreated: Promise<unknown>;
   readonly #ended: Promise<void>;
   readonly #abort = new AbortController();
   #isClosing = false;
@@ -64,7 +64,7 @@ export class Consumer {
     this.#handler = handler as WorkHandler;
     this.#options = options;
     const create = () => this.#retry(() => link.put({ lease: options.lease, ...reads }));
-    this.#created = create();
+    this.#groupCreated = create();
     this.#ended = this.#run(create)
       .catch((error: HalodError) => {
         if (!this.#isClosing) this.#report(new HalodError(error.code, `the worker has stopped: ${error.message}`));
@@ -76,7 +76,7 @@ export class Consumer {
 
   /** Resolves once the group exists, so that it gets every later message. Rejects if the nodes refuse to create it. */
   async ready(): Promise<void> {
-    await this.#created;
+    await this.#groupCreated;
   }
 
   /** Waits for the handlers that have begun, and acknowledges their messages. The rest goes to other workers. */
@@ -92,12 +92,12 @@ export class Consumer {
   }
 
   async #run(create: () => Promise<unknown>): Promise<void> {
-    await this.#created;
+    await this.#groupCreated;
     const next = () => this.#link.next({ limit: this.#options.limit, wait: BATCH_WAIT_S }, this.#abort.signal);
     while (!this.#isClosing) {
       try {
         const batch = await this.#retry(next);
-        if (batch.messages.length > 0 || batch.gaps) await this.#work(batch);
+        if (batch.messages.length > 0 || batch.gaps) await this.#handleBatch(batch);
       } catch (error) {
         if ((error as HalodError).code !== 'not-found' || this.#isClosing) throw error;
         // the group was deleted, or a cluster without a disk has started again
@@ -107,7 +107,7 @@ export class Consumer {
     }
   }
 
-  async #work({ messages, gaps = [], receipt, lease }: GroupBatch): Promise<void> {
+  async #handleBatch({ messages, gaps = [], receipt, lease }: GroupBatch): Promise<void> {
     const beganAt = performance.now();
     const leaseMs = 1_000 * lease;
     // these are all indexes into `messages`
@@ -161,7 +161,7 @@ export class Consumer {
     }
   }
 
-  /** Repeats the call until it succeeds or fails permanently. A closing worker only retries before `closingDeadlineAt`. */
+  /** Repeats the call until it succeeds or fails permanently. A closing worker only retries before `closingDeadlineAt`, by default never. */
   async #retry<T>(call: () => Promise<T>, closingDeadlineAt = 0): Promise<T> {
     for (let failures = 1; ; failures++) {
       try {

@@ -16,7 +16,7 @@ export interface DispatcherHost {
   /** Returns false if there is no listener. */
   emit(event: 'message' | 'edited' | 'gap' | 'error' | 'close', value: unknown): boolean;
   hasListener(event: 'message'): boolean;
-  /** A message was added to a backlog that is now full. `onRoom` follows once all backlogs have room again. */
+  /** A message was added to a backlog that is now full. `onRoom` follows once all backlogs have drained to a quarter. */
   onFull?(): void;
   onRoom?(): void;
   onLoopWaiting?(): void;
@@ -132,7 +132,7 @@ export class Dispatcher<T> {
 
   discardUnclaimed(): void {
     this.#unclaimed = undefined;
-    this.#checkRoom();
+    this.#notifyIfDrained();
   }
 
   suspend(): void {
@@ -159,7 +159,7 @@ export class Dispatcher<T> {
     this.#host.onFull?.();
   }
 
-  #checkRoom(): void {
+  #notifyIfDrained(): void {
     if (!this.#isFull || this.#backlogs.some(({ hasRoom }) => !hasRoom)) return;
     this.#isFull = false;
     this.#host.onRoom?.();
@@ -171,7 +171,7 @@ export class Dispatcher<T> {
 
   #newBacklog(): Backlog<T> {
     return new Backlog({
-      onRoom: () => this.#checkRoom(),
+      onRoom: () => this.#notifyIfDrained(),
       onWaiting: () => this.#host.onLoopWaiting?.(),
       onLeft: (loop) => this.#onLoopLeft(loop),
       onGap: (gap, before) => this.#onLoopAtGap(gap, before),
@@ -184,7 +184,7 @@ export class Dispatcher<T> {
       this.#unclaimed = this.#newBacklog();
       for (const item of loop.items) this.#unclaimed.push(item);
     }
-    this.#checkRoom();
+    this.#notifyIfDrained();
     this.#host.onLoopLeft?.();
   }
 

@@ -8,8 +8,7 @@ const REMOVALS_MAX = 16_384;
 
 export class KeyValues {
   readonly #values: Map<string, unknown>;
-  /** The message that has set each value. */
-  readonly #newest = new Map<string, WireMessage>();
+  readonly #messageByKey = new Map<string, WireMessage>();
   /** The versions of recent removals, because an older value may still arrive. */
   readonly #removed = new Map<string, string>();
   #loadedUpTo: Position = new Map();
@@ -21,8 +20,8 @@ export class KeyValues {
 
   /** Replaces all values with those of a loaded state. `position` is that of the state's first page. */
   reset(messages: readonly WireMessage[], position: string): void {
-    for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
-    for (const message of messages) this.#set(message);
+    for (const map of [this.#values, this.#messageByKey, this.#removed]) map.clear();
+    for (const message of messages) this.#setIfNewer(message);
     this.#loadedUpTo = parsePosition(position);
   }
 
@@ -31,26 +30,26 @@ export class KeyValues {
     const { log, s } = entryOfPosition(message.position);
     // the loaded state already reflects this message, so applying it again could bring back a key that was removed later
     if (s <= (this.#loadedUpTo.get(log) ?? 0)) return false;
-    if (!message.delete) return this.#set(message);
+    if (!message.delete) return this.#setIfNewer(message);
     // a deletion's data is the id of the deleted message, and a duplicate has the original's id in `repeats`
-    const deleted = [...this.#newest.values()].filter(
+    const deleted = [...this.#messageByKey.values()].filter(
       (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
     );
-    for (const value of deleted) this.#set({ ...value, data: null });
+    for (const value of deleted) this.#setIfNewer({ ...value, data: null });
     return deleted.length > 0;
   }
 
-  #set(message: WireMessage): boolean {
+  #setIfNewer(message: WireMessage): boolean {
     const { key, version } = message as { key: string; version: string };
-    const known = this.#newest.get(key)?.version ?? this.#removed.get(key) ?? '';
+    const known = this.#messageByKey.get(key)?.version ?? this.#removed.get(key) ?? '';
     // `>=`, because deleting a message removes its value under the same version
     if (isRemoval(message) && version >= known) {
       remember(this.#removed, key, version, REMOVALS_MAX);
-      this.#newest.delete(key);
+      this.#messageByKey.delete(key);
       return this.#values.delete(key);
     }
     if (version <= known) return false;
-    this.#newest.set(key, message);
+    this.#messageByKey.set(key, message);
     this.#values.set(key, message.data);
     return true;
   }

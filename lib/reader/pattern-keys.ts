@@ -19,7 +19,7 @@ export class PatternKeys {
   readonly #versions = new Map<string, string>();
   /** The versions of recent removals, because an older value may still arrive. */
   readonly #removals = new Map<string, string>();
-  #changed = new Set<string>();
+  #changedChannels = new Set<string>();
 
   constructor(match: string, values: PatternValues, ask: (request: PageQuestion) => Promise<PageAnswer>) {
     this.#match = match;
@@ -29,16 +29,16 @@ export class PatternKeys {
 
   /** The channels whose values have changed since the last call. */
   takeChanged(): ReadonlySet<string> {
-    const changed = this.#changed;
-    this.#changed = new Set();
+    const changed = this.#changedChannels;
+    this.#changedChannels = new Set();
     return changed;
   }
 
   /** The position is taken first, so that no change is missed. */
   async load(): Promise<void> {
-    const all = { channel: '', match: this.#match };
-    const { position } = await this.#ask({ ...all, after: 'now' });
-    this.#replace(this.#values.keys(), await this.#readPages(all));
+    const wholePattern = { channel: '', match: this.#match };
+    const { position } = await this.#ask({ ...wholePattern, after: 'now' });
+    this.#replace(this.#values.keys(), await this.#readPages(wholePattern));
     this.position = position;
   }
 
@@ -65,7 +65,8 @@ export class PatternKeys {
   }
 
   #needsReload(item: WireMessage | PatternGap): boolean {
-    return 'reason' in item || (item.delete === true && this.#values.has(item.channel));
+    const isGap = 'reason' in item;
+    return isGap || (item.delete === true && this.#values.has(item.channel));
   }
 
   async #readPages(request: PageQuestion): Promise<WireMessage[]> {
@@ -82,7 +83,7 @@ export class PatternKeys {
   #replace(channels: Iterable<string>, messages: readonly WireMessage[]): void {
     for (const channel of channels) {
       for (const key of this.#values.get(channel)?.keys() ?? []) this.#versions.delete(`${channel}\n${key}`);
-      if (this.#values.delete(channel)) this.#changed.add(channel);
+      if (this.#values.delete(channel)) this.#changedChannels.add(channel);
     }
     for (const message of messages) {
       // the loaded value wins, even if this reader has seen a later removal that the node has lost
@@ -100,12 +101,12 @@ export class PatternKeys {
     if ((erased || data === null) && version >= known) {
       remember(this.#removals, name, version, REMOVALS_MAX);
       this.#versions.delete(name);
-      if (values.delete(key)) this.#changed.add(channel);
+      if (values.delete(key)) this.#changedChannels.add(channel);
       if (values.size === 0) this.#values.delete(channel);
     } else if (version > known) {
       this.#versions.set(name, version);
       this.#values.set(channel, values.set(key, data));
-      this.#changed.add(channel);
+      this.#changedChannels.add(channel);
     }
   }
 }

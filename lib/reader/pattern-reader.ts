@@ -58,7 +58,7 @@ export class PatternReader {
   readonly #pages: PageAnswer[] = [];
   readonly #sleepers: (() => void)[] = [];
   /** With `start`: the position at which the subscription began. `start` asks only for what is kept, so earlier gaps are not errors. */
-  #startedAt: string | undefined;
+  #startPosition: string | undefined;
   #askedAt: number | undefined;
   #unclaimedTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -106,14 +106,14 @@ export class PatternReader {
     const progress = this.#progress;
     const values = progress.state as PatternValues;
     const state = wantsState ? new PatternKeys(progress.match, values, (request) => this.#ask(request)) : undefined;
-    if (after === 'start') this.#startedAt = (await this.#readPage('now')).position;
+    if (after === 'start') this.#startPosition = (await this.#readPage('now')).position;
     let page = await this.#readPage(after);
     progress.position = after === 'now' ? page.position : after;
     await state?.load();
     this.#emitState(state, { isFirst: true });
     if (!progress.closed) this.#host.emit('subscribed', { position: progress.position });
     for (;;) {
-      // an empty page only moves the position, so merge it into the last page; but page 0 is being delivered
+      // an empty page only moves the position, so merge it into the last page, unless that is page 0, which is being delivered
       const last = this.#pages.length - 1;
       if (last > 0 && itemsOf(page).length === 0)
         this.#pages[last] = { ...this.#pages[last]!, position: page.position };
@@ -169,7 +169,7 @@ export class PatternReader {
       }
       for (const item of itemsOf(page)) {
         const event = this.#recordAndClassify(item);
-        if (event === 'message' && !this.#dispatcher.hasReceiver) this.#warnIfUnclaimed();
+        if (event === 'message' && !this.#dispatcher.hasReceiver) this.#warnLaterIfUnclaimed();
         while (event && !progress.closed && !this.#isReadyFor(event)) await this.#waitForWake();
         if (progress.closed) return;
         progress.position = item.position;
@@ -203,7 +203,7 @@ export class PatternReader {
     return !needsReceiver || this.#dispatcher.hasReceiver;
   }
 
-  #warnIfUnclaimed(): void {
+  #warnLaterIfUnclaimed(): void {
     this.#unclaimedTimer ??= setTimeout(() => {
       const waiting = (['edited', 'deleted', 'ended'] as const).find((event) => this.#host.hasListener(event));
       if (waiting === undefined || this.#dispatcher.hasReceiver) return;
@@ -220,7 +220,7 @@ export class PatternReader {
   }
 
   #emitGap(gap: PatternGap): void {
-    const isExpected = this.#startedAt !== undefined && comparePositions(gap.position, this.#startedAt) <= 0;
+    const isExpected = this.#startPosition !== undefined && comparePositions(gap.position, this.#startPosition) <= 0;
     if (isExpected) this.#dispatcher.emitOrWarn(gap);
     else this.#dispatcher.push({ gap });
   }

@@ -36,7 +36,7 @@ export abstract class BaseCore {
   /** Sends the publishes of this turn of the event loop, and earlier ones that had to wait. */
   abstract flush(now: number): void;
   abstract tokenFailed(reason: string, now: number): void;
-  /** The fields of `connect` other than the token and `relay`. */
+  /** The fields of `connect` in which a client and a publisher differ. */
   protected abstract greeting(c: Connection): Pick<ClientMessageOf<'connect'>, 'user' | 'after'>;
   /** Gets every message that is not about publishes or the token. */
   protected abstract handle(c: Connection, m: ServerMessage, now: number): void;
@@ -95,7 +95,7 @@ export abstract class BaseCore {
     c.onHeard(now);
     this.onHeard?.(m, now);
     if (m.type === 'published') return void this.sender.onAnswer(m.ref, m.results, now);
-    if (m.type === 'error' && this.#handleError(c, m, now)) return;
+    if (m.type === 'error' && this.#tryHandleError(c, m, now)) return;
     if (m.type === 'connected') this.token.onAccepted();
     this.handle(c, m, now);
   }
@@ -161,7 +161,7 @@ export abstract class BaseCore {
   }
 
   /** Returns false if the error is about neither a publish nor a token that can be replaced. */
-  #handleError(c: Connection, { ref, channel, error }: ServerMessageOf<'error'>, now: number): boolean {
+  #tryHandleError(c: Connection, { ref, channel, error }: ServerMessageOf<'error'>, now: number): boolean {
     if (ref !== undefined) return this.sender.onAnswer(ref, [], now, error);
     if (channel !== undefined || error.code !== 'unauthorized') return false;
     // before `connected`, the node also closes the connection, and then `handleRefusal` asks for a new token

@@ -49,7 +49,7 @@ export class ChannelMembers {
     if (!isLater(m.version, this.#version) || (!isList && this.#version === '')) return null;
     this.#version = m.version;
     const members = this.#members;
-    // ignore an incomplete count for a channel that was too large to list: its new owner is still waiting for reports
+    // ignore an incomplete count for a channel that is too large to list, if it is lower: a new owner still waits for other nodes
     const isIncomplete = m.version.endsWith('?');
     if (!members && isIncomplete && m.count < this.#counts.count) return null;
     const present = isList ? m.members : [...m.joined, ...m.updated];

@@ -152,7 +152,7 @@ export class ChannelReaders {
     for (const reader of [...this.#readers.values()]) {
       if (!reader.awaitsToken) continue;
       const error = new HalodError('forbidden', `this client may not read ${reader.channel}`).toBody();
-      this.#endSubscription(reader.channel, error, now);
+      this.#endRefusedSubscription(reader.channel, error, now);
     }
   }
 
@@ -230,12 +230,12 @@ export class ChannelReaders {
     const { lagsBehind } = c.channels.get(m.channel)!;
     // during a move both connections deliver the channel, and afterwards the new one may still lag behind the reader
     const overlaps = this.#manager.next !== null || lagsBehind;
-    // a main connection that does not lag reports even a gap that skips no message, because keys may have changed
+    // an up-to-date main connection reports even a gap that the reader's position covers, because keys may have changed
     const mayLag = c !== this.#manager.main || lagsBehind;
     const isTrimmed = m.reason === 'size' || m.reason === 'age';
     const isDeliveredByOther = mayLag && isTrimmed && reader.covers(m.position);
-    const isReportedByOther = overlaps && reader.lastGap === m.reason + m.position;
-    if (isReportedByOther) return;
+    const isDuplicateGap = overlaps && reader.lastGap === m.reason + m.position;
+    if (isDuplicateGap) return;
     reader.lastGap = m.reason + m.position;
     reader.onGap(m.position, m.reason);
     if (overlaps && isDeliveredByOther) return;
@@ -248,8 +248,8 @@ export class ChannelReaders {
     const { reader } = subscription;
     // the client has unsubscribed meanwhile
     if (!reader) return void c.onAnswer(channel);
-    const willRetry = error.retry || this.#requestToken(reader, error);
-    if (!willRetry) return this.#endSubscription(channel, error, now);
+    const willRetry = error.retry || this.#tryNewToken(reader, error);
+    if (!willRetry) return this.#endRefusedSubscription(channel, error, now);
     // the subscription counts as unanswered until it is active, so that a move waits for it
     if (subscription.unanswered === 0) c.expectAnswer(channel, reader);
     // `onToken` retries a subscription that waits for a token
@@ -262,7 +262,7 @@ export class ChannelReaders {
    * Asks once for a new token, because the current one may have been issued before the user got access to this channel. If the
    * subscription was active before, access was revoked instead. Returns false if it did not ask.
    */
-  #requestToken(reader: ChannelReader, error: ErrorBody): boolean {
+  #tryNewToken(reader: ChannelReader, error: ErrorBody): boolean {
     if (error.code !== 'forbidden' || reader.started || reader.hasNewToken) return false;
     // during a move, both connections may refuse the channel
     reader.awaitsToken ||= this.#core.token.request();
@@ -331,8 +331,8 @@ export class ChannelReaders {
     this.#deleteReader(reader.channel, error, now);
   }
 
-  /** The nodes have ended the subscription, so the client need not unsubscribe. */
-  #endSubscription(channel: string, error: ErrorBody, now: number): void {
+  /** Sends no `unsubscribe`, because the nodes have already ended the subscription. */
+  #endRefusedSubscription(channel: string, error: ErrorBody, now: number): void {
     for (const c of this.#core.connections.values()) c.channels.delete(channel);
     this.#deleteReader(channel, error, now);
   }

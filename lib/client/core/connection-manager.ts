@@ -36,14 +36,14 @@ export class ConnectionManager {
   next: Connection | null = null;
   /** The user of the latest main connection; undefined before the first. */
   user: string | undefined;
-  /** A connection or a request for a token has failed, so the login may have changed since the client began. */
+  /** A connection or a request for a token has failed, so the outbox must assume that the login may have changed. */
   hasFailed = false;
   readonly #ports: ClientPorts;
   readonly #core: ManagedCore;
   /** The option `relay`: every node serves the client itself instead of redirecting it. */
   readonly #relay: boolean;
   readonly #nodeSelector: NodeSelector;
-  /** When to connect again, while there is no main connection. */
+  /** When to connect again; NEVER while there is a main connection, or while the client waits for a token. */
   #connectAt = NEVER;
   #plannedMove: PlannedMove | null = null;
   /** The next connection inherits this one's `timeouts` and `pingsMax`, which reflect how slow the network is. */
@@ -108,9 +108,9 @@ export class ConnectionManager {
 
   onRedirect(c: Connection, url: string, now: number): void {
     const wasReady = c.phase === 'ready';
-    if (c.relay) return this.#giveUp(c, 'the node did not relay', now);
+    if (c.relay) return this.#closeAsLost(c, 'the node did not relay', now);
     const isDeadEnd = c.redirects >= CLIENT_LIMITS.redirectsMax || this.#nodeSelector.avoids(url, now);
-    if (isDeadEnd && c === this.next) return this.#giveUp(c, 'redirected to a dead node', now);
+    if (isDeadEnd && c === this.next) return this.#closeAsLost(c, 'redirected to a dead node', now);
     this.#core.disconnect(c, CLOSE.normal, 'redirected');
     this.#previous = c;
     if (c === this.main && this.next) return this.#promoteNext(now);
@@ -182,8 +182,8 @@ export class ConnectionManager {
   check(hasNetworkChanged: boolean, now: number): void {
     if (hasNetworkChanged) {
       this.#nodeSelector.onNetworkChange();
-      if (this.next) this.#giveUp(this.next, 'the network has changed', now);
-      if (this.main && this.main.phase !== 'ready') this.#giveUp(this.main, 'the network has changed', now);
+      if (this.next) this.#closeAsLost(this.next, 'the network has changed', now);
+      if (this.main && this.main.phase !== 'ready') this.#closeAsLost(this.main, 'the network has changed', now);
     }
     if (this.#connectAt !== NEVER) this.#connectAt = now;
     const main = this.readyMain;
@@ -258,8 +258,8 @@ export class ConnectionManager {
     this.#plannedMove = { reason: 'checking the connection', url, relay, at: now, deadlineAt };
   }
 
-  /** Closes a connection, and reacts as if the node had closed it with `goingAway`. */
-  #giveUp(c: Connection, reason: string, now: number): void {
+  /** With `goingAway`, unlike after a timeout, a node that has answered is not avoided. */
+  #closeAsLost(c: Connection, reason: string, now: number): void {
     this.#core.disconnect(c, CLOSE.normal, reason);
     this.onLost(c, CLOSE.goingAway, reason, now);
   }

@@ -53,7 +53,7 @@ export class Connection {
   knowsKeys = false;
   /** The user as whom the node serves this connection; '' if it is anonymous. */
   user = '';
-  /** The node's id. */
+  /** The node's id; '' until the node has stated it. */
   node = '';
   /** The URL that the node states as its own. `url` is the one that was opened. */
   nodeUrl = '';

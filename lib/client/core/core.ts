@@ -36,7 +36,6 @@ export class ClientCore extends BaseCore implements ManagedCore {
     return this.manager.state;
   }
 
-  /** The client is connected, and all its subscriptions are active. */
   get isFullySubscribed(): boolean {
     return this.manager.readyMain?.isFullySubscribed === true;
   }
@@ -123,7 +122,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
       // the node and this client may now disagree about the state of subscriptions, so connect again
       this.#ports.onProblem(error.toBody());
       this.#ports.close(c.id, CLOSE.badFrame, error.message);
-      // `badFrame` would end the client, but after this code it reconnects
+      // report another code than the node got, because `badFrame` would close the client instead of reconnecting it
       this.onClose(c.id, CLOSED_ABNORMALLY, error.message, now);
     }
   }

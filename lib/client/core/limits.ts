@@ -61,7 +61,7 @@ export const CLIENT_LIMITS = {
   frameMessagesMax: 128,
   /** A character takes at most three bytes, and a node accepts frames of 1 MiB. */
   frameCharsMax: 300_000,
-  /** Backoff of a channel's publishes after errors. */
+  /** Backoff of a channel's publishes after errors. A subscription that catches up also waits the cap after a failed read. */
   retryBaseMs: 50,
   retryCapMs: 1_000,
   /** How often deadlines are checked. */
@@ -76,6 +76,6 @@ export const CLIENT_LIMITS = {
   patternsMax: 32,
 
   // catching up
-  /** How many live messages, and how many deletions, a subscription remembers while it reads the history. */
+  /** How many live messages, and how many deletions, may wait for a read of the history, or for the first listener of `@user`. */
   deferredMax: 1_024,
 } as const;

@@ -59,14 +59,14 @@ export class NodeSelector {
     this.#urls = [...new Set([...this.#fallbacks, ...this.#configured])];
     this.#index = 0;
     // if the connection was stable and other nodes are known, spreading is enough
-    const minMs = wasStable && this.#fallbacks.length > 0 ? 0 : this.#backoff();
+    const minMs = wasStable && this.#fallbacks.length > 0 ? 0 : this.#nextBackoffMs();
     return Math.max(this.#random.next() * spreadMs, minMs);
   }
 
   /** An attempt failed. Selects the next address, and returns how long to wait before trying it. */
   backoffAfterFailure(): number {
     this.#selectNext();
-    return this.#backoff();
+    return this.#nextBackoffMs();
   }
 
   avoid(url: string, now: number): void {
@@ -88,7 +88,7 @@ export class NodeSelector {
     this.#index = (this.#index + 1) % this.#urls.length;
   }
 
-  #backoff(): number {
+  #nextBackoffMs(): number {
     return backoffMs(this.#options, this.#tries++, this.#random.next());
   }
 }

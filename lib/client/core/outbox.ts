@@ -67,8 +67,7 @@ export class Outbox {
   #messages = new Map<string, SavedMessage>();
   /** By key: the callbacks of the messages that this client has saved. */
   readonly #waiting = new Map<string, PublishDone>();
-  /** By channel. */
-  readonly #attempts = new Map<string, Attempt>();
+  readonly #attemptsByChannel = new Map<string, Attempt>();
   #scanAt = AT_ONCE;
   /** The keys of the messages that `onPending` got last, joined. */
   #reportedKeys: string | undefined;
@@ -93,7 +92,7 @@ export class Outbox {
   onMessage(m: ServerMessage, now: number): void {
     if (m.type === 'connected') this.stepAt = this.#scanAt = AT_ONCE;
     if (m.type !== 'published' && m.type !== 'error') return;
-    const attempt = [...this.#attempts.values()].find(({ ref }) => ref === m.ref);
+    const attempt = [...this.#attemptsByChannel.values()].find(({ ref }) => ref === m.ref);
     if (attempt === undefined) return;
     this.#tryStorage(() => this.#onAnswer(attempt, m.type === 'error' ? { error: m.error } : m.results[0]!, now));
   }
@@ -103,7 +102,7 @@ export class Outbox {
     const hasWorked = this.#tryStorage(() => {
       if (now >= this.#scanAt) this.#scan(now);
       const c = this.#core.manager.readyMain;
-      if (c !== null) this.#sendOldest(c, now);
+      if (c !== null) this.#sendOldestOfEachChannel(c, now);
     });
     this.#isStorageFailing = !hasWorked;
     this.#tryStorage(() => this.#reportPending());
@@ -137,7 +136,7 @@ export class Outbox {
       .sort((a, b) => numberOf(a) - numberOf(b) || (a < b ? -1 : 1));
     this.#messages = new Map();
     for (const key of new Set([...keys, ...this.#waiting.keys()])) {
-      const saved = this.#read(key);
+      const saved = this.#reloadOrSettle(key);
       if (saved !== undefined && userOf(saved) === undefined) this.#assignAuthor(key, saved);
     }
     const c = this.#core.manager.readyMain;
@@ -150,7 +149,7 @@ export class Outbox {
   }
 
   /** Reads a message from the storage again. If it has left the outbox, settles its `publish` and returns undefined. */
-  #read(key: string): SavedMessage | undefined {
+  #reloadOrSettle(key: string): SavedMessage | undefined {
     const storage = this.#storage;
     const text = storage.getItem(key);
     const saved = parse(text);
@@ -161,6 +160,7 @@ export class Outbox {
     this.#messages.delete(key);
     const outcome = saved?.outcome ?? failure('unknown', 'the message has left the storage');
     const isAwaited = this.#settlePublish(key, outcome);
+    // an outcome stays for a while if the tab that wrote the message may still wait for it
     if (isAwaited || !saved || this.#ports.time() > saved.time + OUTCOME_KEPT_MS) storage.removeItem(key);
     if (text !== null && !saved) this.#ports.onStorageError(new Error(`${key} was damaged, and is removed`));
     return undefined;
@@ -173,8 +173,8 @@ export class Outbox {
 
   /**
    * Assigns an author to a message that was saved before its client knew the user. The author is the user of this connection
-   * if the login cannot have changed since: either no earlier attempt to connect has failed, or the last connection before the
-   * message had the same user.
+   * if the login cannot have changed since: this client saved the message, and has had no failure or found no earlier user in
+   * the storage; or the last connection before the message had the same user.
    */
   #assignAuthor(key: string, saved: SavedMessage): void {
     const { manager } = this.#core;
@@ -187,29 +187,30 @@ export class Outbox {
       this.#end(key, saved, failure('forbidden', 'another user may have written it; pass the option user to connect'));
   }
 
-  #sendOldest(c: Connection, now: number): void {
-    for (const [channel, { key, conn }] of this.#attempts) {
-      if (conn !== c || !this.#messages.has(key)) this.#attempts.delete(channel);
+  #sendOldestOfEachChannel(c: Connection, now: number): void {
+    for (const [channel, { key, conn }] of this.#attemptsByChannel) {
+      if (conn !== c || !this.#messages.has(key)) this.#attemptsByChannel.delete(channel);
     }
     const busyChannels = new Set<string>();
     for (const [key, saved] of this.#messages) {
       const { channel } = saved.message;
       if (busyChannels.has(channel) || userOf(saved) !== c.user) continue;
-      const attempt = this.#attempts.get(channel);
-      const isDue = attempt === undefined ? this.#attempts.size < IN_FLIGHT_MAX : now >= attempt.retryAt;
+      const attempt = this.#attemptsByChannel.get(channel);
+      const isDue = attempt === undefined ? this.#attemptsByChannel.size < IN_FLIGHT_MAX : now >= attempt.retryAt;
       if (isDue) this.#send(key, c, now);
       // if `#send` has ended the message, the channel's next one is now the oldest
       if (this.#messages.has(key)) busyChannels.add(channel);
     }
-    for (const { retryAt } of this.#attempts.values()) if (retryAt > now) this.stepAt = Math.min(this.stepAt, retryAt);
+    for (const { retryAt } of this.#attemptsByChannel.values())
+      if (retryAt > now) this.stepAt = Math.min(this.stepAt, retryAt);
   }
 
   #send(key: string, c: Connection, now: number): void {
-    const saved = this.#read(key);
+    const saved = this.#reloadOrSettle(key);
     if (saved === undefined) return;
     const time = this.#ports.time();
     const { message, attempts = 0, since = time } = saved;
-    const last = this.#attempts.get(message.channel);
+    const last = this.#attemptsByChannel.get(message.channel);
     // the wall clock may have been set back
     const ageMs = Math.abs(time - since);
     if (ageMs > RETRY_WITHIN_MS) {
@@ -223,7 +224,7 @@ export class Outbox {
     this.#write(key, { ...saved, attempts: attempts + 1, since });
     const ref = this.#core.sender.nextRef();
     const tries = last?.key === key ? last.tries + 1 : 0;
-    this.#attempts.set(message.channel, { key, conn: c, tries, ref, retryAt: now + TIMEOUTS.answerMs });
+    this.#attemptsByChannel.set(message.channel, { key, conn: c, tries, ref, retryAt: now + TIMEOUTS.answerMs });
     const data = typeof message.data === 'string' ? message.data : decodeBase64(message.data[0]);
     c.send({ type: 'publish', ref, author: c.user, messages: [{ ...message, data, ageMs }] });
   }
@@ -233,7 +234,7 @@ export class Outbox {
     attempt.ref = null;
     this.stepAt = AT_ONCE;
     attempt.retryAt = now + retryDelayMs(tries, this.#ports.random());
-    const saved = this.#read(key);
+    const saved = this.#reloadOrSettle(key);
     if (saved === undefined) return;
     if (!('error' in outcome)) return this.#end(key, saved, outcome);
     const { code, message, retry } = outcome.error;
@@ -259,6 +260,7 @@ export class Outbox {
     this.#messages.delete(key);
     const isAwaited = this.#settlePublish(key, outcome);
     if ('error' in outcome) this.#ports.onUnsent(saved, outcome.error, isAwaited);
+    // for the tab that wrote the message
     if (!isAwaited) storage.setItem(key, JSON.stringify({ outcome, time: this.#ports.time() } satisfies SavedOutcome));
   }
 

@@ -8,7 +8,6 @@ import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionId, ConnectionPorts } from './ports.js';
 
 export type Query = ClientMessageOf<'history' | 'presence'>;
-/** A query without its `ref`. */
 export type QueryRequest =
   | ({ readonly type: 'history'; readonly channel: string } & HistoryOptions)
   | { readonly type: 'presence'; readonly channel: string };

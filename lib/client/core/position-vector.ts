@@ -57,7 +57,7 @@ export class PositionVector {
   /** Adds a position from a node. With `unnamedAreLost`, logs that it does not name are removed. */
   merge(position: string, unnamedAreLost = false): void {
     const named = parsePosition(position);
-    // a position with many logs omits the oldest, which in `#entries` come before the first log that it names
+    // a node omits the oldest logs from a long position, so remove them here too: those before the first log that it names
     const omitsOldest = named.size >= NEWEST_LOGS;
     if (unnamedAreLost || omitsOldest) {
       for (const log of [...this.#entries.keys()]) {

@@ -168,7 +168,7 @@ export class PublishQueue {
     this.retryAt = 0;
   }
 
-  /** Removes and returns the queued publishes, except those with an explicit id. */
+  /** Removes and returns the queued publishes that would get a number, which are those without an explicit id. */
   takeNumbered(): PendingPublish[] {
     const queued = this.#takeQueued();
     this.#queued = queued.filter((publish) => publish.hasExplicitId);

@@ -55,10 +55,9 @@ export class PublishSender {
   #queuedCount = 0;
   /** When the next queue may continue after a delay. */
   #retryAt = NEVER;
-  /** When to look for missed deadlines again. */
-  #sweepAt = NEVER;
-  /** The default deadline, counted from the last success in any channel. */
-  #extendedTo = 0;
+  #checkDeadlinesAt = NEVER;
+  /** The default deadline, counted from the last success in any channel; 0 before that, and with a strict deadline. */
+  #deadlineAfterSuccess = 0;
 
   constructor(ports: ConnectionPorts, deadlineMs: number | undefined, limits: PublishLimits) {
     this.#ports = ports;
@@ -78,7 +77,7 @@ export class PublishSender {
 
   /** `ownId` is known to be unique. Unlike with `item.id`, the message still gets a number, so it can be pipelined. */
   publish(item: PublishItem, done: PublishDone, now: number, ownId?: string): void {
-    if (this.#sweepAt === NEVER) this.#sweepAt = now + CLIENT_LIMITS.sweepMs;
+    if (this.#checkDeadlinesAt === NEVER) this.#checkDeadlinesAt = now + CLIENT_LIMITS.sweepMs;
     if (item.kind === 'ephemeral') {
       const publish = new PendingPublish(item, done, now + CLIENT_LIMITS.ephemeralWaitMs, ownId);
       if (this.#ephemerals.length >= CLIENT_LIMITS.frameMessagesMax) return publish.drop();
@@ -126,7 +125,7 @@ export class PublishSender {
     for (const [conn, draft] of [...ephemerals, ...drafts]) this.#send(conn, draft, now);
   }
 
-  /** `error` applies to publishes without a result. Returns false if no frame has this `ref`. */
+  /** `error` applies to publishes without a result, so to all if `results` is empty. Returns false if no frame has this `ref`. */
   onAnswer(
     ref: number,
     results: readonly PublishOutcome[],
@@ -148,7 +147,7 @@ export class PublishSender {
 
   /** Publishes in flight on this connection may or may not be stored, so they are sent again. */
   onConnectionLost(conn: ConnectionId, now: number): void {
-    for (const frame of this.#frames.values()) if (frame.conn === conn) this.#abandon(frame, now);
+    for (const frame of this.#frames.values()) if (frame.conn === conn) this.#retryUnanswered(frame, now);
   }
 
   /** When the oldest unanswered frame on this connection was sent; NEVER if there is none. */
@@ -158,12 +157,12 @@ export class PublishSender {
   }
 
   nextWakeAt(): number {
-    return Math.min(this.#retryAt, this.#sweepAt);
+    return Math.min(this.#retryAt, this.#checkDeadlinesAt);
   }
 
   tick(now: number): void {
-    if (now >= this.#retryAt) this.#retry(now);
-    if (now >= this.#sweepAt) this.#sweep(now);
+    if (now >= this.#retryAt) this.#scheduleDueRetries(now);
+    if (now >= this.#checkDeadlinesAt) this.#checkDeadlines(now);
   }
 
   /** Ends all unanswered publishes. `error`: why the nodes refused the client permanently, if they did. */
@@ -179,7 +178,7 @@ export class PublishSender {
     }
     this.#queues.clear();
     this.#windowCount = this.#queuedCount = 0;
-    this.#sweepAt = this.#retryAt = NEVER;
+    this.#checkDeadlinesAt = this.#retryAt = NEVER;
   }
 
   #addQueue(channel: string): PublishQueue {
@@ -199,7 +198,7 @@ export class PublishSender {
       this.#queuedCount--;
     }
     // other channels use up `windowMax`, so extend this queue's deadlines while they make progress
-    if (queue.window.length === 0) queue.extendedTo = this.#extendedTo;
+    if (queue.window.length === 0) queue.extendedTo = this.#deadlineAfterSuccess;
   }
 
   #addToFrame(drafts: Map<ConnectionId, FrameDraft>, c: Connection, publish: PendingPublish, now: number): void {
@@ -234,7 +233,7 @@ export class PublishSender {
     const queue = this.#queues.get(publish.item.channel)!;
     if (!('error' in outcome)) {
       queue.tries = 0;
-      if (!this.#deadlineMs) queue.extendedTo = this.#extendedTo = now + TIMEOUTS.publishDeadlineMs;
+      if (!this.#deadlineMs) queue.extendedTo = this.#deadlineAfterSuccess = now + TIMEOUTS.publishDeadlineMs;
       return this.#removeAndEnd(queue, publish, outcome);
     }
     const { error } = outcome;
@@ -242,15 +241,15 @@ export class PublishSender {
     if (error.code === 'publisher-unknown') {
       publish.state = 'waiting';
       // while the session's first message is unanswered, a later one may only have overtaken it
-      if (publish.seq > 1 && queue.window[0]!.seq === 1) this.#delay(queue, now);
+      if (publish.seq > 1 && queue.window[0]!.seq === 1) this.#backOff(queue, now);
       else queue.isBroken = true;
     } else if (error.retry) {
       publish.state = 'waiting';
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
-      if (error.code === 'too-many') queue.extendedTo = this.#extendedTo;
+      if (error.code === 'too-many') queue.extendedTo = this.#deadlineAfterSuccess;
       // of the remaining retryable errors, only these two rule out that a node has stored it
       else if (error.code !== 'order' && error.code !== 'draining') publish.isNotStored = false;
-      this.#delay(queue, now);
+      this.#backOff(queue, now);
     } else {
       // `refused` means that the owner has not stored this message, and so none of the later ones either
       if (error.code === 'refused')
@@ -265,7 +264,7 @@ export class PublishSender {
     }
   }
 
-  #delay(queue: PublishQueue, now: number): void {
+  #backOff(queue: PublishQueue, now: number): void {
     if (queue.retryAt > now) return;
     queue.retryAt = now + retryDelayMs(queue.tries++, this.#ports.random.next());
     this.#retryAt = Math.min(this.#retryAt, queue.retryAt);
@@ -276,6 +275,7 @@ export class PublishSender {
     if (this.#dueQueues.size > 0) this.#requestFlush();
     let queue: PublishQueue | undefined;
     for (const publish of frame.publishes) {
+      // a channel's publishes are adjacent in a frame, and its queue needs only one visit
       if (publish.item.channel === queue?.channel) continue;
       queue = this.#queues.get(publish.item.channel);
       if (!queue) continue;
@@ -303,7 +303,7 @@ export class PublishSender {
     }
     // each refusal ends a publish, but other causes could break one session after another forever, so back off if they repeat
     if (!refused) queue.tries++;
-    if (!refused && queue.tries > 1) this.#delay(queue, now);
+    if (!refused && queue.tries > 1) this.#backOff(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }
 
@@ -318,8 +318,7 @@ export class PublishSender {
     this.#ports.flushSoon();
   }
 
-  /** No answer to this frame will come, so its publishes are sent again. */
-  #abandon(frame: SentFrame, now: number): void {
+  #retryUnanswered(frame: SentFrame, now: number): void {
     this.#frames.delete(frame.ref);
     for (const publish of frame.publishes) {
       if (publish.state !== 'sent') continue;
@@ -330,7 +329,7 @@ export class PublishSender {
     this.#continueQueues(frame, now);
   }
 
-  #retry(now: number): void {
+  #scheduleDueRetries(now: number): void {
     this.#retryAt = NEVER;
     for (const queue of this.#queues.values()) {
       if (queue.retryAt === 0 || queue.isIdle) continue;
@@ -339,14 +338,14 @@ export class PublishSender {
     }
   }
 
-  #sweep(now: number): void {
+  #checkDeadlines(now: number): void {
     const isIdle = this.pending + this.#ephemerals.length + this.#frames.size === 0;
-    this.#sweepAt = isIdle ? NEVER : now + CLIENT_LIMITS.sweepMs;
+    this.#checkDeadlinesAt = isIdle ? NEVER : now + CLIENT_LIMITS.sweepMs;
     while (this.#ephemerals[0] && this.#ephemerals[0].deadlineAt <= now) this.#ephemerals.shift()!.drop();
     for (const frame of this.#frames.values()) {
       if (now < frame.sentAt + TIMEOUTS.answerMs) break;
       remember(this.#overdueFrames, frame.ref, frame, OVERDUE_FRAMES_MAX);
-      this.#abandon(frame, now);
+      this.#retryUnanswered(frame, now);
     }
     for (const queue of this.#queues.values()) {
       if (queue.isIdle || now < queue.extendedTo) continue;

@@ -43,15 +43,14 @@ interface Address {
   retryAt: number;
   /** Lost connections since the last one that was ready. */
   tries: number;
-  /** See `ConnectionTarget`. */
+  /** How many attempts to open a socket have timed out. Each makes the next timeout longer. */
   timeouts: number;
 }
 
 export class PublisherCore extends BaseCore {
   readonly #ports: PublisherPorts;
   readonly #options: ConnectionOptions;
-  /** By URL. */
-  readonly #addresses = new Map<string, Address>();
+  readonly #addressesByUrl = new Map<string, Address>();
   #table: ClusterTable | undefined;
   #nextFetchAt = 0;
   #fetching = false;
@@ -69,7 +68,7 @@ export class PublisherCore extends BaseCore {
   start(now: number): void {
     this.token.request();
     this.#fetchTable();
-    this.#connectTo(this.#options.urls[0]!, now);
+    this.#connectIfDue(this.#options.urls[0]!, now);
   }
 
   flush(now: number): void {
@@ -115,15 +114,15 @@ export class PublisherCore extends BaseCore {
   protected handle(c: Connection, m: ServerMessage, now: number): void {
     if (m.type !== 'connected') return;
     c.onConnected(m, now);
-    this.#addresses.get(c.url)!.tries = 0;
+    this.#addressesByUrl.get(c.url)!.tries = 0;
     if (this.#table?.iteration !== m.iteration) this.#fetchTable();
     this.#ports.flushSoon();
   }
 
   protected onLost(c: Connection, code: number, reason: string, now: number): void {
-    const { tries } = this.#addresses.get(c.url)!;
+    const { tries } = this.#addressesByUrl.get(c.url)!;
     const retryAt = now + backoffMs(this.#options, tries, this.#ports.random.next());
-    this.#addresses.set(c.url, { retryAt, tries: tries + 1, timeouts: c.timeouts });
+    this.#addressesByUrl.set(c.url, { retryAt, tries: tries + 1, timeouts: c.timeouts });
     this.#retryAt = Math.min(this.#retryAt, retryAt);
     if (this.token.shouldRenewAfter(c, code)) this.token.request();
     if (this.handleRefusal(code, reason, now)) return;
@@ -158,21 +157,20 @@ export class PublisherCore extends BaseCore {
   #route(channel: string, now: number): Connection | null {
     const owner = this.ownerOf(channel);
     if (owner !== undefined) {
-      const { connection, tries } = this.#connectTo(owner, now);
+      const { connection, tries } = this.#connectIfDue(owner, now);
       if (connection?.phase === 'ready') return connection;
       const isJustOpening = connection && tries === 0 && now < connection.phaseAt + OWNER_CONNECT_MS;
       if (isJustOpening) return null;
     }
     for (const c of this.connections.values()) if (c.phase === 'ready') return c;
-    for (const url of this.#options.urls) this.#connectTo(url, now);
+    for (const url of this.#options.urls) this.#connectIfDue(url, now);
     return null;
   }
 
-  /** Opens a connection to the node if there is none and its backoff is over. */
-  #connectTo(url: string, now: number): Address {
-    const address = this.#addresses.get(url) ?? { retryAt: 0, tries: 0, timeouts: 0 };
+  #connectIfDue(url: string, now: number): Address {
+    const address = this.#addressesByUrl.get(url) ?? { retryAt: 0, tries: 0, timeouts: 0 };
     if (address.connection !== undefined || now < address.retryAt || this.token.isMissing) return address;
-    this.#addresses.set(url, address);
+    this.#addressesByUrl.set(url, address);
     this.#retryAt = Math.min(this.#retryAt, now + OWNER_CONNECT_MS);
     address.connection = this.open({ url, relay: true, timeouts: address.timeouts }, now);
     return address;
@@ -180,7 +178,8 @@ export class PublisherCore extends BaseCore {
 
   #removeFormerMembers(table: ClusterTable): void {
     const kept = new Set([...table.nodes.map((node) => node.url), ...this.#options.urls]);
-    for (const [url, { connection }] of this.#addresses) if (!connection && !kept.has(url)) this.#addresses.delete(url);
+    for (const [url, { connection }] of this.#addressesByUrl)
+      if (!connection && !kept.has(url)) this.#addressesByUrl.delete(url);
   }
 
   /** Fetches the table. After each failure it asks the next node: connected ones first, then configured ones, then the others. */

@@ -69,8 +69,8 @@ export class ChannelReader {
   readonly #ids = new Map<string, KnownId>();
   /** Number of gaps so far. After each, the `seq` of every publisher may jump once. */
   #gapCount = 0;
-  /** The last hole found, after message `seq` of `publisher`, and how often it was found. */
-  #hole = { publisher: '', seq: 0, tries: 0 };
+  /** It follows message `seq` of `publisher`, and was found `tries` times. */
+  #lastHole = { publisher: '', seq: 0, tries: 0 };
 
   constructor(channel: string, after: After, restored?: ExportedChannel) {
     this.channel = channel;
@@ -129,7 +129,7 @@ export class ChannelReader {
       if (seq > progress.seq + 1 && progress.gapCount === this.#gapCount) return this.#noteHole(publisher, progress);
     }
     if (isOld || this.#hasId(m, log)) {
-      // the owner has stored this duplicate as the key's newest value, so it must change the state; `repeats` hides it from listeners
+      // the owner has stored this duplicate as the key's newest value, so it must change the state; setting `repeats` hides it from listeners
       if (!isOld && m.key) {
         (m as { repeats?: string }).repeats ??= m.id;
         return 'new';
@@ -143,10 +143,10 @@ export class ChannelReader {
     return 'new';
   }
 
-  /** The history was deleted, so new messages may have the ids of earlier ones. `keepsKnownLogs`: free only the ids from a restored state. */
-  freeIds({ keepsKnownLogs = false } = {}): void {
+  /** The history was deleted, so new messages may have the ids of earlier ones. `onlyRestored`: free only the ids from a restored state. */
+  freeIds({ onlyRestored = false } = {}): void {
     for (const [id, { log }] of this.#ids)
-      if (log === UNKNOWN_LOG || (log !== null && !keepsKnownLogs)) this.#ids.delete(id);
+      if (log === UNKNOWN_LOG || (log !== null && !onlyRestored)) this.#ids.delete(id);
   }
 
   /** Records that the reader has the message. Returns the position after it. */
@@ -173,12 +173,13 @@ export class ChannelReader {
     return this.#vector.covers(position);
   }
 
-  /** Messages before `position` are missing. For `unknown` and `lost`, the logs that `position` does not name are gone too. */
+  /** Messages before `position` are missing. For `unknown`, `lost` and `reset`, the logs that `position` does not name are gone too. */
   onGap(position: string, reason: GapReason): void {
     const unnamedAreLost = reason !== 'size' && reason !== 'age' && reason !== 'overflow';
     this.#vector.merge(position, unnamedAreLost);
-    // the missing messages may include a deletion of the history; but after a partition, real duplicates may follow a `size` gap
-    this.freeIds({ keepsKnownLogs: reason === 'size' });
+    // The missing messages may include a deletion of the history, which frees the ids. Not so with `size`, which a node reports as
+    // `reset` soon after such a deletion. Then the ids are still needed, for the duplicates that follow a partition.
+    this.freeIds({ onlyRestored: reason === 'size' });
     this.allowJumps();
   }
 
@@ -189,13 +190,13 @@ export class ChannelReader {
 
   /** The messages in the last hole are lost, so the `seq` of their publisher may jump once. */
   skipHole(): void {
-    const progress = this.#publishers.get(this.#hole.publisher);
+    const progress = this.#publishers.get(this.#lastHole.publisher);
     if (progress) progress.gapCount = undefined;
   }
 
   /** Several attempts have not filled the last hole, so the missing message counts as lost. */
   get isHolePermanent(): boolean {
-    return this.#hole.tries > CLIENT_LIMITS.rereadsMax;
+    return this.#lastHole.tries > CLIENT_LIMITS.rereadsMax;
   }
 
   /** The state of a reader that does not have the `unread` messages yet. */
@@ -212,8 +213,8 @@ export class ChannelReader {
   }
 
   #noteHole(publisher: string, progress: PublisherProgress): MessageCheck {
-    const isSame = this.#hole.publisher === publisher && this.#hole.seq === progress.seq;
-    this.#hole = { publisher, seq: progress.seq, tries: isSame ? this.#hole.tries + 1 : 1 };
+    const isSame = this.#lastHole.publisher === publisher && this.#lastHole.seq === progress.seq;
+    this.#lastHole = { publisher, seq: progress.seq, tries: isSame ? this.#lastHole.tries + 1 : 1 };
     this.rewindTo = progress.position;
     return 'hole';
   }

@@ -34,7 +34,7 @@ export interface SavedMessage extends Author {
   readonly message: Omit<PublishItem, 'data'> & { readonly id: string; readonly data: string | [string] };
   /** When it was written. All times are those of the wall clock, which tabs share. */
   readonly time: number;
-  /** The value of `LAST_USER_KEY` at that time. */
+  /** The value of `LAST_USER_KEY` at that time; null if no tab had connected yet. */
   readonly previous?: string | null | undefined;
   /** How many attempts of all tabs may have stored it, and when the first of them began. */
   readonly attempts?: number;

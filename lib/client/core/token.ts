@@ -31,7 +31,7 @@ export class Token {
     return this.#isRenewable && this.value === undefined;
   }
 
-  /** Asks the application for a new token. Returns false if it has no `getToken`. */
+  /** Asks the application for a new token, unless an answer is already awaited. Returns false if it has no `getToken`. */
   request(): boolean {
     this.requestAt = NEVER;
     if (this.#isRenewable && !this.isAwaited) this.#ports.requestToken();
@@ -72,7 +72,7 @@ export class Token {
 
   /**
    * Counts connections that were refused with 45xx, and returns whether to try a new token. A new one helps if the signing key
-   * was replaced, but not if tokens are not valid yet. So it is only tried after refusal 1, 16, 32, 64 and so on.
+   * was replaced, but a token whose validity has not begun must be kept. So it is only tried after refusal 1, 16, 32, 64 and so on.
    */
   shouldRenewAfter(c: Connection, code: number): boolean {
     if (c.phase !== 'greeting' || code < CLOSE.internal) return false;

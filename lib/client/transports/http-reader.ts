@@ -67,11 +67,11 @@ export class HttpReader {
   readonly #subscriptions = new Map<string, HttpSubscription>();
   #usesStreams: boolean;
   #tabs: Tabs | undefined;
-  /** Aborted whenever the request must change, such as after a new subscription. */
-  #change = new AbortController();
+  /** Aborted by `restart` whenever the request must change, such as after a new subscription. */
+  #restartRequested = new AbortController();
   /** The open streams: normally one, and two while one replaces the other. */
   readonly #streams = new Set<AbortController>();
-  #postsAgainAt = 0;
+  #avoidPostUntil = 0;
   #heardAt = 0;
 
   constructor(host: ReaderHost, context: TransportContext, usesStreams: boolean) {
@@ -103,9 +103,9 @@ export class HttpReader {
     if (this.#subscriptions.delete(channel)) this.restart();
   }
 
-  /** Sends a new request, because the token or a presence state has changed. */
+  /** Sends a new request, for example because the token or a presence state has changed. */
   restart(): void {
-    this.#change.abort();
+    this.#restartRequested.abort();
   }
 
   close(): void {
@@ -116,10 +116,10 @@ export class HttpReader {
 
   async #run(): Promise<void> {
     for (let wasInterrupted = false; !this.#host.isClosed; ) {
-      this.#change = new AbortController();
-      const { signal } = this.#change;
+      this.#restartRequested = new AbortController();
+      const { signal } = this.#restartRequested;
       const all = [...this.#subscriptions];
-      const batches = this.#split(all);
+      const batches = this.#splitIntoRequests(all);
       const { mayKeepOpen } = this.#tabs!;
       if (all.length === 0) {
         this.#closeStreams();
@@ -254,9 +254,9 @@ export class HttpReader {
   async #onRefusal(batch: Batch, response: Response): Promise<void> {
     const { error, closeCode } = await refusalOf(response);
     const [channel] = batch[0]!;
-    // an earlier release, or a proxy, may only refuse the method
+    // an earlier release (405) or a proxy (`CLOSED_ABNORMALLY`) may only refuse POST, so try GET
     if (this.#mayPost && (response.status === 405 || closeCode === CLOSED_ABNORMALLY)) {
-      this.#postsAgainAt = performance.now() + POST_RETRY_MS;
+      this.#avoidPostUntil = performance.now() + POST_RETRY_MS;
       return;
     }
     // a 400 or a 403 may be caused by a single channel
@@ -265,14 +265,14 @@ export class HttpReader {
     if (concernsChannel && batch.length > 1) {
       // bisect to find the refused channels; the pause prevents a busy loop if no single channel is refused
       for (const part of this.#splitHalves(batch)) await this.#poll(part, 0);
-      await pause(this.#change.signal, TIMEOUTS.pollPauseMs);
+      await pause(this.#restartRequested.signal, TIMEOUTS.pollPauseMs);
     } else if (concernsChannel && channel !== this.#host.ownChannel) {
       this.#deliver({ type: 'error', channel, error }, new Map(batch), 'poll');
     } else this.#host.fail(closeCode, error.message);
   }
 
   get #mayPost(): boolean {
-    return performance.now() >= this.#postsAgainAt;
+    return performance.now() >= this.#avoidPostUntil;
   }
 
   #afterOf(channel: string): After {
@@ -290,7 +290,7 @@ export class HttpReader {
     return isStartWord(after) ? after : '';
   }
 
-  /** A URL has only one `after`, and a limited length. */
+  /** A URL has a limited length and only one `after`, so it cannot mix `now` with `start`, or either with positions. */
   #fitsUrl(batch: Batch): boolean {
     return (
       batch.length <= PUBLIC_LIMITS.channelsPerStream &&
@@ -299,15 +299,14 @@ export class HttpReader {
     );
   }
 
-  /** Splits the channels into as many requests as are needed. */
-  #split(batch: Batch): Batch[] {
+  #splitIntoRequests(batch: Batch): Batch[] {
     const fitsOneRequest = this.#mayPost || batch.length < 2 || this.#fitsUrl(batch);
     return fitsOneRequest ? [batch] : this.#splitHalves(batch);
   }
 
   #splitHalves(batch: Batch): Batch[] {
     const middle = Math.floor(batch.length / 2);
-    return [...this.#split(batch.slice(0, middle)), ...this.#split(batch.slice(middle))];
+    return [...this.#splitIntoRequests(batch.slice(0, middle)), ...this.#splitIntoRequests(batch.slice(middle))];
   }
 
   #queryOf(batch: Batch): UrlQuery {

@@ -1,7 +1,7 @@
 /** What an HTTP answer other than 200 means. Only a node's own answer can be final: a proxy's may change at any time. */
 import { CLOSE, CLOSED_ABNORMALLY, ERRORS, type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js';
 
-/** These answers count even from a proxy, which may check tokens itself, and will not accept the same body later. */
+/** These answers count even from a proxy: it may check tokens itself (401), and a body that is too large stays so (413). */
 const PROXY_ERRORS: Record<number, ErrorCode> = { 401: 'unauthorized', 413: 'too-large' };
 
 interface HttpRefusal {

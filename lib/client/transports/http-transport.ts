@@ -43,7 +43,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   /** The node is on another origin, and wants the page's cookies. */
   #sendsCookies = false;
   /** A digest of the failed nodes, if all nodes share one address. When it changes, this client's node may have died. */
-  #failedNodes: string | undefined;
+  #failedNodesDigest: string | undefined;
   #connected!: ServerMessageOf<'connected'>;
 
   constructor(url: string, events: TransportEvents, context: TransportContext, usesStreams: boolean) {
@@ -67,7 +67,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
       case 'subscribe':
         return this.#subscribe(message.channel, message.after);
       case 'unsubscribe':
-        this.#answerReplaced(message.channel);
+        this.#answerPendingSubscribe(message.channel);
         this.#reader.unsubscribe(message.channel);
         return this.#deliverLater({ type: 'unsubscribed', channel: message.channel });
       case 'publish': {
@@ -156,12 +156,12 @@ class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   #subscribe(channel: string, after: After = 'now'): void {
-    this.#answerReplaced(channel);
+    this.#answerPendingSubscribe(channel);
     this.#reader.subscribe(channel, after);
   }
 
-  /** The core expects an answer to each `subscribe`, even if the subscription never started. */
-  #answerReplaced(channel: string): void {
+  /** The core expects an answer to each `subscribe`, even if another `subscribe` or an `unsubscribe` has overtaken it. */
+  #answerPendingSubscribe(channel: string): void {
     if (!this.#reader.isUnanswered(channel)) return;
     this.#deliverLater({ type: 'subscribed', channel, position: formatPosition(EMPTY_POSITION), recovered: false });
   }
@@ -181,8 +181,8 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.helloUrl = response.url;
     if (response.ok) {
       const { cookies, failed } = (await response.json()) as { cookies: boolean; failed?: string };
-      if (this.#connected && failed && failed !== this.#failedNodes) throw new Error('a node has failed');
-      this.#failedNodes = failed;
+      if (this.#connected && failed && failed !== this.#failedNodesDigest) throw new Error('a node has failed');
+      this.#failedNodesDigest = failed;
       return cookies;
     }
     const { error, isFromNode } = await refusalOf(response);

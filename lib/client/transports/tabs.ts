@@ -11,13 +11,11 @@ const ABSENT = 0;
 const EVENTS = ['visibilitychange', 'pagehide', 'pageshow', 'freeze', 'resume'];
 
 export class Tabs {
-  /** Whether this client may keep a request open. */
   mayKeepOpen = true;
   readonly #id = Math.random();
   /** The clients with the highest ranks may keep a request open. */
   #rank = ABSENT;
-  /** The ranks of the other clients, by their ids. */
-  readonly #ranks = new Map<number, number>();
+  readonly #otherRanksById = new Map<number, number>();
   #isSuspended = false;
   #channel: BroadcastChannel | undefined;
   readonly #onChange: () => void;
@@ -37,9 +35,9 @@ export class Tabs {
     }
     this.#channel.onmessage = ({ data: [id, rank] }: MessageEvent<[number, number]>) => {
       // a new client does not know this client's rank yet
-      if (rank > ABSENT && !this.#ranks.has(id)) this.#announce(this.#rank);
-      if (rank > ABSENT) this.#ranks.set(id, rank);
-      else this.#ranks.delete(id);
+      if (rank > ABSENT && !this.#otherRanksById.has(id)) this.#announce(this.#rank);
+      if (rank > ABSENT) this.#otherRanksById.set(id, rank);
+      else this.#otherRanksById.delete(id);
       this.#decide();
     };
     // in the capture phase, the window also gets the events of the document
@@ -69,7 +67,7 @@ export class Tabs {
   }
 
   #decide(): void {
-    const higherRanks = [...this.#ranks.values()].filter((rank) => rank > this.#rank);
+    const higherRanks = [...this.#otherRanksById.values()].filter((rank) => rank > this.#rank);
     const mayKeepOpen = this.#rank > ABSENT && higherRanks.length < OPEN_REQUESTS_MAX;
     if (mayKeepOpen === this.mayKeepOpen) return;
     this.mayKeepOpen = mayKeepOpen;

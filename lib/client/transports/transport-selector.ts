@@ -117,13 +117,14 @@ class FallbackConnection implements TransportConnection {
       };
       this.#attempts.set(candidate, open(this.#url, events, this.#context));
     } catch (error) {
+      // a loader throws a HalodError only if the platform lacks the transport; a failed download is another error
       if (error instanceof HalodError) candidate.unsupportedReason = error.message;
       this.#onClose(candidate, CLOSED_ABNORMALLY, (error as Error).message);
     }
   }
 
   #onOpen(candidate: Candidate): void {
-    // close all attempts except this one
+    // `close` ends all attempts, so take this one out meanwhile
     this.#opened = this.#attempts.get(candidate);
     this.#attempts.delete(candidate);
     this.close(CLOSE.normal, '');
@@ -135,7 +136,7 @@ class FallbackConnection implements TransportConnection {
     if (this.#hasReceived) return;
     this.#hasReceived = true;
     candidate.hasWorked = true;
-    for (const earlier of this.#all.slice(0, this.#all.indexOf(candidate))) markFailed(earlier);
+    for (const earlier of this.#all.slice(0, this.#all.indexOf(candidate))) skipUnlessProven(earlier);
   }
 
   #onClose(candidate: Candidate, code: number, reason: string): void {
@@ -147,7 +148,7 @@ class FallbackConnection implements TransportConnection {
       if (this.#attempts.size > 0) return;
     }
     // it opened but received nothing, as behind a proxy that buffers streams
-    if (this.#opened && !this.#hasReceived && code === CLOSED_ABNORMALLY) markFailed(candidate);
+    if (this.#opened && !this.#hasReceived && code === CLOSED_ABNORMALLY) skipUnlessProven(candidate);
     this.close(CLOSE.normal, reason);
     const reasons = this.#all.map(({ unsupportedReason }) => unsupportedReason);
     // with `badFrame` the client gives up
@@ -156,8 +157,7 @@ class FallbackConnection implements TransportConnection {
   }
 }
 
-/** Skips the transport for a while, unless it has worked before in this client, or is being skipped already. */
-function markFailed(candidate: Candidate): void {
+function skipUnlessProven(candidate: Candidate): void {
   const now = performance.now();
   if (!candidate.hasWorked && candidate.skippedUntil <= now) candidate.skippedUntil = now + FAILED_SKIP_MS;
 }

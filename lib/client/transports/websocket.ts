@@ -85,7 +85,7 @@ class WebSocketTransport implements TransportConnection {
     } catch (error) {
       if (!(error instanceof HalodError)) throw error;
       this.close(CLOSE.badFrame, error.message);
-      // `badFrame` would end the client, but after this code it reconnects
+      // report another code than the node got, because `badFrame` would close the client instead of reconnecting it
       this.#events.onClose(CLOSED_ABNORMALLY, error.message);
     }
   }
