@@ -12,7 +12,7 @@ import { COST_PER_SHARE } from '../runtime/slices.js';
 import type { Timers } from '../runtime/timers.js';
 import type { EntryRequest } from './append.js';
 import { ClusterHealth } from './health.js';
-import { forgetDamage, judgeDamage, noteDamage } from './journal/damage.js';
+import { forgetExpiredLoss, noteDamage, noteLossIfUnrepairable } from './journal/damage.js';
 import { Journal } from './journal/journal.js';
 import type { ChannelsOptions } from './options.js';
 import { KeyUpkeep } from './owner/key-upkeep.js';
@@ -92,7 +92,7 @@ export class Channels {
         ports.onLeaseLost?.();
         if (this.copies.isMember) ports.warn?.(LEASE_LOST_WARNING);
       },
-      onRegained: (now) => this.#takeover.askAgain(now),
+      onRegained: (now) => this.#takeover.pauseAndAskAgain(now),
       idleMs: ports.idleMs,
       timers: ports.timers,
     });
@@ -140,10 +140,10 @@ export class Channels {
         damaged++;
       }
       this.#retention.trim(now);
-      this.limitChanges.makeRoom(Number.POSITIVE_INFINITY);
+      this.limitChanges.lowerGuessIfFull(/* budget */ Number.POSITIVE_INFINITY);
       this.#eviction.evictAbove(RESTORE_MEMORY_FACTOR);
     }
-    this.#eviction.evictAbove(1);
+    this.#eviction.evictAbove(/* factor */ 1);
     this.limitChanges.onRestored(now);
     if (this.store.mayHoldExpired(now)) this.#retention.sweepAll();
     for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
@@ -156,33 +156,33 @@ export class Channels {
 
   // the members
 
-  /** Adopts a table. `live`: the members that are alive. `machines`: the size of the cluster, in which earlier identities of a node do not count. */
+  /** `machines`: the size of the cluster, in which earlier identities of a node do not count. */
   setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
-    this.#formerSlots.finish();
+    this.#formerSlots.finishDiscarding();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
     if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
-    judgeDamage(this.store, this.copies, now);
+    noteLossIfUnrepairable(this.store, this.copies, now);
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
     this.#onHoldersChange({ isUrgent: !wasPlanned }, now);
-    this.#receiver.answerAsks(() => true, now);
+    this.#receiver.answerWaitingAsks(() => true, now);
   }
 
   onSameTable(id: NodeId, now: number): void {
-    if (this.#receiver.hasWaitingAsks) this.#receiver.answerAsks((peer) => peer.id === id, now);
+    if (this.#receiver.hasWaitingAsks) this.#receiver.answerWaitingAsks((peer) => peer.id === id, now);
   }
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
-    this.#formerSlots.finish();
+    this.#formerSlots.finishDiscarding();
     if (this.copies.setNextTable(next)) this.#onHoldersChange({ isUrgent: false }, now);
   }
 
   onPeerUp(id: NodeId, generation: Generation, now: number, wire: number = WIRE_VERSIONS.wire): void {
-    this.#formerSlots.finish();
+    this.#formerSlots.finishDiscarding();
     this.lease.onPeerUp(now);
     const peer = this.copies.connect(id, generation, wire, now);
     this.#takeover.onPeerUp(peer);
@@ -211,7 +211,7 @@ export class Channels {
     if (!peer.isUp) return;
     switch (m.type) {
       case 'push':
-        this.#formerSlots.finish();
+        this.#formerSlots.finishDiscarding();
         this.#hasReceived = true;
         for (const stored of this.#receiver.push(peer, m.bytes, now)) this.#journal?.onReceived(stored);
         return peer.queueConfirmation(m.batch, now + (m.slackMs ?? 0));
@@ -300,7 +300,7 @@ export class Channels {
 
   /** Call it when the notes about late or lost entries (`store.closed.notes`) have changed. */
   writeNotes(): void {
-    judgeDamage(this.store, this.copies, this.#ports.slices.now);
+    noteLossIfUnrepairable(this.store, this.copies, this.#ports.slices.now);
     this.#journal?.onNotesChanged();
   }
 
@@ -344,9 +344,9 @@ export class Channels {
     this.#keyUpkeep.sweep(now);
     this.#formerSlots.sweep(now);
     this.#takeover.expireAwaited(now);
-    forgetDamage(this.store, now);
+    forgetExpiredLoss(this.store, now);
     this.#journal?.compaction.check(now);
-    this.#barrier?.check(this.copies.livePeers().length >= this.copies.requiredHolders);
+    this.#barrier?.failIfStuck(this.copies.livePeers().length >= this.copies.requiredHolders);
   }
 
   /** The interval is random, so that nodes do not all compare their slots at the same moment. */
@@ -359,7 +359,7 @@ export class Channels {
     this.#scheduleAntiEntropy();
     this.copies.expireExtraCopies(now);
     this.#antiEntropyRound.start((slot) => {
-      this.#sender.sync(slot, now);
+      this.#sender.runAntiEntropy(slot, now);
       this.#retention.forgetLogs(slot, now);
     });
     this.copies.removeFormerMembers(this.store.slots);
@@ -377,18 +377,18 @@ export class Channels {
     this.#hasReceived = false;
     this.lease.update(now);
     this.#journal?.flush();
-    this.#barrier?.release();
+    this.#barrier?.releaseSynced();
     this.#takeover.flush(now);
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
     this.#retention.trim(now);
-    this.limitChanges.makeRoom();
+    this.limitChanges.lowerGuessIfFull();
     this.#eviction.keepUp();
-    // a value with `while: 'connected'` ends when its user leaves, so presence must see even a user whose visit is short
-    for (const { channel, user } of this.#owner.takeBound()) this.#ports.presenceOf(channel, user, now, now);
+    // a value with `while: 'connected'` ends when its user leaves, so this query makes presence track even a short visit
+    for (const { channel, user } of this.#owner.takeBoundValues()) this.#ports.presenceOf(channel, user, now, now);
   }
 
-  /** Journal records for `restore`, which may be read over several turns. Handed-over slots are left out: they miss deletions. */
+  /** Journal records for `restore`, which may be read over several turns. Handed-over slots are left out, because their deletions no longer come here. */
   backup(): Iterable<Uint8Array> {
     return copyStore(this.store, (slot) => !this.copies.hasHandedOver(slot));
   }

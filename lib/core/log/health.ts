@@ -52,7 +52,7 @@ export class ClusterHealth {
     return [...this.#presentAndNextMembers()].every((id) => isAnswering(id) || this.#peers.isReplaced(id));
   }
 
-  /** Whether all nodes that held the slot have failed, and none of them wrote one of `logs`. The slot's history may then be lost. */
+  /** Whether all nodes that held the slot have failed, so that its history may be lost. False if a failed node wrote any of `logs`, which are held here. */
   hasLostHolders(slot: Slot, logs: readonly SlotLog[] = []): boolean {
     const { copies } = this.#options;
     const failed = new Set(this.#copies.failedMembers);
@@ -88,6 +88,7 @@ export class ClusterHealth {
   }
 
   #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {
+    // a node that refuses connections is not running
     return nodes.length >= needed && !nodes.every((id) => this.#peers.isRefusing(id));
   }
 

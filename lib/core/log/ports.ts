@@ -59,7 +59,7 @@ export interface ChannelsPorts extends PeerFacts {
   positionMoved(channel: string, position: Position, now: number): void;
   /** Another node has sent an entry of the channel. */
   received?(channel: string, now: number): void;
-  /** An entry has arrived with a stamp that readers of patterns have passed (closed-stamps.ts). No `address`: it was removed. */
+  /** An entry has arrived with a stamp that readers of patterns have passed (closed-stamps.ts). `address` is undefined if retention has already removed the entry. */
   onLate?(channel: Channel, address: number | undefined): void;
   /** This node has taken the slot over. */
   onServed(slot: Slot): void;
@@ -90,7 +90,7 @@ export interface JournalPort {
   /** How many records this process has appended, and how many of them are on the disk itself. */
   readonly appended: number;
   readonly synced: number;
-  /** Asks for `synced` to reach the present `appended`. Each time it rises, `Channels.flush` is called. */
+  /** Requests an fsync of all records so far. Each time `synced` rises, `Channels.flush` is called. */
   sync(): void;
   /** Marks the journal as failed. @throws JournalError */
   fail(why: string): never;
@@ -111,7 +111,7 @@ export interface JournalDamage {
   readonly damagedPlaces: number;
   /** Records are missing that may have been acknowledged. */
   readonly hasLostRecords: boolean;
-  /** Records are missing before the one just read, and no other node can have them. */
+  /** Records are missing before the one just read, and no other node can have them, so logs skip the missing entries. */
   readonly acceptsHoles: boolean;
 }
 

@@ -84,6 +84,7 @@ export class Slices {
   /** The work begins at the end of this turn, if the budget allows. */
   add(work: Work): void {
     this.#enqueue(work);
+    // once the node has stopped, `stop` runs the new work to its end
     if (this.#isStopped) this.stop();
     else this.#requestFlush();
   }

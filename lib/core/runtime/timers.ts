@@ -72,7 +72,7 @@ export class Timers {
     return nextAt;
   }
 
-  /** Runs what is due. A timer that a one-shot timer sets waits for the next call, even if it is due at once. */
+  /** Runs what is due. A timer that is set by a one-shot timer's callback waits for the next call, even if it is due at once. */
   run(): void {
     const { now } = this.#clock;
     for (const { dueAt, run } of this.#recurring) if (dueAt() <= now) run?.(now);

@@ -20,7 +20,7 @@ export class TokenBucket {
     return this.#tokens >= 0 ? 0 : -this.#tokens / this.#tokensPerMs;
   }
 
-  /** Spends one token if there is one. */
+  /** Spends one token if there is one. Here and below, spending 0 adds the tokens that have arrived. */
   take(now: number): boolean {
     this.spend(0, now);
     if (this.#tokens < 1) return false;

@@ -22,7 +22,6 @@ export function* visitInSteps<T>(
   if (cost > 0) yield cost;
 }
 
-/** For visiting the entries of a map instead of its values. */
 export function entriesOf<K, V>(map: ReadonlyMap<K, V>): { readonly size: number; values(): Iterable<[K, V]> } {
   return { size: map.size, values: () => map.entries() };
 }

@@ -51,7 +51,7 @@ const SHRINK_INTERVAL_MS = 60_000;
 const FREE_BYTES_MIN = 128 * 1024;
 /** History that takes this share of its memory has stopped growing, because new messages evict old ones. */
 const FULL_HISTORY_SHARE = 0.98;
-/** On a nearly full disk, log files are worth a round of snapshots from this share of all files on. */
+/** On a nearly full disk, a round of snapshots is worthwhile once log files take this share of the journal. */
 const LOGS_SHARE_MIN = 1 / 64;
 /** Each start adds a file. Above this number, snapshots replace them. */
 const FILES_MAX = 4 * SHARDS;
@@ -74,12 +74,12 @@ export class Compaction {
   #replaceBelow = 0;
   readonly #nextStep: Timer;
   #retryAt = 0;
-  #shrinkAt = 0;
+  #nextShrinkAt = 0;
   #hasStartedOnFullDisk = false;
   /** When the last rewrite of all files was requested. */
   #replacedAt = 0;
-  /** `Deletions.discarded` at that time. */
-  #discarded = 0;
+  /** `Deletions.staleMarks` at that time. */
+  #staleMarks = 0;
   /** The files have records that the start did not read, because snapshots replace them. They may contain deleted messages. */
   #hasUnreadRecords = false;
 
@@ -104,9 +104,9 @@ export class Compaction {
     this.#debt = bytesOf(files.filter(({ kind, number }) => kind === 'log' && number > newest));
     this.#addedBytes = this.#store.addedBytes;
     this.#hasStartedOnFullDisk = this.#lacksRoom;
-    // the first record may come before the first snapshot
+    // a new record may need room on the disk before the first snapshot would release the reserve
     this.#releaseReserveIfUseful();
-    const hasDeleted = this.#store.deletions.discarded > 0;
+    const hasDeleted = this.#store.deletions.staleMarks > 0;
     if (isDamaged || hasDeleted || files.some(({ kind }) => kind === 'import')) return this.#replaceAll(now);
     this.#replacedAt = now;
     this.#hasUnreadRecords = files.some(({ kind, number }) => kind === 'log' && number < newest);
@@ -119,26 +119,26 @@ export class Compaction {
 
   /** Call it about once a second. */
   check(now: number): void {
-    const mayHoldDeleted = this.#hasUnreadRecords || this.#store.deletions.discarded > this.#discarded;
+    const mayHoldDeleted = this.#hasUnreadRecords || this.#store.deletions.staleMarks > this.#staleMarks;
     const hasDeleted = mayHoldDeleted && now - this.#replacedAt >= DELETED_KEPT_MS;
-    if (hasDeleted || (!this.#isReplacing && this.#mustShrink(now))) this.#replaceAll(now);
+    if (hasDeleted || (!this.#isReplacing && this.#takeShrinkIfDue(now))) this.#replaceAll(now);
     this.#nextStep.setAtLatest(now);
   }
 
-  /** Without new records nothing else would delete what has expired, or what exceeds a smaller memory. */
-  #mustShrink(now: number): boolean {
+  /** Whether to rewrite the files for their number or size. Without new records nothing else would delete what has expired, or what exceeds a smaller memory. */
+  #takeShrinkIfDue(now: number): boolean {
     const { files, freeBytes } = this.#port;
     if (files.length > FILES_MAX) return true;
     const limit = Math.min(this.#budget, (bytesOf(files) + freeBytes) * EARLY_SHARE);
-    if (now < this.#shrinkAt || !this.#hasWaste || this.#peakOf(files) <= limit) return false;
-    this.#shrinkAt = now + SHRINK_INTERVAL_MS;
+    if (now < this.#nextShrinkAt || !this.#hasWaste || this.#peakOf(files) <= limit) return false;
+    this.#nextShrinkAt = now + SHRINK_INTERVAL_MS;
     return true;
   }
 
   #replaceAll(now: number): void {
     this.#flushLog();
     this.#replacedAt = now;
-    this.#discarded = this.#store.deletions.discarded;
+    this.#staleMarks = this.#store.deletions.staleMarks;
     this.#hasUnreadRecords = false;
     this.#replaceBelow = this.#port.lastNumber + 1;
     this.#nextStep.setAt(now);
@@ -152,12 +152,12 @@ export class Compaction {
     if (this.#snapshot !== null) return this.#continueInSlices();
     if (now < this.#retryAt || !this.#isDue()) return;
     if (this.#port.isSavingSnapshot) this.#nextStep.setAt(now + REST_MS);
-    else if (this.#begin()) this.#continueInSlices();
+    else if (this.#tryToBegin()) this.#continueInSlices();
   }
 
   /** A record has been appended to the log file. */
   onWritten(bytes: number): void {
-    // a new channel takes few bytes on disk, but long to restore
+    // the growth in memory counts if it is larger, because a new channel takes few bytes on disk, but long to restore
     const added = Math.max(bytes, this.#store.addedBytes - this.#addedBytes);
     this.#addedBytes = this.#store.addedBytes;
     this.#debt += added;
@@ -186,7 +186,7 @@ export class Compaction {
 
   /** Blocks until the present snapshot, or a new one, is on the disk. Returns false if none could be begun. */
   #saveOneNow(): boolean {
-    if (this.#snapshot === null && !this.#port.isSavingSnapshot && !this.#begin()) return false;
+    if (this.#snapshot === null && !this.#port.isSavingSnapshot && !this.#tryToBegin()) return false;
     this.#write(Number.POSITIVE_INFINITY);
     this.#port.saveSnapshotNow();
     return true;
@@ -279,7 +279,7 @@ export class Compaction {
   // writing a snapshot
 
   /** Begins with the shard whose snapshot is oldest. Returns false if snapshots would only use up the room that new records need. */
-  #begin(): boolean {
+  #tryToBegin(): boolean {
     this.#releaseReserveIfUseful();
     // unlike a failure, this does not wait for `RETRY_MS`: the next record may find room, or a reason to release the reserve
     if (this.#port.freeBytes < this.#neededBytes) return false;

@@ -15,11 +15,12 @@ const LOST = 'lost';
 const REPAIRED_MS = 60_000;
 
 export function noteDamage(store: ChannelStore, { self }: Copies, now: number): void {
-  store.closed.mergeNotes([[DAMAGED + self.id, store.closed.take(store.stampAt(now))]]);
+  const stampAfterAllEntries = store.closed.take(store.stampAt(now));
+  store.closed.mergeNotes([[DAMAGED + self.id, stampAfterAllEntries]]);
 }
 
 /** Notes a loss if the damaged nodes and the unreachable ones may have had all copies of an acknowledged entry. */
-export function judgeDamage(store: ChannelStore, copies: Copies, now: number): void {
+export function noteLossIfUnrepairable(store: ChannelStore, copies: Copies, now: number): void {
   const since = store.stampAt(now) - REPAIRED_MS * STAMPS_PER_MS;
   const damaged = [...store.closed.notes].filter(([name, stamp]) => name.startsWith(DAMAGED) && stamp > since);
   if (damaged.length === 0 || !copies.isMember) return;
@@ -30,7 +31,7 @@ export function judgeDamage(store: ChannelStore, copies: Copies, now: number): v
 }
 
 /** Forgets a loss once all entries from before it would have expired anyway. */
-export function forgetDamage(store: ChannelStore, now: number): void {
+export function forgetExpiredLoss(store: ChannelStore, now: number): void {
   if (lostUpTo(store) < store.stampAt(now - store.limits.longestAgeMs)) store.closed.notes.delete(LOST);
 }
 

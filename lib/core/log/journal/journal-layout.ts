@@ -115,7 +115,7 @@ export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boole
   return kept.take();
 }
 
-/** `slot` is null for notes. A slot summary and the survivors before it count as one part. */
+/** `slot` is null for notes. Survivors (slot-summary.ts) have the slot 'next', and are visited together with the summary that follows them. */
 function visitParts(bytes: Buffer, visit: (slot: Slot | null, start: number, end: number) => void): void {
   for (let at = 0, start = 0; at < bytes.length; ) {
     const slot = slotOfPart(bytes, at);

@@ -1,4 +1,4 @@
-/** Decides at the owner whether a message may set a key, or edit or delete another message. A refusal of null means yes. */
+/** Decides at the owner whether a message may set a key, or edit or delete another message. Each `refusalOf…` returns null if it may. */
 
 import { GROUP_PREFIX } from '../../../wire/client/groups.js';
 import { ANONYMOUS, type AppendResult, type Entry, idToDelete } from '../../../wire/entry/entry.js';
@@ -88,6 +88,7 @@ export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, 
   return message.tagged?.key === undefined ? null : NOT_EDITABLE;
 }
 
+/** Refuses only a deletion that names an edit instead of the edited message. */
 export function refusalOfDeletion(store: ChannelStore, deletion: Entry): AppendResult | null {
   const channel = store.channel(deletion.channel);
   const id = idToDelete(deletion);

@@ -65,7 +65,7 @@ export class KeyUpkeep {
     if (!wasUsed && oldestTombstone === undefined) return;
     this.#run();
     this.#warnIfNearlyFull(now);
-    const hasEvictedTombstones = this.#store.keys.takeWasCrowded();
+    const hasEvictedTombstones = this.#store.keys.takeTombstonesEvicted();
     if (hasEvictedTombstones && this.#ports.health.mayLackEntries) this.#ports.warn?.(TOMBSTONES_EVICTED);
   }
 
@@ -86,7 +86,7 @@ export class KeyUpkeep {
       }
     }
     if (!this.#ports.isTimeKnown()) return;
-    for (const ofChannel of keys.withAge) yield* this.#removeExpired(ofChannel);
+    for (const ofChannel of keys.withExpiringKeys) yield* this.#removeExpired(ofChannel);
     yield* this.#expireTombstones();
   }
 
@@ -111,7 +111,7 @@ export class KeyUpkeep {
     return this.#store.keys.of(channel)?.newestOf(value.key) === value;
   }
 
-  /** Republishes the winning value or edit with a higher version than any reader has, so that all readers agree. */
+  /** Republishes the winning value (without `key`, the newest edit) with a higher version than any reader has, so that all readers agree. */
   #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
     const store = this.#store;
     const keys = store.keys.of(channel);
@@ -142,7 +142,7 @@ export class KeyUpkeep {
   }
 
   /**
-   * What must happen to a bound value. It is removed if its user has left. A user who is only missing may be cut off by
+   * What must happen to a bound value; null if nothing. It is removed if its user has left. A user who is only missing may be cut off by
    * a stall or a partition, so the value is hidden, and shown again when the user is back.
    */
   #changeOfBound(keys: Keys, value: Newest): 'show' | 'hide' | 'remove' | null {
@@ -206,7 +206,7 @@ export class KeyUpkeep {
       const hasValue = value.length > 0;
       const mustStop = !this.#ports.isReadable(channel) || (hasValue && !hasExpired(value.version));
       // recomputes `oldestVersion`; an expired value counts too, because its removal may fail
-      if (hasValue || mustStop) keys.noteVersion(value.version);
+      if (hasValue || mustStop) keys.lowerOldestVersion(value.version);
       if (mustStop) return;
       const isDue = hasValue && this.#isNewest(keys, value);
       if (isDue) this.#remove(keys, value);
@@ -234,16 +234,16 @@ export class KeyUpkeep {
   #warnIfNearlyFull(now: number): void {
     if (now < this.#nextWarningAt) return;
     const { keys } = this.#store;
-    const [fullest] = keys.nearlyFull;
+    const [crowded] = keys.nearlyFull;
     const remedy = 'remove keys, let them expire with keyAge in --channels, or raise';
     const percent = Math.round((100 * keys.reservedBytes) / keys.reservedBytesMax);
     if (keys.isNearlyFull)
       this.#ports.warn?.(
         `keys take ${percent} % of their memory, which is half of --history-memory, and new ones are refused with keys-full: from 75 % those of the heaviest users, and at 100 % all; ${remedy} it`,
       );
-    else if (fullest !== undefined)
+    else if (crowded !== undefined)
       this.#ports.warn?.(
-        `the channel ${JSON.stringify(fullest.channel)} has ${fullest.count} of its ${fullest.limits.keys} keys, and beyond that new ones are refused with keys-full; ${remedy} --keys`,
+        `the channel ${JSON.stringify(crowded.channel)} has ${crowded.count} of its ${crowded.limits.keys} keys, and beyond that new ones are refused with keys-full; ${remedy} --keys`,
       );
     else return;
     this.#nextWarningAt = now + WARNING_INTERVAL_MS;

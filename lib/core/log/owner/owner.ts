@@ -61,7 +61,7 @@ export class Owner {
   #isPaused = false;
   /** When this node last began to serve a slot, or lost one. */
   #slotsChangedAt = Number.NEGATIVE_INFINITY;
-  /** The entries with `while: 'connected'` that were appended since the last `takeBound`. */
+  /** The entries with `while: 'connected'` that were appended since the last `takeBoundValues`. */
   #bound: Entry[] = [];
   /** When each recent claim (a publish with `ifAbsent`) was refused, by `nameOfClaim`. */
   readonly #refusedClaims = new Map<string, number>();
@@ -113,7 +113,7 @@ export class Owner {
     return this.#isPaused;
   }
 
-  takeBound(): readonly Entry[] {
+  takeBoundValues(): readonly Entry[] {
     return this.#bound.length === 0 ? NONE_BOUND : this.#bound.splice(0);
   }
 
@@ -149,7 +149,7 @@ export class Owner {
     const refusedByRules = this.#refusalByKeyRules(request.entry, slot);
     if (refusedByRules === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
     if (refusedByRules !== null) return this.#refuse(request, channel, refusedByRules);
-    if (request.entry.ifAbsent && this.#wasRefused(request)) return request.done(KEY_EXISTS);
+    if (request.entry.ifAbsent && this.#wasClaimRefused(request)) return request.done(KEY_EXISTS);
     if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
     channel ??= this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now);
     this.#appendToLog(request, channel, now);
@@ -171,7 +171,7 @@ export class Owner {
   }
 
   /** Whether another attempt of this claim was refused. The caller may have seen that, so this one must fail too. */
-  #wasRefused({ entry, firstTriedAt }: EntryRequest): boolean {
+  #wasClaimRefused({ entry, firstTriedAt }: EntryRequest): boolean {
     // + 1, because the age of a request travels rounded to a millisecond
     return firstTriedAt + 1 < (this.#refusedClaims.get(nameOfClaim(entry)) ?? Number.NEGATIVE_INFINITY);
   }
@@ -189,7 +189,7 @@ export class Owner {
     this.#answerDuplicate({ entry, firstTriedAt, done }, channel!, address, now);
   }
 
-  /** Decides on a message whose number or id the channel has, or had. */
+  /** Decides on a message whose number or id the channel has, or had: acknowledge it as a duplicate, store it again, or refuse it. */
   #judgeDuplicate(
     { entry, firstTriedAt }: EntryRequest,
     channel: Channel,
@@ -256,7 +256,7 @@ export class Owner {
     return this.#copies.requiredHolders === 2 && !channel.isBehind && !channel.hasDuplicates;
   }
 
-  /** A log ends when it is full, or when another owner has begun a newer log and this log's entries are all committed. */
+  /** False if the log has ended: it is full, or another owner has begun a newer log and this log's entries are all committed. */
   #mayAppend(slot: SlotState, own: SlotLog): boolean {
     return own.end < S_MAX && (!slot.isOwnOutdated || this.#delivery.hasUncommitted(own));
   }
@@ -268,8 +268,7 @@ export class Owner {
     let name: LogId;
     do name = newLogName(time, this.#ports.random.name(4));
     while (slot.findLog(name) !== undefined);
-    const isOwn = true;
-    const log = this.#store.addLog(name, slot, { node: id, generation }, now, isOwn);
+    const log = this.#store.addLog(name, slot, { node: id, generation }, now, /* isOwn */ true);
     this.#journal?.onLogBegun(log);
     return log;
   }

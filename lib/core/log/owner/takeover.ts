@@ -51,6 +51,7 @@ const SLOTS_PER_ROUND = 64;
 /** After a round, this node rests for this many times as long as the round took. */
 const REST_FACTOR = 2;
 const ROUND_INTERVAL_MS_MAX = 40;
+/** The time within which all gained slots are asked about. */
 const ALL_ROUNDS_MS = { afterJoinOrDrain: 1_500, afterFailure: 120 } as const;
 
 type TakeoverPorts = ChannelsPorts & { readonly health: ClusterHealth };
@@ -159,7 +160,7 @@ export class Takeover {
    * Call it when this node regains its lease, because another node may have owned its slots meanwhile. Publishes and
    * reads pause for one round, so that this node recognises messages that the other owner has stored.
    */
-  askAgain(now: number): void {
+  pauseAndAskAgain(now: number): void {
     const slots = this.#copies.servedSlots();
     if (slots.length === 0) return;
     this.#owner.pause();
@@ -246,9 +247,9 @@ export class Takeover {
       if (leasedSlots.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...leasedSlots] }, peer);
   }
 
-  /** Stops waiting for peers that have failed. During the pause of `askAgain`, a new round also asks the peers that are back. */
+  /** Stops waiting for peers that have failed. During the pause of `pauseAndAskAgain`, a new round also asks the peers that are back. */
   onTable(now: number): void {
-    if (this.#owner.isPaused) this.askAgain(now);
+    if (this.#owner.isPaused) this.pauseAndAskAgain(now);
     for (const round of [...this.#rounds.values()]) {
       for (const peer of round.waitingFor) if (!peer.isLive) round.waitingFor.delete(peer);
       this.#endIfAnswered(round, now);
@@ -259,7 +260,7 @@ export class Takeover {
     const { request, waitingFor } = round;
     this.#rounds.delete(request);
     round.timeout.cancel();
-    // usually empty after `askAgain`, whose slots are served already
+    // usually empty after `pauseAndAskAgain`, whose slots are served already
     const slots = round.slots.filter((slot) => this.#copies.role(slot) === ROLE.takingOver);
     if (waitingFor.size > 0) {
       const slotsWithoutLogs = new Set(slots.filter((slot) => !this.#store.findSlot(slot)?.logs.length));
@@ -297,7 +298,7 @@ export class Takeover {
     this.#copies.serve(number);
     const slot = this.#store.findSlot(number);
     for (const channel of slot?.channels ?? []) {
-      this.#store.checkLimit(channel);
+      this.#store.updateOverLimit(channel);
       this.#delivery.onServed(channel);
     }
     for (const log of slot?.logs ?? []) this.#delivery.recheckCommit(log);

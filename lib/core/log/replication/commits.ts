@@ -21,7 +21,7 @@ import type { Copies } from './copies.js';
 import type { SyncBarrier } from './sync-barrier.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
-/** Shared, so it must not be changed. */
+/** Shared, so it must not be changed. `appended` returns a new list in place of an empty one. */
 const NO_ENTRIES: Entry[] = [];
 
 /** In a channel of up to this many entries, `#skipUnread` would save nothing. */
@@ -149,7 +149,7 @@ export class Delivery {
     this.#gaps.delete(channel);
     // a clear among the missed entries may have become known only after the gap
     this.#ports.gapFound(channel.name, channel.removalReason === 'reset' ? { ...gap, reason: 'reset' } : gap, now);
-    this.#store.onMissed(channel, channel.removedStamp || channel.lastStamp);
+    this.#store.reportMissedIfLate(channel, channel.removedStamp || channel.lastStamp);
   }
 
   /** Commits what enough nodes hold by now, and delivers it. */
@@ -197,7 +197,7 @@ export class Delivery {
       // A publish that has already got an error may be committed only after a very long partition. By then its entry may have
       // expired, and so may a deletion of it. So the entry goes through `#catchUp`, like an entry from a peer.
       if (next.isAnswered && stamp < this.#store.stampAt(now - channel.limits.ageMs)) this.onEntryReceived(channel);
-      // earlier entries wait for delivery, so `#catchUp` delivers this one after them
+      // if earlier entries wait for delivery, `#catchUp` delivers this one after them
       if (channel.isBehind) continue;
       const part = channel.partOf(log);
       if (channel.hasDuplicates && this.#mustSkip(channel, this.#store.entries.addressOf(channel, log, s))) {
@@ -212,8 +212,8 @@ export class Delivery {
     const { entries, deletions } = this.#store;
     const isDelivered = (address: number): boolean => entries.isDelivered(channel, address);
     const hasReaders = this.#ports.hasReaders(channel.name);
-    const hasRemoved = this.#retention.removeLongExpired(channel, now);
-    if (hasRemoved && !channel.isBeingTakenOver) this.addGap(channel, now);
+    const hasRemovedExpired = this.#retention.removeLongExpired(channel, now);
+    if (hasRemovedExpired && !channel.isBeingTakenOver) this.addGap(channel, now);
     if (channel.length > SHORT_CHANNEL_ENTRIES && (!hasReaders || channel.isBeingTakenOver))
       this.#skipUnread(channel, hasReaders, now);
     let isBehind = false;
@@ -236,6 +236,7 @@ export class Delivery {
       // if readers lack the channel's previous entry in this log, retention has removed it
       const lackedPrevious = channel.setDelivered(part, previous);
       if (lackedPrevious) this.addGap(channel, now);
+      // readers would apply a late deletion to newer messages that they already have, so they must start over
       const isLateDeletion = channel.hasDeletions && deletions.isLate(channel, i, isDelivered);
       if (isLateDeletion) this.addGap(channel, now, 'reset');
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
@@ -335,7 +336,7 @@ export class Delivery {
   hedge(now: number): void {
     for (const [, pending] of this.#uncommitted) {
       const { since, log, s } = pending.peek()!;
-      if (!this.#copies.addNextCopy(log, s, now - since, now)) continue;
+      if (!this.#copies.addCopyIfLate(log, s, now - since, now)) continue;
       this.#hedges++;
       this.#copies.replicateSlot(this.#store.slot(log.slot.number), now);
     }

@@ -229,7 +229,7 @@ export class Copies {
   }
 
   /**
-   * How many peers have to confirm this node's lease: none if too few peers are running to commit without this node. A joining
+   * How many peers have to confirm this node's lease: none if the running peers are too few to commit without this node. A joining
    * node may not know all members yet, so it needs at least one witness if any peer is running.
    */
   get witnessesNeeded(): number {
@@ -253,7 +253,7 @@ export class Copies {
     return slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end);
   }
 
-  /** Deletes the progress of former holders, because they discard the slot, and the message that says so may be lost. */
+  /** Forgets what former holders have confirmed, because they discard the slot, and their notice of that may be lost. */
   resetFormerHolders(slot: SlotState): void {
     const targets: readonly Replica[] = this.targetsOf(slot);
     for (const log of slot.logs) {
@@ -307,7 +307,7 @@ export class Copies {
     }
   }
 
-  /** Queues for each target what it lacks of the log. */
+  /** Queues for each of `targetsOf` what it lacks of the log. */
   replicateLog(log: SlotLog, now: number): void {
     for (const peer of this.targetsOf(log.slot)) {
       if (!peer.isUp) continue;
@@ -344,7 +344,7 @@ export class Copies {
     return first !== null && first.id === forwarder ? first : null;
   }
 
-  /** The copy that gets a new entry first: the forwarder, unless it is slow or the commit needs another zone. */
+  /** The copy that gets a new entry first: the forwarder, unless it is slow or the commit needs another zone. Null if no copy is preferred. */
   #firstCopy(targets: readonly Peer[], forwarder: NodeId | undefined, now: number): Peer | null {
     const { otherZones } = this;
     let first: Peer | null = null;
@@ -357,7 +357,7 @@ export class Copies {
   }
 
   /** Gives a copy to one more node if the commit of entry `s` is late, and returns whether it did. */
-  addNextCopy(log: SlotLog, s: number, waitedMs: number, now: number): boolean {
+  addCopyIfLate(log: SlotLog, s: number, waitedMs: number, now: number): boolean {
     const { slot } = log;
     if (waitedMs < this.#options.hedgeMs || (this.#extraCopies.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax)
       return false;

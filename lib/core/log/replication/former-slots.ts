@@ -40,7 +40,7 @@ export class FormerSlots {
    * Discards the rest of a partly discarded slot. Call it before a table changes, a peer connects or entries arrive,
    * because peers still assume that this node has the removed entries, and would not send them again.
    */
-  finish(): void {
+  finishDiscarding(): void {
     const slot = this.#discarding;
     this.#discarding = null;
     if (slot === null || !this.#copies.hasHandedOver(slot)) return;
@@ -49,7 +49,7 @@ export class FormerSlots {
     const refused = slot.logs.map((log) => ({ ...log.held, heldUpTo: 0 }));
     for (const peer of this.#copies.peers)
       if (peer.isUp) peer.queueMessage({ type: 'confirm', batch: NO_BATCH, refused });
-    this.#store.giveUp(slot, this.#slices.now);
+    this.#store.discardSlot(slot, this.#slices.now);
   }
 
   *#checkInSteps(onDiscarded: () => void): Generator<number, void> {
@@ -74,11 +74,11 @@ export class FormerSlots {
         yield COST.update;
       }
     }
-    this.finish();
+    this.finishDiscarding();
     yield 10 * COST.channel;
   }
 
-  /** A slot that still gets entries is an extra copy, on which commits may depend. */
+  /** Also updates `#quiet`. A slot that still gets entries is not due, because it is an extra copy, on which commits may depend. */
   #isDue(slot: SlotState): boolean {
     const { now } = this.#slices;
     if (this.#copies.isHolder(this.#copies.self.id, slot.number)) {

@@ -47,7 +47,7 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   store.deletions.onRemovedClearing(channel, removed.clearedStamp, now);
   if (hasMissed) {
     store.removeUpTo(channel, removed.removedStamp, now);
-    store.onMissed(channel, removed.removedStamp);
+    store.reportMissedIfLate(channel, removed.removedStamp);
   }
   store.deduplicator.learnRemoved(channel, removed.producers, now);
 }
@@ -57,7 +57,8 @@ export function writeSummary(store: ChannelStore, slot: SlotState, followsAllVal
   const survivors: Survivor[] = [];
   for (const channel of slot.channels)
     if (channel.length > 0) survivors.push([summaryName(channel.name), store.entries.stampOf(channel.at(0)!)]);
-  for (const kept of store.keys.keptIn(slot.number)) survivors.push([kept.summaryName, 0]);
+  for (const kept of store.keys.keptIn(slot.number))
+    survivors.push([kept.summaryName, /* stamp, unused for a key */ 0]);
   if (survivors.length > LIMITS.summaryNamesMax) return;
   const logs = new Map<string, SeenLog>();
   for (const [id, { end, stamp }] of slot.forgottenLogs)

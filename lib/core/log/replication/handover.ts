@@ -14,7 +14,7 @@ import { NO_REQUEST, type Peer } from './peer.js';
 
 /** How often a joining node repeats its requests, and a leaving node its offers, which ask a peer how much of a log it holds. */
 const REPEAT_INTERVAL_MS = 300;
-/** Slots per request of a joining node, so that no answer takes long. Four times as many if they have few logs. */
+/** Slots per request of a joining node, so that no answer takes long. Four times as many after an answer with few logs. */
 const SLOTS_PER_REQUEST = 128;
 /** A joining node does not wait for the last entries of each log, up to this many, because logs keep growing. */
 const MISSING_ENTRIES_MAX = 100;
@@ -33,7 +33,7 @@ export interface Unconfirmed {
 
 /** How far a joining node has got with one peer. */
 interface Fetch {
-  /** How many of `#slots` have arrived; null before the first step. Invariant: done ≤ end ≤ `#slots.length`. */
+  /** How many of `#slots` have arrived; null until the first request is complete. Invariant: done ≤ end ≤ `#slots.length`. */
   done: number | null;
   /** The current request covers `#slots` from `done` up to this index. */
   end: number;
@@ -104,7 +104,7 @@ export class Handover {
   /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
   fetchMissing(now: number): void {
     if (this.#beganAt === null) return;
-    // peers send the slots in their own order, so those of the current request may come last
+    // any old entry counts as progress: peers send the slots in their own order, so those of the current request may come last
     if (this.#store.takeOldestReceivedTime() < this.#timeAt(this.#beganAt)) this.#progressAt = now;
     for (const id of this.#sources) {
       const peer = this.#copies.peer(id);
@@ -134,7 +134,7 @@ export class Handover {
   #advance(peer: Peer, fetch: Fetch): void {
     if (this.#isDone(fetch)) return;
     if (fetch.held !== null) {
-      const missing = this.#missingOf(fetch.held);
+      const missing = this.#countAwaitedEntries(fetch.held);
       if (missing < fetch.missing) this.#progressAt = this.#slices.now;
       fetch.missing = missing;
       if (missing === 0) {
@@ -151,8 +151,7 @@ export class Handover {
     peer.queueMessage({ type: 'ask', request: fetch.request, slots, held: this.#store.heldOf(slots) });
   }
 
-  /** How many entries of these logs this node still has to wait for. */
-  #missingOf(held: readonly HeldLog[]): number {
+  #countAwaitedEntries(held: readonly HeldLog[]): number {
     let missing = 0;
     for (const { slot, logId, heldUpTo } of held) {
       const log = this.#store.log(slot, logId);

@@ -55,7 +55,7 @@ export class Lease {
     this.#leaseMs = leaseMs;
     this.#ports = ports;
     this.#renewal = ports.timers.after(0, (now) => this.#renew(now));
-    // after a stall, the lease must lapse before any other timer of the channels acts
+    // runs whenever a timer wakes the node, because after a stall the lease must lapse before any other timer of the channels acts
     ports.timers.every(0, (now) => this.update(now), NOT_URGENT);
   }
 
@@ -93,10 +93,7 @@ export class Lease {
     return this.#refusesUntil;
   }
 
-  /**
-   * Whether `update` has yet to handle a loss. A lost lease is lost again if a new stall kept `update` from running for a
-   * period.
-   */
+  /** Whether `update` has yet to handle a loss. A lost lease is lost again if a new stall kept `update` from running for a period. */
   #isNewlyLost(now: number): boolean {
     const isLossKnown = this.#state === 'lost' && now - this.#lapsedAt < this.#leaseMs;
     return !isLossKnown && this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
@@ -140,7 +137,7 @@ export class Lease {
     this.#askedAt.set(request, now);
     for (const [earlier, askedAt] of this.#askedAt) if (now - askedAt >= this.#leaseMs) this.#askedAt.delete(earlier);
     const isOverdue = now - this.#confirmedAt! > 1.5 * intervalMs;
-    const linked = this.#peersByLastAnswer();
+    const linked = this.#linkedByLatestAnswer();
     // the spare peers rotate, because the first ones may all be unreachable
     const from = needed + ((request * SPARE_PEERS) % Math.max(1, linked.length - needed));
     const spare = isOverdue ? [...linked.slice(from), ...linked.slice(needed, from)].slice(0, SPARE_PEERS) : [];
@@ -157,7 +154,7 @@ export class Lease {
     // while this node had no lease, nodes that it does not know yet may have got its slots
     if (!this.isHeld && !hasSameTable) return this.#renewal.setAtLatest(now + this.#leaseMs / RETRIES_PER_LEASE);
     this.#answered.set(peer, askedAt);
-    const oldestWitness = this.#peersByLastAnswer()[Math.max(1, this.#copies.witnessesNeeded) - 1];
+    const oldestWitness = this.#linkedByLatestAnswer()[Math.max(1, this.#copies.witnessesNeeded) - 1];
     this.#confirm(oldestWitness === undefined ? Number.NEGATIVE_INFINITY : this.#answeredAt(oldestWitness), now);
   }
 
@@ -173,8 +170,7 @@ export class Lease {
     this.#ports.onRegained(now);
   }
 
-  /** The linked peers, beginning with the one that has answered last. */
-  #peersByLastAnswer(): Peer[] {
+  #linkedByLatestAnswer(): Peer[] {
     const linked = this.#copies.livePeers().filter(({ isUp }) => isUp);
     // the difference is NaN if neither peer has ever answered
     return linked.sort((a, b) => this.#answeredAt(b) - this.#answeredAt(a) || 0);

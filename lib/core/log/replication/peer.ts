@@ -15,7 +15,7 @@ import type { SlotState } from '../storage/slot.js';
 import type { SendTimes } from './send-times.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
-/** The `request` of a message that neither answers an `ask` nor is matched with an answer. Requests and batches count from 1. */
+/** The `request` of an `inventory` that answers no `ask`, or of an `ask` whose answer is not awaited. Requests and batches count from 1. */
 export const NO_REQUEST = 0;
 export const NO_BATCH = 0;
 const AT_ONCE = 0;
@@ -192,6 +192,7 @@ export class Peer implements Replica {
     return mustWait ? NEVER : this.#backlogAt;
   }
 
+  /** Only for a joining peer: see `OVERDUE_MS`. Before the first round trip, any missing confirmation counts as overdue. */
   get #isOverdueAtNextStep(): boolean {
     if (this.#isLive || this.#backlogBytesInFlight === 0) return false;
     const waitedMs = this.#backlogAt - this.#inFlight.peek()!.sentAt;

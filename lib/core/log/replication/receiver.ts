@@ -114,7 +114,7 @@ export class Receiver {
       } else if (part === PART.run) {
         this.#openRun(peer, readRun(bytes, at, length), now);
         isNew = !this.#isInRepeatedRun;
-      } else if (part === PART.removed) this.#learn(peer, readFacts(bytes, at, length), now);
+      } else if (part === PART.removed) this.#learnFacts(peer, readFacts(bytes, at, length), now);
       else isNew = this.#receiveKept(peer, bytes, at, now);
       if (!isNew) {
         if (at > pendingFrom) forJournal.push(bytes.subarray(pendingFrom, at));
@@ -139,7 +139,7 @@ export class Receiver {
     if (this.#refusedSlots.has(slot)) return;
     if (this.#acceptsHoles && run === null) this.#skipLostEntries(slot, entry.log, s, null, now);
     const log = run === null ? (this.#store.findSlot(slot)?.logOf(entry) ?? null) : run.log;
-    if (log === null) return this.#refuse(peer, slot, entry.log, 0);
+    if (log === null) return this.#refuse(peer, slot, entry.log, /* heldUpTo */ 0);
     if (run === null) {
       if (s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
       this.#storeEntry(log, entry, now);
@@ -161,13 +161,13 @@ export class Receiver {
     this.#ports.received?.(channel.name, now);
   }
 
-  /** Returns false if the value must stay out of the journal. */
+  /** Receives a key's value or a deletion that has left the history. Returns false if it must stay out of the journal. */
   #receiveKept(peer: Peer | null, bytes: Buffer, at: number, now: number): boolean {
     const entry = this.#entry.readChecked(bytes, at, bytes.length);
     if (keptNameOf(entry) === undefined || !isLogId(entry.log)) malformed('kept entry');
     if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
     // values from the journal always count as new, because before format 5 later entries of their log may precede them
-    const isNew = peer === null || !this.#store.hasHad(entry);
+    const isNew = peer === null || !this.#store.isRedundantValue(entry);
     if (isNew) this.#store.addKept(entry, now);
     return isNew;
   }
@@ -219,13 +219,13 @@ export class Receiver {
     const address = log.recentAddress(entry.s);
     const held = address !== undefined && this.#store.entries.isHeld(address) ? this.#store.entries.at(address) : null;
     // the journal gets the whole push, and with it the text of an entry that this node has already erased or removed
-    if (held === null || held.isErased) this.#store.deletions.onDiscarded();
+    if (held === null || held.isErased) this.#store.deletions.markJournalStale();
     if (held === null) return;
     if (held.stamp !== entry.stamp || held.length !== entry.length)
       throw new Contradiction(`log ${log.id} has two different entries with the number ${entry.s}`);
   }
 
-  #learn(peer: Peer | null, facts: Facts, now: number): void {
+  #learnFacts(peer: Peer | null, facts: Facts, now: number): void {
     if (peer !== null && 'slot' in facts && !this.#copies.slotExists(facts.slot)) malformed('no such slot');
     switch (facts.type) {
       case 'removed':
@@ -238,7 +238,7 @@ export class Receiver {
         this.#survivors = [];
         return;
       case 'ids':
-        // a file may be read when these ids have long been free
+        // the ids of removed messages expire, and a journal may be read long after it was written
         if (facts.stamp < this.#store.stampAt(now - this.#store.options.idTtlMs)) return;
         if (peer === null) this.#store.deduplicator.restoreRemovedIds(facts.slot, facts.hashes);
         else this.#store.deduplicator.learnRemovedIds(facts.slot, facts.hashes);
@@ -315,7 +315,7 @@ export class Receiver {
     return this.#asks.reduce((at, { dueAt }) => Math.min(at, dueAt), Number.POSITIVE_INFINITY);
   }
 
-  answerAsks(includes: (peer: Peer) => boolean, now: number): void {
+  answerWaitingAsks(includes: (peer: Peer) => boolean, now: number): void {
     const asks = this.#asks.filter(({ peer }) => includes(peer));
     this.#asks = this.#asks.filter(({ peer }) => !includes(peer));
     for (const { peer, ask } of asks) if (peer.isUp) this.#answer(peer, ask, now);
@@ -344,7 +344,7 @@ export class Receiver {
       if (slot === undefined || slot.logs.length === 0) continue;
       this.#copies.addExtraCopy(slot, peer, now);
       for (const log of slot.logs) {
-        // the peer does not hold a log that it did not list; for the others this changes nothing
+        // records that the peer has none of a log that it did not list; for a listed log, the peer's own figure stays
         log.progressOf(peer).onConfirmed(0);
         if (heldHere.length < LIMITS.digestItemsMax) heldHere.push(log.held);
       }

@@ -146,7 +146,7 @@ export class Sender {
     return s > log.end;
   }
 
-  /** Adds as much as fits of what the peer lacks of the slot. Returns false if more is left. */
+  /** Adds as much as fits of what the peer lacks of the slot. Returns false if the caller must come back for the rest. */
   #addSlot(peer: Peer, slot: SlotState, bytesMax: number, lastEntries: LastEntry[]): boolean {
     const logsToAskAbout = slot
       .logsToSend(peer)
@@ -165,15 +165,15 @@ export class Sender {
   /** Lets the peer answer the publish, which two nodes hold once the peer has the entry. Call it after sending the push. */
   #delegate(peer: Peer, publish: WaitingPublish): void {
     const { request, log, s, isAnswered } = publish;
-    if (!isAnswered && log.progressOf(peer).next > s) request.ackDelegate!.delegate(publish.success(2));
+    if (!isAnswered && log.progressOf(peer).next > s) request.ackDelegate!.delegate(publish.success(/* copies */ 2));
   }
 
   // what copies have not confirmed
 
   /** Asks copies that were sent everything, but have not confirmed it, how much they hold. Lost entries are then sent again. */
-  sync(slot: SlotState, now: number): void {
+  runAntiEntropy(slot: SlotState, now: number): void {
     for (const log of slot.logs) {
-      log.clearRecent();
+      log.clearRecentIfConfirmed();
       for (const peer of this.#copies.targetsOf(slot)) {
         const progress = log.progressOf(peer);
         if (peer.isUp && progress.match < log.end && progress.next > log.end) peer.queueOffer(log);

@@ -112,7 +112,7 @@ export function copySlot(
     if (needsSummary) writeSummary(store, slot, isFirstPush, pieces);
     if (needsSummary) for (const ofLog of lagging) ofLog.onSummarySent();
     if (hasHoles && ids.left > 0) {
-      // a removed message may have a second hash, which says for example that it was deleted
+      // twice `spanned`, because a removed message may have a second hash, which says for example that it was deleted
       const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * spanned, ids.left));
       ids.left -= hashes.length;
       pieces.addIds(slot.number, slot.lastStamp, hashes);
@@ -134,7 +134,7 @@ export function copySlot(
   return new Set(lastRuns.keys());
 }
 
-/** Values that are in no log go first, or the peer would confirm logs without them. Returns false if the budget runs out first. */
+/** Kept values, which have left the history, go before the logs, or the peer would confirm logs without them. Returns false if the budget runs out first. */
 function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: number, pieces: Pieces): boolean {
   const progress = slot.logs.map((log) => log.progressOf(peer));
   const lengthMax = pieces.length + budget;

@@ -8,7 +8,7 @@ import type { ChannelsPorts, JournalPort } from '../ports.js';
 import type { SlotLog } from '../storage/log.js';
 import { NO_REQUEST, type Peer } from './peer.js';
 
-/** A node stops after this many calls of `check` without a finished fsync, if other nodes can take over. */
+/** A node stops after this many calls of `failIfStuck` without a finished fsync, if other nodes can take over. */
 const STUCK_CHECKS_MAX = 10;
 
 interface Waiting {
@@ -37,8 +37,7 @@ export class SyncBarrier {
     return this.#waiting.length > 0 && this.#waiting.peek()!.upTo <= this.#port.synced;
   }
 
-  /** Runs the actions whose fsync has finished. */
-  release(): void {
+  releaseSynced(): void {
     while (this.hasWork) {
       this.#stuckChecks = 0;
       this.#waiting.shift()!.action();
@@ -73,7 +72,7 @@ export class SyncBarrier {
   }
 
   /** Call it about once a second. Counting calls instead of time keeps a stalled process from blaming its disk. */
-  check(canBeReplaced: boolean): void {
+  failIfStuck(canBeReplaced: boolean): void {
     this.#stuckChecks = this.#waiting.length === 0 || this.hasWork ? 0 : this.#stuckChecks + 1;
     if (this.#stuckChecks > STUCK_CHECKS_MAX && canBeReplaced)
       this.#port.fail(`fsync has not finished in ${STUCK_CHECKS_MAX} s, so this node stops and the others take over`);

@@ -13,7 +13,7 @@ import type { ChannelStore } from '../storage/store.js';
 const COST_PER_ADDED_BYTE = 1 / 16;
 /** Entries are moved together without delay when the space between them exceeds this share of the memory for history. */
 const WASTED_SHARE_MAX = 1 / 4;
-/** Each round in bulk aims at only a share of the excess, because old messages may take more memory for their length than others. */
+/** Each round of `#evictInBulk` aims at only a `share` of the excess, because removing old messages may free more memory than their lengths suggest. */
 const BULK = { rounds: 3, share: 3 / 4, excessMin: 1 / 100 } as const;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** In place of a user's key in `UserBytes`. */
@@ -74,7 +74,7 @@ export class Eviction {
     // the search begins again, because it has passed entries that could not be removed yet, or were moved
     this.#cursors.delete(ANY_USER);
     this.keepUp();
-    if (this.#store.entries.isWasteful) this.#compact(0);
+    if (this.#store.entries.isWasteful) this.#compact(/* budget to spend at once */ 0);
   }
 
   get #isFull(): boolean {
@@ -118,7 +118,7 @@ export class Eviction {
     }
   }
 
-  /** Evicts the oldest messages of a user. Earlier messages of other users in the same channels are evicted too. */
+  /** Evicts the oldest messages of a user, or of `ANY_USER`. Earlier messages of other users in the same channels are evicted too. */
   *#evictOldest(user: number | null): Generator<number, void> {
     const store = this.#store;
     const { entries, userBytes } = store;
@@ -164,7 +164,7 @@ export class Eviction {
     const store = this.#store;
     const { userOverhead } = store;
     for (let left = store.channelCount; this.#isFull && userOverhead.hasHeavyUsers && !this.#isOverheadStuck; left--) {
-      const channel = this.#nextChannel();
+      const channel = this.#nextChannelInCycle();
       if (channel === undefined) return;
       if (channel.length === 0 && userOverhead.isHeavy(channel.soleUser)) store.evictChannel(channel);
       else if (channel.producers.size > 1) yield* this.#evictProducers(channel);
@@ -184,8 +184,7 @@ export class Eviction {
     }
   }
 
-  /** Cycles through all channels. */
-  #nextChannel(): Channel | undefined {
+  #nextChannelInCycle(): Channel | undefined {
     const next = this.#channelCursor?.next();
     if (next?.done === false) return next.value;
     this.#channelCursor = this.#store.channels[Symbol.iterator]();

@@ -12,7 +12,7 @@ import type { Keys } from '../storage/keys/keys.js';
 import { type KeptLimits, longerOf, type OtherLimits } from '../storage/longest-limits.js';
 import type { ChannelStore } from '../storage/store.js';
 
-/** Above this share of the memory, less is kept for members whose limits are unknown. The rest is room for new messages. */
+/** Above this share of the memory, the guess for the unknown limits of other members is lowered. The rest is room for new messages. */
 const FULL_SHARE = 0.95;
 
 /** Messages, or for `keyAgeMs` values of keys, that one limit removes. `isOfRule`: their channels have a rule of their own. */
@@ -55,7 +55,7 @@ export class LimitChanges {
   setOthers(others: OtherLimits, budget = 0): void {
     const store = this.#store;
     const keyAgeMsOf = ({ channel, limits }: Keys): number => store.limits.keyAgeMsOf(channel, limits.keyAge!);
-    const keyAges = [...store.keys.withAge].map((keys) => [keys, keyAgeMsOf(keys)] as const);
+    const keyAges = [...store.keys.withExpiringKeys].map((keys) => [keys, keyAgeMsOf(keys)] as const);
     store.limits.setOthers(others);
     for (const [keys, beforeMs] of keyAges) this.#countExpiring(keys, keyAgeMsOf(keys), beforeMs);
     if (store.channelCount === 0) return;
@@ -64,8 +64,8 @@ export class LimitChanges {
     this.#beginShortening(budget);
   }
 
-  /** Lowers the guess for unknown limits while memory is nearly full. Call it before eviction. */
-  makeRoom(budget = 0): void {
+  /** While the limits of some members are unknown, this node keeps more, by a guess (longest-limits.ts). Call this before eviction. */
+  lowerGuessIfFull(budget = 0): void {
     const store = this.#store;
     while (store.limits.isGuessing && !this.#isShortening && this.#isFull) {
       store.limits.lowerGuess();
@@ -128,7 +128,7 @@ export class LimitChanges {
         while (!this.#hasChanged && this.#removeFirstIfOver(channel, limits)) yield COST.item;
         if (this.#hasChanged) break;
         channel.setLimits(limits);
-        store.checkLimit(channel);
+        store.updateOverLimit(channel);
         yield COST.check;
       }
     }

@@ -48,8 +48,8 @@ export class Retention {
       // cluster's time is known, because a wrongly free id only stores a retry twice, but a wrongly taken one loses a message.
       const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
       while (store.isOverLimit(channel) && store.mayRemoveFirst(channel))
-        store.removeFirst(channel, 'size', now, store.entries.stampOf(channel.at(0)!) < longExpired);
-      store.checkLimit(channel);
+        store.removeFirst(channel, 'size', now, /* freesId */ store.entries.stampOf(channel.at(0)!) < longExpired);
+      store.updateOverLimit(channel);
     }
   }
 
@@ -62,7 +62,6 @@ export class Retention {
     this.#sweep(budget);
   }
 
-  /** Checks all channels at once. */
   sweepAll(): void {
     this.#channelsDue = Number.POSITIVE_INFINITY;
     this.#sweep(Number.POSITIVE_INFINITY);
@@ -108,7 +107,7 @@ export class Retention {
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
     if (channel.length === 0) return false;
     const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
-    // until the cluster's time is known, only a later message that reuses an id proves how much time has passed
+    // until the cluster's time is known, the local date may be wrong; a message that reuses an expired id proves that its own stamp has passed
     const surelyPassed = this.#ports.isTimeKnown()
       ? stampNow
       : Math.min(stampNow, this.#store.deduplicator.idUsedAgainAt(channel));

@@ -20,13 +20,16 @@ import type { KeptLimits } from './longest-limits.js';
 import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 
-/** The `askedAt` of a deletion that another process has stored, whose clock may differ. No publish counts as earlier. */
+/** The `askedAt` of a deletion that another process has stored, whose clock may differ. No publish counts as tried before such a deletion. */
 export const ASKED_ELSEWHERE = Number.NEGATIVE_INFINITY;
+
+/** The `id` of a clearing, which is the deletion of a channel's whole history. */
+export const ALL_MESSAGES = null;
 
 /** Deletes messages that come before it in the channel's order. */
 export interface Deletion {
   readonly stamp: number;
-  /** The id of the message to delete; null for all, which is called a clearing. */
+  /** The id of the message to delete, or `ALL_MESSAGES`. */
   readonly id: string | null;
   /** When the app asked for it, by this node's monotonic clock. */
   readonly askedAt: number;
@@ -77,13 +80,13 @@ export class Channel {
   #endStamp = 0;
   #isEndWithoutContent = false;
   #deliveredStamp = 0;
-  /** Caches `othersInHead` for one log, which is null if the text is outdated. */
+  /** Caches `othersInHead` for `#othersInHeadLog`. Setting that log to null invalidates the cache. */
   #othersInHead = '';
   #othersInHeadLog: SlotLog | null = null;
   #removalReason: GapReason = 'size';
   #isBehind = false;
   #isBeingTakenOver = false;
-  /** Starts as a number, or V8 would create an object for each value. */
+  /** Initialized here although the constructor sets it: if it began as undefined, V8 would box each value. */
   #lastEntryAt = 0;
   #soleUser = NO_USER;
 
@@ -175,7 +178,7 @@ export class Channel {
     return this.#deletions !== null || this.#clearedStamp > this.#removedStamp;
   }
 
-  /** The newest deletion that names this id; with null, the newest clearing (a deletion of all messages). */
+  /** The newest deletion that names this id. */
   deletionNaming(id: Deletion['id']): Deletion | undefined {
     return this.#deletions?.get(id);
   }
@@ -183,7 +186,7 @@ export class Channel {
   /** The newest deletion that applies to messages with this id. */
   deletionOf(id: string): Deletion | undefined {
     const named = this.deletionNaming(id);
-    const all = this.deletionNaming(null);
+    const all = this.deletionNaming(ALL_MESSAGES);
     return (named?.stamp ?? 0) > (all?.stamp ?? 0) ? named : all;
   }
 
@@ -366,7 +369,7 @@ export class Channel {
 
   /** Retention removes the entry of a deletion. */
   removeDeletion(id: Deletion['id'], stamp: number): void {
-    if (id === null) this.onRemovedClearing(stamp);
+    if (id === ALL_MESSAGES) this.onRemovedClearing(stamp);
     if (this.#deletions?.get(id)?.stamp !== stamp) return;
     this.#deletions.delete(id);
     if (this.#deletions.size === 0) this.#deletions = null;

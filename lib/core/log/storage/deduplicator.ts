@@ -18,14 +18,14 @@ import type { UserBytes } from '../../runtime/memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../../runtime/slices.js';
 import type { EntryRequest } from '../append.js';
 import { SHARDS } from '../journal/journal-layout.js';
-import { ASKED_ELSEWHERE, type Channel, type Deletion } from './channel.js';
+import { ALL_MESSAGES, ASKED_ELSEWHERE, type Channel, type Deletion } from './channel.js';
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
 import type { SlotLog } from './log.js';
 import { isDuplicateOfRemoved, PRODUCER_BYTES, type Producer, recordRemoved } from './producers.js';
 
 /** Another entry with the same message: its address, or `removed` if retention has removed it. */
 export type OtherEntry = number | 'removed';
-/** Reads an entry, and erases it first if a deletion has not got to it yet. */
+/** Reads an entry, and erases it first if a clearing in progress has not reached it yet. */
 type EntryAt = (channel: Channel, address: number) => EntryReader;
 type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
@@ -223,7 +223,7 @@ export class Deduplicator {
    */
   freeIds(channel: Channel, before: number, now: number): number[] {
     const stamp = channel.clearedStamp;
-    const askedAt = channel.deletionNaming(null)?.askedAt ?? ASKED_ELSEWHERE;
+    const askedAt = channel.deletionNaming(ALL_MESSAGES)?.askedAt ?? ASKED_ELSEWHERE;
     const earlier = this.#lastClearings.get(channel)?.filter(({ storedAt }) => now - storedAt < this.#idTtlMs) ?? [];
     this.#lastClearings.set(channel, [...earlier, { stamp, askedAt, storedAt: now, before }].slice(-CLEARINGS_KEPT));
     const shown: number[] = [];
@@ -321,13 +321,13 @@ export class Deduplicator {
     const hasKnownId = entry.explicitId !== '' && this.#has(channel, hashOf(channel, entry));
     // a retry of a message that was stored and then deleted gets the answer that its first attempt has missed
     const wasCleared = channel.clearedStamp > 0 && this.#wasRemovedAndCleared(channel, request);
-    const precedesClearing = wasCleared || wasTriedBefore(channel.deletionNaming(null), request);
+    const precedesClearing = wasCleared || wasTriedBefore(channel.deletionNaming(ALL_MESSAGES), request);
     const precedesDeletion =
       precedesClearing || (channel.hasDeletions && wasTriedBefore(channel.deletionOf(entry.id), request));
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
     const address = this.#entries.find(channel, entry, precedesClearing ? 0 : channel.clearedStamp);
-    // see `onChannelForgotten` for the exception
+    // if the channel was cleared and then forgotten, a remembered id may be one that the clearing has freed
     const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#has(channel, hashOfForgotten(channel)));
     const wasRemoved = hasRemovedId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return null;
@@ -339,7 +339,7 @@ export class Deduplicator {
     return address ?? 'removed';
   }
 
-  /** Whether the publish began before a clearing, which has freed its id, and retention has removed its entry. */
+  /** Whether an earlier attempt was stored and removed by retention, and a clearing has freed its id since the publish began. */
   #wasRemovedAndCleared(channel: Channel, request: EntryRequest): boolean {
     const { entry } = request;
     const hasFreedId = ({ before, stamp }: Clearing): boolean =>
@@ -348,7 +348,7 @@ export class Deduplicator {
     return clearings.some((clearing) => wasTriedBefore(clearing, request) && hasFreedId(clearing));
   }
 
-  /** The publish began while a clearing was on its way. So the publish counts as new, although the clearing may have deleted an earlier attempt. */
+  /** Whether the publish began after a clearing was requested, but before it was stored. It then counts as new, although the clearing may have deleted an earlier attempt. */
   mayHideEarlierAttempt(channel: Channel, { firstTriedAt }: EntryRequest): boolean {
     return (this.#lastClearings.get(channel) ?? []).some(
       ({ askedAt, storedAt }) =>
@@ -428,7 +428,7 @@ export class Deduplicator {
   /** Forgets the ids of messages that were removed more than one period of `idTtlMs` ago. */
   sweep(now: number): void {
     this.#idsForgottenAt ??= now;
-    // two if this node was suspended, because the latest ids are then too old as well
+    // ids are kept in two generations; after this node was suspended for two periods, both are too old
     const periods = Math.min(2, Math.floor((now - this.#idsForgottenAt) / this.#idTtlMs));
     if (periods > 0) this.#idsForgottenAt = now;
     for (let i = 0; i < periods; i++) {

@@ -5,7 +5,7 @@
 import { idToDelete } from '../../../wire/entry/entry.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { COST, type Slices, type Work } from '../../runtime/slices.js';
-import type { Channel } from './channel.js';
+import { ALL_MESSAGES, type Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
 import { type Entries, editOf, hasSameNumber } from './entries.js';
 import type { KeyStore } from './keys/key-store.js';
@@ -18,7 +18,7 @@ export class Deletions {
   readonly #keys: KeyStore;
   readonly #slices: Slices;
   /** Invariant: it never falls, because compaction compares it with an earlier value. */
-  #discarded = 0;
+  #staleMarks = 0;
   /** The deletions that are held. Invariant: each is counted before it can be removed, so this is never negative. */
   #count = 0;
 
@@ -29,18 +29,18 @@ export class Deletions {
     this.#entries = entries;
   }
 
-  /** Rises whenever the journal may have come to hold text that is deleted. */
-  get discarded(): number {
-    return this.#discarded;
+  /** Counts the calls of `markJournalStale`. */
+  get staleMarks(): number {
+    return this.#staleMarks;
   }
 
   get count(): number {
     return this.#count;
   }
 
-  /** This node has dropped entries that may have been deleted, so compaction must remove them from the journal too. */
-  onDiscarded(): void {
-    this.#discarded++;
+  /** The journal may now hold the text of a deleted message, so compaction must rewrite its files. */
+  markJournalStale(): void {
+    this.#staleMarks++;
   }
 
   /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
@@ -51,9 +51,9 @@ export class Deletions {
     const id = idToDelete(entry);
     if (id === undefined) return;
     this.#count++;
-    this.onDiscarded();
+    this.markJournalStale();
     channel.addDeletion({ stamp, id, askedAt });
-    if (id === null) return this.#clear(channel, stamp, now);
+    if (id === ALL_MESSAGES) return this.#clear(channel, stamp, now);
     this.#keys.onDeletion(channel.name, id, stamp);
     this.eraseNamed(channel, id);
   }
@@ -77,7 +77,7 @@ export class Deletions {
   #clear(channel: Channel, stamp: number, now: number): void {
     const before = channel.clearedStamp;
     if (stamp <= before) return;
-    this.onDiscarded();
+    this.markJournalStale();
     channel.onCleared(stamp);
     this.#keys.onClearing(channel.name, stamp);
     for (const address of this.#deduplicator.freeIds(channel, before, now)) {
@@ -89,7 +89,7 @@ export class Deletions {
   }
 
   *#eraseAll(channel: Channel, firstStamp: number): Work {
-    // a later entry may repeat a value from before the clearing
+    // goes beyond the clearing, because a later entry may republish a value from before it
     for (const address of this.#entries.between(channel, firstStamp, channel.lastStamp)) {
       this.#eraseIfDeleted(channel, address);
       yield COST.update;
@@ -145,7 +145,7 @@ export class Deletions {
     channel.onErasing(this.#entries.at(address));
     this.#entries.at(address).erase();
     if (!isCleared) this.#keys.onErased(this.#entries.at(address));
-    this.onDiscarded();
+    this.markJournalStale();
     for (const other of retries) this.#eraseIfDeleted(channel, other);
   }
 

@@ -31,7 +31,7 @@ export class Entries extends Segments {
   /** Adds a new entry to the channel's index of ids, and creates that index once the channel needs one. */
   indexIds(channel: Channel, address: number): void {
     if (channel.ids !== null) return this.#addIds(channel, channel.ids, address);
-    // history looks for the edits of each message that it lists
+    // a channel with edits always gets an index, because history looks for the edits of each message that it lists
     if (channel.length < INDEXED_FROM && !channel.hasEdits) return;
     const ids = new IdIndex();
     channel.setIds(ids);

@@ -27,7 +27,7 @@ export interface Replica {
   readonly resetCount: number;
   /** There is a link to the peer. */
   readonly isUp: boolean;
-  /** Only then does the peer's copy count for a commit. */
+  /** The peer is live in the table, or linked. Only then does its copy count for a commit. */
   readonly seemsAlive: boolean;
 }
 
@@ -158,7 +158,7 @@ export class SlotLog {
   }
 
   /** Frees the recent addresses if every linked copy has confirmed the whole log. */
-  clearRecent(): void {
+  clearRecentIfConfirmed(): void {
     if (this.#recent.length === 0) return;
     for (let progress = this.#progress; progress !== null; progress = progress.following)
       if (progress.peer.isUp && progress.match < this.#end) return;

@@ -15,7 +15,7 @@ import { type ChannelsOptions, type HistoryLimits, longestAgeMs } from '../optio
 const FACTORS_IF_UNKNOWN = [2 ** 25, 256, 32, 8, 4, 2, 1];
 
 export interface KeptLimits extends HistoryLimits {
-  /** How long messages are kept. It exceeds `ageMs`, by which ids are judged, only while some limits are unknown. */
+  /** How long messages are kept. It exceeds `ageMs` only while some limits are unknown. When an id may be reused still follows from `ageMs`. */
   readonly keptMs: number;
 }
 
@@ -74,7 +74,7 @@ export class LongestLimits {
     return limits;
   }
 
-  /** The longest of the limits that are known. */
+  /** The longest limits that any member is known to have for the channel, without the guess for unknown ones. */
   knownOf(channel: string): HistoryLimits {
     let limits = this.#ownRules.find(({ parts }) => matchesParts(parts, channel))?.history ?? this.#options.history;
     for (const { messages, bytes, ageMs } of this.#rulesOf(channel))

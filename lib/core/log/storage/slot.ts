@@ -41,7 +41,7 @@ export class SlotState implements ParentSlot {
   #longerLog: HeldLog | null = null;
   #forgottenLogs = NO_LOGS;
   #unlistedUpTo = 0;
-  /** The last slot summary (slot-summary.ts) from each node, or with null from the journal. It stays until all entries that it covers have come. */
+  /** The last slot summary (slot-summary.ts) from each node; the key null stands for the journal. It stays until all entries that it covers have come. */
   #summaries = NO_SUMMARIES;
 
   constructor(number: Slot, isServed: (slot: Slot) => boolean) {

@@ -16,7 +16,7 @@ import { EvictedNames } from '../../runtime/memory/evicted-names.js';
 import { NO_USER, UserBytes } from '../../runtime/memory/user-bytes.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
-import { ASKED_ELSEWHERE, Channel } from './channel.js';
+import { ALL_MESSAGES, ASKED_ELSEWHERE, Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import { ClosedStamps } from './closed-stamps.js';
 import { Deduplicator, type OtherEntry } from './deduplicator.js';
@@ -143,9 +143,9 @@ export class ChannelStore {
   get bytes(): number {
     const { entries, deduplicator, deletions } = this;
     const ofEntries = entries.heldBytes + this.#entryCount * ADDRESS_BYTES + entries.idIndexBytes;
-    const ofDuplicates = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
+    const ofDeduplicator = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
     const ofChannels = this.#channelBytes + this.keys.bytes;
-    return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + ofChannels;
+    return ofEntries + ofDeduplicator + deletions.count * DELETION_BYTES + ofChannels;
   }
 
   /** Roughly the bytes of all entries and channels that were ever added. It never falls. */
@@ -248,10 +248,10 @@ export class ChannelStore {
     }
     log.skipTo(entry.s);
     this.skipUnseen(channel, part, entry.s, now);
-    this.onMissed(channel, entry.stamp);
-    this.deletions.onDiscarded();
+    this.reportMissedIfLate(channel, entry.stamp);
+    this.deletions.markJournalStale();
     this.deduplicator.onEntryLate(channel, entry, now);
-    const isClearing = entry.isDeletion && idToDelete(entry) === null;
+    const isClearing = entry.isDeletion && idToDelete(entry) === ALL_MESSAGES;
     if (isClearing) this.deletions.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
@@ -264,7 +264,7 @@ export class ChannelStore {
   }
 
   /** Entries up to this stamp were removed before they came here. Readers of patterns who are past them must learn of it. */
-  onMissed(channel: Channel, stamp: number): void {
+  reportMissedIfLate(channel: Channel, stamp: number): void {
     const closed = this.closed.of(channel.slot.number);
     if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
   }
@@ -275,7 +275,7 @@ export class ChannelStore {
    */
   addKept(entry: EntryReader, now: number): void {
     // the journal stores the entry with its data, even if this node knows that it is deleted
-    if (!this.#tryToKeep(entry, now)) this.deletions.onDiscarded();
+    if (!this.#tryToKeep(entry, now)) this.deletions.markJournalStale();
   }
 
   /** Returns whether the entry has become the newest of its key, and is not deleted. */
@@ -298,7 +298,7 @@ export class ChannelStore {
     if (channel.isCleared(entry)) return false;
     const valuesBefore = this.keys.count;
     const isDeleted = this.deletions.isDeletedById(channel, entry);
-    const isNewValue = this.keys.onOlder(entry, isDeleted, now);
+    const isNewValue = this.keys.addKeptEntry(entry, isDeleted, now);
     if (entry.isDeletion) this.deletions.eraseNamed(channel, idToDelete(entry)!);
     const hasChanged = isNewValue || this.keys.count < valuesBefore;
     if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
@@ -306,7 +306,7 @@ export class ChannelStore {
   }
 
   /** Whether a kept value from a peer is redundant: this node has received it before, and either still holds it in its channel or knows it is gone. */
-  hasHad(value: EntryReader): boolean {
+  isRedundantValue(value: EntryReader): boolean {
     if (value.isNull || value.isDeletion) return false;
     const isKept = this.keys.of(value.channel)?.kept.has(value.tagged!.key!) ?? false;
     return !isKept && (this.findSlot(value.slot)?.hasSeen(value) ?? false);
@@ -348,7 +348,7 @@ export class ChannelStore {
     // a republished value keeps its older `valueStamp`, so a deletion that retention has removed may still cover it
     if (entry.isDeletion || channel.hasDeletions || (entry.hasTags && entry.valueStamp < stamp))
       this.deletions.onEntry(channel, address, askedAt, now);
-    this.checkLimit(channel);
+    this.updateOverLimit(channel);
   }
 
   /** A channel with a sole user counts as that user's memory. This moves it between accounts; null stands for no account. */
@@ -393,9 +393,8 @@ export class ChannelStore {
   }
 
   channelAt(address: number): Channel {
-    // the time is only needed to create a channel, and this one exists
     const entry = this.entries.at(address);
-    return this.#channelOf(this.slot(entry.slot), entry, 0);
+    return this.#channelOf(this.slot(entry.slot), entry, /* now, unused because the channel exists */ 0);
   }
 
   #channelOf(slot: SlotState, entry: EntryReader, now: number): Channel {
@@ -425,7 +424,7 @@ export class ChannelStore {
   }
 
   /** Call it when the channel has grown, or may keep less than before. */
-  checkLimit(channel: Channel): void {
+  updateOverLimit(channel: Channel): void {
     if (this.isOverLimit(channel)) this.#overLimit.add(channel);
     else if (this.#overLimit.size > 0) {
       this.#overLimit.delete(channel);
@@ -444,7 +443,7 @@ export class ChannelStore {
     return first !== undefined && (!channel.slot.isServed || this.entries.isDelivered(channel, first));
   }
 
-  /** Removes the oldest entry of the channel. Unless `freesId`, its id stays taken for a while. */
+  /** Removes the oldest entry of the channel. Unless `freesId`, its id stays taken for a while. Any cause but age has the reason `size`. */
   removeFirst(channel: Channel, reason: GapReason, now: number, freesId = false): void {
     const address = channel.at(0)!;
     if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
@@ -478,7 +477,7 @@ export class ChannelStore {
       const hasIdExpired = first.stamp < this.stampAt(now - this.options.idTtlMs);
       // one of the missed entries may have beaten an `ifAbsent`; if the `ifAbsent` has won, the peer sends its id
       this.removeFirst(channel, 'size', now, hasIdExpired || first.tagged?.ifAbsent);
-      this.deletions.onDiscarded();
+      this.deletions.markJournalStale();
     }
     channel.raiseRemovedStamp(stamp);
     this.slot(channel.slot.number).raiseStamp(stamp);
@@ -488,7 +487,7 @@ export class ChannelStore {
   /** A slot summary has removed values of the channel. Readers get a gap, and so load the state again. */
   onValuesGone(name: string, now: number): void {
     const slot = this.slot(this.#ports.slotOf(name));
-    this.deletions.onDiscarded();
+    this.deletions.markJournalStale();
     const channel = this.channel(name) ?? (slot.isServed ? this.addChannel(name, slot, now) : undefined);
     if (channel === undefined) return;
     this.valuesGoneAt.set(channel, now);
@@ -525,9 +524,9 @@ export class ChannelStore {
   /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so what they evicted is older than all that they sent here. */
   get evictedUpTo(): number {
     if (!this.#wasEvictedElsewhere) return this.#evictedUpTo;
-    let first = this.closed.floor;
-    for (const { firstStamp } of this.logs()) first = Math.min(first, firstStamp - 1);
-    return Math.max(this.#evictedUpTo, first);
+    let beforeOldest = this.closed.floor;
+    for (const { firstStamp } of this.logs()) beforeOldest = Math.min(beforeOldest, firstStamp - 1);
+    return Math.max(this.#evictedUpTo, beforeOldest);
   }
 
   /** Removes an empty channel early. Its name is remembered, so that it does not look new if it is used again. */
@@ -537,7 +536,7 @@ export class ChannelStore {
   }
 
   /** Removes a slot that other nodes hold, as if this node had never had it. To avoid a long turn, remove its entries in slices first. */
-  giveUp(slot: SlotState, now: number): void {
+  discardSlot(slot: SlotState, now: number): void {
     for (const channel of [...slot.channels]) {
       while (channel.length > 0) this.removeFirst(channel, 'size', now);
       this.forgetChannel(channel);
@@ -545,7 +544,7 @@ export class ChannelStore {
     this.keys.forgetSlot(slot.number);
     slot.reset();
     this.closed.forget(slot.number);
-    this.deletions.onDiscarded();
+    this.deletions.markJournalStale();
   }
 
   forgetLog(log: SlotLog): void {
@@ -557,7 +556,6 @@ export class ChannelStore {
     if (log.end > 0) slot.onForgotten(log.id, log.end, stamp);
   }
 
-  /** Forgets old ids, and channels that were evicted long ago. */
   sweep(now: number): void {
     this.deduplicator.sweep(now);
     const keptMs = Math.max(EVICTED_KEPT_MS_MIN, this.limits.longestAgeMs);

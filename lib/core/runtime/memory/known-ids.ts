@@ -215,6 +215,7 @@ export function hashOfId(channel: string, user: string, id: string, seed = 1): n
 /** `hashOfId` for the explicit id of an entry. It creates no strings, which halves its time. */
 export function hashOfEntryId(entry: EntryReader, seed: number): number {
   const { buffer, channelAt, userAt, idAt } = entry;
+  // each name is stored as one byte of length, followed by its bytes
   const ofChannel = hash32OfBytes(buffer, channelAt + 1, buffer[channelAt]!, seed);
   const ofUser = hash32OfBytes(buffer, userAt + 1, entry.hasUser ? buffer[userAt]! : 0, ofChannel);
   const low = hash32OfBytes(buffer, idAt + 1, buffer[idAt]!, ofUser);

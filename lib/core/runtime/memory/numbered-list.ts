@@ -19,7 +19,6 @@ export class NumberedList<T> {
     return this.#size;
   }
 
-  /** The item with the lowest number. */
   get first(): T | undefined {
     return this.#items[this.#head];
   }

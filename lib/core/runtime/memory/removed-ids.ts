@@ -41,7 +41,6 @@ export class RemovedIdsBySlot {
     return this.#latest.get(slot)?.includes(hash) === true || this.#earlier.get(slot)?.includes(hash) === true;
   }
 
-  /** Up to `count` of the slot's latest hashes. */
   latest(slot: Slot, count: number): readonly number[] {
     const wanted = Math.min(count, LIMITS.removedIdsCopiedMax);
     const latest = this.#latest.get(slot) ?? [];

@@ -201,7 +201,7 @@ export class Segments {
     }
   }
 
-  /** The entries of the present segments, from the one with this number on. */
+  /** Addresses by rising stamp, merged from the present segments whose number is at least `from`. */
   *#merged(from: number): Generator<number> {
     // the segments' cursors, the oldest last; a segment is sorted only once the stamp of its oldest entry is reached
     const cursors: Cursor[] = [];

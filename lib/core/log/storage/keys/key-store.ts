@@ -47,7 +47,7 @@ interface SlotKeys {
 
 export interface KeyStorePorts {
   readonly slices: Pick<Slices, 'start'>;
-  /** Is charged with the memory of keys that evicting a user's messages would free. */
+  /** Each user is charged here with the memory of keys that evicting the user's messages would free. */
   readonly userBytes: Pick<UserBytes, 'add'>;
   /** This node no longer remembers that a key of the channel was removed. */
   onPurged(channel: string): void;
@@ -63,7 +63,7 @@ export class KeyStore {
   readonly #slots = new Map<Slot, SlotKeys>();
   readonly #withBound = new Set<Keys>();
   readonly #ofGroups = new Set<Keys>();
-  readonly #withAge = new Set<Keys>();
+  readonly #withExpiringKeys = new Set<Keys>();
   readonly #nearlyFull = new Set<Keys>();
   readonly #tombstones: Tombstones;
   readonly #reader = new EntryReader();
@@ -74,7 +74,7 @@ export class KeyStore {
   #bytes = 0;
   #count = 0;
   #wasUsed = false;
-  #wasCrowded = false;
+  #hasEvictedTombstones = false;
 
   constructor(options: ChannelsOptions, ports: KeyStorePorts) {
     this.#options = options;
@@ -121,9 +121,8 @@ export class KeyStore {
     return this.#withBound;
   }
 
-  /** Channels whose keys expire. */
-  get withAge(): ReadonlySet<Keys> {
-    return this.#withAge;
+  get withExpiringKeys(): ReadonlySet<Keys> {
+    return this.#withExpiringKeys;
   }
 
   /** This node has stored a key or an edit at some time. */
@@ -196,7 +195,7 @@ export class KeyStore {
   }
 
   /** Handles an entry that another node has kept, or that is older than all in its channel. Returns whether it is its key's new value. */
-  onOlder(entry: EntryReader, isDeleted: boolean, now: number): boolean {
+  addKeptEntry(entry: EntryReader, isDeleted: boolean, now: number): boolean {
     const key = keptNameOf(entry)!;
     if (entry.isDeletion) {
       this.onDeletion(entry.channel, idToDelete(entry)!, entry.stamp);
@@ -248,7 +247,7 @@ export class KeyStore {
     }
   }
 
-  /** A dispute must not publish a deleted value again. */
+  /** A dispute must not publish a deleted value again. Without `id`, all values before `stamp` are deleted. */
   #dropDisputedValues(channel: string, stamp: number, id?: string): void {
     for (const [subject, { value }] of this.disputes) {
       if (value?.channel !== channel || stampOf(value) >= stamp) continue;
@@ -296,7 +295,7 @@ export class KeyStore {
   #addChannel(channel: string, slot: Slot): Keys {
     const keys = new Keys(channel, slot, this.limitsOf(channel));
     this.#channels.set(channel, keys);
-    if (keys.limits.keyAge !== undefined) this.#withAge.add(keys);
+    if (keys.limits.keyAge !== undefined) this.#withExpiringKeys.add(keys);
     if (channel.startsWith(GROUP_PREFIX)) this.#ofGroups.add(keys);
     if (!this.#slots.has(slot)) this.#slots.set(slot, { channels: new Set(), kept: new Set() });
     this.#slots.get(slot)!.channels.add(keys);
@@ -333,7 +332,7 @@ export class KeyStore {
   #addTombstone(kept: Kept, user: string): void {
     this.#tombstones.add(kept, user);
     for (let surplus = this.#tombstones.surplus; surplus !== undefined; surplus = this.#tombstones.surplus) {
-      this.#wasCrowded = true;
+      this.#hasEvictedTombstones = true;
       this.forget(surplus);
     }
   }
@@ -341,10 +340,10 @@ export class KeyStore {
   // forgetting
 
   /** Whether tombstones were forgotten for lack of memory since the last call. */
-  takeWasCrowded(): boolean {
-    const wasCrowded = this.#wasCrowded;
-    this.#wasCrowded = false;
-    return wasCrowded;
+  takeTombstonesEvicted(): boolean {
+    const hasEvictedTombstones = this.#hasEvictedTombstones;
+    this.#hasEvictedTombstones = false;
+    return hasEvictedTombstones;
   }
 
   get oldestTombstone(): Kept | undefined {
@@ -362,7 +361,7 @@ export class KeyStore {
     this.#ports.onPurged(keys.channel);
   }
 
-  /** Forgets the slot's kept entries that are gone. Returns the channels that had any. */
+  /** Returns the channels that have lost kept entries. */
   forgetWhere(slot: Slot, isGone: (value: EntryReader) => boolean): ReadonlySet<string> {
     const gone = [...this.keptIn(slot)].filter((kept) => isGone(this.read(kept)));
     for (const kept of gone) this.forget(kept);
@@ -381,7 +380,7 @@ export class KeyStore {
     this.#channels.delete(keys.channel);
     this.#withBound.delete(keys);
     this.#ofGroups.delete(keys);
-    this.#withAge.delete(keys);
+    this.#withExpiringKeys.delete(keys);
     this.#nearlyFull.delete(keys);
     const { channels } = this.#slots.get(keys.slot)!;
     channels.delete(keys);

@@ -142,12 +142,12 @@ export class Keys {
     return this.#oldestVersion;
   }
 
-  /** The caller must then pass the version of the oldest value to `noteVersion`. */
+  /** The caller must then pass the version of the oldest value to `lowerOldestVersion`. */
   forgetOldestVersion(): void {
     this.#oldestVersion = null;
   }
 
-  noteVersion(version: string): void {
+  lowerOldestVersion(version: string): void {
     if (this.#oldestVersion === null || version < this.#oldestVersion) this.#oldestVersion = version;
   }
 
@@ -218,7 +218,7 @@ export class Keys {
     else if (this.#newest.size > UNSORTED_MAX) this.#sorted = new SortedList(byVersion, this.#newest.values());
     this.#valueBytes += bytesOfValue(entry);
     if (isShown(entry)) this.#count++;
-    if (length > 0) this.noteVersion(version);
+    if (length > 0) this.lowerOldestVersion(version);
     if (length > 0 && entry.boundTo !== undefined) this.#bound = (this.#bound ?? new Set<Newest>()).add(entry);
     return true;
   }

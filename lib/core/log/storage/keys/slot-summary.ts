@@ -59,7 +59,7 @@ export class SlotSummary {
     return this.#survivors.stampOf(summaryName(channel)) ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The sender has had the entry in its channel, and has removed it from there. Passing its names saves decoding them. */
+  /** The sender has had the entry in its channel, and has removed it from there. Passing `logId` and `channel` saves decoding them. */
   isRemoved(entry: EntryReader, logId = entry.log, channel = entry.channel): boolean {
     const log = this.#logs.get(logId);
     const wasSeen = log === undefined ? entry.stamp <= this.#unlistedUpTo : entry.s <= log.end;

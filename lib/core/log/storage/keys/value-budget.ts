@@ -51,12 +51,12 @@ export class ValueBudget {
     return this.#shares.admits(user, growth, this.#countedBytes);
   }
 
-  /** The bytes without the excess. But leaving it out must not bring them below `openUpTo`, where heavy users are admitted again. */
+  /** The bytes without the excess. But leaving it out must not bring them below `openUpTo`, or heavy users would be admitted again. */
   get #countedBytes(): number {
     return Math.max(this.#bytes - this.#excessBytes, Math.min(this.#bytes, this.#shares.openUpTo));
   }
 
-  /** The newest entry of a key was added, replaced or forgotten. `growth` includes what its channel takes. */
+  /** The newest entry of a key was added, replaced or forgotten. `growth` includes the channel's overhead if this is its first or last value. */
   replace(before: Newest | undefined, after: Newest | undefined, growth: number): void {
     // the usual case: a user sets a key again, and its size stays the same
     if (growth === 0 && before?.user === after?.user) return;
