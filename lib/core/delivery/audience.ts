@@ -28,7 +28,7 @@ export interface FanOut {
 
 export class Audience<R extends object> {
   readonly #fanOut: FanOut;
-  #first: R[] = [];
+  #immediateReaders: R[] = [];
   /** The readers that wait for their turn. Most channels never have any. */
   #later: LaterReaders<R> | null = null;
 
@@ -37,12 +37,11 @@ export class Audience<R extends object> {
   }
 
   get size(): number {
-    return this.#first.length + (this.#later?.size ?? 0);
+    return this.#immediateReaders.length + (this.#later?.size ?? 0);
   }
 
-  /** The readers that never wait. */
-  get first(): readonly R[] {
-    return this.#first;
+  get immediateReaders(): readonly R[] {
+    return this.#immediateReaders;
   }
 
   /** Whether the next message will reach some readers only later. */
@@ -51,36 +50,36 @@ export class Audience<R extends object> {
   }
 
   all(): R[] {
-    return this.#first.concat(this.#later?.all() ?? []);
+    return this.#immediateReaders.concat(this.#later?.all() ?? []);
   }
 
   /** The reader gets the messages that are sent from now on. */
   add(reader: R, mayWait: boolean): void {
-    if (mayWait && this.#first.length >= READERS_AT_ONCE) {
+    if (mayWait && this.#immediateReaders.length >= READERS_AT_ONCE) {
       this.#later ??= new LaterReaders(this.#fanOut);
       this.#later.add(reader);
-    } else this.#first = appended(this.#first, reader);
+    } else this.#immediateReaders = appended(this.#immediateReaders, reader);
   }
 
   /** The reader does not get the messages that wait for it. */
   delete(reader: R): void {
     if (this.#later?.delete(reader)) return;
-    const i = this.#first.indexOf(reader);
+    const i = this.#immediateReaders.indexOf(reader);
     if (i < 0) return;
     // the order of readers does not matter, so the last one fills the hole
-    this.#first[i] = this.#first.at(-1)!;
-    this.#first.pop();
+    this.#immediateReaders[i] = this.#immediateReaders.at(-1)!;
+    this.#immediateReaders.pop();
   }
 
   send(message: Message<R>, approximateBytes = 0): void {
-    const first = this.#first;
-    for (let i = 0; i < first.length; i++) message(first[i]!);
+    const readers = this.#immediateReaders;
+    for (let i = 0; i < readers.length; i++) message(readers[i]!);
     this.#later?.send(message, approximateBytes);
   }
 
   /** Removes each reader after its waiting messages, and passes it to `onRemoved`. */
   disband(onRemoved: Message<R>): void {
-    for (const reader of this.#first.splice(0)) onRemoved(reader);
+    for (const reader of this.#immediateReaders.splice(0)) onRemoved(reader);
     this.#later?.send((reader) => {
       this.delete(reader);
       onRemoved(reader);

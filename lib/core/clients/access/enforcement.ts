@@ -8,6 +8,7 @@ import type { BaseParts } from '../../host/base-parts.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import type { Session } from '../session/session.js';
 import type { Permissions } from './permissions.js';
+import { ALL_USERS } from './revocations.js';
 
 export interface EnforcementParts extends BaseParts {
   readonly permissions: Permissions;
@@ -39,7 +40,7 @@ export class Enforcement {
     const next: Pass = this.#next ?? { effects: new Set(), onDone: [] };
     for (const { kind, subject } of revocations) {
       const effect = kind === 'refresh' ? 'refresh' : 'check';
-      const isForOneUser = kind !== 'token' && subject !== '';
+      const isForOneUser = kind !== 'token' && subject !== ALL_USERS;
       if (isForOneUser) for (const session of this.#parts.sessions.ofUser(subject)) this.#apply(effect, session);
       else next.effects.add(effect);
     }

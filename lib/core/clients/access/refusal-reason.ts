@@ -10,7 +10,6 @@ export const KICKED = 'the user was kicked from it';
 
 type Client = Pick<ClientAccess, 'user' | 'grants'>;
 
-/** The error for a client that may not publish to a channel, which it may still be allowed to read. */
 export function publishForbidden(client: Client, channel: string): HalodError {
   const name = JSON.stringify(channel);
   const message =
@@ -20,23 +19,24 @@ export function publishForbidden(client: Client, channel: string): HalodError {
   return new HalodError('forbidden', message);
 }
 
-/** Call it only for an action that is refused. */
+/** Call it only for an action that is refused: if both the grants and the app allow it, it concludes that the user was kicked. */
 export function whyRefused({ user, grants }: Client, action: Action, channel: string): string {
   if (isOfSource(channel)) return 'only the nodes use it';
   const patterns = grants[action];
   const hasToken = grants.issuedAt !== undefined;
-  const isOthers = channel.startsWith('@') && channel !== `@${user}`;
+  const isOfOtherUser = channel.startsWith('@') && channel !== `@${user}`;
   const isGranted = (action === 'subscribe' ? maySubscribe : mayPublish)(grants, user, channel);
   const isRefusedByApp = grants.decisions !== undefined && grants.decisions.allowedAt(action, channel) === undefined;
   if (isGranted && !isRefusedByApp) return KICKED;
   if ((hasToken || grants.isApp) && !isGranted && patterns !== 'all') {
     const more = patterns.length > PATTERNS_SHOWN ? ` and ${patterns.length - PATTERNS_SHOWN} more` : '';
     const shown = patterns.slice(0, PATTERNS_SHOWN).map((pattern) => JSON.stringify(pattern));
-    const hint = isOthers || isForApps(channel) ? `; this channel needs a pattern that begins with ${channel[0]}` : '';
+    const hint =
+      isOfOtherUser || isForApps(channel) ? `; this channel needs a pattern that begins with ${channel[0]}` : '';
     const allowed = patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`;
     return `its ${hasToken ? 'token' : 'key'} allows ${allowed}${hint}`;
   }
   if (isForApps(channel)) return 'it is for apps';
-  if (isOthers && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";
+  if (isOfOtherUser && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";
   return isGranted ? 'the application does not allow it' : 'that needs a token or the API key';
 }

@@ -36,10 +36,10 @@ const DIGEST_ROUNDING_MS = 60_000;
 
 const DAY_MS = 86_400_000;
 const YEAR_MS = 365 * DAY_MS;
-const KEPT_LONG_MAX = 1_000;
+const LONG_LIVED_MAX = 1_000;
 /** The subject of an entry that limits all earlier tokens to a day: see `#keptMs`. No real token id has a control character. */
 const OLD_TOKENS = '\0';
-const ALL_USERS = '';
+export const ALL_USERS = '';
 /** A time before all others, so that no token or connection is older. */
 const NOT_REVOKED = -1;
 
@@ -97,7 +97,7 @@ export class Revocations {
   }
 
   /**
-   * If tokens may last a year, keeping every entry that long would fill the set. So beyond `KEPT_LONG_MAX` entries, new ones are
+   * If tokens may last a year, keeping every entry that long would fill the set. So beyond `LONG_LIVED_MAX` entries, new ones are
    * kept for a day, and this method adds the entry `OLD_TOKENS`. Other nodes get that entry when they compare digests.
    */
   #keptMs(kind: RevocationKind, subject: string, before: number): number {
@@ -108,7 +108,7 @@ export class Revocations {
   }
 
   get #hasTooManyLongLived(): boolean {
-    return this.#tokenLifetimeMs >= YEAR_MS && this.all.filter(({ kind }) => endsTokens(kind)).length >= KEPT_LONG_MAX;
+    return this.#tokenLifetimeMs >= YEAR_MS && this.all.filter(({ kind }) => endsTokens(kind)).length >= LONG_LIVED_MAX;
   }
 
   /** Whether the token may outlast a revocation that was kept for only a day. */
@@ -166,7 +166,7 @@ export class Revocations {
     return entry !== undefined && (allowedAt <= entry.before || this.#wallNow() < entry.until);
   }
 
-  /** When the last `refresh` of the user was, or `NOT_REVOKED`. */
+  /** When the app last asked for a `refresh` of the user; `NOT_REVOKED` if none is kept. */
   refreshedAt(user: string): number {
     return this.#appliesUpTo('refresh', user);
   }

@@ -11,7 +11,7 @@ import type { PeerRequest } from '../../runtime/peer-requests.js';
 import type { Enforcement } from './enforcement.js';
 import type { RevocationRequest, Revocations } from './revocations.js';
 
-/** A call to `revoke` is answered after at most `answerMs`. Nodes compare digests every `digestMs`. */
+/** A call to `revoke` is answered after at most `answerMs`. */
 export const REVOKE_TIMES = { answerMs: 1_000, digestMs: 2_000 } as const;
 /** As `req`: the sender waits for no confirmation. */
 const NO_REQUEST = 0;

@@ -39,7 +39,7 @@ export interface NewReader {
   readonly channel: string;
   /** The reader already counts among this node's clients. */
   readonly hasSession?: boolean;
-  /** When the reader may be redirected. `if-busy` is for an EventSource, which would keep the other node's URL forever. */
+  /** When the reader may be redirected. `freely`: also just to reach its home. `if-busy` is for an EventSource, which keeps the new URL forever. */
   readonly leaves: 'never' | 'if-busy' | 'freely';
 }
 
@@ -52,7 +52,7 @@ export class ClientBalance {
   readonly #parts: BalanceParts;
   /** The most sessions that this node has file descriptors for. */
   readonly #clientsMax: number;
-  /** Nodes of earlier releases are missing here. They redirect every reader to its home, so no other reader is sent to them. */
+  /** Nodes of earlier releases are missing here. They redirect every reader to its home, so they only get readers whose home they are. */
   readonly #peers = new Map<NodeId, PeerClients>();
   /** The crowds that this node has found, and until when each counts as one. */
   readonly #crowds = new Map<string, number>();

@@ -25,7 +25,7 @@ export class FairQueue<S, M> {
     return this.#queued.keys();
   }
 
-  /** `user` and `address` may be empty. Sessions with neither count as those of one user. */
+  /** `user` and `address` may be empty. Sessions with neither share the key '', as if they had one user. */
   add(session: S, user: string, address: string): void {
     assert(!this.#queued.has(session), 'a session is queued once');
     const keys = [user === '' ? '' : `@${user}`, address].filter((key) => key !== '');
@@ -53,7 +53,6 @@ export class FairQueue<S, M> {
     if (sessions.size === 0) this.#rounds.delete(queued.round);
   }
 
-  /** Removes and returns the next session; undefined if none is waiting. */
   take(): { readonly session: S; readonly messages: readonly M[] } | undefined {
     if (this.size === 0) return undefined;
     assert(this.#rounds.size > 0, 'each queued session is in a round');

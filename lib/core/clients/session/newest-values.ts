@@ -43,6 +43,7 @@ export class NewestValues {
   onMessage(message: ServerMessage): void {
     if (!('channel' in message) || !this.#positions.has(message.channel!)) return;
     if (message.type === 'gap' || message.type === 'position') this.#positions.set(message.channel, message.position);
+    // an error with a `ref` answers a query. `subscribed` begins a new subscription, which replaces the old one
     const hasFailed = message.type === 'error' && message.ref === undefined;
     const isSubscriptionOver = hasFailed || message.type === 'subscribed' || message.type === 'unsubscribed';
     if (!isSubscriptionOver) return;

@@ -57,7 +57,7 @@ class Batch {
   publish(index: number, item: PublishItem, now: number): void {
     const ports = this.#ports;
     try {
-      // found while decoding
+      // the decoder marks an invalid item instead of throwing, so that the others are still published
       if (item.error !== undefined) throw item.error;
       checkChannel(item.channel);
       if (item.id !== undefined) checkId(item.id);

@@ -8,7 +8,6 @@ import type { PresenceResult } from '../../features/presence/types.js';
 /** For unsubscribing while the owner reads the missed messages. The client never gets them, so it pays for no bytes. */
 export const ABANDONED_READ_COST = 50;
 
-/** The error for a request of a client whose user or address has exceeded its rate limit. */
 export function rateError(): HalodError {
   const limits = '--user-message-rate, --user-byte-rate, or those of the address';
   return new HalodError('too-many', `too many messages or bytes a second; the limits are ${limits}`);

@@ -117,6 +117,7 @@ export class SessionMoves {
       if (this.#homeOf(session).id !== to && !this.#fitsAnywhere(session)) continue;
       const afterMs = Math.floor(((sent + this.#parts.ports.random.next()) * spreadMs) / count);
       session.state = 'moving';
+      // with the URL '', the client reconnects through the address that all nodes share
       const clientUrl = this.#parts.options.relay ? (session.directUrlOf?.(url) ?? '') : url;
       // the deadline may be longer than `retryMs`, because a client that is moving ignores another `move`
       session.send({ type: 'move', url: clientUrl, afterMs, deadlineMs: TIMEOUTS.moveMs });
@@ -170,7 +171,7 @@ export class SessionMoves {
     this.#parts.slices.add(this.#scan(movesSurplus));
   }
 
-  /** `movesSurplus`: readers of crowds move until this node has its share. */
+  /** Queues the sessions that should move. `movesSurplus`: readers of crowds move until this node has its share. */
   *#scan(movesSurplus: boolean): Generator<number, void> {
     const { balance, ports } = this.#parts;
     const isLeaving = this.#parts.lifecycle.state === 'draining';

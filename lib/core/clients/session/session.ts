@@ -29,7 +29,7 @@ import { type BatchPorts, publishBatch } from './publish-batch.js';
 import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
 import type { SessionRequest, SessionSink } from './types.js';
 
-/** `#deliverOwn` encodes messages for one reader alone, which would take long if all readers published at once. */
+/** A publisher gets at most this many messages ahead of its turn in a large room, because encoding them for each publisher alone is slow. */
 const EARLY_MESSAGES_MAX = 8;
 
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
@@ -47,6 +47,7 @@ export interface SessionParts extends DeliveryParts {
 export interface SessionHost {
   readonly parts: SessionParts;
   welcome(session: Session): ServerMessage;
+  /** Returns false if it has redirected or refused the client. */
   place(session: Session, channel: string): boolean;
   keepForLater(session: Session, message: ClientMessage): void;
   remove(session: Session): void;
@@ -112,7 +113,6 @@ export class Session {
   #unansweredCount = 0;
   /** Invariant: at most `LIMITS.queriesPerSession`. */
   #openQueries = 0;
-  /** Set by `closeAfterAnswers`. */
   #closeWhenAnswered: (() => void) | null = null;
   readonly #sessions: SessionHost;
   /** Where to start in the user's own channel. */
@@ -136,7 +136,7 @@ export class Session {
     this.isHidden = request.hidden ?? false;
     this.isOnlyForPresence = request.isOnlyForPresence ?? false;
     this.#ownAfter = request.after ?? 'now';
-    parseAfter(this.#ownAfter);
+    parseAfter(this.#ownAfter); // throws if it is not valid
   }
 
   get #parts(): SessionParts {
@@ -209,7 +209,6 @@ export class Session {
     this.#parts.core.requestFlush();
   }
 
-  /** Ends subscriptions that the client is no longer allowed, with an error for each. */
   endForbidden(): void {
     for (const { channel } of this.readers()) {
       if (this.#parts.permissions.maySubscribe(this, channel)) continue;
@@ -349,7 +348,8 @@ export class Session {
     if (reader === undefined) return;
     this.#parts.feeds.deliverWaiting(reader);
     // the client counts on an answer to each `subscribe`, even if its subscription never started
-    reader.confirmStart(EMPTY_POSITION, false, false);
+    const [recovered, hasEnded] = [false, false];
+    reader.confirmStart(EMPTY_POSITION, recovered, hasEnded);
     this.#parts.presence.detach(reader);
     const hadReadInFlight = this.#parts.feeds.detach(reader);
     if (hadReadInFlight) this.sink.charge?.(ABANDONED_READ_COST);
@@ -377,7 +377,7 @@ export class Session {
 
   #queryPresence(m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
     const { ref, channel } = m;
-    // one frame may hold a thousand requests
+    // the rate limit is checked for each request, because one frame may hold a thousand
     if (this.sink.isInDebt === true) throw rateError();
     const answer: ResultCallback<PresenceResult> = (result) => {
       if (this.state === 'closed') return;

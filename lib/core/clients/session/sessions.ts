@@ -63,7 +63,6 @@ export class Sessions implements SessionHost {
     return session;
   }
 
-  /** Keeps a message of a waiting session until it is admitted. */
   keepForLater(session: Session, message: ClientMessage): void {
     const messages = this.#waiting.messagesOf(session);
     if (messages === null) return;
@@ -88,9 +87,9 @@ export class Sessions implements SessionHost {
   place(session: Session, channel = ''): boolean {
     // the app on an embedded node needs no file descriptor, and a poll that does not wait, or has its answer, ends at once
     if (session.isHidden || session.isOnlyForPresence) return true;
-    const leaves = session.mayRedirect && !this.parts.options.relay ? 'freely' : 'never';
+    const whenToRedirect = session.mayRedirect && !this.parts.options.relay ? 'freely' : 'never';
     const hasSession = this.admitted.has(session);
-    const place = this.parts.balance.place({ user: session.user, channel, hasSession, leaves });
+    const place = this.parts.balance.place({ user: session.user, channel, hasSession, leaves: whenToRedirect });
     if (place === 'here') return true;
     if (place === 'nowhere') {
       session.close(CLOSE.tooMany, this.parts.balance.refusal().message);

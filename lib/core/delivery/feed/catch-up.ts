@@ -100,7 +100,8 @@ export class ReaderCatchUp {
 
   /** Returns whether a read from the owner was in flight. */
   cancelRead(reader: FeedReader): boolean {
-    this.#remoteReads.get(reader)?.();
+    const cancel = this.#remoteReads.get(reader);
+    cancel?.();
     return this.#remoteReads.delete(reader);
   }
 

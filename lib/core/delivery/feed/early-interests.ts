@@ -50,6 +50,7 @@ export class EarlyInterests {
     parts.timers.every(RECHECK_MS, () => this.recheck(), hasWaiting);
   }
 
+  /** Replaces an earlier request of the peer for the same channel. */
   onInterest(from: NodeId, interest: Interest, now: number): void {
     this.onDrop(from, interest.channel);
     const slot = this.#parts.placement.slotOf(interest.channel);

@@ -44,6 +44,8 @@ const EMPTY_CURSOR = new Map<LogId, number>();
 const NO_READERS: ReadonlySet<FeedReader> = new Set();
 /** Stands for the id of an end that this feed has not delivered itself. */
 const UNKNOWN_END_ID = '';
+/** What `idToDelete` returns for a deletion that clears the channel. */
+const ALL_MESSAGES = null;
 const VALUE_CHARS_HASHED = 64;
 
 export class Feed {
@@ -133,8 +135,8 @@ export class Feed {
    */
   mayWaitFor(owner: NodeId | undefined): boolean {
     if (owner === this.#lastOwner || this.#hadEphemeral) return false;
-    const { first } = this.liveReaders;
-    return this.#laggingReaders === null && !this.isEmpty && first.every((reader) => reader.isClient);
+    const { immediateReaders } = this.liveReaders;
+    return this.#laggingReaders === null && !this.isEmpty && immediateReaders.every((reader) => reader.isClient);
   }
 
   addLagging(reader: FeedReader): void {
@@ -150,7 +152,7 @@ export class Feed {
     this.liveReaders.add(reader, reader.isClient);
   }
 
-  /** Makes live readers catch up if they were attached after the time `at` and have read no history. False if none can exist. */
+  /** Makes the live readers catch up that joined at the head after the time `at`. Returns whether any joined, even if they have left since. */
   demoteAttachedAfter(at: number): boolean {
     if (this.#newestAttachedAt <= at) return false;
     this.#newestAttachedAt = at;
@@ -237,7 +239,7 @@ export class Feed {
     if (entry.s === 0) return;
     if (this.#mayHaveDuplicates && this.#deliveredIds.has(this.#hashOf(entry), entry.time))
       return this.deliverPosition(parsePosition(positionAfter(entry)));
-    const clearsChannel = idToDelete(entry) === null;
+    const clearsChannel = idToDelete(entry) === ALL_MESSAGES;
     // after a clearing, publishers may use all ids again
     if (clearsChannel) this.#idSeed = this.#deliveredIds.newSeed();
     // the message may have been erased by a clearing, which has already freed its id
@@ -309,14 +311,13 @@ export class Feed {
 
   deliverGap(gap: Gap): void {
     this.#gapCount++;
-    // a clearing may be among the missed entries, and it frees the ids of the channel
+    // a missed clearing frees the ids of the channel. While that matters, the owner reports `reset` instead of `size`
     if (gap.reason !== 'size') this.#idSeed = this.#deliveredIds.newSeed();
     this.#setCursor(mergePositions(withoutLost(this.#cursor, gap.position), gap.position));
     const position = new Map(gap.position);
     this.liveReaders.send((reader) => reader.onGap({ ...gap, position: reader.positionAt(position) }));
   }
 
-  /** Advances the position without a message. */
   deliverPosition(position: Position): void {
     this.#setCursor(mergePositions(this.#cursor, position));
     const copy = new Map(position);
@@ -331,5 +332,6 @@ function endIdAfter(entry: Entry, endId: string | null): string | null {
   if (endId === null || entry.version !== undefined) return endId;
   // the channel is open again if its end is deleted, if it is cleared, or if a new message follows
   const deleted = idToDelete(entry);
-  return typeof deleted === 'string' && deleted !== endId ? endId : null;
+  const deletesOtherMessage = typeof deleted === 'string' && deleted !== endId;
+  return deletesOtherMessage ? endId : null;
 }

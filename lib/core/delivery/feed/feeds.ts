@@ -146,8 +146,8 @@ export class Feeds {
       this.ephemeralRates.count(message.channel, message.time);
       return this.#localFeed(message.channel)?.deliverEphemeral(message);
     }
-    const isInternal = this.#parts.heavyKeyUsers.intercept(message);
-    if (!isInternal) this.#feeds.get(message.channel)?.deliverEphemeral(message, isHereOnly);
+    const wasHeavyUserReport = this.#parts.heavyKeyUsers.intercept(message);
+    if (!wasHeavyUserReport) this.#feeds.get(message.channel)?.deliverEphemeral(message, isHereOnly);
   }
 
   onGap(channel: string, gap: Gap): void {
@@ -349,8 +349,8 @@ export class Feeds {
     this.#dropStream(feed);
     this.#retryLater(feed, waitMs);
     if (!wasLocal || this.#parts.channels.serves(feed.slot)) return;
-    // peers have to ask the new owner themselves. If the feed has no other readers, it ends with them
-    for (const reader of [...feed.liveReaders.first, ...feed.laggingReaders]) reader.onChannelMoved();
+    // peers have to ask the new owner themselves, and live ones are all immediate readers. A feed with no other readers ends with them
+    for (const reader of [...feed.liveReaders.immediateReaders, ...feed.laggingReaders]) reader.onChannelMoved();
   }
 
   /** Tells the owner to stop streaming to the feed. If the link has broken, the stream has stopped already. */

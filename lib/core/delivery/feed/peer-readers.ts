@@ -124,7 +124,6 @@ export class PeerReaders {
     this.parts.feeds.attach(reader);
   }
 
-  /** Nodes with readers of the channel. */
   peersOf(channel: string): NodeId[] {
     return [...this.#links.values()].filter(({ readers }) => readers.has(channel)).map(({ peer }) => peer);
   }

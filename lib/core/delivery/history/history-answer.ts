@@ -6,7 +6,7 @@ import type { History } from '../../../wire/queries.js';
 
 type Answer<Message> = Omit<History, 'messages' | 'edited'> & { messages: Message[]; edited?: Message[] };
 
-/** `render` gives a message the form that the transport needs. Lists other than `messages` are left out if they are empty. */
+/** `render` gives a message the form that the transport needs. In `deleted`, the id null stands for all earlier messages. */
 export function historyAnswer<Message>(result: HistoryResult, render: (entry: Entry) => Message): Answer<Message> {
   const { entries, position, gap, isState, hasMore } = result;
   // in a state, an erased value stays, because it removes its key

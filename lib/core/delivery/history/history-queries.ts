@@ -43,6 +43,7 @@ const TOO_FEW_NODES = failure(
 const LATEST = '';
 /** After answers with this many bytes, other reads wait for the next turn, to avoid blocking the node. */
 const ANSWER_BATCH_BYTES = 256 * 1024;
+const QUERIES_IN_FLIGHT_MAX = LIMITS.publishesInFlightMax;
 
 interface HistoryQuery extends Required<QueryOptions> {
   readonly channel: string;
@@ -94,8 +95,7 @@ export class HistoryQueries {
     now: number,
     { mayContinue = () => true, isCatchingUp = false }: QueryOptions = {},
   ): void {
-    // the limit for publishes also serves for queries
-    if (this.#queries.size >= LIMITS.publishesInFlightMax) return answer(failure(plainError('overloaded')));
+    if (this.#queries.size >= QUERIES_IN_FLIGHT_MAX) return answer(failure(plainError('overloaded')));
     // throws here if `after` is malformed, because the owner would close the link over which such a read came
     const before = parseBefore(after);
     if (before !== null) parsePosition(before);
@@ -235,7 +235,8 @@ export class HistoryQueries {
   #read(channel: string, read: WireRequest, now: number, hasTimedOut: boolean): ReadResult {
     const { after, limit, waitedMs, isEdited } = read;
     const { localReads, channels } = this.#parts;
-    // a subscriber gets the rest later, but an answer for history must be complete. With too few nodes, waiting is useless
+    // Only reads for history ask for edits to be applied. They must have all acknowledged messages, whereas a subscriber gets the
+    // rest later. But while too few nodes are up to commit the rest, waiting for it is useless.
     const isForHistory = Boolean(isEdited);
     const mayLackAcknowledged = hasTimedOut && isForHistory && !channels.copies.refusesPublishes;
     if (!localReads.hasLease(now) || mayLackAcknowledged) return UNREADABLE;

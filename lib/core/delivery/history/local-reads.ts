@@ -105,7 +105,8 @@ export class LocalReads {
     if (channel !== undefined) {
       const end = before === undefined ? channel.length : this.#indexOf(channel, before);
       start = this.#startOfPage(channel, end, limit);
-      const collector = new Collector(this.#store, channel, this.#positionBefore(channel, start), { isEdited: true });
+      const pageStart = this.#positionBefore(channel, start);
+      const collector = new Collector(this.#store, channel, pageStart, { appliesEdits: true });
       for (let i = start; i < end; i++) collector.add(i);
       // an edit is shown as part of the message it changes, and a republished value is not a new message
       entries = collector.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
@@ -144,7 +145,7 @@ export class LocalReads {
     const wasEvicted = mustCheckEviction && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
     const wasDamaged = this.#skipDamage(slot, position);
-    const collector = channel && new Collector(this.#store, channel, position, { isEdited });
+    const collector = channel && new Collector(this.#store, channel, position, { appliesEdits: isEdited });
     const added = collector?.addFrom(this.#startAfter(channel!, position), limit);
     const interruption = added?.interruption ?? null;
     const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning, wasDamaged, interruption };
@@ -161,6 +162,7 @@ export class LocalReads {
       after === 'now' ? this.#indexSince(channel, waitedMs, now) : this.#indexOfLast(channel, countOfLast(after));
     const position = new Map(channel && shortened(this.#positionBefore(channel, startOf(channel))));
     if (after === 'now') {
+      // marks the position, so that a reader from `now` gets no gap for earlier damage to the journal
       this.#skipDamage(this.#slotOf(name), position);
       return { gap: null, entries: [], position, complete: true, notYet: null };
     }
@@ -238,7 +240,8 @@ export class LocalReads {
   #skipEvicted(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
     const logs = this.#store.findSlot(slot)?.logs ?? [];
     const named = logs.filter(({ id }) => position.has(id));
-    // the channel still has a part of a log that the reader names, so it was not evicted after the reader's last read
+    // A channel that still has a part of a log that the reader names was not evicted after the reader's last read. But if a slot
+    // summary has removed some of its values (`valuesGoneAt`), other nodes may have evicted it, with entries that never came here.
     const wasKept = channel !== undefined && !this.#store.valuesGoneAt.has(channel);
     if (wasKept && named.some((log) => channel.findPart(log) !== undefined)) return false;
     const sizeBefore = position.size;
@@ -388,13 +391,13 @@ class Collector {
   readonly #store: ChannelStore;
   readonly #channel: Channel;
   readonly #position: Map<LogId, number>;
-  readonly #isEdited: boolean;
+  readonly #appliesEdits: boolean;
   #lastLog: LogId | null = null;
   /** The position without the log `#lastLog`, as text. It only changes when an entry of another log follows. */
   #others = '';
 
-  constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>, { isEdited = false }) {
-    this.#isEdited = isEdited && channel.hasEdits;
+  constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>, { appliesEdits = false }) {
+    this.#appliesEdits = appliesEdits && channel.hasEdits;
     this.#store = store;
     this.#channel = channel;
     this.#position = position;
@@ -460,7 +463,7 @@ class Collector {
     if (this.#lastLog !== log.id) this.#others = othersIn(this.#position, log.id);
     this.#lastLog = log.id;
     const stored = this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others);
-    const entry = this.#isEdited ? withNewestEdit(this.#store, this.#channel, stored) : stored;
+    const entry = this.#appliesEdits ? withNewestEdit(this.#store, this.#channel, stored) : stored;
     this.#bytes += lengthOf(entry);
     this.entries.push(entry);
   }

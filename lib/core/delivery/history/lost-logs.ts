@@ -155,7 +155,6 @@ export class LostLogs {
       search.askAt = now + lostLogSearchMs / 2;
       const held = this.#store.heldOf([slot]);
       for (const peer of others) {
-        // request 0: no takeover waits for the answer
         if (peer.isUp && !search.answered.has(peer.id))
           peer.queueMessage({ type: 'ask', request: NO_REQUEST, slots: [slot], held });
       }

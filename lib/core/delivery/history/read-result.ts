@@ -10,7 +10,7 @@ export interface ReadRequest {
   readonly limit: number;
   /** With `after: 'now'`: how long ago the reader asked. It gets what was published since. */
   readonly waitedMs?: number | undefined;
-  /** For history: each message has the data of its newest edit. */
+  /** Asks to apply edits, as history does: each message then has the data of its newest edit. */
   readonly isEdited?: boolean | undefined;
 }
 

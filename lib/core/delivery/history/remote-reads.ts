@@ -34,7 +34,6 @@ export function readRemotely(
   );
 }
 
-/** The message with which the owner answers a peer's read. */
 export function answerTo({ req, channel }: { req: number; channel: string }, result: ReadResult): ReadAnswer {
   const { gap, entries, position, complete, notYet } = result;
   return {
@@ -50,8 +49,8 @@ export function answerTo({ req, channel }: { req: number; channel: string }, res
   };
 }
 
-function resultOf({ owner, gap, entries, position, complete, isSearching }: ReadAnswer): ReadResult {
-  if (!owner) return UNREADABLE;
+function resultOf({ owner: isReadable, gap, entries, position, complete, isSearching }: ReadAnswer): ReadResult {
+  if (!isReadable) return UNREADABLE;
   return {
     gap: gap && { reason: gap.reason, position: parsePosition(gap.position) },
     entries,

@@ -33,7 +33,7 @@ export class HeavyKeyUsers {
     parts.timers.every(CHECK_MS, (now) => this.#check(now), NOT_URGENT);
   }
 
-  /** Handles an ephemeral message for this node. Returns false if it is about something else. */
+  /** If the ephemeral message is a peer's report, begins to refuse the user's keys and returns true. Readers must not get a report. */
   intercept({ channel, data }: Entry): boolean {
     if (channel !== HEAVY_USERS_CHANNEL) return false;
     const user: unknown = typeof data === 'string' ? JSON.parse(data) : null;

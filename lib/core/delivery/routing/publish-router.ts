@@ -173,7 +173,8 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it rejected
     const mayBeStored = !result.ok && result.code === 'overloaded' && this.attempts > 1;
     const isRetryable = mayBeStored || (!result.ok && isFromNonOwner(result.code));
-    this.#router.onAttemptEnded(this, !isRetryable);
+    const isByOwner = !isRetryable;
+    this.#router.onAttemptEnded(this, isByOwner);
     if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
     this.finish(result);
   }
@@ -247,6 +248,7 @@ export class PublishRouter {
     request.done({ ok: true, id: entry.id, position: '', copies: 0 });
   }
 
+  /** `toNode`: only the readers on that node get the message. With null all readers get it, through the channel's owner. */
   #routeEphemeral(entry: Entry, toNode: NodeId | null, hops: number, now: number): void {
     const slot = this.#parts.placement.slotOf(entry.channel);
     const isDeliveredHere = toNode === null ? this.#parts.channels.owns(slot) : toNode === this.#parts.self;

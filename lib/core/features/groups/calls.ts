@@ -131,7 +131,6 @@ export class GroupCalls {
     );
   }
 
-  /** The names of all groups, sorted. */
   names(answer: ResultCallback<string[]>): void {
     this.#collectNames(0, [], answer);
   }

@@ -27,7 +27,7 @@ import type { GroupSettings, GroupStorage, SavedGroup, StorageParts } from './st
 /** While no messages come, the ledger is still stored whenever its position has moved this far, so that the position does not expire. */
 const IDLE_SAVE_MS = 60_000;
 
-/** Before the group passes a message on, it must have read the deletions that are older than this. */
+/** If the last read is older than this, the group reads again before it passes a message on, which may have been deleted since. */
 const STALE_MS = 1_000;
 
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
@@ -228,7 +228,7 @@ export class Group {
     const thisRead = { readNumber: ++this.#readsBegun, beganAt: this.#now };
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
-    const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isAlone: true };
+    const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
     const cancel = this.#reads.read(query, (result) => {
       this.#currentRead = null;
       if (!result.ok) return this.end(result.error);
@@ -252,7 +252,8 @@ export class Group {
     const entry = fieldsOf(item);
     if (entry === undefined) return true;
     const isEndWithData = entry.kind === 'end' && !entry.isNull;
-    return !entry.isRepeat && (entry.kind === undefined || isEndWithData);
+    const isPlainMessage = entry.kind === undefined;
+    return !entry.isRepeat && (isPlainMessage || isEndWithData);
   }
 
   #publishDeadLetters(): void {
@@ -268,9 +269,9 @@ export class Group {
     this.#deadLettersInFlight.add(task);
     const { stamp, rank, channel, gap } = task.item;
     const entry = entryOf(task.item);
-    const whole = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
-    const fits = Buffer.byteLength(whole) <= LIMITS.dataBytesMax && isData(whole);
-    const data = fits ? whole : JSON.stringify({ ...wireMessageOf(entry!), data: undefined });
+    const wholeJson = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
+    const fits = Buffer.byteLength(wholeJson) <= LIMITS.dataBytesMax && isData(wholeJson);
+    const data = fits ? wholeJson : JSON.stringify({ ...wireMessageOf(entry!), data: undefined });
     const message = { channel: this.#deadLetterChannel, user: '', publisher: '', seq: 0, data };
     const done = ({ ok }: { readonly ok: boolean }): void => {
       this.#deadLettersInFlight.delete(task);

@@ -67,7 +67,6 @@ export class Groups {
     });
   }
 
-  /** Null if the group does not exist. */
   #load(name: string, storage: GroupStorage): Group | null {
     const known = this.#groups.get(name);
     if (known?.isCurrent) return known;

@@ -182,6 +182,7 @@ export class GroupLedger {
     return records.some(isMissing) ? UNTRIED : undefined;
   }
 
+  /** A deletion with the id null deletes all messages of its channel. */
   #dropDeleted(deletion: PatternItem): void {
     const id = idToDelete(fieldsOf(deletion)!);
     const isDeleted = ({ item }: Task): boolean =>

@@ -29,7 +29,6 @@ export class RecordsWriter extends ByteWriter {
     this.#lastStamp = stamp;
   }
 
-  /** Removes and returns all records. */
   take(): string {
     const text = this.buffer.toString('base64', 0, this.length);
     this.clear();

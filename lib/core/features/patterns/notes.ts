@@ -61,18 +61,18 @@ export class PatternNotes {
   onRead(now: number): void {
     const { store } = this.#parts.channels;
     const stamp = store.stampAt(now);
-    if (stamp > (this.#stamps.get(READ) ?? 0)) this.#raise(READ, stamp + READ_AHEAD);
+    if (stamp > (this.#stamps.get(READ) ?? 0)) this.#raiseNote(READ, stamp + READ_AHEAD);
     this.#checkAbsences(store.options.acks, now);
     const late = [...this.#stamps].filter(([name, upTo]) => name.startsWith(LATE) && upTo > this.missedUpTo);
     if (late.length === 0) return;
     // only owners are asked for pages, so the reader would miss the late entries that any other process has placed
     const ofOwners = new Set(this.#requests.owners().map((id) => LATE + this.#processOf(id)));
-    for (const [name, upTo] of late) if (!ofOwners.has(name)) this.#raise(MISSED, upTo);
+    for (const [name, upTo] of late) if (!ofOwners.has(name)) this.#raiseNote(MISSED, upTo);
   }
 
   /** This node has given a late entry a place with this stamp. */
   onLate(stamp: number): void {
-    this.#raise(LATE + this.#processOf(this.#parts.self), stamp);
+    this.#raiseNote(LATE + this.#processOf(this.#parts.self), stamp);
   }
 
   onNotes(notes: readonly Note[]): void {
@@ -102,7 +102,7 @@ export class PatternNotes {
     const presentStamp = channels.closeStamps(0, now);
     const failed = absent.filter((id) => membership.get(id)?.state === 'failed');
     for (const id of [...failed, ...this.#partitionedJoiners()])
-      this.#raise(`${FAILED}${id} ${this.#hashOf(owners)}`, presentStamp);
+      this.#raiseNote(`${FAILED}${id} ${this.#hashOf(owners)}`, presentStamp);
   }
 
   /** Joining nodes are in no table, but if enough of them are unreachable together, they may have begun to serve on their own. */
@@ -124,7 +124,7 @@ export class PatternNotes {
     const otherOwners = owners.filter((id) => id !== self);
     const areOwnersUnchanged = this.#stamps.get(prefix + this.#hashOf(otherOwners)) === failedAt;
     if (!areOwnersUnchanged) this.#addGap(now);
-    this.#raise(BACK + self, failedAt);
+    this.#raiseNote(BACK + self, failedAt);
   }
 
   #hashOf(owners: readonly NodeId[]): number {
@@ -142,7 +142,7 @@ export class PatternNotes {
       if (together >= count) this.#addGap(now);
       // these nodes may have all copies of an acknowledged message. That only matters if a pattern is read, so `onRead` decides
       else if (together >= channels.store.options.acks) continue;
-      this.#raise(name, channels.store.stampAt(now));
+      this.#raiseNote(name, channels.store.stampAt(now));
     }
   }
 
@@ -152,10 +152,10 @@ export class PatternNotes {
 
   #addGap(now: number): void {
     const { store } = this.#parts.channels;
-    this.#raise(MISSED, store.closed.take(store.stampAt(now)));
+    this.#raiseNote(MISSED, store.closed.take(store.stampAt(now)));
   }
 
-  #raise(name: string, stamp: number): void {
+  #raiseNote(name: string, stamp: number): void {
     if (this.#parts.channels.store.closed.mergeNotes([[name, stamp]])) this.#hasUnsent = true;
   }
 
@@ -177,7 +177,7 @@ export class PatternNotes {
     for (const [name, stamp] of this.#stamps) {
       const isTooMany = this.#stamps.size > LIMITS.notesMax / 2 && name !== READ && name !== MISSED;
       if (stamp < oldest || isTooMany) this.#stamps.delete(name);
-      if (isTooMany && name.startsWith(LATE)) this.#raise(MISSED, stamp);
+      if (isTooMany && name.startsWith(LATE)) this.#raiseNote(MISSED, stamp);
     }
     for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
   }

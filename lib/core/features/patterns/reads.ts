@@ -38,13 +38,13 @@ const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** How many bytes of items that were already read the windows keep for slower readers: per window, and in total. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
-/** A round costs a frame to and from every node. So a stream that has had `readers` reads gets one per `everyMs`, after a `burst`. */
+/** A round costs a frame to and from every node. So once `readers` reads have waited for a stream together, it gets one round per `everyMs`, after a `burst`. */
 const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
 /** The lowest stamp after which a stream can begin, because 0 is `FROM_NOW`. */
 const START = placeAfter(1);
-const APP = '';
+const APP_USER = '';
 const STOPPED = plainError('draining').toBody();
 const SHARE_USED = new HalodError(
   'too-many',
@@ -59,7 +59,7 @@ export interface PatternQuery {
   /** How long to wait while there is no item. */
   readonly waitMs: number;
   /** Other readers are not likely to want the same items, so none are kept for them. */
-  readonly isAlone?: boolean;
+  readonly isSoleReader?: boolean;
   /** A stream that is opened for this read counts for this user. Absent for the app. */
   readonly user?: string;
 }
@@ -81,7 +81,7 @@ interface Read {
   after: PatternPlace | null;
   readonly isNow: boolean;
   readonly isStart: boolean;
-  readonly isAlone: boolean;
+  readonly isSoleReader: boolean;
   readonly user: string;
   /** The id of the last stream that was opened before this read began to wait for a stream. */
   lastStreamId: number;
@@ -100,7 +100,7 @@ interface ServedStream {
   readonly reads: Set<Read>;
   readonly openedBy: string;
   usedAt: number;
-  /** The stream has had a read that is not `isAlone`. */
+  /** The stream has had a read that is not `isSoleReader`. */
   isShared: boolean;
   /** When the rounds so far would have ended at the pace of `ROUNDS`; null while the stream is not rate-limited. */
   pacedUntil: number | null;
@@ -141,7 +141,7 @@ export class PatternReads {
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   read(
-    { choice, after, limit, waitMs, isAlone = false, user = APP }: PatternQuery,
+    { choice, after, limit, waitMs, isSoleReader = false, user = APP_USER }: PatternQuery,
     answer: ResultCallback<PatternPage>,
   ): () => void {
     const { now } = this.#parts.slices;
@@ -156,7 +156,7 @@ export class PatternReads {
       after: place,
       isNow: place === null,
       isStart: place === START,
-      isAlone,
+      isSoleReader,
       user,
       lastStreamId: this.#lastStreamId,
       limit,
@@ -179,7 +179,7 @@ export class PatternReads {
       selection,
       served: new Set(),
       parked: new Set(),
-      check: this.#parts.timers.create((now) => this.#check(readers, now)),
+      check: this.#parts.timers.create((now) => this.#endExpired(readers, now)),
     };
     this.#readers.set(selection.key, readers);
     return readers;
@@ -235,7 +235,7 @@ export class PatternReads {
       read.round = target.stream.roundsBegun + 1;
       parked.delete(read);
       target.reads.add(read);
-      target.isShared ||= !read.isAlone && !read.isNow;
+      target.isShared ||= !read.isSoleReader && !read.isNow;
       if (target.isShared && target.reads.size >= ROUNDS.readers) target.pacedUntil ??= 0;
     };
     // the most advanced stream is preferred, so that the streams behind it become idle and close
@@ -262,7 +262,7 @@ export class PatternReads {
   #refuseHeavyUsers(parked: Set<Read>): void {
     const streams = Math.max(this.#served.size, this.#scans.streamCount);
     for (const read of [...parked]) {
-      if (read.user === APP || this.#shares.admits(read.user, 1, streams)) continue;
+      if (read.user === APP_USER || this.#shares.admits(read.user, 1, streams)) continue;
       if (parked.delete(read)) read.answer({ ok: false, error: SHARE_USED });
     }
   }
@@ -381,8 +381,7 @@ export class PatternReads {
     readers.check.setAtLatest(Math.ceil(at / CHECK_MS) * CHECK_MS);
   }
 
-  /** Ends the reads and streams whose time is over. */
-  #check(readers: SelectionReads, now: number): void {
+  #endExpired(readers: SelectionReads, now: number): void {
     let nextAt = now + IDLE_MS.always;
     for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
       for (const read of reads) {

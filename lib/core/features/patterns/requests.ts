@@ -162,7 +162,6 @@ export function gather<T>(count: number, done: ResultCallback<T[]>): (index: num
   };
 }
 
-/** Returns a callback that converts a value before it passes it to `answer`. Errors pass unchanged. */
 export function mapResult<From, To>(answer: ResultCallback<To>, convert: (value: From) => To): ResultCallback<From> {
   return (result) => answer(result.ok ? { ok: true, value: convert(result.value) } : result);
 }

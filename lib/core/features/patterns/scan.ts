@@ -101,8 +101,8 @@ export class PatternScan {
   /** Channels whose entries end by this stamp may have been evicted, here or on an earlier owner, and then cannot report their own gap. */
   #evictedUpTo(now: number): number {
     const { store } = this.#channels;
-    const { messages, ageMs } = store.limits.knownOf(this.selection.pattern);
-    const keptMs = Math.max(store.options.emptyChannelTtlMs, messages === 0 ? 0 : ageMs);
+    const retention = store.limits.knownOf(this.selection.pattern);
+    const keptMs = Math.max(store.options.emptyChannelTtlMs, retention.messages === 0 ? 0 : retention.ageMs);
     return Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
   }
 }

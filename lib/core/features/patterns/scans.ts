@@ -35,8 +35,8 @@ interface Stream {
   readonly scan: PatternScan;
   readonly openedAt: number;
   pulledAt: number;
-  /** The reader's node knows that there are new items. */
-  isAwake: boolean;
+  /** The reader's node needs no further `pattern-wake` until it pulls again. */
+  knowsOfNewItems: boolean;
 }
 
 /** A request for a page. It waits until this node can close a stamp (rule out new entries up to it), and has delivered the earlier ones. */
@@ -93,8 +93,8 @@ export class PatternScans {
 
   #wake(streams: Iterable<Stream>): void {
     for (const stream of streams) {
-      if (!stream.isAwake) this.#requests.send(stream.from, { type: 'pattern-wake', stream: stream.id });
-      stream.isAwake = true;
+      if (!stream.knowsOfNewItems) this.#requests.send(stream.from, { type: 'pattern-wake', stream: stream.id });
+      stream.knowsOfNewItems = true;
     }
   }
 
@@ -122,7 +122,7 @@ export class PatternScans {
     this.onClose(from, id);
     const { channels, slices } = this.#parts;
     const scan = new PatternScan(channels, this.#late, selection, after);
-    const stream = { from, id, selection, scan, openedAt: slices.now, pulledAt: slices.now, isAwake: true };
+    const stream = { from, id, selection, scan, openedAt: slices.now, pulledAt: slices.now, knowsOfNewItems: true };
     this.#streams.set(`${from} ${id}`, stream);
     this.#index.add(stream);
   }
@@ -167,7 +167,7 @@ export class PatternScans {
         this.#notes.onRead(now);
         pull.closed = channels.closeStamps(pull.request.closeAt, now);
         stream.scan.onClosed(pull.closed);
-        stream.isAwake = false;
+        stream.knowsOfNewItems = false;
       }
       if (uncommittedFrom <= pull.closed) continue;
       this.#waiting.delete(stream);

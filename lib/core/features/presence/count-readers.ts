@@ -76,17 +76,17 @@ export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number
 
 /** The first `count` names in alphabetical order. It never sorts more than twice as many at once. */
 function* firstInOrder(names: Iterable<string>, count: number): Generator<number, string[]> {
-  const first: string[] = [];
+  const kept: string[] = [];
   let cutoff: string | undefined;
   for (const name of names) {
-    if (cutoff === undefined || name < cutoff) first.push(name);
-    const isFull = first.length === 2 * count;
+    if (cutoff === undefined || name < cutoff) kept.push(name);
+    const isFull = kept.length === 2 * count;
     if (isFull) {
-      first.sort();
-      first.length = count;
-      cutoff = first.at(-1);
+      kept.sort();
+      kept.length = count;
+      cutoff = kept.at(-1);
     }
     yield isFull ? count * COST.check : COST.check;
   }
-  return first.sort().slice(0, count);
+  return kept.sort().slice(0, count);
 }

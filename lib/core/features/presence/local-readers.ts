@@ -76,7 +76,6 @@ export class LocalReaders {
     return now < this.#trackedUntil;
   }
 
-  /** Number of anonymous readers, including those that may still come back. */
   get #anonymousCount(): number {
     const min = this.#staysOccupiedUntil === null ? 0 : 1;
     return Math.max(this.#connectedAnonymous + this.#leavingAnonymous.length, min);

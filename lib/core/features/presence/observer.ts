@@ -217,8 +217,8 @@ export class PresenceObserver {
 
   #onSlotLost(slot: Slot, now: number): void {
     const owner = this.#parts.placement.ownerOf(slot);
-    const lacksRosters = this.#slotAnnouncements.delete(slot);
-    this.#lose(slot, { isPrepared: !lacksRosters && this.#expectedOwners.has(owner!) }, now);
+    const newOwnerLacksRosters = this.#slotAnnouncements.delete(slot);
+    this.#lose(slot, { isPrepared: !newOwnerLacksRosters && this.#expectedOwners.has(owner!) }, now);
   }
 
   #lose(slot: Slot, newOwner: { isPrepared: boolean }, now: number): void {

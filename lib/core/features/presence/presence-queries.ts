@@ -20,6 +20,8 @@ import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { NodeReaders, PresenceResult } from './types.js';
 
+const QUERIES_IN_FLIGHT_MAX = LIMITS.publishesInFlightMax;
+
 type ReadersAnswer = Extract<PresenceMessage, { type: 'readers-answer' }>;
 type Asker = ResultCallback<PresenceResult>;
 
@@ -49,8 +51,7 @@ export class PresenceQueries {
     if (shared !== undefined) return answer({ ok: true, value: shared });
     const running = this.#byChannel.get(channel);
     if (running !== undefined) return void running.lateAskers.push(answer);
-    // the limit for publishes in flight serves for queries too
-    if (this.#byChannel.size >= LIMITS.publishesInFlightMax) return answer(failure(plainError('overloaded')));
+    if (this.#byChannel.size >= QUERIES_IN_FLIGHT_MAX) return answer(failure(plainError('overloaded')));
     this.#begin(channel, [answer], now);
   }
 

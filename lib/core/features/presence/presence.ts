@@ -108,7 +108,6 @@ export class ChannelPresence {
 
   // the clients of this node. Hidden ones are never present: the app itself, and polls that do not wait
 
-  /** A client has subscribed to the channel. */
   attach(reader: ClientReader): void {
     if (reader.session.isHidden) return;
     this.#observeIfServed(reader.channel);

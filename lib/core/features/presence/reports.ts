@@ -100,7 +100,6 @@ export class Reports {
     this.#sendChanged(COST_PER_SHARE);
   }
 
-  /** Stops the reports whose TTL has run out, and deletes the expired records of ended connections. */
   expire(now: number): Iterable<number, void> {
     for (const [channel, local] of this.#tracked) {
       if (local.isTrackedAt(now)) continue;

@@ -41,8 +41,8 @@ export class RosterView {
   /** The channel has moved since `owner` sent the roster. So `owner` has deleted the roster, even if it owns the channel again. */
   hasMoved = false;
   askedAt = Number.NEGATIVE_INFINITY;
-  /** The version of each reader's last list. Invariant: `#audience` has the same readers. */
-  readonly #readers = new Map<RosterReader, string>();
+  /** Invariant: `#audience` has the same readers. */
+  readonly #listVersionByReader = new Map<RosterReader, string>();
   readonly #audience: Audience<RosterReader>;
   /** A client without any list has come, so `#firstList` has to be checked. */
   #hadNewcomer = false;
@@ -66,11 +66,11 @@ export class RosterView {
   }
 
   get isUnused(): boolean {
-    return this.#readers.size === 0;
+    return this.#listVersionByReader.size === 0;
   }
 
   get hasClients(): boolean {
-    for (const reader of this.#readers.keys()) if (reader.isObserver !== true) return true;
+    for (const reader of this.#listVersionByReader.keys()) if (reader.isObserver !== true) return true;
     return false;
   }
 
@@ -97,7 +97,7 @@ export class RosterView {
   }
 
   add(reader: RosterReader, knownVersion: string): void {
-    this.#readers.set(reader, knownVersion);
+    this.#listVersionByReader.set(reader, knownVersion);
     const mayWait = reader.isObserver !== true;
     this.#audience.add(reader, mayWait);
     this.#hadNewcomer ||= knownVersion === NO_VERSION;
@@ -107,7 +107,7 @@ export class RosterView {
   }
 
   remove(reader: RosterReader): void {
-    if (this.#readers.delete(reader)) this.#audience.delete(reader);
+    if (this.#listVersionByReader.delete(reader)) this.#audience.delete(reader);
   }
 
   onRoster({ version, settled, users, count, anonymous }: RosterMessage): void {
@@ -177,7 +177,7 @@ export class RosterView {
     const getsList = this.#isSettled ? isIncomplete : isMissing;
     const bytes = bytesOf(users) + MEMBER_BYTES * gone.length;
     this.#audience.send((reader) => {
-      if (!getsList(this.#readers.get(reader)!)) reader.session.send(message);
+      if (!getsList(this.#listVersionByReader.get(reader)!)) reader.session.send(message);
     }, bytes);
   }
 
@@ -191,16 +191,16 @@ export class RosterView {
     const needsList = (listVersion: string): boolean =>
       (isVerified || listVersion !== NO_VERSION) && matches(listVersion);
     // the readers of a large audience are only checked later, in slices
-    if (!this.#audience.isLarge && ![...this.#readers.values()].some(needsList)) return;
+    if (!this.#audience.isLarge && ![...this.#listVersionByReader.values()].some(needsList)) return;
     const list = this.#wholeList();
     const bytes = bytesOf(this.#users?.values() ?? []);
     this.#audience.send((reader) => {
-      if (needsList(this.#readers.get(reader)!)) this.#giveList(reader, list);
+      if (needsList(this.#listVersionByReader.get(reader)!)) this.#giveList(reader, list);
     }, bytes);
   }
 
   #giveList(reader: RosterReader, list: Members): void {
-    this.#readers.set(reader, list.version);
+    this.#listVersionByReader.set(reader, list.version);
     reader.session.send(list);
   }
 

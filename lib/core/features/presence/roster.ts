@@ -60,8 +60,7 @@ export class Roster {
   readonly channel: string;
   /** Nodes whose clients want to see the roster, and until when. */
   readonly #watchers = new Map<NodeId, number>();
-  /** Nodes that were asked for their readers and have not answered. */
-  readonly #asked = new Set<NodeId>();
+  readonly #awaitedNodes = new Set<NodeId>();
   /** A key of the channel may last only while its user is present. Such keys need the roster until this time; null if there are none. */
   #neededByKeysUntil: number | null = null;
   readonly #epoch: OwnershipEpoch;
@@ -90,7 +89,7 @@ export class Roster {
   /** '' until the roster was first sent. */
   #version = '';
   #nextChangesAt = 0;
-  /** The first roster waits until then for the nodes in `#asked`. */
+  /** The first roster waits until then for the nodes in `#awaitedNodes`. */
   readonly #gatherUntil: number;
   readonly #settlesAtEarliest: number;
   /** A node that has not answered by this time counts as having no readers. */
@@ -135,7 +134,7 @@ export class Roster {
   }
 
   awaitReport(node: NodeId): void {
-    this.#asked.add(node);
+    this.#awaitedNodes.add(node);
   }
 
   get reportingNodes(): Iterable<NodeId> {
@@ -178,7 +177,7 @@ export class Roster {
       this.#sources.set(from, { version: m.version, anonymous, hasMore: true, replacesBefore });
     } else {
       this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: null });
-      this.#asked.delete(from);
+      this.#awaitedNodes.delete(from);
       if (replacesBefore !== null)
         this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#onLeft(user)));
     }
@@ -189,7 +188,7 @@ export class Roster {
   /** The link with the node was lost or replaced, so its users may be gone. Returns whether `sendDue` must be called. */
   onNodeLost(node: NodeId, now: number): boolean {
     this.#watchers.delete(node);
-    const wasAsked = this.#asked.delete(node);
+    const wasAsked = this.#awaitedNodes.delete(node);
     if (!this.#sources.has(node)) return wasAsked;
     const until = now + PRESENCE_TIMES.lostMs;
     this.#anonymousMin = { count: this.#countAnonymous(now), until };
@@ -234,7 +233,7 @@ export class Roster {
     const now = Math.min(calledAt, this.#parts.backlog.handledUpTo);
     this.#expireLostUsers(now);
     const isFirst = this.#version === '';
-    if (isFirst && this.#asked.size > 0 && now < this.#gatherUntil) return true;
+    if (isFirst && this.#awaitedNodes.size > 0 && now < this.#gatherUntil) return true;
     const wasSettled = this.#isSettled;
     this.#isSettled = this.#isSettledAt(now);
     const needsWholeList = isFirst || this.#isSettled !== wasSettled || (this.#hasSkippedChanges && this.#isListed);
@@ -247,7 +246,7 @@ export class Roster {
   }
 
   #isSettledAt(now: number): boolean {
-    const settlesAt = this.#asked.size === 0 ? this.#settlesAtEarliest : this.#settlesAtLatest;
+    const settlesAt = this.#awaitedNodes.size === 0 ? this.#settlesAtEarliest : this.#settlesAtLatest;
     if (now < settlesAt) return false;
     return this.#isSettled || (!this.#awaitsParts && now >= this.#parts.streamsComeUntil());
   }
