@@ -60,7 +60,8 @@ export class Disk {
 
   async close(): Promise<void> {
     await this.retention.close();
-    await this.#journal?.close();
     await this.#members.close();
+    // last, because it releases the lock on the directory
+    await this.#journal?.close();
   }
 }
