@@ -87,11 +87,11 @@ export class PeerInbox {
 
   /** Frames to and from the peer may be lost, because its link has changed, or because it has failed or left (`gone`). */
   onPeerEvent(peer: NodeId, event: LinkEvent | 'gone', now: number): void {
-    if (event !== 'gone') this.#parts.publishRouter.onPeerReset(peer);
+    if (event === 'gone') this.#parts.publishRouter.onPeerGone(peer);
+    else this.#parts.publishRouter.onPeerReset(peer);
     this.#parts.feeds.onPeerReset(peer);
     this.#parts.earlyInterests.onPeerReset(peer);
     this.#parts.peerReaders.onPeerReset(peer);
-    this.#parts.publishRouter.onPeerGone(peer);
     this.#parts.requests.onPeerEvent(peer, event, now);
     this.#parts.handover.onPeerReset(peer);
     this.#parts.groups.onPeerReset(peer);
