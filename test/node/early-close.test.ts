@@ -43,3 +43,21 @@ test.serial('a closed node keeps no port that it is asked to share', async (t) =
   await node.share('127.0.0.1', port);
   await t.notThrowsAsync(checkFree('127.0.0.1', port));
 });
+
+test('a subscription that is made after the node has closed ends, and so does its loop', async (t) => {
+  const node = await startNode(t);
+  await node.close();
+  for (const state of [false, true]) {
+    for (const subscribe of [
+      () => node.subscribe('room', { state }),
+      () => node.subscribe({ match: '*' }, { state }),
+    ]) {
+      const subscription = subscribe();
+      const [step] = await within(
+        Promise.all([subscription[Symbol.asyncIterator]().next(), once(subscription, 'close')]),
+        'the end',
+      );
+      t.true(step.done);
+    }
+  }
+});

@@ -54,6 +54,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   #whenServing: Promise<void>;
   readonly #patternSubscriptions = new Set<Pick<AppPatternSubscription, 'close'>>();
   #hasServed = false;
+  #isClosed = false;
   #wantsPresence = false;
   #presenceObservedCore: Core | null = null;
 
@@ -69,6 +70,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
       this.once('closed', () => {
         const closed = new HalodError('draining', 'the node was closed');
         reject(closed);
+        this.#isClosed = true;
         // if the node has served, the first promise was resolved, but later calls must fail
         this.#whenServing = Promise.reject(closed);
         this.#whenServing.catch(() => undefined);
@@ -229,7 +231,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
       options,
     );
     this.#subscriptions.add(subscription);
-    if (this.#hasServed) subscription.attach();
+    // a subscription ends with its node, but the caller must have time to listen for that
+    if (this.#isClosed) setImmediate(() => subscription.close());
+    else if (this.#hasServed) subscription.attach();
     return subscription;
   }
 
@@ -251,6 +255,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     if (after !== 'now' && after !== 'start') parsePlace(after); // throws if it is invalid
     const subscription = new AppPatternSubscription<D>(match, options, () => this.#ready.then(() => this.context));
     this.#patternSubscriptions.add(subscription);
+    if (this.#isClosed) setImmediate(() => subscription.close());
     return subscription.once('close', () => this.#patternSubscriptions.delete(subscription));
   }
 
