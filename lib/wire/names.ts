@@ -56,3 +56,6 @@ export function isLongerThan(text: string, bytesMax: number): boolean {
   }
   return bytes > bytesMax;
 }
+
+/** In these channels, nodes record how far they have read a source such as Kafka. Clients and apps have no access. */
+export const SOURCE_PREFIX = '#source:';

@@ -10,7 +10,7 @@ import {
   writeChannelPatterns,
 } from '../../config/storage-options.js';
 import { formatBytes } from '../../config/values.js';
-import { SOURCE_PREFIX } from '../../core/delivery/grants.js';
+import { SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
 import type { BackupContent } from './backup-content.js';
 

@@ -4,7 +4,7 @@ import { HalodError } from '../../base/errors.js';
 import { ANONYMOUS } from '../../wire/entry/entry.js';
 import { isEnd } from '../../wire/message-kind.js';
 import type { PublishItem } from '../../wire/messages.js';
-import { checkUser } from '../../wire/names.js';
+import { checkUser, SOURCE_PREFIX } from '../../wire/names.js';
 import { matches } from '../../wire/wildcards.js';
 
 /** The permissions in a token, or `all` if tokens are not used. `*` in a pattern matches any characters. */
@@ -60,9 +60,6 @@ function allows(patterns: readonly string[] | 'all', user: string, channel: stri
 export function isForApps(channel: string): boolean {
   return channel.startsWith('#');
 }
-
-/** In these channels, nodes record how far they have read a source such as Kafka. Clients and apps have no access. */
-export const SOURCE_PREFIX = '#source:';
 
 export function isOfSource(channel: string): boolean {
   return channel.startsWith(SOURCE_PREFIX);

@@ -3,14 +3,16 @@
  * node's options ask for. After a start, the previous process's policies apply too, until those of all members are
  * known.
  */
+
 import type { NodeOptions } from '../../config/options.js';
 import { isLive, type Member } from '../../core/cluster/membership/types.js';
 import type { Core } from '../../core/core.js';
+import { FULL_SHARE } from '../../core/log/retention/limit-changes.js';
 import type { OtherLimits } from '../../core/log/storage/longest-limits.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { MemberPolicies, RetentionPolicy } from '../../wire/peer/announcement.js';
 import type { Disk } from '../store/disk.js';
-import { describeExpiry, describeShortening, describeSmallerMemory } from './drop-reports.js';
+import { describeExpiry, describeShortening, describeSmallerMemory, EVICTED_STAY_MISSING } from './drop-reports.js';
 import { ABSENT_MS_MAX, KnownPolicies, type KnownPolicy } from './known-policies.js';
 import { longestOptions, policyOf, type RetentionOptions } from './policy.js';
 
@@ -151,6 +153,8 @@ export class ClusterRetention {
     const evicted = lastHeld.entries - found.entries;
     if (found.isFull && evicted > 0 && saved !== null && historyMemory < saved.historyMemory)
       warn(describeSmallerMemory(evicted, historyMemory, saved.historyMemory));
+    const wasFull = saved !== null && lastHeld.bytes >= saved.historyMemory * FULL_SHARE;
+    if (wasFull && historyMemory > saved.historyMemory && this.#known.others.length > 0) warn(EVICTED_STAY_MISSING);
   }
 
   /** Does nothing while the history is still being trimmed. */

@@ -29,3 +29,7 @@ export function describePostponedMemory(bytes: number, bytesBefore: number): str
   const [given, kept] = [bytes, bytesBefore].map((size) => Math.round(size / 2 ** 20));
   return `--history-memory (${given} MiB) is too small for the stored messages, so this node keeps its ${kept} MiB for now; correct the option, or restart the node once more to drop the oldest messages`;
 }
+
+export const EVICTED_STAY_MISSING =
+  'this node has a larger --history-memory now, but does not fetch again what it has evicted; if the other nodes still have those ' +
+  'messages, drain this node and start it with an empty --data before you add or replace any other node';

@@ -7,8 +7,8 @@
 
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
-import { SOURCE_PREFIX } from '../../core/delivery/grants.js';
 import type { Data } from '../../wire/messages.js';
+import { SOURCE_PREFIX } from '../../wire/names.js';
 import { ID_BYTES } from '../app/publish.js';
 import { append, readState } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';

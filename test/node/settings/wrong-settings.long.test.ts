@@ -190,6 +190,15 @@ test.serial('a single node says what each start drops, and not what was trimmed 
   t.deepEqual(await restart(SHORT, 3 * 3_600_000), [0]);
 });
 
+test.serial('the records of a group do not count as messages that a start drops', async (t) => {
+  const data = await directory(t);
+  const node = await start(t, { data });
+  const request = { method: 'PUT', body: '{"match":"room:*"}', headers: { 'content-type': 'application/json' } };
+  t.true((await fetch(`${node.url}/v1/groups/work`, request)).ok);
+  await node.close();
+  t.deepEqual(drops(await start(t, { data }, 600_000)), []);
+});
+
 test.serial('a start with less memory counts what it evicts', async (t) => {
   const options = { data: await directory(t), historyBytes: 2 ** 26 };
   const large = await start(t, { ...options, historyMemory: 24 * 2 ** 20 });
@@ -215,6 +224,8 @@ test.serial('a member drops messages for a smaller memory only when it starts wi
     await node.close({ drain: false });
   }
   t.deepEqual(outcomes, ['keeps and warns', 'keeps', 'keeps and warns', 'drops']);
+  const corrected = await start(t, { ...options, historyMemory: 24 * 2 ** 20 });
+  t.regex(corrected.warnings.join(), /drain this node and start it with an empty --data/);
 });
 
 test.serial('while the earlier limits are unknown, trimmed messages in the files push out no others', async (t) => {

@@ -2,8 +2,10 @@
  * Applies a change of the limits (longest-limits.ts) to the channels that are held. It counts the messages that this removes, and
  * those that have become too old while the node was down.
  */
+import { GROUP_PREFIX } from '../../../wire/client/groups.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { stampOfVersion } from '../../../wire/entry/entry-head.js';
+import { SOURCE_PREFIX } from '../../../wire/names.js';
 import { COST } from '../../runtime/slices.js';
 import { type HistoryLimits, ruleOf } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
@@ -13,7 +15,7 @@ import { type KeptLimits, longerOf, type OtherLimits } from '../storage/longest-
 import type { ChannelStore } from '../storage/store.js';
 
 /** Above this share of the memory, the guess for the unknown limits of other members is lowered. The rest is room for new messages. */
-const FULL_SHARE = 0.95;
+export const FULL_SHARE = 0.95;
 
 /** Messages, or for `keyAgeMs` values of keys, that one limit removes. `isOfRule`: their channels have a rule of their own. */
 export interface Dropped {
@@ -103,7 +105,9 @@ export class LimitChanges {
       if (expiredNow === 0) continue;
       const expiredThen = Math.min(expiredNow, store.entries.indexOfStamp(channel, stampThen - keptStamps));
       entries -= expiredThen;
-      expired += expiredNow - expiredThen;
+      // groups and sources keep their records as keys, which outlast the history
+      const isInternal = channel.name.startsWith(GROUP_PREFIX) || channel.name.startsWith(SOURCE_PREFIX);
+      if (!isInternal) expired += expiredNow - expiredThen;
     }
     this.#foundAtStart = { entries, expired, isFull: this.#isFull };
   }
