@@ -2,10 +2,12 @@
  * The last step of `npm run build`: removes modules whose source is gone, copies pages, styles and pictures next to the compiled
  * modules, writes the bundles, and makes the command executable. Run it from the root of the repository.
  */
+
 import { existsSync } from 'node:fs';
 import { chmod, cp, mkdir, readdir, rm } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { writeBundles, writeCommonJsTypes, writeConsole } from './bundles.js';
+import { ignoreUnusedTypes } from './unused-types.js';
 
 const PAGES = ['lib/console/assets', 'examples/demo/page'];
 /** Extensions of the files to copy. Directories have none, so '' includes them. */
@@ -23,5 +25,5 @@ for (const page of PAGES) {
   await mkdir(target, { recursive: true });
   await cp(page, target, { recursive: true, filter: (source) => COPIED_EXTENSIONS.has(extname(source)) });
 }
-await Promise.all([writeBundles(out), writeCommonJsTypes(out), writeConsole(out)]);
+await Promise.all([writeBundles(out), writeCommonJsTypes(out), writeConsole(out), ignoreUnusedTypes(out)]);
 await chmod(join(out, 'lib/cli/main.js'), 0o755);
