@@ -116,7 +116,7 @@ export class RetentionFile {
       const { time, entries, bytes } = this.#lastHeld!;
       const line = `${time} ${entries} ${bytes}`.padEnd(LAST_HELD_BYTES);
       const flag = constants.O_WRONLY | (this.#writtenText === null ? constants.O_CREAT : 0);
-      // a failure is ignored, because this file is only needed for a warning at the next start
+      // a failure is ignored, because a node can start without this file; a smaller memory then applies at once
       await writeFile(join(this.#directory, LAST_HELD_FILE), line, { flag, mode: 0o600 }).catch(() => undefined);
       const [path, text] = [join(this.#directory, RETENTION_FILE), JSON.stringify(this.#saved)];
       try {
