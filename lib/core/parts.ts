@@ -26,6 +26,7 @@ import type { MembershipPorts } from './cluster/membership/types.js';
 import { PeerNetwork } from './cluster/peer-network.js';
 import { Placement } from './cluster/placement.js';
 import { ClusterLoad } from './cluster/scaling/cluster-load.js';
+import { UnreachableMembers } from './cluster/unreachable-members.js';
 import { EarlyInterests } from './delivery/feed/early-interests.js';
 import { Feeds } from './delivery/feed/feeds.js';
 import { PeerReaders } from './delivery/feed/peer-readers.js';
@@ -66,6 +67,7 @@ export class Parts implements DeliveryParts {
   readonly membership: Membership;
   readonly placement: Placement;
   readonly directory: Directory;
+  readonly unreachableMembers: UnreachableMembers;
   readonly channels: Channels;
   readonly health: ClusterHealth;
   readonly lostLogs: LostLogs;
@@ -119,6 +121,7 @@ export class Parts implements DeliveryParts {
     );
     this.placement = new Placement(options.table, this);
     this.directory = new Directory(this.membership, this.placement, this.network);
+    this.unreachableMembers = new UnreachableMembers(this, leaseMsOf(options.membership.timing));
     this.channels = new Channels(
       { ...options.channels, slots: options.table.slots, leaseMs: leaseMsOf(options.membership.timing) },
       { id: this.self, generation: options.membership.generation },
@@ -192,6 +195,7 @@ export class Parts implements DeliveryParts {
       mayHaveOldFrames: (peer, now) => this.network.mayHaveOldFrames(peer, now),
       isRefusing: (peer) => this.network.isRefusing(peer),
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
+      unreachableMembers: () => this.unreachableMembers.ids,
       isReplaced: (peer) => this.membership.isReplaced(peer),
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {

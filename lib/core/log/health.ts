@@ -1,8 +1,10 @@
 /**
- * The one view of the cluster's health. A part that has to know whether entries may be missing, whether another node may be writing,
- * or whether a request may be outdated asks here. The class has no state of its own: it combines the table, the links and the lease.
+ * The one view of the cluster's health. A part that has to know whether this node can serve, whether entries may be missing,
+ * whether another node may be writing, or whether a request may be outdated asks here.
+ * The class has no state of its own: it combines the table, the links and the lease.
  * test/core/log/health.test.ts has a table of situations with the answer to each question.
  */
+import { HalodError } from '../../base/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { ChannelsOptions } from './options.js';
 import type { PeerFacts } from './ports.js';
@@ -10,9 +12,17 @@ import type { Copies } from './replication/copies.js';
 import type { Lease } from './replication/lease.js';
 import type { SlotLog } from './storage/log.js';
 
+/** A node that has tried for this long to regain its lease is cut off. After a stall, that takes only a few round trips. */
+const CUT_OFF_AFTER_MS = 2_000;
+/** See `shouldLeaveBalancer`. */
+const OUT_OF_BALANCER_MS_MAX = 60_000;
+
+const CUT_OFF = new HalodError('unavailable', 'this node is cut off from the other nodes of its cluster');
+const TOO_FEW_NODES = new HalodError('copies', 'too few nodes are up to store messages');
+
 export class ClusterHealth {
   /** Says whether this node itself is in touch with the cluster. */
-  readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt'>;
+  readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs'>;
   readonly #options: ChannelsOptions;
   readonly #copies: Copies;
   readonly #peers: PeerFacts;
@@ -22,6 +32,41 @@ export class ClusterHealth {
     this.#copies = copies;
     this.lease = lease;
     this.#peers = peers;
+  }
+
+  // can this node serve? The errors say why not, and are meant for clients
+
+  /** This node reaches too few others to store or to read anything. */
+  get isCutOff(): boolean {
+    return this.lease.unconfirmedMs >= CUT_OFF_AFTER_MS;
+  }
+
+  /** Why no channel gets new messages on this node; null if they do. Unless it `isCutOff`, the node still answers reads. */
+  get outage(): HalodError | null {
+    if (this.isCutOff) return CUT_OFF;
+    return this.#copies.refusesPublishes ? TOO_FEW_NODES : null;
+  }
+
+  /** Members that keep their slots although this node cannot reach them. A third node relays publishes to them, but not feeds. */
+  get unreachableMembers(): ReadonlySet<NodeId> {
+    return this.#peers.unreachableMembers();
+  }
+
+  /** Why it is useless to wait for the channels of `owner`, which may be this node. Null during the first seconds of a fault. */
+  whyCannotReach(owner: NodeId): HalodError | null {
+    if (this.isCutOff) return CUT_OFF;
+    if (!this.unreachableMembers.has(owner)) return null;
+    return new HalodError('unavailable', `this node cannot reach the node that owns a subscribed channel: ${owner}`);
+  }
+
+  /**
+   * Whether this node is cut off from nodes that may be serving without it. It cannot tell that from a fault that has silenced
+   * them all. So the answer is yes only for a limited time, or the load balancer might be left without any node for good.
+   */
+  get shouldLeaveBalancer(): boolean {
+    if (!this.isCutOff || this.lease.unconfirmedMs >= OUT_OF_BALANCER_MS_MAX) return false;
+    const mayRun = this.#silentMembers().filter((id) => !this.#peers.isRefusing(id) && !this.#peers.isReplaced(id));
+    return mayRun.length >= this.#copies.requiredHolders;
   }
 
   // may entries be missing?
@@ -82,9 +127,12 @@ export class ClusterHealth {
 
   /** Like `mayBeSplit`, but suspected members count too, because the other side may already have declared this side failed. */
   get mayBeSplitting(): boolean {
+    return this.#mayCommitAlone(this.#silentMembers(), Math.max(2, this.#options.acks));
+  }
+
+  #silentMembers(): NodeId[] {
     const silent = (this.#copies.table?.members ?? []).filter(({ id, live }) => !live || this.#peers.isSuspected(id));
-    const ids = silent.map(({ id }) => id);
-    return this.#mayCommitAlone(ids, Math.max(2, this.#options.acks));
+    return silent.map(({ id }) => id);
   }
 
   #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {

@@ -20,6 +20,8 @@ export interface PeerFacts {
   isSuspected(peer: NodeId): boolean;
   /** The node has failed, and a later one with another identity has its address, as after the loss of its disk. */
   isReplaced(peer: NodeId): boolean;
+  /** Members that this node has not reached for seconds, and that are not declared failed. */
+  unreachableMembers(): ReadonlySet<NodeId>;
   readonly mayHaveOldFrames: PeerNetwork['mayHaveOldFrames'];
   readonly hadFaultSince: PeerNetwork['hadFaultSince'];
 }

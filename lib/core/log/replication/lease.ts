@@ -41,6 +41,7 @@ export class Lease {
   /** When the last request was sent that enough peers have answered. Null until `begin`; then it only rises. */
   #confirmedAt: number | null = null;
   #lapsedAt = Number.NEGATIVE_INFINITY;
+  #unconfirmedMs = 0;
   #refusesUntil = 0;
   /** Set when the lease is lost: the latest end of the refusals, and the process's total idle time so far. */
   #socketBacklog = { until: 0, idleMs: 0 };
@@ -62,6 +63,11 @@ export class Lease {
   /** The last time at which the lease was not held. */
   get lapsedAt(): number {
     return this.#lapsedAt;
+  }
+
+  /** For how long this node has been trying to regain the lease, not counting its own stalls; 0 while it is held. */
+  get unconfirmedMs(): number {
+    return this.#unconfirmedMs;
   }
 
   /** Whether the lease was held at the last `update`. */
@@ -105,13 +111,16 @@ export class Lease {
   }
 
   update(now: number): void {
-    if (this.isHeld && !this.isValid(now)) {
+    const wasHeld = this.isHeld;
+    if (wasHeld && !this.isValid(now)) {
       this.#state = 'lapsed';
       this.#renewal.setAtLatest(now);
       this.#ports.onLapsed();
     }
     if (this.isHeld) return;
     const isNewlyLost = this.#isNewlyLost(now);
+    // a node that is not stalled gets here at least once for each renewal
+    if (!wasHeld) this.#unconfirmedMs += Math.min(now - this.#lapsedAt, this.#leaseMs / RENEWALS_PER_LEASE);
     this.#lapsedAt = now;
     if (!isNewlyLost) return;
     this.#state = 'lost';
@@ -167,6 +176,7 @@ export class Lease {
     this.#confirmedAt = Math.max(this.#confirmedAt!, askedAt);
     if (this.isHeld || now - this.#confirmedAt >= this.#leaseMs) return;
     this.#state = 'held';
+    this.#unconfirmedMs = 0;
     this.#ports.onRegained(now);
   }
 

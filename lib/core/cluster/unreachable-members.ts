@@ -1,0 +1,61 @@
+/** Finds the members that stay out of this node's reach without being declared failed, and so keep their slots. */
+
+import type { NodeId } from '../../wire/ids.js';
+import { NOT_URGENT, type Timers } from '../runtime/timers.js';
+import type { Membership } from './membership/membership.js';
+import { isLive } from './membership/types.js';
+import type { PeerNetwork } from './peer-network.js';
+
+const CHECK_INTERVAL_MS = 250;
+/** A longer pause between two checks was a stall of this node, which says nothing about its peers. */
+const COUNTED_PAUSE_MS_MAX = 1_000;
+/** By this time a link that broke by chance is back, and a member that has died is suspected. */
+const BROKEN_LINK_MS = 2_000;
+/** A suspicion that other nodes confirm ends after 1.33 leases. One that takes this many leases may take much longer. */
+const SUSPICION_LEASES = 2.5;
+
+interface UnreachableParts {
+  readonly ports: { onUnreachable?(peer: NodeId, url: string): void };
+  readonly timers: Timers;
+  readonly membership: Pick<Membership, 'members'>;
+  readonly network: Pick<PeerNetwork, 'isUnreachable'>;
+}
+
+export class UnreachableMembers {
+  readonly #parts: UnreachableParts;
+  readonly #suspicionMs: number;
+  /** For how long each live member has been suspected or without a link. */
+  #silentMs = new Map<NodeId, number>();
+  /** Invariant: they are all in `#silentMs`. */
+  readonly #ids = new Set<NodeId>();
+  #checkedAt = 0;
+
+  constructor(parts: UnreachableParts, leaseMs: number) {
+    this.#parts = parts;
+    this.#suspicionMs = SUSPICION_LEASES * leaseMs;
+    parts.timers.every(CHECK_INTERVAL_MS, (now) => this.#check(now), NOT_URGENT);
+  }
+
+  get ids(): ReadonlySet<NodeId> {
+    return this.#ids;
+  }
+
+  #check(now: number): void {
+    const { membership, network, ports } = this.#parts;
+    const passedMs = Math.min(now - this.#checkedAt, COUNTED_PAUSE_MS_MAX);
+    const previous = this.#silentMs;
+    this.#checkedAt = now;
+    this.#silentMs = new Map();
+    this.#ids.clear();
+    for (const member of membership.members()) {
+      const { id } = member;
+      const isSuspected = member.state === 'suspect';
+      if (!isLive(member) || !(isSuspected || network.isUnreachable(id))) continue;
+      const silentMs = previous.has(id) ? previous.get(id)! + passedMs : 0;
+      this.#silentMs.set(id, silentMs);
+      if (silentMs < (isSuspected ? this.#suspicionMs : BROKEN_LINK_MS)) continue;
+      this.#ids.add(id);
+      if (!isSuspected) ports.onUnreachable?.(id, member.record.url);
+    }
+  }
+}
