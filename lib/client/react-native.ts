@@ -1,6 +1,8 @@
 /** `halod/client` for React Native. */
+
 import { Client } from './client.js';
 import type { ClientOptions, PublisherOptions } from './options.js';
+import { PatternSubscription } from './pattern-subscription.js';
 import { type Platform, WEB } from './platform.js';
 import { Publisher } from './publisher.js';
 import { Subscription } from './subscription.js';
@@ -24,7 +26,8 @@ const REACT_NATIVE: Platform = {
 };
 
 // on an engine without `Symbol.asyncIterator`, Babel's `for await` looks for this name
-Object.assign(Subscription.prototype, { '@@asyncIterator': Subscription.prototype[Symbol.asyncIterator] });
+for (const { prototype } of [Subscription, PatternSubscription])
+  Object.assign(prototype, { '@@asyncIterator': prototype[Symbol.asyncIterator] });
 
 export function connect<T = unknown>(urls: string | readonly string[], options?: ClientOptions): Client<T> {
   return new Client<T>(REACT_NATIVE, urls, options);
