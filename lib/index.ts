@@ -2,6 +2,8 @@
 
 export { EXPLAINED_ERRORS as ERRORS } from './base/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from './base/errors.js';
+// through the client's entry, because `declare module 'halod/client'` only compiles if a program has loaded that entry's types
+export type { Register } from './client/index.js';
 export type { AllOptions as NodeOptions, GivenOptions } from './config/options.js';
 export { OptionError } from './config/options.js';
 export type { SourceBatch, SourceEntry, SourceOptions } from './config/source.js';

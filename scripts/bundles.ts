@@ -86,6 +86,8 @@ export async function writeCommonJsTypes(out: string): Promise<void> {
         : value;
     });
     const lines = [`import type * as esm ${from}`, `export type * ${from}`, ...values];
+    // like lib/index.ts, so that `declare module 'halod/client'` compiles
+    if (types === exports['.']!.types) lines.push("import './client/index.cjs';");
     await writeFile(file.replace(/\.js$/, '.d.cts'), `${lines.join('\n')}\n`);
   }
 }

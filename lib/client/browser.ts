@@ -1,4 +1,5 @@
 /** `halod/client` for browsers, workers and any other platform with the standard WebSocket. The other entries build on it. */
+import type { Received } from '../wire/channel-types.js';
 import { Client } from './client.js';
 import type { ClientOptions, PublisherOptions } from './options.js';
 import { WEB } from './platform.js';
@@ -8,7 +9,10 @@ import { Publisher } from './publisher.js';
  * Connects to a cluster through any of its nodes. Returns the client at once, whose `state` events report the progress. `T` is
  * the type of data in the user's own channel, `@<user>`.
  */
-export function connect<T = unknown>(urls: string | readonly string[], options?: ClientOptions): Client<T> {
+export function connect<T = Received<`@${string}`>>(
+  urls: string | readonly string[],
+  options?: ClientOptions,
+): Client<T> {
   return new Client<T>(WEB, urls, options);
 }
 
@@ -19,6 +23,7 @@ export function publisher(urls: string | readonly string[], options?: PublisherO
 
 export { EXPLAINED_ERRORS as ERRORS } from '../base/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from '../base/errors.js';
+export type { Register } from '../wire/channel-types.js';
 export type { PresentMember, PublishedResult, PublishOutcome, WireMessage as Message } from '../wire/messages.js';
 export type {
   ChannelPattern,

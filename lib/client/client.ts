@@ -6,6 +6,15 @@ import { PUBLIC_LIMITS } from '../base/public-limits.js';
 import { remember } from '../base/remember.js';
 import { gapError, warnUnheard } from '../reader/backlog.js';
 import { isRemoval, withEdit } from '../reader/edits.js';
+import type {
+  EndOption,
+  KeyOption,
+  Payload,
+  PayloadOptions,
+  Received,
+  ReceivedFrom,
+  Sent,
+} from '../wire/channel-types.js';
 import { hintAtPatterns } from '../wire/client/pattern-pages.js';
 import type { After, PublishedResult, WireMessage } from '../wire/messages.js';
 import { checkChannel, checkUser } from '../wire/names.js';
@@ -23,6 +32,7 @@ import { load } from './load.js';
 import {
   type ClientOptions,
   CONNECT_OPTIONS,
+  checkHeaders,
   checkOptions,
   checkTransports,
   connectionOptionsOf,
@@ -96,21 +106,24 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #ownChannelBuffer: WireMessage<T>[] | undefined;
   /** The `message` listeners have a position in the user's own channel, which a subscription to that channel must not move. */
   #hasOwnPosition: boolean;
+  #hasWarnedOfUser = false;
 
   constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
     super();
     checkOptions(options, CONNECT_OPTIONS);
     this.#options = options;
-    const { user = '', token, getToken, apiKey, state } = options;
+    const { user = '', token, getToken, apiKey, headers, state } = options;
+    if (headers) checkHeaders(headers);
     this.#hasOwnPosition = state !== undefined || (options.after ?? 'now') !== 'now';
     if (this.#hasOwnPosition) this.#ownChannelBuffer = [];
     const names = checkTransports(options.transports ?? platform.transports);
-    const loaders = names.map((name) => loaderOf(name, platform, apiKey));
+    const loaders = names.map((name) => loaderOf(name, platform, options));
     const clientAgeMs = startAgeClock();
     const connectionOptions = connectionOptionsOf(urls, options);
     this.#socketHost = { client: this, platform, urls: connectionOptions.urls, options, clientAgeMs };
     const transports = new TransportSelector(loaders, {
       apiKey,
+      headers,
       user,
       parseJson: platform.parseJson,
       clientAgeMs,
@@ -198,16 +211,19 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   /** Reads all channels that match. An invalid pattern or position fails the subscription. */
-  subscribe<D = unknown, P extends ChannelPattern = ChannelPattern>(
+  subscribe<D = unknown, const P extends ChannelPattern = ChannelPattern>(
     pattern: P,
     options?: PatternOptions,
-  ): ForPattern<P, PatternSubscription<D>>;
+  ): ForPattern<P, PatternSubscription<ReceivedFrom<P, D>, ReceivedFrom<P>>>;
   /**
    * You can subscribe to a channel several times. Each subscription gets every message, but the client reads the
-   * channel once. `D` is the type of the channel's data.
+   * channel once. The type of its data comes from `Register`, or from `D`.
    * @throws HalodError if the channel or `after` is not valid
    */
-  subscribe<D = unknown>(channel: string, options?: SubscribeOptions): Subscription<D>;
+  subscribe<D = unknown, C extends string = string>(
+    channel: C,
+    options?: SubscribeOptions,
+  ): Subscription<Received<C, D>, Received<C>, Sent<C, 'input', D>>;
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
   subscribe(channel: string, options?: SubscribeOptions): Subscription;
   subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
@@ -261,7 +277,11 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError: `unknown` if the message
    * may or may not be stored, any other code if it is not stored.
    */
-  publish(channel: string, data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
+  publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+    channel: C,
+    data: Payload<C, 'input', End, Key>,
+    options: PayloadOptions<PublishOptions, End, Key> = {},
+  ): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
       checkOptions(options, PUBLISH_OPTIONS);
       const item = itemOf(channel, data, options);
@@ -279,7 +299,10 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     });
   }
 
-  async history<D = unknown>(channel: string, options: HistoryOptions = {}): Promise<History<D>> {
+  async history<D = unknown, C extends string = string>(
+    channel: C,
+    options: HistoryOptions = {},
+  ): Promise<History<Received<C, D>>> {
     checkOptions(options, ['after', 'before', 'limit']);
     checkChannel(channel);
     return this.#query({ type: 'history', channel, ...options });
@@ -372,6 +395,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   #onState(state: ClientState): void {
+    if (state.state === 'connected') this.#warnOfIgnoredUser();
     if (state.state === 'closed') {
       this.#stopWatching();
       this.#runtime.stop();
@@ -379,6 +403,18 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const isReported = this.emit('state', state) || this.#readyWaiters.length > 0;
     if (state.state === 'closed' && state.error && !isReported) warnUnheard(asError(state.error));
     this.#settleReadyWaiters();
+  }
+
+  /** Without this warning, a test that a user may not read a channel would pass only because the client is anonymous. */
+  #warnOfIgnoredUser(): void {
+    const { user } = this.#options;
+    if (!user || user === this.user || this.#hasWarnedOfUser) return;
+    this.#hasWarnedOfUser = true;
+    const actual = JSON.stringify(this.user) ?? 'anonymous';
+    console.warn(
+      'halod: %s',
+      `the node ignores the option user (${JSON.stringify(user)}), and this client is ${actual}; log in with a token or a cookie, in Node with the option headers`,
+    );
   }
 
   /** Loads code on demand, and reports only the first failure. */

@@ -1,4 +1,5 @@
 /** `halod/client` for Node, Bun and Deno. */
+import type { Received } from '../wire/channel-types.js';
 import { Client } from './client.js';
 import { NODE } from './node-platform.js';
 import type { ClientOptions, PublisherOptions } from './options.js';
@@ -8,7 +9,10 @@ import { ServerPublisher } from './server-publisher.js';
  * Connects to a cluster through any of its nodes. Returns the client at once, whose `state` events report the progress. `T` is
  * the type of data in the user's own channel, `@<user>`.
  */
-export function connect<T = unknown>(urls: string | readonly string[], options?: ClientOptions): Client<T> {
+export function connect<T = Received<`@${string}`>>(
+  urls: string | readonly string[],
+  options?: ClientOptions,
+): Client<T> {
   return new Client<T>(NODE, urls, options);
 }
 

@@ -1,5 +1,7 @@
-/** The platform of Node, Bun and Deno. Its WebSocket is that of the package `ws`, which can send the API key in a header. */
+/** The platform of Node, Bun and Deno. Its WebSocket is that of the package `ws`, which can send headers. */
+
 import { type Platform, type PlatformSocket, WEB } from './platform.js';
+import { headersOf } from './transports/transport.js';
 
 /** The largest frame that the client accepts from a node. */
 const PAYLOAD_BYTES_MAX = 16 * 1_024 * 1_024;
@@ -8,20 +10,19 @@ const CLOSE_TIMEOUT_MS = 1_000;
 
 export const NODE: Platform = {
   ...WEB,
-  async loadSocket(apiKey) {
+  async loadSocket(given) {
     // in a bundled app the package may be missing, unable to load, or replaced by its stub for browsers
     const ws = await import('ws').catch(() => undefined);
-    if (ws?.WebSocket === undefined) return WEB.loadSocket(apiKey);
-    const headers = apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` };
+    if (ws?.WebSocket === undefined) return WEB.loadSocket(given);
     const options = {
-      headers,
+      headers: headersOf(given),
       perMessageDeflate: false,
       maxPayload: PAYLOAD_BYTES_MAX,
       closeTimeout: CLOSE_TIMEOUT_MS,
     };
     return (url, protocol, user) => {
       // a node that gets the API key does not wait for `connect`, so the URL must name the user
-      const query = apiKey && user ? `&relay=1&user=${encodeURIComponent(user)}` : '';
+      const query = given.apiKey && user ? `&relay=1&user=${encodeURIComponent(user)}` : '';
       return new ws.WebSocket(url + query, [protocol], options) as PlatformSocket;
     };
   },

@@ -20,6 +20,8 @@ export interface ClientOptions {
   readonly getToken?: (() => Promise<string> | string) | undefined;
   /** The API key of an app, which allows everything. Browsers and workers cannot send it over WebSocket, so they use HTTP. */
   readonly apiKey?: string | undefined;
+  /** Sent with every request, such as `{ cookie }` for the app's `authenticate`. Not for browsers, which send their own cookies. */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
   /** `true`: any node serves this client, instead of redirecting it to the owner of its channel. Default false. */
   readonly relay?: boolean | undefined;
   /** Where to start reading the user's own channel: `now` (default), `start` (the oldest message kept), or after a position. */
@@ -130,6 +132,7 @@ export const CONNECT_OPTIONS: readonly (keyof ClientOptions)[] = [
   'token',
   'getToken',
   'apiKey',
+  'headers',
   'relay',
   'after',
   'transports',
@@ -193,6 +196,22 @@ function checkUrl(text: string): string {
     return `http${secure}://${host}${portPart}`.toLowerCase() + path!.replace(/\/+$/, '');
   }
   throw new HalodError('bad-request', `${JSON.stringify(text)} is not the http or https address of a node`);
+}
+
+/** Otherwise a client with an invalid header would try to connect for ever. @throws HalodError `bad-request` */
+export function checkHeaders(headers: object): void {
+  // `Object.entries` finds nothing in a `Headers` or a `Map`
+  if (Symbol.iterator in Object(headers))
+    throw new HalodError('bad-request', 'headers must be an object such as { cookie }');
+  for (const [name, value] of Object.entries(headers)) {
+    const isValid =
+      /^[\w!#$%&'*+.^`|~-]+$/.test(name) && typeof value === 'string' && /^[\t -~\x80-\xff]*$/.test(value);
+    if (!isValid)
+      throw new HalodError(
+        'bad-request',
+        `the header ${JSON.stringify(name)} needs a valid name, and one line of Latin-1 text`,
+      );
+  }
 }
 
 /** @throws HalodError `bad-request` */

@@ -7,14 +7,14 @@ import { Emitter, type Listener } from './emitter.js';
 /** The protected methods of a subscription, for its reader. */
 export type PatternListeners = Pick<PatternHost, 'emit' | 'hasListener'>;
 
-/** `T` is the type of the data in these channels, which the client does not check. */
-export class PatternSubscription<T = unknown>
-  extends Emitter<PatternEvents<T>>
+/** `T` is the type of the data in these channels, and `Value` that of their keys. The client checks neither. */
+export class PatternSubscription<T = unknown, Value = unknown>
+  extends Emitter<PatternEvents<T, Value>>
   implements AsyncIterable<WireMessage<T>>
 {
   readonly match: string;
   /** With the option `state`: by channel, the newest value of each key. It is always the same map. */
-  readonly state: PatternState = new Map();
+  readonly state: PatternState<Value> = new Map();
   /** The position after the last message that the application has received; undefined before the first is known. */
   position: string | undefined;
   closed = false;
@@ -26,7 +26,7 @@ export class PatternSubscription<T = unknown>
   constructor(
     match: string,
     startReader: (
-      subscription: PatternSubscription<T>,
+      subscription: PatternSubscription<T, Value>,
       listeners: PatternListeners,
     ) => Promise<PatternReader | undefined>,
   ) {
@@ -38,7 +38,7 @@ export class PatternSubscription<T = unknown>
     });
   }
 
-  override on<K extends keyof PatternEvents<T>>(event: K, listener: Listener<PatternEvents<T>[K]>): this {
+  override on<K extends keyof PatternEvents<T, Value>>(event: K, listener: Listener<PatternEvents<T, Value>[K]>): this {
     void this.#reader.then((reader) => reader?.wake());
     return super.on(event, listener);
   }

@@ -1,6 +1,6 @@
 /** What differs between the platforms that the client runs on. The entry of the package chooses one. */
 import { HalodError } from '../base/errors.js';
-import type { TransportName } from './transports/transport.js';
+import { type HeaderOptions, headersOf, type TransportName } from './transports/transport.js';
 
 /** The part of a WebSocket that the client uses. */
 export interface PlatformSocket {
@@ -18,8 +18,8 @@ type OpenSocket = (url: string, protocol: string, user?: string) => PlatformSock
 export interface Platform {
   /** The transports to try, unless the application chooses others. */
   readonly transports: readonly TransportName[];
-  /** Rejects with a HalodError if this platform has no WebSocket, or none that can send the API key. */
-  loadSocket(apiKey: string | undefined): Promise<OpenSocket>;
+  /** Rejects with a HalodError if this platform has no WebSocket, or none that can send the headers. */
+  loadSocket(options: HeaderOptions): Promise<OpenSocket>;
   /** Calls `check` whenever connections may have died unnoticed. Returns a function that stops watching. */
   watch(check: (hasNetworkChanged: boolean) => void): () => void;
   parseJson(text: string): unknown;
@@ -27,10 +27,10 @@ export interface Platform {
 
 export const WEB: Platform = {
   transports: ['websocket', 'sse', 'poll'],
-  async loadSocket(apiKey) {
+  async loadSocket(options) {
     if (typeof WebSocket === 'undefined') throw new HalodError('bad-request', 'this platform has no WebSocket');
-    if (apiKey !== undefined)
-      throw new HalodError('bad-request', 'only the package ws can send an API key over WebSocket');
+    if (Object.keys(headersOf(options)).length > 0)
+      throw new HalodError('bad-request', 'only the package ws can send an API key or headers over WebSocket');
     return (url, protocol) => new WebSocket(url, protocol) as PlatformSocket;
   },
   watch(check) {

@@ -6,6 +6,7 @@
 
 import { HalodError } from '../base/errors.js';
 import { warnUnheard } from '../reader/backlog.js';
+import type { Addressed, EndOption, KeyOption, Payload, PayloadOptions } from '../wire/channel-types.js';
 import { checkKeyOptions } from '../wire/client/key-fields.js';
 import type { PublishedResult, PublishOutcome } from '../wire/messages.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
@@ -50,7 +51,7 @@ export class Publisher {
     checkOptions(options, OPTION_NAMES);
     const { apiKey, getToken, onRefused } = options;
     // where a WebSocket cannot work at all, the publisher uses the transport `poll`, which publishes with POST
-    const load = () => loaderOf('websocket', platform, apiKey)().catch(loaderOf('poll', platform, apiKey));
+    const load = () => loaderOf('websocket', platform, { apiKey })().catch(loaderOf('poll', platform, { apiKey }));
     const context = { apiKey, parseJson: platform.parseJson, clientAgeMs: startAgeClock() };
     this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnUnheard);
     this.#core = new PublisherCore(connectionOptionsOf(urls, options), {
@@ -75,10 +76,10 @@ export class Publisher {
   }
 
   /** Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError. */
-  publish(
-    channel: string,
-    data: unknown,
-    options: Omit<OutgoingMessage, 'channel' | 'data'> = {},
+  publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+    channel: C,
+    data: Payload<C, 'output', End, Key>,
+    options: PayloadOptions<Omit<OutgoingMessage, 'channel' | 'data'>, End, Key> = {},
   ): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
       this.send({ channel, data, ...options }, (outcome) => {
@@ -89,7 +90,9 @@ export class Publisher {
   }
 
   /** Resolves with one result or error for each message, in order. It does not reject if one of them fails. */
-  publishMany(messages: readonly OutgoingMessage[]): Promise<PublishOutcome[]> {
+  publishMany<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+    messages: readonly Addressed<OutgoingMessage, C, End, Key>[],
+  ): Promise<PublishOutcome[]> {
     return new Promise((resolve) => {
       const outcomes = new Array<PublishOutcome>(messages.length);
       let unanswered = messages.length;
@@ -110,7 +113,10 @@ export class Publisher {
   }
 
   /** The fastest way to publish. `done` is called once, with the result or error. @throws HalodError if the message is invalid */
-  send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void): void {
+  send<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+    message: Addressed<OutgoingMessage, C, End, Key>,
+    done: (outcome: PublishOutcome) => void,
+  ): void {
     // a typo in a field about keys, such as `ifabsent`, throws; any other only warns
     checkKeyOptions(message, FIELD_NAMES);
     checkOptions(message, FIELD_NAMES);

@@ -1,12 +1,13 @@
 /** The connections that carry the packets of a socket to a node: a WebSocket, or requests over HTTP. */
+
 import { type PacketHead, POLL_WAIT_MS, SOCKET_SUBPROTOCOL } from '../wire/client/socket-stream.js';
 import type { Platform, PlatformSocket } from './platform.js';
+import { type HeaderOptions, headersOf } from './transports/transport.js';
 
-export interface LinkPorts {
+export interface LinkPorts extends HeaderOptions {
   /** The address of the node. */
   readonly url: string;
   readonly platform: Platform;
-  readonly apiKey: string | undefined;
   /** True if the link opens the socket, false if it resumes it. */
   readonly isNew: boolean;
   /** The URL for the next request. */
@@ -35,7 +36,7 @@ export function overWebSocket(ports: LinkPorts): Link {
   let isClosed = false;
   const onBreak = (): void => ports.onBreak();
   ports.platform
-    .loadSocket(ports.apiKey)
+    .loadSocket(ports)
     .then((open) => {
       if (isClosed) return;
       socket = Object.assign(open(ports.target().replace(/^http/i, 'ws'), SOCKET_SUBPROTOCOL), {
@@ -67,10 +68,7 @@ export function overWebSocket(ports: LinkPorts): Link {
 
 /** Sends one packet at a time, and polls in parallel. Polls pass every proxy, so this is also used for the transport `sse`. */
 export function overHttp(ports: LinkPorts): Link {
-  const headers = {
-    'content-type': 'application/octet-stream',
-    ...(ports.apiKey && { authorization: `Bearer ${ports.apiKey}` }),
-  };
+  const headers = { ...headersOf(ports), 'content-type': 'application/octet-stream' };
   const requests = new Set<AbortController>();
   let credentials: RequestCredentials = 'same-origin';
   // true from the start, because `run` sends the first packet

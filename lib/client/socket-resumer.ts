@@ -169,6 +169,7 @@ export class SocketResumer {
       url,
       platform,
       apiKey: options.apiKey,
+      headers: options.headers,
       isNew: !this.#resumeKey,
       target: () => `${url}${path}?${this.#node ? `node=${this.#node}` : `age=${clientAgeMs()}${user}`}`,
       packet: (fields) => this.#packet(fields),

@@ -21,12 +21,12 @@ export interface Subscribed {
   readonly recovered: boolean;
 }
 
-export interface SubscriptionEvents<T = unknown> {
+export interface SubscriptionEvents<T = unknown, Value = unknown> {
   message: WireMessage<T>;
   /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
   edited: WireMessage<T>;
   /** With the option `state`: the subscription's `state`, once it is known and after each change. */
-  state: ReadonlyMap<string, unknown>;
+  state: ReadonlyMap<string, Value>;
   /** Messages are missing. If neither this subscription nor the client has a listener, loops throw the error `gap` instead. */
   gap: ClientGap;
   /** A user has joined the channel, left it, or changed their state there. */
@@ -88,11 +88,14 @@ export interface ClientCalls {
   stopReading(): void;
 }
 
-/** `T` is the type of the data in this channel, which the client does not check. */
-export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> implements AsyncIterable<WireMessage<T>> {
+/** `T` is the type of the data in this channel, `Value` that of its keys, and `Input` what may be published. The client checks none. */
+export class Subscription<T = unknown, Value = unknown, Input = T>
+  extends Emitter<SubscriptionEvents<T, Value>>
+  implements AsyncIterable<WireMessage<T>>
+{
   readonly channel: string;
   /** With the option `state`: the newest value of each key. It is always the same map, and empty until the values are known. */
-  readonly state: ReadonlyMap<string, unknown>;
+  readonly state: ReadonlyMap<string, Value>;
   readonly #parent: SubscriptionParent;
   readonly #calls: ClientCalls;
   /** Tracks which messages this subscription has. All subscriptions to a channel share one, except those that had to catch up. */
@@ -112,7 +115,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     parent: SubscriptionParent,
     calls: ClientCalls,
     reader: ChannelReader,
-    state?: ReadonlyMap<string, unknown>,
+    state?: ReadonlyMap<string, Value>,
   ) {
     super();
     this.channel = channel;
@@ -151,21 +154,24 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     return this.#dispatcher.hasEnded;
   }
 
-  override on<K extends keyof SubscriptionEvents<T>>(event: K, listener: Listener<SubscriptionEvents<T>[K]>): this {
+  override on<K extends keyof SubscriptionEvents<T, Value>>(
+    event: K,
+    listener: Listener<SubscriptionEvents<T, Value>[K]>,
+  ): this {
     super.on(event, listener);
     // after this turn, so that the application can add its other listeners first
     if (event === 'message') queueMicrotask(() => this.#dispatcher.emitUnclaimed());
     return this;
   }
 
-  publish(data: T, options?: PublishOptions): Promise<PublishedResult> {
+  publish(data: Input, options?: PublishOptions): Promise<PublishedResult> {
     return this.#calls.client.publish(this.channel, data, options);
   }
 
   /** Sets a key of the channel's state. `state` changes when the message arrives, which may be after the promise resolves. */
-  set(key: string, value: unknown, options?: KeyOptions): Promise<PublishedResult> {
+  set(key: string, value: Input | Value | null, options?: KeyOptions): Promise<PublishedResult> {
     // a missing key would make this an ordinary message, so use an empty one, which is refused
-    return this.publish(value as T, { ...options, key: key ?? '' });
+    return this.publish(value as Input, { ...options, key: key ?? '' });
   }
 
   remove(key: string, options?: Pick<KeyOptions, 'id'>): Promise<PublishedResult> {

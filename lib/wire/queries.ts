@@ -61,9 +61,9 @@ export interface PatternOptions {
 }
 
 /** By channel, the newest value of each key. Channels without keys are left out. */
-export type PatternState = ReadonlyMap<string, ReadonlyMap<string, unknown>>;
+export type PatternState<Value = unknown> = ReadonlyMap<string, ReadonlyMap<string, Value>>;
 
-export interface PatternEvents<T = unknown> {
+export interface PatternEvents<T = unknown, Value = unknown> {
   message: WireMessage<T>;
   /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
   edited: WireMessage<T>;
@@ -74,7 +74,7 @@ export interface PatternEvents<T = unknown> {
   /** Messages are missing. If there is no listener, loops throw the error `gap` instead. */
   gap: PatternGap;
   /** With the option `state`: the subscription's `state`, once it is known and after changes. */
-  state: PatternState;
+  state: PatternState<Value>;
   /** The subscription is active, and has its state. A client emits it again after each reconnect. */
   subscribed: { readonly position: string };
   /** The subscription was refused, or may no longer read. */

@@ -12,10 +12,11 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   config: ['base', 'wire'],
   core: ['base', 'wire'],
   client: ['base', 'wire', 'reader'],
-  react: ['client'],
+  react: ['client', 'wire'],
   connectors: ['base', 'wire', 'config'],
   node: ['base', 'wire', 'reader', 'core', 'config', 'connectors'],
-  index: ['base', 'wire', 'reader', 'core', 'config', 'node'],
+  // from the client only the type `Register`
+  index: ['base', 'wire', 'reader', 'core', 'config', 'node', 'client'],
   // If an adapter needs something that the public API lacks, add it to that API.
   adapters: ['index'],
   // The console imports only types, except from base and wire. Its page loads the client's code from the node.

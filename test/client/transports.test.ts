@@ -105,7 +105,7 @@ test('the bytes of edits in a page of history come back as bytes', (t) => {
 test('a WebSocket closes even if the reason is longer than a close frame allows', async (t) => {
   const server = new WebSocketServer({ port: 0, host: '127.0.0.1' });
   await once(server, 'listening');
-  const open = await loadWebSocket(NODE, undefined);
+  const open = await loadWebSocket(NODE, {});
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const context = {
     apiKey: undefined,

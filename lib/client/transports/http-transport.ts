@@ -15,6 +15,7 @@ import type {
   TransportEvents,
   TransportName,
 } from './transport.js';
+import { headersOf } from './transport.js';
 
 /** The answer to `hello=user`, which asks a node who this client is. Earlier releases only name the user. */
 type Hello = { user: string } & Partial<ServerMessageOf<'connected'>>;
@@ -131,15 +132,14 @@ class HttpTransport implements TransportConnection, ReaderHost {
     for (const [name, value] of query) if (value !== undefined) search.append(name, String(value));
     if (this.#token !== undefined) search.append('token', this.#token);
     else if (this.#user) search.append('user', this.#user);
-    if (this.#relay) search.append('relay', '1');
+    // `fetch` drops cookies and `Authorization` when it is redirected to another node
+    if (this.#relay || this.#context.headers) search.append('relay', '1');
     return `${this.#url}${path}?${search}`;
   }
 
   /** The reader passes its own `signal`, which it aborts when it is closed. */
   request(url: string, body?: string, signal = this.#requests.signal, accept = '*/*'): Promise<Response> {
-    const { apiKey } = this.#context;
-    const headers: Record<string, string> = { accept };
-    if (apiKey) headers['authorization'] = `Bearer ${apiKey}`;
+    const headers: Record<string, string> = { ...headersOf(this.#context), accept };
     const init: RequestInit = { cache: 'no-store', headers, signal };
     if (body !== undefined) {
       headers['content-type'] = 'application/json';

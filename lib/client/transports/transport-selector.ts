@@ -9,6 +9,7 @@ import type { ClientMessage } from '../../wire/messages.js';
 import { loadOnce } from '../load.js';
 import type { Platform } from '../platform.js';
 import type {
+  HeaderOptions,
   LoadTransport,
   TransportConnection,
   TransportContext,
@@ -20,8 +21,8 @@ import { loadWebSocket } from './websocket.js';
 const FAILED_SKIP_MS = 300_000;
 
 /** A transport is loaded when it is tried, because few pages need more than WebSocket. */
-export function loaderOf(name: TransportName, platform: Platform, apiKey: string | undefined): LoadTransport {
-  if (name === 'websocket') return () => loadWebSocket(platform, apiKey);
+export function loaderOf(name: TransportName, platform: Platform, options: HeaderOptions): LoadTransport {
+  if (name === 'websocket') return () => loadWebSocket(platform, options);
   return async () => {
     const { loadHttp } = await loadOnce(() => import('./http-transport.js'));
     return loadHttp(platform, name);

@@ -22,9 +22,19 @@ export interface TransportConnection {
   close(code: number, reason: string): void;
 }
 
-export interface TransportContext {
-  /** The API key of an app, sent as `Authorization: Bearer`. */
-  readonly apiKey: string | undefined;
+/** What a client sends in the headers of its requests. */
+export interface HeaderOptions {
+  readonly apiKey?: string | undefined;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+}
+
+/** The names are in lower case, so that a header that a transport adds replaces the application's. */
+export function headersOf({ apiKey, headers }: HeaderOptions): Record<string, string> {
+  const given = Object.entries(headers ?? {}).map(([name, value]) => [name.toLowerCase(), value]);
+  return { ...Object.fromEntries(given), ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
+}
+
+export interface TransportContext extends HeaderOptions {
   /** The user on whose behalf an app with the API key connects. */
   readonly user?: string;
   parseJson(text: string): unknown;

@@ -4,14 +4,14 @@ import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
 import type { ClientMessage } from '../../wire/messages.js';
 import type { Platform, PlatformSocket } from '../platform.js';
 import { decodeAllData, decodeFrame, encodeMessage } from './json.js';
-import type { OpenTransport, TransportConnection, TransportEvents } from './transport.js';
+import type { HeaderOptions, OpenTransport, TransportConnection, TransportEvents } from './transport.js';
 
 const SUBPROTOCOL = 'halod.v1.json';
 /** The longest frame sent, unless one message is longer. Nodes accept 1 MiB, and a character takes at most three bytes. */
 const FRAME_CHARS_MAX = 300_000;
 
-export async function loadWebSocket(platform: Platform, apiKey: string | undefined): Promise<OpenTransport> {
-  const openSocket = await platform.loadSocket(apiKey);
+export async function loadWebSocket(platform: Platform, options: HeaderOptions): Promise<OpenTransport> {
+  const openSocket = await platform.loadSocket(options);
   return (url, events, { clientAgeMs, parseJson, user }) => {
     const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?age=${clientAgeMs()}`;
     return new WebSocketTransport(openSocket(socketUrl, SUBPROTOCOL, user), events, parseJson);

@@ -9,6 +9,15 @@ import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { Core } from '../../core/core.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
 import type { Consumer } from '../../reader/consumer.js';
+import type {
+  EndOption,
+  KeyOption,
+  Payload,
+  PayloadOptions,
+  Received,
+  ReceivedFrom,
+  Sent,
+} from '../../wire/channel-types.js';
 import { checkMessageCount, wireMessageOf } from '../../wire/client/codec-json.js';
 import type { ConsumeOptions, GroupChannels, WorkHandler } from '../../wire/client/groups.js';
 import type {
@@ -116,17 +125,21 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   protected abstract get context(): NodeContext;
 
   /** Resolves once enough nodes have stored the message (the option `acks`). @throws HalodError */
-  async publish(channel: string, data: unknown, options: AppPublishOptions = {}): Promise<PublishedResult> {
+  async publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+    channel: C,
+    data: Payload<C, 'output', End, Key>,
+    options: PayloadOptions<AppPublishOptions, End, Key> = {},
+  ): Promise<PublishedResult> {
     const draft = draftOf(channel, data, options);
     await this.#ready;
     return publish(this.context, draft);
   }
 
   /** One message to many channels. Resolves with a result or an `error` for each. @throws HalodError if the message is not valid */
-  async publishToMany(
-    channels: readonly string[],
-    data: unknown,
-    options: AppPublishOptions = {},
+  async publishToMany<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+    channels: readonly C[],
+    data: Payload<C, 'output', End, Key>,
+    options: PayloadOptions<AppPublishOptions, End, Key> = {},
   ): Promise<PublishOutcome[]> {
     if (!Array.isArray(channels)) throw new HalodError('bad-request', 'channels must be a list of names');
     checkMessageCount(channels.length);
@@ -147,17 +160,17 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * messages until its history is gone. If the stream is aborted, readers get the reason as an error.
    * @throws HalodError `bad-channel`, `bad-request`
    */
-  writable(channel: string, options: WritableOptions = {}): WritableStream<unknown> {
+  writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<Sent<C, 'output'>> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
     return new WritableStream(new ChannelWriter(() => this.#ready.then(() => this.context), channel, as));
   }
 
   /** @throws HalodError */
-  async history<D = unknown>(
-    channel: string,
+  async history<D = unknown, C extends string = string>(
+    channel: C,
     { limit = LIMITS.historyMessagesDefault, ...afterOrBefore }: HistoryOptions = {},
-  ): Promise<History<D>> {
+  ): Promise<History<Received<C, D>>> {
     warnOfMisspellings(Object.keys(afterOrBefore), ['after', 'before', 'limit']);
     checkChannel(channel);
     if (!Number.isInteger(limit) || limit < 1)
@@ -170,7 +183,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** The value of each key of the channel. @throws HalodError */
-  async channelState<D = unknown>(channel: string): Promise<Map<string, D>> {
+  async channelState<D = unknown, C extends string = string>(channel: C): Promise<Map<string, Received<C, D>>> {
     checkChannel(channel);
     await this.#ready;
     const { entries } = await readState(this.context, channel);
@@ -203,15 +216,18 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** Gets each message of all matching channels once, and in its channel's order. @throws HalodError `bad-channel`, `bad-position` */
-  subscribe<D = unknown, P extends ChannelPattern = ChannelPattern>(
+  subscribe<D = unknown, const P extends ChannelPattern = ChannelPattern>(
     pattern: P,
     options?: PatternOptions,
-  ): ForPattern<P, AppPatternSubscription<D>>;
+  ): ForPattern<P, AppPatternSubscription<ReceivedFrom<P, D>, ReceivedFrom<P>>>;
   /**
-   * Gets each message once and in order, whichever node it was published at. `D` is the type of the data.
+   * Gets each message once and in order, whichever node it was published at. The type of the data comes from `Register`, or from `D`.
    * @throws HalodError `bad-channel`, `bad-position`
    */
-  subscribe<D = unknown>(channel: string, options?: StartOptions): AppSubscription<D>;
+  subscribe<D = unknown, C extends string = string>(
+    channel: C,
+    options?: StartOptions,
+  ): AppSubscription<Received<C, D>, Received<C>>;
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
   subscribe(channel: string, options?: StartOptions): AppSubscription;
   subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
@@ -237,7 +253,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return subscription;
   }
 
-  /** Creates the group if it does not exist, and works for it until the worker or the node is closed. `D` is the type of the data. */
+  /** Creates the group if it does not exist, and works for it until the worker or the node is closed. */
   consume<D = unknown>(
     name: string,
     reads: GroupChannels,

@@ -16,16 +16,16 @@ import { emitIsolated } from './subscription.js';
 /** The least time between two requests for a page. */
 const PACE_MS = 2;
 
-type Events<T> = { [Name in keyof PatternEvents<T>]: [event: PatternEvents<T>[Name]] };
+type Events<T, Value> = { [Name in keyof PatternEvents<T, Value>]: [event: PatternEvents<T, Value>[Name]] };
 
-/** `T` is the type of the data in these channels, which is not checked. */
-export class AppPatternSubscription<T = unknown>
-  extends EventEmitter<Events<T>>
+/** `T` is the type of the data in these channels, and `Value` that of their keys. Neither is checked. */
+export class AppPatternSubscription<T = unknown, Value = unknown>
+  extends EventEmitter<Events<T, Value>>
   implements AsyncIterable<WireMessage<T>>
 {
   readonly match: string;
   /** With the option `state`: by channel, the newest value of each key. It is always the same map. */
-  readonly state: PatternState = new Map();
+  readonly state: PatternState<Value> = new Map();
   /** The position after the last message that the app has received; undefined until the event `subscribed`. */
   position: string | undefined;
   closed = false;

@@ -16,7 +16,7 @@ import type { NodeContext } from '../node-context.js';
 import { AppSession } from './app-session.js';
 import { SubscriptionState } from './subscription-state.js';
 
-export interface AppSubscriptionEvents<T = unknown> {
+export interface AppSubscriptionEvents<T = unknown, Value = unknown> {
   /** A message with a `key` and the data `null` is the removal of that key. */
   message: [message: WireMessage<T>];
   /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
@@ -24,7 +24,7 @@ export interface AppSubscriptionEvents<T = unknown> {
   /** The message with this `id` was deleted or, if it is null, all messages until now. */
   deleted: [deleted: { readonly id: string | null; readonly position: string }];
   /** With the option `state`: the subscription's `state`, once it is known and after each change. */
-  state: [state: ReadonlyMap<string, unknown>];
+  state: [state: ReadonlyMap<string, Value>];
   /** Messages are missing here, because they are no longer kept. If there is no listener, loops throw the error `gap` instead. */
   gap: [gap: { readonly reason: GapReason; readonly position: string }];
   /** The subscription is active. Emitted again after each pause. `recovered`: no message is missing. */
@@ -36,14 +36,14 @@ export interface AppSubscriptionEvents<T = unknown> {
 /** `idle`: a message is waiting, but there is no listener. `detached`: the node does not serve now, or the state is not loaded yet. */
 type Phase = 'reading' | 'idle' | 'paused' | 'detached' | 'closed';
 
-/** `T` is the type of the data in the channel, which is not checked. */
-export class AppSubscription<T = unknown>
-  extends EventEmitter<AppSubscriptionEvents<T>>
+/** `T` is the type of the data in the channel, and `Value` that of its keys. Neither is checked. */
+export class AppSubscription<T = unknown, Value = unknown>
+  extends EventEmitter<AppSubscriptionEvents<T, Value>>
   implements AsyncIterable<WireMessage<T>>
 {
   readonly channel: string;
   /** With the option `state`: the newest value of each key. It is always the same map, and empty until the values are known. */
-  readonly state: ReadonlyMap<string, unknown>;
+  readonly state: ReadonlyMap<string, Value>;
   readonly #channelState: SubscriptionState | undefined;
   readonly #context: () => NodeContext;
   readonly #onClose: (subscription: AppSubscription) => void;
@@ -66,7 +66,7 @@ export class AppSubscription<T = unknown>
     this.#context = context;
     this.#onClose = onClose;
     this.#channelState = options.state ? this.#followState() : undefined;
-    this.state = this.#channelState?.values ?? new Map();
+    this.state = (this.#channelState?.values ?? new Map()) as ReadonlyMap<string, Value>;
     this.#dispatcher = new Dispatcher({
       name: channel,
       emit: (event, value) => this.#emit(event, value),

@@ -1,0 +1,118 @@
+/**
+ * Finds the type of a channel's data by the channel's name. This file has only types, so it adds nothing to a page.
+ *
+ * Each exported type first asks `IsDeclared`. The compiler answers that at once, even inside generic code, so a program without a
+ * declaration sees plain signatures.
+ */
+
+/**
+ * Declares the data of your channels, for the node, the client, the publisher and the React hooks.
+ * @example
+ * export const channels = { 'chat:*': { schema: z.object({ text: z.string() }) } };
+ * declare module 'halod/client' {
+ *   interface Register { channels: typeof channels }
+ * }
+ */
+// biome-ignore lint/suspicious/noEmptyInterface: apps add to it, which a type alias does not allow
+export interface Register {}
+
+type IsDeclared = Register extends { channels: object } ? true : false;
+type Rules = Register extends { channels: infer Declared } ? Declared : object;
+type Pattern = keyof Rules & string;
+
+/** A node validates what a client sends (`input`), and stores the result. What an app sends is stored as it is (`output`). */
+type Side = 'input' | 'output';
+
+/** What readers of the channel get. It is `Otherwise` if the name is any `string`, as it is after an explicit type argument. */
+export type Received<Name extends string, Otherwise = unknown> = IsDeclared extends true
+  ? Or<AfterJson<DataOf<Name, 'output'>>, Otherwise>
+  : Otherwise;
+
+/** What readers of `{ match }` or `{ channels }` get: the data of any channel that they may read. */
+export type ReceivedFrom<Reads, Otherwise = unknown> = IsDeclared extends true
+  ? Reads extends { readonly match: infer Match extends string }
+    ? Or<AfterJson<DataOfMatch<Match>>, Otherwise>
+    : Received<Reads extends { readonly channels: readonly (infer Name extends string)[] } ? Name : string, Otherwise>
+  : Otherwise;
+
+/** What may be published to the channel. If `Name` is a union, the data has to fit each of its channels. */
+export type Sent<Name extends string, S extends Side, Otherwise = unknown> = IsDeclared extends true
+  ? (Name extends unknown ? (data: DataOf<Name, S>) => void : never) extends (data: infer Data) => void
+    ? Or<Data, Otherwise>
+    : never
+  : Otherwise;
+
+export type EndOption = boolean | 'error' | undefined;
+export type KeyOption = string | undefined;
+
+/** Like `Sent`, but `null` may remove a key or end the channel, and `end: 'error'` takes a text. */
+export type Payload<Name extends string, S extends Side, End, Key> = IsDeclared extends true
+  ?
+      | Sent<Name, S>
+      | (End extends 'error' ? string | null : End extends true ? null : never)
+      | (Key extends string ? null : never)
+  : unknown;
+
+/** The options of a publish, from which the compiler infers `End` and `Key` for `Payload`. */
+export type PayloadOptions<Options, End, Key> = IsDeclared extends true
+  ? Options & { readonly end?: End; readonly key?: Key }
+  : Options;
+
+/** A message of an app that has its channel, data and options in one object. */
+export type Addressed<Message, Name extends string, End, Key> = IsDeclared extends true
+  ? Name extends unknown
+    ? PayloadOptions<Message, End, Key> & { readonly channel: Name; readonly data: Payload<Name, 'output', End, Key> }
+    : never
+  : Message;
+
+type Or<Data, Otherwise> = unknown extends Data ? Otherwise : Data;
+
+type DataOf<Name extends string, S extends Side> = string extends Name
+  ? unknown
+  : Name extends unknown
+    ? [Matching<Name>] extends [never]
+      ? unknown
+      : DataOfRule<Rules[Narrowest<Matching<Name>>], S>
+    : never;
+
+/** `chat:*` reads the channels of its own rule, and those of a narrower rule such as `chat:admin:*`. */
+type DataOfMatch<Match extends string> =
+  | DataOf<Match, 'output'>
+  | DataOfRule<Rules[Extract<Pattern, NamesOf<Match>>], 'output'>;
+
+/** `chat:*` becomes `chat:${string}`. */
+type NamesOf<P extends string> = P extends `${infer Start}*${infer Rest}` ? `${Start}${string}${NamesOf<Rest>}` : P;
+
+type Matching<Name, P extends Pattern = Pattern> = P extends unknown ? (Name extends NamesOf<P> ? P : never) : never;
+
+/**
+ * A node takes the first pattern that matches, but the keys of a type have no order. The narrowest one is the same, because a node
+ * warns of a pattern that comes after a wider one.
+ */
+type Narrowest<All extends Pattern, P extends Pattern = All> = P extends unknown
+  ? [Extract<Exclude<All, P>, NamesOf<P>>] extends [never]
+    ? P
+    : never
+  : never;
+
+/** `schema` is a Standard Schema, or the type of the data itself. */
+type DataOfRule<Rule, S extends Side> = Rule extends { readonly schema: infer Schema }
+  ? [Schema] extends [{ readonly '~standard': infer Standard }]
+    ? Field<NonNullable<Field<Standard, 'types'>>, S>
+    : Schema
+  : unknown;
+
+type Field<Type, Name> = Name extends keyof Type ? Type[Name] : unknown;
+
+/** Data travels as JSON, so a `Date` arrives as a string. A type that this does not change keeps its name. */
+type AfterJson<Data> = [Data] extends [AsJson<Data>] ? Data : AsJson<Data>;
+
+type AsJson<Data> = Data extends string | number | Uint8Array
+  ? Data
+  : Data extends { toJSON(): infer Json }
+    ? Json
+    : Data extends readonly (infer Item)[]
+      ? readonly AsJson<Item>[]
+      : Data extends object
+        ? { [Name in keyof Data]: AsJson<Data[Name]> }
+        : Data;
