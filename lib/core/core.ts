@@ -106,7 +106,7 @@ export class Core {
       isTableShared: () =>
         this.#sharedIteration === this.placement.table.iteration && this.placement.listsAsLive(this.id),
       onTransition: (id, from, to, record, because) => {
-        ports.onEvent({ type: 'member', id, from, to, because });
+        ports.onEvent({ type: 'member', id, url: record.url, from, to, because });
         if (id === this.id) return;
         parts.memberMemory.onTransition(record, to, parts.lifecycle.state === 'draining');
         parts.network.onTransition(id, from, to);

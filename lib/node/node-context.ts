@@ -4,6 +4,7 @@ import type { NodeOptions } from '../config/options.js';
 import type { Core } from '../core/core.js';
 import type { Random } from '../core/runtime/random.js';
 import type { Entry } from '../wire/entry/entry.js';
+import type { AdminLog } from './admin-log.js';
 import type { Authenticator } from './auth/authenticator.js';
 import type { Authorizer } from './auth/authorizer.js';
 import type { Origins } from './auth/origin.js';
@@ -20,6 +21,7 @@ import type { Quotas } from './limits/quotas.js';
 import type { MemberSettings } from './settings/member-settings.js';
 import type { SourceList } from './sources/status.js';
 import type { Stats } from './stats.js';
+import type { Certificate } from './tls/certificate.js';
 import type { ClientBacklogs } from './transports/backlog.js';
 import type { Departures } from './transports/departures.js';
 import type { Pinger } from './transports/pinger.js';
@@ -42,6 +44,8 @@ export interface NodeContext {
   readonly origins: Origins;
   readonly mistakes: ClientMistakes;
   readonly userLog: UserLog;
+  readonly adminLog: AdminLog;
+  readonly certificate: Pick<Certificate, 'expiresAt'>;
   readonly trend: Trend;
   readonly groups: GroupService;
   /** Null unless the node is in an app's server, and the app has not set the option `relay`. */

@@ -7,11 +7,12 @@
 import type { Duplex } from 'node:stream';
 import { TIMEOUTS } from '../base/timeouts.js';
 import type { NodeOptions, SecretOption } from '../config/options.js';
-import { describeEvent } from '../core/cluster/events.js';
+import { describeEvent, type MemberChange } from '../core/cluster/events.js';
 import type { Core } from '../core/core.js';
 import type { NodePorts, NodeState } from '../core/host/ports.js';
 import type { Restored } from '../core/log/ports.js';
 import type { Generation, NodeId } from '../wire/ids.js';
+import { type AdminAct, AdminLog, describeAct } from './admin-log.js';
 import { AppCalls } from './app/calls.js';
 import { Unreached } from './app/unreached.js';
 import { Webhooks } from './app/webhooks.js';
@@ -55,6 +56,9 @@ export interface Starter {
   readonly failover?: { readonly usesCookies: boolean } | undefined;
   /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
+  /** These two are for the command's log. They must not call the node, because the core may be running. */
+  onMemberChange?(change: MemberChange): void;
+  onAdminAct?(act: AdminAct): void;
   /** Called by the constructor. The parts may be used once the node has started. */
   takeReloadable?(parts: Reloadable): void;
 }
@@ -344,8 +348,11 @@ export class Node extends AppCalls {
       onEvent: (event) => {
         this.#log(event.type, describeEvent(event));
         this.#trend.onEvent(event);
-        if (event.type === 'member') setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
+        if (event.type !== 'member') return;
+        if (event.id !== this.id) this.#starter.onMemberChange?.(event);
+        setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
       },
+      onPublishAnswered: (ms) => this.stats.publishLatency.add(ms),
       onRefusal: (user, error) => this.#context.mistakes.onRefusal(user, error),
       inspect: (question) => answerQuestion(question, this.#context, (error) => this.#boundary.handleError(error)),
       log: (topic, text) => this.#log(topic, text),
@@ -443,6 +450,11 @@ export class Node extends AppCalls {
       backlog: new ClientBacklogs(this.options.clientMemory, this.stats),
       pinger: this.#pinger,
       trend: this.#trend,
+      certificate: this.#listeners.certificate,
+      adminLog: new AdminLog((act) => {
+        this.#log('admin', describeAct(act));
+        this.#starter.onAdminAct?.(act);
+      }),
       groups: this.groupService,
       boundary: this.#boundary,
       now: () => this.#scheduler.now(),

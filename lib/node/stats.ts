@@ -1,4 +1,6 @@
 /** Counters of one node since its start, for /metrics. Plain fields are cheap enough for the hot path. */
+import { LatencyHistogram } from './latency-histogram.js';
+
 export class Stats {
   /** Messages received for publishing, by protocol. */
   publishesHttp = 0;
@@ -47,6 +49,8 @@ export class Stats {
   diskWritten = 0;
   diskSyncMs = 0;
   diskFreeBytes = Number.NaN;
+  readonly publishLatency = new LatencyHistogram();
+  readonly deliveryLatency = new LatencyHistogram();
 
   get connections(): number {
     return this.webSockets + this.streams + this.polls + this.tunnels;

@@ -105,13 +105,11 @@ export function dashboard(metrics: readonly Metric[]): string {
 }
 
 function panel({ name, labels, help, investigateWhen }: Metric, index: number): object {
-  const isCounter = name.endsWith('_total');
-  const selected = `${name}{instance=~"$node"}`;
-  const by = ['instance', ...labels].join(', ');
+  const [title, expr] = queryOf(name, ['instance', ...labels].join(', '));
   return {
     id: index + 1,
     type: 'timeseries',
-    title: isCounter ? `${name} per second` : name,
+    title,
     description: investigateWhen === '' ? help : `${help}\n\nInvestigate when ${investigateWhen}`,
     datasource: SOURCE,
     gridPos: {
@@ -124,11 +122,20 @@ function panel({ name, labels, help, investigateWhen }: Metric, index: number): 
     targets: [
       {
         refId: 'A',
-        expr: `sum by (${by}) (${isCounter ? `rate(${selected}[$__rate_interval])` : selected})`,
+        expr,
         legendFormat: ['instance', ...labels].map((label) => `{{${label}}}`).join(' '),
       },
     ],
   };
+}
+
+function queryOf(name: string, by: string): readonly [title: string, expression: string] {
+  const nodes = '{instance=~"$node"}';
+  const rateOf = (counter: string): string => `rate(${counter}${nodes}[$__rate_interval])`;
+  if (name.endsWith('_total')) return [`${name} per second`, `sum by (${by}) (${rateOf(name)})`];
+  if (name.endsWith('_duration_seconds'))
+    return [`${name}, 99th percentile`, `histogram_quantile(0.99, sum by (${by}, le) (${rateOf(`${name}_bucket`)}))`];
+  return [name, `sum by (${by}) (${name}${nodes})`];
 }
 
 function unitOf(name: string): string {

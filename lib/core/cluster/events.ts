@@ -2,15 +2,18 @@
 import type { NodeId } from '../../wire/ids.js';
 import type { MemberState } from './membership/types.js';
 
+export interface MemberChange {
+  readonly type: 'member';
+  readonly id: NodeId;
+  readonly url: string;
+  /** Undefined for a member that was not known before. */
+  readonly from: MemberState | undefined;
+  readonly to: MemberState;
+  readonly because: string;
+}
+
 export type ClusterEvent =
-  /** `from` is undefined for a member that was not known before. */
-  | {
-      readonly type: 'member';
-      readonly id: NodeId;
-      readonly from: MemberState | undefined;
-      readonly to: MemberState;
-      readonly because: string;
-    }
+  | MemberChange
   | { readonly type: 'table'; readonly iteration: string; readonly members: number };
 
 export function describeEvent(event: ClusterEvent): string {

@@ -1,8 +1,10 @@
 /** Answers the HTTP calls. A handler runs only for the callers that routes.ts allows, and throws a HalodError to refuse. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
+import { checkNames } from '../../base/nearest.js';
 import { presenceCost, rateError } from '../../core/clients/session/request-costs.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
 import { HistoryMessage, historyJson, readPublishBody } from '../../wire/client/codec-json.js';
@@ -28,13 +30,15 @@ import {
   announcedBytes,
   channelFrom,
   channelsFrom,
+  decoded,
   deletionFrom,
+  parseObject,
   readBody,
   type Target,
   wholeNumber,
 } from './request.js';
 import { noSuchSocket, publishResultOf, sendError, sendJson } from './respond.js';
-import type { RevocationCall } from './revocation-calls.js';
+import { REVOCATION_CALLS } from './revocation-calls.js';
 import type { SocketKeeper } from './sockets.js';
 import { stateJson } from './state.js';
 import { longPoll, type Reader, subscribe } from './subscribe.js';
@@ -156,7 +160,11 @@ export async function remove(call: Call, context: NodeContext): Promise<void> {
   const hasBody = Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined;
   if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(call.request)))
     throw new HalodError('bad-request', 'DELETE takes no body; name the message in the URL');
-  const { copies } = await deleteMessages(context, channel, id, call.request.socket);
+  const { socket } = call.request;
+  const deletion = deleteMessages(context, channel, id, socket);
+  const { copies } = await (id === null
+    ? context.adminLog.track('delete-history', { channel }, socket, deletion)
+    : context.adminLog.track('delete-message', { channel, id }, socket, deletion));
   chargeAndSend(call, () => JSON.stringify({ channel, id, copies }));
 }
 
@@ -194,11 +202,18 @@ export async function group(call: Call, context: NodeContext): Promise<void> {
   sendJson(response, 200, await callGroups(context.groups, access, rest, response));
 }
 
-export async function backup({ response }: Call, context: NodeContext): Promise<void> {
+export function deleteGroup(call: Call, context: NodeContext): Promise<void> {
+  const target = { group: decoded(call.rest ?? '', 'group') };
+  return context.adminLog.track('delete-group', target, call.request.socket, group(call, context));
+}
+
+export async function backup({ request, response }: Call, context: NodeContext): Promise<void> {
+  context.adminLog.onBegin('backup', request.socket);
   await sendBackup(response, context);
 }
 
 export function drain({ request, response }: Call, context: NodeContext): void {
+  context.adminLog.onBegin('drain', request.socket);
   const json = JSON.stringify({ draining: true, id: context.core.id });
   if (request.headers['halod-wait'] === undefined) {
     sendJson(response, 202, json);
@@ -210,9 +225,13 @@ export function drain({ request, response }: Call, context: NodeContext): void {
   context.drainAndStop(() => response.end());
 }
 
-export function revoking(act: RevocationCall): Handler {
-  return async ({ request, response }, { revoker }) =>
-    sendJson(response, 200, JSON.stringify(await act(await readBody(request), revoker)));
+export function revoking(action: keyof typeof REVOCATION_CALLS): Handler {
+  const { fields, run } = REVOCATION_CALLS[action];
+  return async ({ request, response }, { revoker, adminLog }) => {
+    const target = parseObject(await readBody(request));
+    checkNames('field', Object.keys(target), fields);
+    sendJson(response, 200, JSON.stringify(await adminLog.track(action, target, request.socket, run(target, revoker))));
+  };
 }
 
 export function needsUpgrade({ target }: UnidentifiedCall): never {

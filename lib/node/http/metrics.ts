@@ -1,6 +1,8 @@
 /** `GET /metrics`: the node's metrics as Prometheus text. Those of Node.js are collected from the first request on. */
+
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { ClusterInfo } from '../../core/cluster/cluster-info.js';
+import { hasSuccessor } from '../../core/cluster/membership/successor.js';
 import { DISK_BUDGET_FACTOR } from '../../core/log/journal/compaction.js';
 import type { ChannelStats } from '../../core/log/stats.js';
 import { addGroupMetrics, GROUP_METRICS } from '../groups/group-metrics.js';
@@ -99,12 +101,47 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
     ({ core }) => core.channels.store.keys.reservedBytes / core.channels.store.keys.reservedBytesMax,
   ],
   [
+    'halod_copies_missing',
+    'How many nodes the cluster lacks to keep each message on --copies nodes',
+    (_, { copies, nodes }) =>
+      Math.max(0, copies - nodes.filter(({ state }) => state !== 'failed' && state !== 'left').length),
+  ],
+  [
+    'halod_members_lost',
+    'Nodes that failed in the last three days, have lost their place in the table, and have no successor at their URL',
+    countLostMembers,
+  ],
+  [
+    'halod_certificate_valid_seconds',
+    'Time until the certificate of --tls-cert, or the last one of --tls-ca, expires; NaN without them',
+    ({ certificate }) => Math.round((certificate.expiresAt - Date.now()) / 1_000),
+  ],
+  [
     'halod_nodes_wanted',
     'Number of nodes that the cluster needs; every node reports the same value',
     (_, cluster) => cluster.wanted.nodes,
   ],
   ['halod_ready', '1 while this node serves clients', ({ core }) => Number(core.state === 'serving')],
 ];
+
+function countLostMembers({ core: { membership } }: NodeContext): number {
+  const members = membership.members();
+  return [...membership.forgotten()].filter(({ record }) => record.state === 'alive' && !hasSuccessor(record, members))
+    .length;
+}
+
+const HISTOGRAMS = [
+  [
+    'halod_publish_duration_seconds',
+    'Time from when this node accepts a publish until it has the answer',
+    'publishLatency',
+  ],
+  [
+    'halod_delivery_duration_seconds',
+    "Time from a message's arrival at its owner until this node queues it for a client",
+    'deliveryLatency',
+  ],
+] as const;
 
 /** Only the node that runs a source reports it. */
 const FROM_SOURCES: readonly (readonly [name: string, help: string, from: ReadSource])[] = [
@@ -118,7 +155,7 @@ const FROM_SOURCES: readonly (readonly [name: string, help: string, from: ReadSo
   ['halod_source_losses_total', 'How often the source had dropped entries that were not read', (s) => s.losses],
 ];
 
-const TABLES = [COUNTERS, CHANNEL_GAUGES, CHANNEL_COUNTERS, GAUGES, FROM_SOURCES, GROUP_METRICS];
+const TABLES = [COUNTERS, CHANNEL_GAUGES, CHANNEL_COUNTERS, GAUGES, HISTOGRAMS, FROM_SOURCES, GROUP_METRICS];
 /** The metrics of halod itself, without those of Node.js. */
 export const METRIC_NAMES: readonly string[] = [
   ...new Set(TABLES.flat().map(([name]) => name)),
@@ -146,7 +183,8 @@ export class Metrics {
     const registry = this.#registry;
     await this.#collectGroups();
     this.#copyValuesToRegistry();
-    return { text: await registry.metrics(), type: registry.contentType };
+    const histograms = HISTOGRAMS.map(([name, help, from]) => this.#context.stats[from].render(name, help));
+    return { text: [await registry.metrics(), ...histograms].join('\n'), type: registry.contentType };
   }
 
   #create(): Registry {

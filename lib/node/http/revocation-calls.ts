@@ -1,26 +1,21 @@
 /** Handles `POST /v1/disconnect`, `/v1/refresh`, `/v1/kick` and `/v1/revoke`. */
 
-import { checkNames } from '../../base/nearest.js';
 import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { KickOptions, RevokeOptions, Revoker } from '../auth/revoker.js';
-import { parseObject } from './request.js';
 
-/** @throws HalodError */
-export type RevocationCall = (body: string, revoker: Revoker) => Promise<RevocationResult>;
+interface RevocationCall {
+  /** Other fields are refused, because a misspelt `user` could revoke all tokens. The revoker checks the values. */
+  readonly fields: readonly string[];
+  run(fields: Record<string, unknown>, revoker: Revoker): Promise<RevocationResult>;
+}
 
 export const REVOCATION_CALLS = {
-  disconnect: (body, revoker) => revoker.disconnect(fieldsOf(body, ['user'])['user'] as string),
-  refresh: (body, revoker) => revoker.refresh(fieldsOf(body, ['user'])['user'] as string),
-  kick: (body, revoker) => {
-    const { user, channel, ...options } = fieldsOf(body, ['user', 'channel', 'for']);
-    return revoker.kick(user as string, channel as string, options as KickOptions);
+  disconnect: { fields: ['user'], run: ({ user }, revoker) => revoker.disconnect(user as string) },
+  refresh: { fields: ['user'], run: ({ user }, revoker) => revoker.refresh(user as string) },
+  kick: {
+    fields: ['user', 'channel', 'for'],
+    run: ({ user, channel, ...options }, revoker) =>
+      revoker.kick(user as string, channel as string, options as KickOptions),
   },
-  revoke: (body, revoker) => revoker.revoke(fieldsOf(body, ['id', 'user', 'before']) as RevokeOptions),
+  revoke: { fields: ['id', 'user', 'before'], run: (fields, revoker) => revoker.revoke(fields as RevokeOptions) },
 } satisfies Record<string, RevocationCall>;
-
-/** Returns the fields; the revoker checks their values. Refuses unknown ones: a misspelt `user` could revoke all tokens. */
-function fieldsOf(body: string, allowed: readonly string[]): Record<string, unknown> {
-  const fields = parseObject(body);
-  checkNames('field', Object.keys(fields), allowed);
-  return fields;
-}

@@ -3,7 +3,6 @@ import { type AllowedCallers, API_KEY_ONLY, CONNECTING } from '../auth/callers.j
 import type { CallName } from './calls.js';
 import * as handlers from './handlers.js';
 import { INSPECTION_CALLS } from './inspection-calls.js';
-import { REVOCATION_CALLS } from './revocation-calls.js';
 
 /** A route whose caller the router does not identify. With `socket-rights`, sockets/rights.ts does that later. */
 interface OpenRoute {
@@ -41,7 +40,7 @@ export const ROUTES = {
   putGroup: { allow: ['group'], handle: handlers.group },
   nextOfGroup: { allow: ['group'], handle: handlers.group },
   ackOfGroup: { allow: ['group'], handle: handlers.group },
-  deleteGroup: { allow: API_KEY_ONLY, handle: handlers.group },
+  deleteGroup: { allow: API_KEY_ONLY, handle: handlers.deleteGroup },
 
   // publishers and workers read the table to send straight to the owners
   cluster: { allow: ['token', 'metrics', 'inspect', 'publish', 'group'], handle: handlers.cluster },
@@ -61,10 +60,10 @@ export const ROUTES = {
   deleteByQuery: { allow: API_KEY_ONLY, handle: handlers.remove },
   backup: { allow: API_KEY_ONLY, handle: handlers.backup },
   drain: { allow: API_KEY_ONLY, handle: handlers.drain },
-  disconnect: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.disconnect) },
-  kick: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.kick) },
-  revoke: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.revoke) },
-  refresh: { allow: API_KEY_ONLY, handle: handlers.revoking(REVOCATION_CALLS.refresh) },
+  disconnect: { allow: API_KEY_ONLY, handle: handlers.revoking('disconnect') },
+  kick: { allow: API_KEY_ONLY, handle: handlers.revoking('kick') },
+  revoke: { allow: API_KEY_ONLY, handle: handlers.revoking('revoke') },
+  refresh: { allow: API_KEY_ONLY, handle: handlers.revoking('refresh') },
 
   openapi: { allow: 'anyone', handle: handlers.openApi },
   live: { allow: 'anyone', handle: handlers.live },

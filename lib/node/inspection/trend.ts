@@ -22,6 +22,7 @@ export class Trend {
   /** The delay is measured at deliveries 1, 2, 4, 7 … of a sample, so only √(2n) of n deliveries read the clock. */
   #stride = 0;
   #deliveriesUntilMeasuring = 0;
+  #lastDelayMs = 0;
 
   constructor(stats: Stats, running: Running) {
     this.#stats = stats;
@@ -50,10 +51,13 @@ export class Trend {
   onDelivery(storedAt: number): void {
     this.#deliveriesUntilMeasuring--;
     if (this.#deliveriesUntilMeasuring > 0) return;
+    const { core, now } = this.#running();
+    this.#lastDelayMs = core.clock.at(now()) - storedAt;
+    this.#longestDelayMs = Math.max(this.#longestDelayMs ?? 0, Math.round(this.#lastDelayMs));
+    // a measurement stands for all deliveries since the one before it
+    this.#stats.deliveryLatency.add(this.#lastDelayMs, Math.max(1, this.#stride));
     this.#stride++;
     this.#deliveriesUntilMeasuring = this.#stride;
-    const { core, now } = this.#running();
-    this.#longestDelayMs = Math.max(this.#longestDelayMs ?? 0, Math.round(core.clock.at(now()) - storedAt));
   }
 
   onEvent(event: ClusterEvent): void {
@@ -90,6 +94,8 @@ export class Trend {
     this.#samples = [...this.#samples.slice(1 - KEPT_MS / SAMPLE_MS), sample];
     this.#countsAtLastSample = counts;
     this.#longestDelayMs = null;
+    const unmeasured = this.#stride - this.#deliveriesUntilMeasuring;
+    this.#stats.deliveryLatency.add(this.#lastDelayMs, unmeasured);
     this.#stride = 0;
     this.#deliveriesUntilMeasuring = 0;
   }

@@ -9,7 +9,7 @@ import { isIP } from 'node:net';
 import { type ConnectionOptions, createSecureContext, type TlsOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { type NodeOptions, OptionError } from '../../config/options.js';
-import { readCertificates, readKey, whyOutOfDate } from './pem.js';
+import { expiryTimesOf, readCertificates, readKey, whyOutOfDate } from './pem.js';
 
 type Options = Pick<NodeOptions, 'tlsCert' | 'tlsKey' | 'tlsCa' | 'mutualTls'>;
 
@@ -26,6 +26,7 @@ export class Certificate {
   readonly #options: Options;
   readonly #warn: (text: string) => void;
   #files: Files = {};
+  #expiresAt = Number.NaN;
   /** New files that are outside their period of validity. They are used as soon as they become valid. */
   #postponedFiles: Files | null = null;
   #hasWarnedOfDates = false;
@@ -77,6 +78,11 @@ export class Certificate {
     return this.#files;
   }
 
+  /** In milliseconds since 1970; NaN without certificates. */
+  get expiresAt(): number {
+    return this.#expiresAt;
+  }
+
   onChange(listener: (options: TlsOptions) => void): void {
     this.#listeners.push(listener);
   }
@@ -112,6 +118,7 @@ export class Certificate {
 
   #use(files: Files): void {
     this.#files = files;
+    this.#expiresAt = expiryOf(files);
     this.#postponedFiles = null;
     this.#hasWarnedOfDates = false;
     for (const listener of this.#listeners) listener(this.serverOptions);
@@ -141,4 +148,12 @@ function dateProblemOf({ cert, ca }: Files): string | undefined {
   if (ca === undefined) return undefined;
   const problems = whyOutOfDate(ca);
   return problems.every((problem) => problem !== undefined) ? `the certificate of --tls-ca ${problems[0]}` : undefined;
+}
+
+/** When the leaf or the last of the authorities expires, whichever comes first. */
+function expiryOf({ cert, ca }: Files): number {
+  const times: number[] = [];
+  if (cert !== undefined) times.push(expiryTimesOf(cert)[0]!);
+  if (ca !== undefined) times.push(Math.max(...expiryTimesOf(ca)));
+  return times.length === 0 ? Number.NaN : Math.min(...times);
 }

@@ -32,6 +32,11 @@ export function whyOutOfDate(certificates: string): (string | undefined)[] {
   });
 }
 
+/** For each certificate in a text from `readCertificates`: when it expires, in milliseconds since 1970. */
+export function expiryTimesOf(certificates: string): number[] {
+  return certificates.match(CERTIFICATES)!.map((block) => Date.parse(new X509Certificate(block).validTo));
+}
+
 /** Returns the text of a file with the key of the first certificate in `certificates`. @throws OptionError */
 export function readKey(path: string, certificates: string): Promise<string> {
   return readPem('--tls-key', path, (text) => checkKey(text, certificates));
