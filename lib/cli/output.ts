@@ -32,12 +32,22 @@ export function note(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
+/** The time of a line in a node's log. */
+export function logTime(): string {
+  return new Date().toISOString();
+}
+
+/** Prints a line of a node's log as text. The time comes last, because programs recognise a line by its beginning. */
+export function noteWithTime(text: string, time = logTime()): void {
+  note(`${text} ${noteColour('dim', `[${time}]`)}`);
+}
+
 /** Prints an error and returns the exit code. */
 export function reportFailure(error: unknown, json: boolean): number {
   const { exitCode, code, message, retry, stack } = describeFailure(error);
   if (json) printJson({ error: { code, message, retry } });
   else note(`${noteColour('red', 'error')} ${escapedLines(message)} ${noteColour('dim', `(${code})`)}`);
-  if (stack && process.env['DEBUG']) note(stack);
+  if (stack && process.env['DEBUG']) note(escapedLines(stack));
   return exitCode;
 }
 

@@ -6,7 +6,7 @@
 import type { NodeOptions } from '../../config/options.js';
 import { resolveOptions } from '../../config/resolve.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, formatTable, note, noteColour, printJson, printLine, rightAligned } from '../output.js';
+import { colour, formatTable, logTime, note, noteColour, printJson, printLine, rightAligned } from '../output.js';
 import { type ScaledNodes, Scaler } from '../scaler.js';
 import { nodeColour } from '../status.js';
 import { onHangup } from './hangup.js';
@@ -47,7 +47,7 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
       ...scaling,
       apiKey: nodeOptions.apiKey[0],
       onDecision(from, to, why) {
-        if (json) printJson({ event: 'scale', from, to, why });
+        if (json) printJson({ event: 'scale', from, to, why, time: logTime() });
         else note(`${from} → ${to} nodes: ${why}`);
       },
       onError: note,

@@ -4,22 +4,17 @@
  */
 
 import cluster from 'node:cluster';
-import { isDeepStrictEqual } from 'node:util';
-import { missingSecurity, usesTokens } from '../../config/complete.js';
 import type { NodeOptions } from '../../config/options.js';
 import { joinedSecrets, type OptionSources, resolveOptions } from '../../config/resolve.js';
 import { Core } from '../../core/core.js';
-import type { DrainProgress } from '../../core/host/ports.js';
-import type { Restored } from '../../core/log/ports.js';
 import { coreOptions } from '../../node/core-options.js';
 import type { SeedRefusal } from '../../node/links/link-warnings.js';
 import { Node, type Reloadable } from '../../node/node.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, countOf, escaped, note, noteColour, printJson, printLine } from '../output.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
 import { onHangup } from './hangup.js';
 import { reload } from './reload.js';
-import { addOneCommand, quoted } from './start-command.js';
+import { StartReporter } from './reporter.js';
 import { joinGroup, runWorkers } from './workers.js';
 
 /** The process exits this long after the command has ended, so that its last output is still written. */
@@ -41,12 +36,14 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
     {}, // not embedded in an app
     {
       onRefused: (refusal) => fail(refusalError(refusal)),
+      onMemberChange: (change) => reporter.reportMember(change),
+      onAdminAct: (act) => reporter.reportAct(act),
       takeReloadable: (parts) => {
         reloadable = parts;
       },
     },
   );
-  const reporter = new StartReporter(node, json);
+  const reporter: StartReporter = new StartReporter(node, json);
   for (const warning of joinedSecrets(process.env)) reporter.warn(warning);
   const ended = new Promise<number>((resolve, reject) => {
     node.once('closed', () => resolve(EXIT.done));
@@ -107,112 +104,5 @@ function stopOnSignals(node: Node, reporter: StartReporter, end: (exitCode: numb
         () => end(EXIT.failed),
       );
     });
-  }
-}
-
-function describeRestored({ messages, channels, damaged }: Restored): string {
-  const found = `${countOf(messages, 'message')} of ${countOf(channels, 'channel')}`;
-  return damaged === 0 ? found : `${found} (damaged records were skipped)`;
-}
-
-const PROGRESS_INTERVAL_MS = 1_000;
-
-/** Prints the events of the node, as text or as JSON. */
-class StartReporter {
-  readonly #node: Node;
-  readonly #json: boolean;
-  #serving = false;
-  #hasReportedDraining = false;
-  #isSilent = false;
-  #lastProgress: DrainProgress | null = null;
-  #lastProgressAt = 0;
-  /** Warnings to print once the node is ready, because the ready line must come first on stdout. */
-  #pendingWarnings: string[] = [];
-
-  constructor(node: Node, json: boolean) {
-    this.#node = node;
-    this.#json = json;
-    node.on('warning', (text, isAlarm) => this.warn(text, { isAlarm }));
-    node.on('draining', () => this.reportDraining());
-    node.on('drain', (progress) => this.#reportProgress(progress));
-  }
-
-  warn(text: string, { isAlarm = false } = {}): void {
-    if (this.#isSilent) return;
-    if (this.#json && this.#serving) printJson({ event: 'warning', message: text });
-    else if (this.#json) this.#pendingWarnings.push(text);
-    // even with --json, stderr gets alarms (warnings that must not be overlooked) and all warnings before the ready line
-    if (!this.#json || isAlarm || !this.#serving) note(`${noteColour('yellow', 'warning')} ${escaped(text)}`);
-  }
-
-  /** `changed`: the names of options. With --json, all but workers also write to stderr, because `halod cluster` shows only stderr. */
-  reportReloaded(changed: readonly string[]): void {
-    if (this.#isSilent) return;
-    if (this.#json) printJson({ event: 'reloaded', changed });
-    if (!this.#json || !cluster.isWorker)
-      note(`reloaded secrets and certificates; changed: ${changed.join(', ') || 'nothing'}`);
-  }
-
-  silence(): void {
-    this.#isSilent = true;
-  }
-
-  get serving(): boolean {
-    return this.#serving;
-  }
-
-  reportReady(options: NodeOptions, tookMs: number): void {
-    this.#serving = true;
-    if (this.#isSilent) return;
-    const { id, url, adminUrl, restored } = this.#node;
-    const hasHistory = restored !== null && restored.messages + restored.damaged > 0;
-    if (this.#json) {
-      const admin = adminUrl === '' ? {} : { admin: adminUrl };
-      printJson({ event: 'ready', id, url, cluster: options.cluster, ...admin });
-      if (hasHistory) printJson({ event: 'history', directory: options.data, ...restored });
-      for (const message of this.#pendingWarnings) printJson({ event: 'warning', message });
-      this.#pendingWarnings = [];
-      return;
-    }
-    const others = this.#node.core
-      .cluster()
-      .nodes.filter((node) => node.id !== id && node.state !== 'failed' && node.state !== 'left').length;
-    const peersText = others === 0 ? 'alone so far' : `with ${countOf(others, 'other node')}`;
-    const storage = options.data === '' ? 'in memory' : `on disk in ${options.data}`;
-    const seconds = (tookMs / 1_000).toFixed(2);
-    printLine(`${colour('bold', 'halod')} node ${id} serves ${colour('cyan', url)} after ${seconds} s`);
-    printLine(`  cluster   ${options.cluster}, ${peersText}; history ${storage}`);
-    if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
-    if (options.console) printLine(`  console   ${adminUrl || url}/console`);
-    printLine(`  add one   ${addOneCommand(options, url)}`);
-    const tokenFlag = usesTokens(options) ? ' --token YOUR_TOKEN' : '';
-    const credential = options.apiKey.length > 0 ? ' --api-key YOUR_KEY' : tokenFlag;
-    printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}${credential}`);
-    if (options.apiKey.length === 0 && usesTokens(options))
-      note(
-        '/metrics and halod drain need an API key, which this node does not have (--api-key); use SIGTERM to drain it',
-      );
-    if (options.insecure && missingSecurity(options).length > 0)
-      note(`${noteColour('yellow', 'warning')} insecure: anyone who reaches this port can publish, read and join`);
-  }
-
-  reportDraining(): void {
-    if (this.#hasReportedDraining || this.#isSilent) return;
-    this.#hasReportedDraining = true;
-    if (this.#json) printJson({ event: 'draining' });
-    else note('leaving: handing over slots and moving clients; a second signal stops at once');
-  }
-
-  #reportProgress(progress: DrainProgress): void {
-    if (this.#isSilent || isDeepStrictEqual(progress, this.#lastProgress)) return;
-    // under load the figures change ten times a second, which is too fast to read
-    const isTooSoon = !this.#json && performance.now() - this.#lastProgressAt < PROGRESS_INTERVAL_MS;
-    if (isTooSoon && progress.phase === this.#lastProgress?.phase) return;
-    this.#lastProgress = progress;
-    this.#lastProgressAt = performance.now();
-    const { phase, slotsLeft, sessionsLeft, entriesLeft } = progress;
-    if (this.#json) printJson({ event: 'drain', phase, slotsLeft, sessionsLeft, entriesLeft });
-    else if (phase === 'left') note('  this node has left');
-    else note(`  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`);
   }
 }

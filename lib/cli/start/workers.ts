@@ -15,7 +15,7 @@ import type { NodeOptions } from '../../config/options.js';
 import { bareAddress, listenUrl } from '../../node/listen-url.js';
 import type { Node } from '../../node/node.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, note, printJson, printLine } from '../output.js';
+import { colour, logTime, note, noteWithTime, printJson, printLine } from '../output.js';
 import { onHangup } from './hangup.js';
 import { describeExit, MAIN } from './processes.js';
 import { SharedPort } from './shared-port.js';
@@ -204,7 +204,7 @@ class WorkerGroup {
     const url = listenUrl(this.#options.host, this.#portNumber, this.#options.tlsCert !== '');
     const workers = [...this.#serving].map(([i, { id, url }]) => ({ id, url, pid: this.#workers.get(i)?.process.pid }));
     if (this.#json) {
-      printJson({ event: 'ready', id: workers[0]?.id, url, cluster: this.#options.cluster, workers });
+      printJson({ event: 'ready', id: workers[0]?.id, url, cluster: this.#options.cluster, workers, time: logTime() });
       return this.#flushEarlyOutput();
     }
     printLine(`${colour('bold', 'halod')} serves ${colour('cyan', url)} with ${workers.length} nodes`);
@@ -246,7 +246,7 @@ class WorkerGroup {
     this.#restarts.set(index, restarts);
     if (restarts > RESTARTS_MAX)
       return this.#abort(new CommandError('node-failed', `worker ${index} exits again after every restart`));
-    note(`worker ${index} ${describeExit(code ?? 'a signal')}; starting it again`);
+    noteWithTime(`worker ${index} ${describeExit(code ?? 'a signal')}; starting it again`);
     this.#restartSoon(index, onReady);
   }
 
