@@ -62,7 +62,7 @@ export class LibraryApi implements ClientApi {
     };
     subscription.on('message', onMessage).on('edited', onMessage);
     subscription.on('deleted', ({ id }) => events.push({ at: performance.now(), type: 'deleted', id }));
-    subscription.on('gap', () => events.push({ at: performance.now(), type: 'gap' }));
+    subscription.on('gap', ({ reason }) => events.push({ at: performance.now(), type: 'gap', reason }));
     subscription.on('subscribed', () => {
       reading.subscribedAt = Math.min(reading.subscribedAt, performance.now());
     });

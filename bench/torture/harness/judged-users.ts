@@ -10,6 +10,7 @@ import {
   describeWrite,
   NEVER,
   type Outage,
+  type Period,
   type ReaderRecord,
 } from '../../../test/sim/model/history.js';
 import { ManyReaders } from '../../../test/sim/model/many-readers.js';
@@ -133,10 +134,9 @@ export class JudgedUsers {
     return this.#readAtEveryNode(this.#channels.slice(-4 * VOLLEY.channels));
   }
 
-  /** The cluster has gone back to a backup that began at this time, so what was acknowledged since may be gone. */
-  doubtWritesSince(at: number): void {
-    for (const write of this.#callers.history.writes)
-      if (write.outcome === 'stored' && write.returnedAt >= at) write.outcome = 'unknown';
+  /** The cluster has just gone back to a backup that was made in this period. */
+  onRollback({ from, to }: Period): void {
+    this.#callers.history.addRollback({ lostFrom: to, at: performance.now() }, from);
   }
 
   /** Stops the operations, reads everything at every node, and judges. */

@@ -1,13 +1,20 @@
 /** The calls of the model's pattern readers and workers (test/sim/model/many-readers.ts) to a real node, with plain HTTP. */
 import type { GroupBatch } from '../../../lib/wire/client/groups.js';
 import { itemsOf, type PageAnswer } from '../../../lib/wire/client/pattern-pages.js';
-import { eventsOf, LEASE_MS, type PatternApi, type SeenItem, WAIT_MS } from '../../../test/sim/model/many-readers.js';
+import {
+  eventsOf,
+  gapOf,
+  LEASE_MS,
+  type PatternApi,
+  type SeenItem,
+  WAIT_MS,
+} from '../../../test/sim/model/many-readers.js';
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const WAIT_S = WAIT_MS / 1_000;
 
 function seen(item: ReturnType<typeof itemsOf>[number]): SeenItem {
-  const events = 'reason' in item ? [{ type: 'gap' } as const] : eventsOf(item);
+  const events = 'reason' in item ? gapOf(item.channel, item.reason) : eventsOf(item);
   return { channel: item.channel, position: item.position, events };
 }
 

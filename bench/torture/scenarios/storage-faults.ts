@@ -194,10 +194,13 @@ export class StorageFaults {
     const backupAt = performance.now();
     await this.#whileDown(nodes, async () => {
       if (!(await this.#backUp())) return;
+      const backup = { from: backupAt, to: performance.now() };
+      // readers get messages that the backup lacks
+      await pause(this.#random.between(0, 3_000));
       await Promise.all(nodes.map((node) => node.kill()));
       for (const node of nodes) this.#diskOf(node).empty();
       await this.#restoreInto(this.#random.pick(nodes));
-      this.#users.doubtWritesSince(backupAt);
+      this.#users.onRollback(backup);
       await Promise.all(nodes.map((node) => this.#restart(node)));
     });
     return `restore of the whole cluster, ${namesOf(nodes)}`;

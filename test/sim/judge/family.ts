@@ -2,13 +2,14 @@
 import type { Family } from '../family.js';
 import { JUDGE_MUTANTS } from './mutants.js';
 import { type JudgeOutcome, runJudge } from './run.js';
-import { type JudgeScenario, makeJudgeScenario, profileOf } from './scenario.js';
+import { makeJudgeScenario, profileOf } from './scenario.js';
+import type { JudgeScenario } from './steps.js';
 
 const SEARCHED_SEEDS = 1_000;
 
 export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   name: 'judge',
-  profiles: ['swarm', 'chain'],
+  profiles: ['swarm', 'chain', 'progress'],
   profileOf,
   scenarioOf: makeJudgeScenario,
   run: runJudge,

@@ -8,7 +8,7 @@ import type { ResultCallback } from '../../../lib/core/runtime/result.js';
 import { wireMessageOf } from '../../../lib/wire/client/codec-json.js';
 import type { PatternItem } from '../../../lib/wire/peer/pattern-items.js';
 import { formatPlace } from '../../../lib/wire/position/pattern-position.js';
-import { eventsOf, LEASE_MS, type PatternApi, type SeenItem, WAIT_MS } from '../model/many-readers.js';
+import { eventsOf, gapOf, LEASE_MS, type PatternApi, type SeenItem, WAIT_MS } from '../model/many-readers.js';
 import { NodeApi } from './node-api.js';
 
 const GROUP = 'work';
@@ -17,7 +17,7 @@ const PAGE_ITEMS = 20;
 const matching = (match: string) => ({ names: [match], isLiteral: false });
 
 function seen(item: PatternItem): SeenItem {
-  const events = item.gap ? [{ type: 'gap' } as const] : eventsOf(wireMessageOf(entryOf(item)!));
+  const events = item.gap ? gapOf(item.channel, item.gap) : eventsOf(wireMessageOf(entryOf(item)!));
   return { channel: item.channel, position: formatPlace(item), events };
 }
 

@@ -28,7 +28,7 @@ import {
   NOTICE_MS,
   type Step,
   USERS_START_MS,
-} from './scenario.js';
+} from './steps.js';
 import { UserProgram } from './user-program.js';
 
 export interface JudgeOutcome {
@@ -44,6 +44,7 @@ const AWAY_MS = 8_100;
 const RETURN_MS = 2_500;
 const MEET_MS = 2_000;
 const TABS_FROM = NODES_MAX + USERS.length;
+const ALL_HOSTS = Array.from({ length: NODES_MAX }, (_, i) => i);
 const POLL_MS = 100;
 const REST_MS = 16.5 * 60_000;
 /** A client gives up after 30 s. */
@@ -101,7 +102,8 @@ class JudgeRun {
       for (const until = world.now + ANSWER_MS; isBusy() && world.now < until; ) world.run(world.now + 500);
       if (isBusy())
         this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
-      many?.addReader('start');
+      // it begins when the nodes have met, so no split excuses what it gets
+      world.at(world.now + MEET_MS + POLL_MS, () => many?.addReader('start'));
       this.#lookAfter(SETTLE_MS);
       many?.end();
       browser?.end();
@@ -121,7 +123,7 @@ class JudgeRun {
   }
 
   #startMany(): ManyReaders {
-    const [world, { seed, channels, endsAt }] = [this.#world, this.#scenario];
+    const [world, { seed, profile, channels, endsAt }] = [this.#world, this.#scenario];
     const ports = {
       now: () => this.#time,
       after: (ms: number, run: () => void) => world.at(world.now + ms, run),
@@ -130,7 +132,8 @@ class JudgeRun {
     const random = new SeededRandom(seed, 11);
     const many = new ManyReaders(ports, this.#callers.history, random, 'room*', channels);
     world.at(USERS_START_MS, () => many.addReader('now'));
-    world.at(USERS_START_MS, () => many.addGroup());
+    if (profile === 'progress') world.at(USERS_START_MS, () => many.addReader('now', 0));
+    world.at(USERS_START_MS, () => many.addGroup(random.chance(0.2) ? endsAt - USERS_START_MS : 0));
     world.at(random.between(USERS_START_MS, endsAt), () => many.addReader(random.pick(['now', 'start'] as const)));
     return many;
   }
@@ -166,7 +169,12 @@ class JudgeRun {
     const urls = this.#world.hosts.slice(0, nodes).map(({ url }) => url);
     if (ports.host >= TABS_FROM) return this.#newPage(ports);
     if (ports.host >= NODES_MAX)
-      return new UserProgram(USERS[ports.host - NODES_MAX]!, urls, relay, this.#world, ports);
+      return new UserProgram(
+        { urls, user: USERS[ports.host - NODES_MAX]!, relay },
+        this.#callers.history.errors,
+        this.#world,
+        ports,
+      );
     const log = (host: number, topic: string, text: string): void => {
       this.#print?.(`${(this.#time / 1_000).toFixed(3)}s node ${host} ${topic}: ${text}`);
       if (topic === 'misbehaved') this.#violations.push({ rule: topic, what: `node ${host}: ${text}` });
@@ -188,17 +196,25 @@ class JudgeRun {
     if (fault.kind === 'jump') {
       // nodes cannot meet while they are suspended
       const recent = this.#callers.history.outages.filter(({ to }) => to !== NEVER && to + MEET_MS > this.#time);
-      for (const outage of [...recent, this.#begin('unsettled', this.#members)]) this.#end(outage);
+      for (const outage of [...recent, this.#begin('suspended', this.#members)]) this.#end(outage);
       world.jump(fault.ms);
     } else if (fault.kind === 'hook') {
       const outage = this.#begin('unsettled', []);
       this.#hook = { ms: fault.ms, until: world.now + fault.forMs };
       world.at(world.now + fault.forMs + fault.ms, () => this.#end(outage));
-    } else if (fault.kind === 'restore') this.#restore();
-    else if (fault.kind === 'grow') {
+    } else if (fault.kind === 'restore') this.#rollBack('backup', 0);
+    else if (fault.kind === 'rollback') this.#rollBack(fault.to, fault.forMs);
+    else if (fault.kind === 'clock') for (const host of fault.nodes) world.hosts[host]!.skewMs += fault.ms;
+    else if (fault.kind === 'link') {
+      const outage = this.#begin('unsettled', []);
+      world.at(world.now + fault.forMs, () => this.#end(outage));
+      this.#cut(fault.nodes.slice(0, 1), fault.forMs, fault.how, fault.nodes.slice(1));
+    } else if (fault.kind === 'grow') {
+      const outage = this.#begin('unsettled', fault.nodes);
+      this.#watchOwners(outage);
       this.#members.push(...fault.nodes);
       for (const host of fault.nodes) world.start(host);
-      this.#end(this.#begin('unsettled', fault.nodes));
+      this.#end(outage);
     } else if (fault.kind === 'cut' || fault.kind === 'stall') {
       const outage = this.#begin('unreachable', fault.nodes);
       world.at(world.now + fault.forMs, () => this.#end(outage));
@@ -207,9 +223,9 @@ class JudgeRun {
     } else for (const host of fault.nodes) this.#stop(host, fault.kind, fault.forMs);
   }
 
-  #cut(nodes: readonly number[], forMs: number, how: CutKind): void {
+  #cut(nodes: readonly number[], forMs: number, how: CutKind, from = ALL_HOSTS): void {
     const world = this.#world;
-    const others = Array.from({ length: NODES_MAX }, (_, i) => i).filter((host) => !nodes.includes(host));
+    const others = from.filter((host) => !nodes.includes(host));
     if (how === 'reset') for (const a of nodes) for (const b of others) world.network.break(a, b);
     if (how !== 'in') world.inject({ at: world.now, kind: 'cut', from: nodes, to: others, forMs });
     if (how !== 'out') world.inject({ at: world.now, kind: 'cut', from: others, to: nodes, forMs });
@@ -221,6 +237,7 @@ class JudgeRun {
     if (!this.#members.includes(host) || this.#stopped.has(host)) return;
     this.#stopped.add(host);
     const outage = this.#begin(how === 'drain' ? 'unreachable' : 'down', [host]);
+    if (how === 'drain') this.#watchOwners(outage);
     // a node that still reads its journal has nothing to hand over, and ends at once
     const program = world.hosts[host]!.process?.program as DeliveryNodeProgram | undefined;
     if (how === 'drain' && !program?.isReadingJournal) new NodeApi(world, host).call((core, now) => core.drain(now));
@@ -235,10 +252,38 @@ class JudgeRun {
     world.at(world.now + forMs, restart);
   }
 
-  #restore(): void {
-    const records = this.#cores.flatMap((core) => [...core.channels.backup()]);
-    for (const host of this.#members) this.#stop(host, 'kill', 200);
-    for (const host of this.#members) this.#world.hosts[host]!.disk.set('journal', host === 0 ? importOf(records) : []);
+  #rollBack(to: 'backup' | 'journals', afterMs: number): void {
+    const world = this.#world;
+    const lostFrom = this.#time;
+    const backup = importOf(this.#cores.flatMap((core) => [...core.channels.backup()]));
+    const journals = world.hosts.map((host, i) =>
+      to === 'journals' ? structuredClone(journalFilesOn(host)) : i === 0 ? backup : [],
+    );
+    // what the nodes do from now on will not have happened
+    const outage = this.#begin('down', this.#members);
+    const goBack = (): void => {
+      for (const host of this.#members) this.#stop(host, 'kill', 200);
+      for (const host of this.#members) world.hosts[host]!.disk.set('journal', journals[host]);
+      outage.to = this.#time;
+      // answers may still be on their way
+      const rollback = { lostFrom, at: this.#time };
+      world.at(world.now + POLL_MS, () => this.#callers.history.addRollback(rollback, afterMs > 0 ? lostFrom : NEVER));
+    };
+    if (afterMs === 0) goBack();
+    else world.at(world.now + afterMs, goBack);
+  }
+
+  /** Finds the channels that keep their owner throughout the outage. */
+  #watchOwners(outage: Outage, owners = new Map<string, string | undefined>()): void {
+    const serving = this.#cores.filter(({ state }) => state === 'serving');
+    outage.spared = (outage.spared ?? this.#scenario.channels).filter((channel) =>
+      serving.every(({ placement }) => {
+        const owner = placement.ownerOf(placement.slotOf(channel));
+        if (!owners.has(channel)) owners.set(channel, owner);
+        return owners.get(channel) === owner;
+      }),
+    );
+    if (outage.to === NEVER) this.#world.at(this.#world.now + POLL_MS, () => this.#watchOwners(outage, owners));
   }
 
   get #cores(): Core[] {
@@ -264,7 +309,7 @@ class JudgeRun {
       };
       if (cores.length === 0 || !cores.every(agrees)) return this.#end(outage);
       outage.to = this.#time;
-      if (outage.kind !== 'unsettled') this.#probeAfter(outage);
+      if (outage.kind === 'down' || outage.kind === 'unreachable') this.#probeAfter(outage);
     });
   }
 

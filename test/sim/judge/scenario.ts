@@ -1,55 +1,13 @@
 /**
- * A run of the judge as data. Each seed picks its own cluster, limits, kinds of faults and kinds of operations (swarm testing).
+ * Each seed picks its own cluster, limits, kinds of faults and kinds of operations (swarm testing).
  * Operations crowd around the moments at which faults begin and end. In the profile `chain`, each fault begins as the last one ends,
  * while users hold bound keys in one more channel.
  */
 import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/log/options.js';
-import { type Operation, OperationMix, USERS } from '../model/workload.js';
+import { OperationMix, USERS } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
-
-/** `reset`: the links break. `silent`: they stay open. `in`, `out`: only this direction fails. */
-export type CutKind = 'reset' | 'silent' | 'in' | 'out';
-
-export type JudgeFault =
-  /** `wipe` is a kill after which the disk is empty. */
-  | { readonly kind: 'kill' | 'wipe' | 'drain' | 'stall'; readonly nodes: readonly number[]; readonly forMs: number }
-  /** The nodes lose touch with the others, but not with clients. */
-  | { readonly kind: 'cut'; readonly nodes: readonly number[]; readonly forMs: number; readonly how: CutKind }
-  /** Each frame of a client's publishes waits `ms` for the app. */
-  | { readonly kind: 'hook'; readonly ms: number; readonly forMs: number }
-  | { readonly kind: 'grow'; readonly nodes: readonly number[] }
-  /** All nodes lose their history, and one starts from a backup of them all. */
-  | { readonly kind: 'restore' }
-  /** All clocks are put forward. */
-  | { readonly kind: 'jump'; readonly ms: number };
-
-export type Step = { readonly at: number } & (JudgeFault | Operation | { readonly kind: 'backup' });
-
-export interface JudgeScenario {
-  readonly seed: number;
-  readonly profile: string;
-  /** The nodes at the start. Hosts up to `NODES_MAX` may join them. */
-  readonly nodes: number;
-  readonly timing: 'local' | 'lan';
-  readonly options: ChannelsOptions;
-  readonly channels: readonly string[];
-  /** Clients stay at the node that they reach first. */
-  readonly relay: boolean;
-  /** A pattern and a group read the channels too. */
-  readonly hasMany: boolean;
-  /** Two more users write through an outbox. */
-  readonly hasOutbox: boolean;
-  /** Faults and operations, so that a failing run is reduced to those that it needs. */
-  readonly faults: readonly Step[];
-  readonly endsAt: number;
-  /** A quarter of an hour without faults follows, after which memory and disks must be free of what is gone. */
-  readonly rests: boolean;
-}
-
-export const NODES_MAX = 6;
-export const USERS_START_MS = 1_500;
-/** The time that nodes need to notice that one is down, or that it is back, for each preset of their timing. */
-export const NOTICE_MS = { local: 4_000, lan: 6_000 } as const;
+import { makeProgressScenario } from './progress-scenario.js';
+import { type JudgeFault, type JudgeScenario, NODES_MAX, NOTICE_MS, type Step, USERS_START_MS } from './steps.js';
 
 const FAULT_KINDS = ['kill', 'kill', 'wipe', 'drain', 'stall', 'cut', 'split', 'outage', 'grow', 'restore'] as const;
 const DURATIONS_MS = [200, 1_200, 3_000, 6_000, 6_000, 10_000, 10_000, 16_000, 22_000, 35_000];
@@ -66,9 +24,10 @@ const HISTORIES: readonly HistoryLimits[] = [
   ...[2, 3].map((times) => ({ ...USUAL, bytes: times * LARGE_BYTES })),
 ];
 
-export const profileOf = (seed: number): string => (seed % 4 === 0 ? 'chain' : 'swarm');
+export const profileOf = (seed: number): string => ['chain', 'swarm', 'progress', 'swarm'][seed % 4]!;
 
 export function makeJudgeScenario(seed: number, profile = profileOf(seed)): JudgeScenario {
+  if (profile === 'progress') return makeProgressScenario(seed);
   const isChain = profile === 'chain';
   const random = new SeededRandom(seed, 5);
   const nodes = random.pick([3, 3, 3, 4, 4, 5]);

@@ -1,12 +1,13 @@
 /** A user with the real client core. It loads the state of each channel that it reads as `ChannelState` does, but under virtual time. */
 
 import { ClientCore } from '../../../lib/client/core/core.js';
+import type { ClientCoreOptions } from '../../../lib/client/core/ports.js';
 import { isBehind, RELOAD_WAITS_MS } from '../../../lib/reader/channel-state.js';
 import { KeyValues } from '../../../lib/reader/key-values.js';
 import type { ServerMessageOf, WireMessage } from '../../../lib/wire/messages.js';
 import { ConnectedProgram } from '../delivery/client-connections.js';
 import { type ClientApi, itemOf, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
-import { type ReaderRecord, textsIn, type Write } from '../model/history.js';
+import { type ClientError, type ReaderRecord, textsIn, type Write } from '../model/history.js';
 import type { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 
@@ -26,35 +27,37 @@ export class UserProgram extends ConnectedProgram implements Program, ClientApi 
   readonly #world: World;
   readonly #rooms = new Map<string, Room>();
 
-  constructor(user: string, urls: readonly string[], relay: boolean, world: World, ports: ProcessPorts) {
+  constructor(
+    options: ClientCoreOptions & { readonly user: string },
+    errors: ClientError[],
+    world: World,
+    ports: ProcessPorts,
+  ) {
     super(ports);
     this.#world = world;
-    this.core = new ClientCore(
-      { urls, user, relay },
-      {
-        ...this.connectionPorts(),
-        onMessage: (channel, message) => this.#onMessage(this.#rooms.get(channel), message),
-        onGap: ({ channel }) => {
-          const room = this.#rooms.get(channel);
-          room?.reading.events.push({ at: this.#time, type: 'gap' });
-          if (room !== undefined) this.#reload(room);
-        },
-        onSubscribed: (channel) => {
-          const room = this.#rooms.get(channel);
-          if (room === undefined || room.reading.subscribedAt <= this.#time) return;
-          room.reading.subscribedAt = this.#time;
-          this.#reload(room);
-        },
-        onSubscriptionEnd: (channel) => {
-          const room = this.#rooms.get(channel);
-          if (room !== undefined) room.reading.endedAt = this.#time;
-          this.#rooms.delete(channel);
-        },
-        onState: () => undefined,
-        onMembers: () => undefined,
-        onProblem: () => undefined,
+    this.core = new ClientCore(options, {
+      ...this.connectionPorts(),
+      onMessage: (channel, message) => this.#onMessage(this.#rooms.get(channel), message),
+      onGap: ({ channel, reason }) => {
+        const room = this.#rooms.get(channel);
+        room?.reading.events.push({ at: this.#time, type: 'gap', reason });
+        if (room !== undefined) this.#reload(room);
       },
-    );
+      onSubscribed: (channel) => {
+        const room = this.#rooms.get(channel);
+        if (room === undefined || room.reading.subscribedAt <= this.#time) return;
+        room.reading.subscribedAt = this.#time;
+        this.#reload(room);
+      },
+      onSubscriptionEnd: (channel) => {
+        const room = this.#rooms.get(channel);
+        if (room !== undefined) room.reading.endedAt = this.#time;
+        this.#rooms.delete(channel);
+      },
+      onState: () => undefined,
+      onMembers: () => undefined,
+      onProblem: ({ code }) => void errors.push({ user: options.user, at: this.#time, code }),
+    });
   }
 
   start(now: number): void {

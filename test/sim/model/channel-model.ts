@@ -94,6 +94,21 @@ export class ChannelModel {
     return outcome === 'stored' || outcome === 'unknown' || outcome === 'deleted';
   }
 
+  placedBy(write: Write): number {
+    return this.#placedBy.get(write)!;
+  }
+
+  /** Two owners may each have an entry of it, of which readers get only one. */
+  mayBeStoredTwice({ calledAt, returnedAt }: Write): boolean {
+    return returnedAt - calledAt > FIRST_TRY_MS && !this.#timeline.isSteady(calledAt, returnedAt);
+  }
+
+  /** By this time an owner may have written entries of its own about the write, to remove, hide or repeat it. */
+  mayBeRewritten(write: Write, at: number): boolean {
+    const mayExpire = write.kind === 'set' && this.#mayExpire(write, at);
+    return write.calledAt <= at && (mayExpire || this.#repeatable.includes(write));
+  }
+
   isBefore(first: Write, second: Write): boolean {
     return this.#placedBy.get(first)! < second.calledAt;
   }
@@ -176,10 +191,7 @@ export class ChannelModel {
     const hidden = this.#timeline.isCalm(-NEVER, at) ? [] : expiring.filter(({ isBound }) => isBound);
     const entries = [...later, ...expiring, ...disputed, ...hidden, ...hidden];
     // two owners may have stored a retry. History hides the second entry, but it takes its bytes
-    const retried = later.filter(
-      ({ calledAt, returnedAt }) =>
-        returnedAt - calledAt > FIRST_TRY_MS && !this.#timeline.isSteady(calledAt, returnedAt),
-    );
+    const retried = later.filter((other) => this.mayBeStoredTwice(other));
     const bytes = [...entries, ...retried].reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
     const limits = this.#limits;
     return entries.length <= limits.messages && bytes <= limits.bytes && at - write.calledAt < limits.ageMs - 1_000;

@@ -5,6 +5,11 @@
 
 export const NEVER = Number.POSITIVE_INFINITY;
 
+export interface Period {
+  readonly from: number;
+  readonly to: number;
+}
+
 /** A call that changes a channel, with all its retries. */
 export interface Write {
   readonly kind: 'publish' | 'set' | 'remove' | 'edit' | 'end' | 'delete' | 'clear';
@@ -45,13 +50,20 @@ export interface Read {
   readonly texts: readonly string[];
 }
 
+/** From `endsAt` on, a group may hand out the messages again. That is never, once they were acknowledged in time. */
+export interface WorkerLease {
+  endsAt: number;
+}
+
 /** `currentAt`: what was deleted before this time must not come. It is the start of the reading unless given. */
-export type ReaderEvent = { readonly at: number; readonly currentAt?: number } & (
+export type ReaderEvent = { readonly at: number; readonly currentAt?: number; readonly lease?: WorkerLease } & (
   | { readonly type: 'message'; readonly text: string; readonly id: string; readonly user?: string | undefined }
   /** `id` is null if the channel was cleared. */
   | { readonly type: 'deleted'; readonly id: string | null }
-  | { readonly type: 'gap' }
+  /** `isOfAll`: a pattern or a group is told that messages of any channel may be missing. */
+  | { readonly type: 'gap'; readonly reason: string; readonly isOfAll?: boolean }
 );
+export type GapEvent = Extract<ReaderEvent, { type: 'gap' }>;
 
 /** One subscription of a client of the library, over all its connections, or what a pattern or a group gets of one channel. */
 export interface ReaderRecord {
@@ -63,18 +75,40 @@ export interface ReaderRecord {
   subscribedAt: number;
   /** When the user left, or the channel ended. */
   endedAt: number;
+  /** When the first worker of a group began. */
+  beganAt?: number;
+  /** The reader itself was not reading: it restarted, or a worker was busy or has crashed. */
+  readonly pauses?: readonly Period[];
+  /** When it changed nodes. */
+  readonly movedAt?: number[];
   readonly events: ReaderEvent[];
 }
 
 /**
  * `down`: the nodes do not run. `unreachable`: they are stalled or cut off; of a split, these are the smaller side.
- * `unsettled`: they are new, the app's hook is slow, or all clocks were put forward. It lasts until all running nodes agree on the members again.
+ * `unsettled`: they are new, a single link is broken, or the app's hook is slow. `suspended`: all clocks were put forward.
+ * It lasts until all running nodes agree on the members again.
  */
 export interface Outage {
-  readonly kind: 'down' | 'unreachable' | 'unsettled';
+  readonly kind: 'down' | 'unreachable' | 'unsettled' | 'suspended';
   readonly nodes: readonly string[];
   readonly from: number;
   to: number;
+  /** Of a join or a drain: the channels that have kept their owner. */
+  spared?: readonly string[];
+}
+
+/** At the time `at` the cluster went back to an earlier state, which lacks all that was written after `lostFrom`. */
+export interface Rollback {
+  readonly lostFrom: number;
+  readonly at: number;
+}
+
+/** A client of this user was told that it cannot be served for now. */
+export interface ClientError {
+  readonly user: string;
+  readonly at: number;
+  readonly code: string;
 }
 
 /** A worker had messages of this channel, within its lease. */
@@ -118,7 +152,16 @@ export class UserHistory {
   readonly readings: ReaderRecord[] = [];
   readonly jobs: Job[] = [];
   readonly outages: Outage[] = [];
+  readonly rollbacks: Rollback[] = [];
+  readonly errors: ClientError[] = [];
   readonly memory: MemorySample[] = [];
+
+  /** `doubtedFrom`: what was acknowledged since may be gone too, because a backup takes time. */
+  addRollback(rollback: Rollback, doubtedFrom = rollback.lostFrom): void {
+    this.rollbacks.push(rollback);
+    for (const write of this.writes)
+      if (write.outcome === 'stored' && write.returnedAt >= doubtedFrom) write.outcome = 'unknown';
+  }
 }
 
 const TEXT = /text-\d+;/g;
@@ -143,16 +186,22 @@ export function describeRead({ kind, by, channel, calledAt, returnedAt }: Read):
   return `${kind}${channel === undefined ? '' : ` of ${channel}`} at ${by}, ${seconds(calledAt)} to ${seconds(returnedAt)},`;
 }
 
+export function describeReading({ user, channel, calledAt }: ReaderRecord): string {
+  return `${user}, reading ${channel} since ${seconds(calledAt)},`;
+}
+
 /** Everything in the order of time, one line each. */
-export function describeHistory({ writes, reads, readings, outages }: UserHistory): string[] {
+export function describeHistory({ writes, reads, readings, outages, errors }: UserHistory): string[] {
   const lines: (readonly [number, string])[] = [
     ...writes.map((write) => [write.calledAt, `${write.channel} ${describeWrite(write)}`] as const),
     ...reads.map((read) => [read.calledAt, `${describeRead(read)} has [${read.texts.join(' ')}]`] as const),
     ...outages.map(({ kind, nodes, from, to }) => [from, `${kind}: ${nodes} until ${seconds(to)}`] as const),
+    ...errors.map(({ user, at, code }) => [at, `${user} gets the error ${code}`] as const),
     ...readings.flatMap(({ user, channel, subscribedAt, endedAt, events }) => [
       [subscribedAt, `${user} reads ${channel} until ${seconds(endedAt)}`] as const,
       ...events.map(
-        ({ at, ...event }) => [at, `${user} gets in ${channel}: ${Object.values(event).join(' ')}`] as const,
+        ({ at, currentAt: _, lease: __, ...event }) =>
+          [at, `${user} gets in ${channel}: ${Object.values(event).join(' ')}`] as const,
       ),
     ]),
   ];

@@ -4,7 +4,7 @@
  */
 import type { WireMessage } from '../../../lib/wire/messages.js';
 import type { SeededRandom } from '../world-random.js';
-import { NEVER, type ReaderEvent, type ReaderRecord, textsIn, type UserHistory } from './history.js';
+import { NEVER, type Period, type ReaderEvent, type ReaderRecord, textsIn, type UserHistory } from './history.js';
 
 type WithoutTime<E> = E extends unknown ? Omit<E, 'at'> : never;
 
@@ -39,6 +39,13 @@ const WORKERS = 2;
 /** docs/workers.md: a message may be handed out for this long after its deletion. */
 const GROUP_STALE_MS = 1_000;
 
+/** A reader or a worker. It stays at a node for as long as that answers. */
+interface App {
+  readonly readings: readonly ReaderRecord[];
+  readonly pauses: Period[];
+  node: number;
+}
+
 export class ManyReaders {
   readonly #ports: ManyPorts;
   readonly #history: UserHistory;
@@ -46,7 +53,6 @@ export class ManyReaders {
   readonly #match: string;
   readonly #channels: readonly string[];
   readonly #readings: ReaderRecord[] = [];
-  #node = 0;
   /** Readers no longer pause, and workers no longer crash. */
   #isCalm = false;
   #hasEnded = false;
@@ -66,17 +72,23 @@ export class ManyReaders {
     this.#channels = channels;
   }
 
-  addReader(after: 'now' | 'start'): void {
-    this.#read(this.#begin('pattern'), after);
+  /** `restarts`: the share of the pages in the middle of which it restarts. */
+  addReader(after: 'now' | 'start', restarts = 0.15): void {
+    this.#read({ ...this.#begin('pattern'), restarts }, after);
   }
 
-  addGroup(): void {
-    const readings = this.#begin('group');
+  /** Its workers begin `idleMs` after the group exists. */
+  addGroup(idleMs = 0): void {
+    const app = this.#begin('group');
     this.#ask<true>(
+      app,
       (api, done) => api.putGroup(this.#match, done),
       () => {
-        for (const reading of readings) reading.subscribedAt = this.#ports.now();
-        for (let i = 0; i < WORKERS; i++) this.#work(readings);
+        const now = this.#ports.now();
+        for (const reading of app.readings) Object.assign(reading, { subscribedAt: now, beganAt: now + idleMs });
+        this.#pause(app, idleMs, () => {
+          for (let i = 0; i < WORKERS; i++) this.#work({ ...app, node: app.node + i });
+        });
       },
     );
   }
@@ -90,82 +102,114 @@ export class ManyReaders {
     for (const reading of this.#readings) reading.endedAt = this.#ports.now();
   }
 
-  #begin(by: 'pattern' | 'group'): ReaderRecord[] {
+  #begin(by: 'pattern' | 'group'): App {
+    const pauses: Period[] = [];
     const times = { calledAt: this.#ports.now(), subscribedAt: NEVER, endedAt: NEVER };
     const user = by === 'group' ? 'a group' : 'a reader of a pattern';
-    const readings = this.#channels.map((channel) => ({ user, channel, by, ...times, events: [] }));
+    const readings = this.#channels.map((channel) => ({
+      user,
+      channel,
+      by,
+      ...times,
+      pauses,
+      movedAt: [],
+      events: [],
+    }));
     this.#readings.push(...readings);
     this.#history.readings.push(...readings);
-    return readings;
+    return { readings, pauses, node: this.#random.below(60) };
   }
 
-  #read(readings: readonly ReaderRecord[], after: string): void {
+  #pause({ pauses }: App, ms: number, then: () => void): void {
+    const pause = { from: this.#ports.now(), to: NEVER };
+    pauses.push(pause);
+    this.#ports.after(ms, () => {
+      pause.to = this.#ports.now();
+      then();
+    });
+  }
+
+  #read(app: App & { readonly restarts: number }, after: string): void {
     const random = this.#random;
     let askedAt = 0;
     this.#ask<{ items: SeenItem[]; position: string }>(
+      app,
       (api, done) => {
         askedAt = this.#ports.now();
         api.readPattern(this.#match, after, done);
       },
       ({ items, position }) => {
-        for (const reading of readings) reading.subscribedAt = Math.min(reading.subscribedAt, this.#ports.now());
+        for (const reading of app.readings) reading.subscribedAt = Math.min(reading.subscribedAt, this.#ports.now());
         // its process ends in the middle of a page, and the next one continues elsewhere after a while
-        const restarts = !this.#isCalm && items.length > 0 && random.chance(0.15);
+        const restarts = !this.#isCalm && items.length > 0 && random.chance(app.restarts);
         const taken = restarts ? items.slice(0, 1 + random.below(items.length)) : items;
-        this.#record(readings, taken, askedAt);
-        if (restarts) this.#node++;
-        const pauseMs = restarts ? random.pick([1, 300, 3_000]) : 1;
-        this.#ports.after(pauseMs, () => this.#read(readings, restarts ? taken.at(-1)!.position : position));
+        this.#record(app, taken, { currentAt: askedAt });
+        if (!restarts) return this.#ports.after(1, () => this.#read(app, position));
+        app.node++;
+        this.#pause(app, random.pick([1, 300, 3_000]), () => this.#read(app, taken.at(-1)!.position));
       },
     );
   }
 
-  #work(readings: readonly ReaderRecord[]): void {
+  #work(app: App): void {
     const random = this.#random;
-    const again = (): void => this.#work(readings);
+    const again = (): void => this.#work(app);
     let askedAt = 0;
     this.#ask<{ items: SeenItem[]; receipt: string }>(
+      app,
       (api, done) => {
         askedAt = this.#ports.now();
         api.next(random.pick([1, 3, 100]), done);
       },
       ({ items, receipt }) => {
         if (items.length === 0) return again();
-        if (!this.#isCalm && random.chance(0.02)) return this.#ports.after(RETRY_MS, again);
+        if (!this.#isCalm && random.chance(0.02)) return this.#pause(app, RETRY_MS, again);
         const workMs = this.#isCalm ? 1 : random.pick([1, 1, 50]);
         const from = this.#ports.now();
-        this.#record(readings, items, askedAt - GROUP_STALE_MS);
+        const lease = { endsAt: askedAt + LEASE_MS };
+        this.#record(app, items, { currentAt: askedAt - GROUP_STALE_MS, lease });
         for (const channel of new Set(items.map((item) => item.channel)))
-          this.#history.jobs.push({ channel, from, to: Math.min(from + workMs, askedAt + LEASE_MS) });
-        this.#ports.after(workMs, () => this.#ask<true>((api, done) => api.acknowledge(receipt, done), again));
+          this.#history.jobs.push({ channel, from, to: Math.min(from + workMs, lease.endsAt) });
+        const onAcknowledged = (): void => {
+          if (this.#ports.now() < lease.endsAt) lease.endsAt = NEVER;
+          again();
+        };
+        this.#ports.after(workMs, () =>
+          this.#ask<true>(app, (api, done) => api.acknowledge(receipt, done), onAcknowledged),
+        );
       },
     );
   }
 
-  #record(readings: readonly ReaderRecord[], items: readonly SeenItem[], currentAt: number): void {
+  #record({ readings }: App, items: readonly SeenItem[], more: Pick<ReaderEvent, 'currentAt' | 'lease'>): void {
     const at = this.#ports.now();
     for (const { channel, events } of items) {
       for (const reading of readings)
         if (channel === '' || channel === reading.channel)
-          reading.events.push(...events.map((e) => ({ ...e, at, currentAt })));
+          reading.events.push(...events.map((e) => ({ ...e, ...more, at })));
     }
   }
 
   /** Asks one node after the other until one answers. */
-  #ask<T>(call: (api: PatternApi, done: (answer?: T) => void) => void, then: (answer: T) => void): void {
+  #ask<T>(app: App, call: (api: PatternApi, done: (answer?: T) => void) => void, then: (answer: T) => void): void {
     if (this.#hasEnded) return;
     let isOver = false;
     const done = (answer?: T): void => {
       if (isOver || this.#hasEnded) return;
       isOver = true;
       if (answer !== undefined) return then(answer);
-      this.#node++;
-      this.#ports.after(RETRY_MS, () => this.#ask(call, then));
+      app.node++;
+      for (const reading of app.readings) reading.movedAt?.push(this.#ports.now());
+      this.#ports.after(RETRY_MS, () => this.#ask(app, call, then));
     };
     this.#ports.after(ATTEMPT_MS, done);
-    call(this.#ports.api(this.#node), done);
+    call(this.#ports.api(app.node), done);
   }
 }
+
+export const gapOf = (channel: string, reason: string): SeenItem['events'] => [
+  { type: 'gap', reason, isOfAll: channel === '' },
+];
 
 /** What a reader makes of a message. As in the library, a value that a node publishes again only changes the state. */
 export function eventsOf(message: WireMessage): SeenItem['events'] {

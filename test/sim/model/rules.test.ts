@@ -6,10 +6,12 @@ import {
   type Outage,
   type Read,
   type ReaderEvent,
+  type ReaderRecord,
   UserHistory,
   type Write,
 } from './history.js';
-import { judge, RULES, type Rule } from './rules.js';
+import { judge } from './rules.js';
+import { RULES, type Rule } from './violation.js';
 
 const MEMORY_BYTES = 1_000_000;
 const DAY = 86_400;
@@ -40,13 +42,15 @@ class Story {
     return this;
   }
 
-  /** Ann reads from the beginning until the time `until`, and gets these texts and notices at second 50. */
+  /** Ann reads from the beginning until the time `until`, and gets these texts and notices from second 9 on. */
   reader(until: number, ...got: string[]): this {
-    const events = got.map((text): ReaderEvent => {
-      if (text === 'gap') return { at: 50_000, type: 'gap' };
+    const events = got.map((text, i): ReaderEvent => {
+      const at = 9_000 + i;
+      if (text === 'gap') return { at, type: 'gap', reason: 'size' };
+      if (text === 'gap of all') return { at, type: 'gap', reason: 'unknown', isOfAll: true };
       return text === 'cleared'
-        ? { at: 50_000, type: 'deleted', id: null }
-        : { at: 50_000, type: 'message', text, id: text, user: 'ann' };
+        ? { at, type: 'deleted', id: null }
+        : { at, type: 'message', text, id: text, user: 'ann' };
     });
     const times = { calledAt: 0, subscribedAt: 0, endedAt: until * 1_000 };
     this.history.readings.push({ user: 'ann', channel: 'room', ...times, events });
@@ -60,14 +64,40 @@ class Story {
 
   /** Makes the last reader one of a pattern, or a group. */
   by(by: 'pattern' | 'group'): this {
-    this.history.readings.push({ ...this.history.readings.pop()!, by });
-    return this;
+    return this.reads({ by });
   }
 
   /** The last reader has asked for its messages at this time. */
   asks(at: number): this {
-    const reading = this.history.readings.pop()!;
-    this.history.readings.push({ ...reading, events: reading.events.map((e) => ({ ...e, currentAt: at * 1_000 })) });
+    return this.gets({ currentAt: at * 1_000 });
+  }
+
+  /** Changes all events of the last reader. */
+  gets(fields: Partial<Pick<ReaderEvent, 'at' | 'currentAt' | 'lease'>>): this {
+    for (const event of this.history.readings.at(-1)!.events) Object.assign(event, fields);
+    return this;
+  }
+
+  /** Changes the last reader. */
+  reads(fields: Partial<ReaderRecord>): this {
+    Object.assign(this.history.readings.at(-1)!, fields);
+    return this;
+  }
+
+  isToldWhy(...times: number[]): this {
+    this.history.errors.push(...times.map((at) => ({ user: 'ann', at: at * 1_000, code: 'unavailable' })));
+    return this;
+  }
+
+  /** The last reader's first event comes before all nodes go back to the beginning, at second 5. */
+  rollsBack(): this {
+    Object.assign(this.history.readings.at(-1)!.events[0]!, { at: 2_000 });
+    this.history.addRollback({ lostFrom: 0, at: 5_000 });
+    return this.away(0, 6, 'abc', 'down');
+  }
+
+  joins(at: number, ...spared: string[]): this {
+    this.history.outages.push({ kind: 'unsettled', nodes: ['d'], from: at * 1_000, to: at * 1_000 + 500, spared });
     return this;
   }
 
@@ -118,6 +148,11 @@ const disputedThen = (key: string) =>
     .write(2, 'publish', 'x', { bytes: 1_500, returnedAt: 2_002 })
     .set(3, 'large', { key, bytes: 1_500, returnedAt: 3_002 })
     .away(1, 4, 'ab');
+const servedAt = (at: number) =>
+  one()
+    .away(0, 60, 'a')
+    .reader(100, 'x')
+    .gets({ at: at * 1_000 });
 const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
@@ -140,13 +175,70 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'gone-is-gone',
     deleted().reader(100, 'x').by('group').asks(3),
     deleted().reader(100, 'x').by('group').asks(1.5),
-    deleted().reader(100, 'x', 'gap').by('group').asks(3),
+    deleted().reader(100, 'x', 'gap').by('group').away(2, 2.1, 'ab').asks(5),
   ],
   [
-    'a group repeats a message although nothing has failed',
+    'a group repeats a message within its lease, even after a fault',
     'delivered-once',
-    two().reader(100, 'x', 'y', 'y').by('group'),
-    two().reader(100, 'x', 'y', 'y').by('group').away(20, 30, 'a'),
+    two()
+      .reader(100, 'x', 'y', 'y')
+      .by('group')
+      .gets({ lease: { endsAt: 20_000 } })
+      .away(2, 5, 'a'),
+    two()
+      .reader(100, 'x', 'y', 'y')
+      .by('group')
+      .gets({ lease: { endsAt: 9_000 } }),
+  ],
+  [
+    'a reader of a pattern that begins after a split gets the wrong order',
+    'in-order',
+    two().away(0, 3, 'ab').reader(100, 'y', 'x').by('pattern').reads({ calledAt: 8_000 }),
+    two().away(0, 3, 'ab').reader(100, 'y', 'x').by('pattern'),
+  ],
+  [
+    'a reader waits for over 10 s, unless it is told why, or another fault follows',
+    'served-soon',
+    servedAt(12),
+    servedAt(10),
+    servedAt(12).isToldWhy(5),
+    servedAt(12).away(5, 60, 'b'),
+  ],
+  [
+    'a reader gets errors for good, although other nodes could serve it',
+    'served-soon',
+    servedAt(22).isToldWhy(5, 10, 15, 20),
+  ],
+  ['a subscription does not become active', 'served-soon', one().reader(100).reads({ subscribedAt: NEVER })],
+  [
+    'a publish waits for over 10 s, unless too few nodes are up',
+    'answered-soon',
+    story().write(1, 'publish', 'x', { returnedAt: 12_000 }).away(0, 60, 'a'),
+    story().write(1, 'publish', 'x', { returnedAt: 12_000 }).away(0, 60, 'ab'),
+  ],
+  [
+    'a reader gets a gap for a message that is still kept',
+    'gap-has-cause',
+    two().away(0, 5, 'a').reader(100, 'gap', 'y'),
+    two().away(0, 5, 'a').keeps({ messages: 1 }).reader(100, 'gap', 'y'),
+  ],
+  [
+    'a pattern gets a gap after a restart of all nodes, unless a write was under way',
+    'gap-has-cause',
+    one().away(3, 5, 'abc', 'down').reader(100, 'x', 'gap of all').by('pattern'),
+    one().away(1, 5, 'abc', 'down').reader(100, 'x', 'gap of all').by('pattern'),
+  ],
+  [
+    'a join costs a pattern the messages of a channel that did not move',
+    'gap-has-cause',
+    story().write(3, 'publish', 'x').keeps({ messages: 0 }).joins(3, 'room').reader(100, 'gap').by('pattern'),
+    story().write(3, 'publish', 'x').keeps({ messages: 0 }).joins(3).reader(100, 'gap').by('pattern'),
+  ],
+  [
+    'a reader keeps a message that a restore has undone',
+    'rollback-is-noticed',
+    one().reader(100, 'x').rollsBack(),
+    one().reader(100, 'x', 'gap').rollsBack(),
   ],
   [
     'a message is missing, unless retention may have removed it or it has no answer',
@@ -285,7 +377,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
   [
     'a reader gets a message again after a gap, unless both sides of a split may have stored it',
     'delivered-once',
-    one().reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'a'),
+    two().keeps({ messages: 0 }).reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'a'),
     one().reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'ab'),
   ],
   ['a reader gets a message twice in a split', 'delivered-once', one().reader(NEVER, 'x', 'x').away(0, 5, 'ab')],
@@ -313,7 +405,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     "a reader misses the message of a user with another's id, without a gap",
     'no-silent-hole',
     repeated('bob').reader(NEVER, 'x'),
-    repeated('bob').reader(NEVER, 'x', 'gap'),
+    repeated('bob').keeps({ messages: 0 }).away(2, 4, 'a').reader(NEVER, 'x', 'gap'),
     repeated().reader(NEVER, 'x'),
   ],
   ['a reader that has left had skipped a message', 'no-silent-hole', two().reader(3, 'y'), two().reader(3, 'x')],

@@ -9,51 +9,21 @@ import {
   RETURN_MS,
   removalsFillAt,
 } from './channel-model.js';
+import { Gaps } from './gaps.js';
 import {
   describeRead,
+  describeReading,
   describeWrite,
   NEVER,
   type Read,
   type ReaderRecord,
   type Settings,
-  seconds,
   type UserHistory,
   type Write,
 } from './history.js';
+import { Progress } from './progress.js';
 import { Timeline } from './timeline.js';
-
-/** docs/design/simulator.md says what each means. */
-export const RULES = [
-  'nothing-lost',
-  'refused-is-not-stored',
-  'stored-once',
-  'in-order',
-  'own-login',
-  'gone-is-gone',
-  'gone-from-files',
-  'newest-value',
-  'one-state',
-  'one-winner',
-  'ended-is-ended',
-  'bound-key-stays',
-  'bound-key-goes',
-  'key-expires',
-  'delivered-once',
-  'no-silent-hole',
-  'deletion-reaches-readers',
-  'one-worker',
-  'refusal-has-cause',
-  'available',
-  'within-memory',
-  'memory-returns',
-] as const;
-export type Rule = (typeof RULES)[number];
-
-export interface Violation {
-  readonly rule: Rule;
-  readonly what: string;
-  readonly time: number;
-}
+import type { Rule, Violation } from './violation.js';
 
 /** A call has its answer, and readers have its message, within this time, unless the cluster is changing. */
 const ANSWER_MS = 8_000;
@@ -78,7 +48,8 @@ class Judge {
   /** The newest read of each channel's state. */
   readonly #states = new Map<ChannelModel, Read>();
 
-  constructor({ writes: recorded, reads, readings, jobs, outages, memory }: UserHistory, settings: Settings) {
+  constructor(history: UserHistory, settings: Settings) {
+    const { writes: recorded, reads, readings, jobs, outages, rollbacks, memory } = history;
     this.#settings = settings;
     this.#timeline = new Timeline(outages, settings);
     // a refusal says nothing of what the other side of a split has done with an earlier attempt, of the caller or of a node
@@ -93,9 +64,15 @@ class Judge {
       const limits = { ...settings.limitsOf(name), ...ofAll };
       this.#channels.set(name, new ChannelModel(own, readingsOf.get(name) ?? [], limits, this.#timeline));
     }
+    const progress = new Progress(history, this.#timeline);
+    const gaps = new Gaps([...this.#channels.values()], rollbacks, this.#timeline, mayEvict);
+    this.violations.push(...progress.ofWrites());
     for (const channel of this.#channels.values()) {
       for (const write of channel.all) this.#checkAnswer(channel, write);
-      for (const reading of channel.readings) this.#checkReading(channel, reading);
+      for (const reading of channel.readings) {
+        this.#checkReading(channel, reading);
+        this.violations.push(...progress.ofReading(channel, reading), ...gaps.ofReading(channel, reading));
+      }
     }
     for (const read of reads) this.#checkRead(read);
     for (const [channel, own] of byChannel(jobs)) {
@@ -278,7 +255,7 @@ class Judge {
   // what subscribers get
 
   #checkReading(channel: ChannelModel, reading: ReaderRecord): void {
-    const where = `${reading.user}, reading ${reading.channel} since ${seconds(reading.calledAt)},`;
+    const where = describeReading(reading);
     const received = new Map<Write, string>();
     /** What the app still shows, with the id of its message. */
     const screen = new Map<Write, string>();
@@ -298,7 +275,7 @@ class Judge {
         const currentAt = (mayMissDeletion ? undefined : event.currentAt) ?? reading.calledAt;
         for (const write of this.#shown(event.text, reading.channel, where, currentAt, event.at)) {
           if (reading.by !== undefined && !received.has(write))
-            this.#checkOrder(channel, where, write, received.keys(), event.at);
+            this.#checkOrder(channel, reading, write, received.keys(), event.at);
           if (
             received.get(write) === event.id &&
             !channel.mayBeStoredAgain(write) &&
@@ -356,21 +333,27 @@ class Judge {
   }
 
   /** A reader of a pattern, or a group, gets a message for the first time at `at`, having got those in `before`. */
-  #checkOrder(channel: ChannelModel, where: string, write: Write, before: Iterable<Write>, at: number): void {
-    if (!channel.stored.includes(write) || this.#timeline.isDivided(write.calledAt, at)) return;
+  #checkOrder(channel: ChannelModel, reading: ReaderRecord, write: Write, before: Iterable<Write>, at: number): void {
+    if (!channel.stored.includes(write) || this.#hasReadDivided(reading, write, at)) return;
     // an owner publishes an edit again if two owners have stored it
     if (write.kind === 'edit' && !this.#timeline.isCalm(write.calledAt, write.returnedAt)) return;
     const later = [...before].find((other) => channel.isBefore(write, other));
-    if (later !== undefined) this.#report('in-order', at, `${where} got late`, write, later);
+    if (later !== undefined) this.#report('in-order', at, `${describeReading(reading)} got late`, write, later);
   }
 
   /**
-   * A group repeats messages after any fault, and a pattern after a split, whose sides have each had their own readers. A subscriber
+   * A group repeats a message whose lease has run out. Like a pattern, it also does after a split through which it has read. A subscriber
    * only repeats what both sides have stored, after a gap: that may hide a clearing, which would have freed the id.
    */
-  #mayRepeat({ by }: ReaderRecord, write: Write, at: number, isAfterGap: boolean): boolean {
-    if (by === 'group') return !this.#timeline.isCalm(write.calledAt, at);
-    return by === 'pattern' ? this.#timeline.isDivided(write.calledAt, at) : isAfterGap && this.#isDivided(write);
+  #mayRepeat(reading: ReaderRecord, write: Write, at: number, isAfterGap: boolean): boolean {
+    if (reading.by === undefined) return isAfterGap && this.#isDivided(write);
+    const last = reading.events.findLast((e) => e.type === 'message' && e.text === write.text && e.at < at);
+    return at >= (last?.lease?.endsAt ?? NEVER) || this.#hasReadDivided(reading, write, at);
+  }
+
+  /** A reader that begins after a split has no excuse, because it was on neither side. */
+  #hasReadDivided({ calledAt, beganAt = calledAt }: ReaderRecord, write: Write, at: number): boolean {
+    return this.#timeline.isDivided(Math.max(write.calledAt, beganAt), at);
   }
 
   #isListed(channel: ChannelModel, write: Write, at: number): boolean {

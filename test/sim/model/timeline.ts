@@ -1,11 +1,8 @@
 /** Says in which condition the cluster was at a time, because some promises are suspended while nodes are away. */
-import { NEVER, type Outage, type Settings } from './history.js';
+import { NEVER, type Outage, type Period, type Settings } from './history.js';
 
-interface Period {
-  readonly from: number;
-  readonly to: number;
-}
-
+/** docs/guarantees.md: callers and readers are served within this time after a fault. */
+export const SOON_MS = 10_000;
 /** A node that was down spends the end of its outage joining, so tables change then. */
 const REJOIN_MS = 1_000;
 
@@ -13,13 +10,17 @@ export class Timeline {
   readonly #outages: readonly Outage[];
   readonly #settings: Settings;
   readonly #divided: Period[] = [];
+  /** The divided periods in which `acks` nodes or more have gone on without the others. */
+  readonly #continued: Period[] = [];
+  /** Each restarts the time within which a write is answered: a fault begins or ends, or too few nodes are up. */
+  readonly #delays: Period[];
 
   constructor(outages: readonly Outage[], settings: Settings) {
     this.#outages = outages;
     this.#settings = settings;
     const { acks, meetMs } = settings;
     const away = outages
-      .filter(({ kind }) => kind !== 'unsettled')
+      .filter(isAway)
       .map(({ nodes, from, to }) => ({ nodes, from, to: to + meetMs }))
       .sort((a, b) => a.from - b.from);
     for (const { from } of away) {
@@ -29,6 +30,58 @@ export class Timeline {
       for (const other of away) if (other.from <= to) to = Math.max(to, other.to);
       this.#divided.push({ from, to });
     }
+    const edges = outages.flatMap(({ from, to }) => [from, to]).sort((a, b) => a - b);
+    const spans = edges
+      .slice(1)
+      .map((to, i) => ({ from: edges[i]!, to }))
+      .filter(({ from, to }) => from < to);
+    this.#delays = [
+      ...edges.map((at) => ({ from: at, to: at })),
+      ...outages.filter(({ kind }) => kind === 'suspended'),
+      ...spans.filter((span) => settings.nodes - this.#awayThrough(span) < acks),
+    ];
+    for (const span of spans) {
+      const joined = outages.filter(({ kind, from }) => kind === 'unsettled' && from <= span.from);
+      const members = settings.nodes + new Set(joined.flatMap(({ nodes }) => nodes)).size;
+      const absent = this.#awayThrough(span);
+      if (absent >= acks && members - absent >= acks) this.#continued.push(span);
+    }
+  }
+
+  #awayThrough({ from, to }: Period): number {
+    const away = this.#outages.filter((outage) => isAway(outage) && outage.from <= from && outage.to >= to);
+    return new Set(away.flatMap(({ nodes }) => nodes)).size;
+  }
+
+  /** By when a write that is called at this time has its answer. */
+  answerDueAt(from: number): number {
+    return afterFree(from, this.#delays);
+  }
+
+  /** By when a reader has a message that is written at this time. In a split it may be on the other side. */
+  deliveryDueAt(from: number, pauses: readonly Period[] = []): number {
+    const { meetMs } = this.#settings;
+    const divided = this.#divided.map((period) => ({ ...period, to: period.to - meetMs }));
+    return afterFree(from, [...this.#delays, ...divided, ...pauses]);
+  }
+
+  /** The nodes that went on cannot know what the absent ones have stored. */
+  wentOnDivided(from: number, to: number): boolean {
+    return this.#continued.some((period) => overlaps(period, from, to));
+  }
+
+  /** Nothing has happened but joins and drains that left the channel with its owner. */
+  spares(channel: string, from: number, to: number): boolean {
+    const since = from - this.#settings.meetMs;
+    return this.#outages.every((outage) => !overlaps(outage, since, to) || outage.spared?.includes(channel));
+  }
+
+  /** The start of the last period of this length before the time `at` that has neither an outage nor one of the pauses. */
+  lastCalm(at: number, lengthMs: number, pauses: readonly Period[] = []): number {
+    let end = at;
+    for (const period of [...this.#outages, ...pauses].sort((a, b) => b.to - a.to))
+      if (overlaps(period, end - lengthMs, end)) end = period.from;
+    return end - lengthMs;
   }
 
   /** `acks` nodes or more were away together, and not all have met since. So a node may not know what others have stored. */
@@ -52,7 +105,7 @@ export class Timeline {
 
   /** Fewer than `acks` of the first nodes were there, so a write that succeeded may have fewer copies. */
   isShort(from: number, to: number): boolean {
-    const away = this.#outages.filter((outage) => outage.kind !== 'unsettled' && overlaps(outage, from, to));
+    const away = this.#outages.filter((outage) => isAway(outage) && overlaps(outage, from, to));
     return this.#settings.nodes - new Set(away.flatMap(({ nodes }) => nodes)).size < this.#settings.acks;
   }
 
@@ -73,5 +126,15 @@ export class Timeline {
     return Math.min(NEVER, ...starts.filter((at) => this.isCalm(at, at + lengthMs))) + lengthMs;
   }
 }
+
+/** The end of the first `SOON_MS` after `from` that are free of these periods. */
+function afterFree(from: number, periods: readonly Period[]): number {
+  let start = from;
+  for (const period of [...periods].sort((a, b) => a.from - b.from))
+    if (overlaps(period, start, start + SOON_MS)) start = period.to;
+  return start + SOON_MS;
+}
+
+const isAway = ({ kind }: Outage): boolean => kind === 'down' || kind === 'unreachable';
 
 const overlaps = (period: Period, from: number, to: number): boolean => period.from <= to && period.to >= from;

@@ -1,0 +1,53 @@
+/** A run of the judge as data: a cluster, and the faults and operations that it meets. */
+import type { ChannelsOptions } from '../../../lib/core/log/options.js';
+import type { Operation } from '../model/workload.js';
+
+/** `reset`: the links break. `silent`: they stay open. `in`, `out`: only this direction fails. */
+export type CutKind = 'reset' | 'silent' | 'in' | 'out';
+
+export type JudgeFault =
+  /** `wipe` is a kill after which the disk is empty. */
+  | { readonly kind: 'kill' | 'wipe' | 'drain' | 'stall'; readonly nodes: readonly number[]; readonly forMs: number }
+  /** The nodes lose touch with the others, but not with clients. */
+  | { readonly kind: 'cut'; readonly nodes: readonly number[]; readonly forMs: number; readonly how: CutKind }
+  /** Only the link between these two nodes fails. */
+  | { readonly kind: 'link'; readonly nodes: readonly number[]; readonly forMs: number; readonly how: CutKind }
+  /** Each frame of a client's publishes waits `ms` for the app. */
+  | { readonly kind: 'hook'; readonly ms: number; readonly forMs: number }
+  | { readonly kind: 'grow'; readonly nodes: readonly number[] }
+  /** All nodes lose their history, and one starts from a backup of them all. */
+  | { readonly kind: 'restore' }
+  /** After `forMs` all nodes are killed, and start with the backup or the journals of the fault's beginning. */
+  | { readonly kind: 'rollback'; readonly forMs: number; readonly to: 'backup' | 'journals' }
+  /** The wall clocks of these nodes are put forward, or back if `ms` is negative. */
+  | { readonly kind: 'clock'; readonly nodes: readonly number[]; readonly ms: number }
+  /** All clocks are put forward. */
+  | { readonly kind: 'jump'; readonly ms: number };
+
+export type Step = { readonly at: number } & (JudgeFault | Operation | { readonly kind: 'backup' });
+
+export interface JudgeScenario {
+  readonly seed: number;
+  readonly profile: string;
+  /** The nodes at the start. Hosts up to `NODES_MAX` may join them. */
+  readonly nodes: number;
+  readonly timing: 'local' | 'lan';
+  readonly options: ChannelsOptions;
+  readonly channels: readonly string[];
+  /** Clients stay at the node that they reach first. */
+  readonly relay: boolean;
+  /** A pattern and a group read the channels too. */
+  readonly hasMany: boolean;
+  /** Two more users write through an outbox. */
+  readonly hasOutbox: boolean;
+  /** Faults and operations, so that a failing run is reduced to those that it needs. */
+  readonly faults: readonly Step[];
+  readonly endsAt: number;
+  /** A quarter of an hour without faults follows, after which memory and disks must be free of what is gone. */
+  readonly rests: boolean;
+}
+
+export const NODES_MAX = 6;
+export const USERS_START_MS = 1_500;
+/** The time that nodes need to notice that one is down, or that it is back, for each preset of their timing. */
+export const NOTICE_MS = { local: 4_000, lan: 6_000 } as const;

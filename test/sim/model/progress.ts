@@ -1,0 +1,59 @@
+/** The rules of progress: whenever enough nodes can be reached, callers and readers are served soon, or get an error that says why. */
+import type { ChannelModel } from './channel-model.js';
+import { describeReading, describeWrite, NEVER, type ReaderRecord, seconds, type UserHistory } from './history.js';
+import type { Timeline } from './timeline.js';
+import type { Violation } from './violation.js';
+
+/** Readers get at least this long after the acknowledgement of a message, however long its publisher had to wait. */
+const DELIVERY_MS = 2_000;
+
+export class Progress {
+  readonly #history: UserHistory;
+  readonly #timeline: Timeline;
+
+  constructor(history: UserHistory, timeline: Timeline) {
+    this.#history = history;
+    this.#timeline = timeline;
+  }
+
+  *ofWrites(): Generator<Violation> {
+    for (const write of this.#history.writes) {
+      const { user, calledAt, returnedAt } = write;
+      if (write.wasLeft) continue;
+      const time = this.#dueAt(user, calledAt, (from) => this.#timeline.answerDueAt(from));
+      const what = `in ${write.channel}, ${describeWrite(write)} had no answer by ${seconds(time)}`;
+      if (returnedAt > time) yield { rule: 'answered-soon', time, what };
+    }
+  }
+
+  /** Only the first delay is reported, because the later messages wait behind it. */
+  *ofReading(channel: ChannelModel, reading: ReaderRecord): Generator<Violation> {
+    const { user, events, subscribedAt, endedAt, pauses } = reading;
+    const dueAfter = (at: number) => this.#dueAt(user, at, (from) => this.#timeline.deliveryDueAt(from, pauses));
+    const late = (time: number, what: string): Violation => ({
+      rule: 'served-soon',
+      time,
+      what: `${describeReading(reading)} by ${seconds(time)} ${what}`,
+    });
+    const activeBy = dueAfter(reading.calledAt);
+    if (Math.min(subscribedAt, endedAt) > activeBy) return yield late(activeBy, 'was not active');
+    for (const write of channel.stored) {
+      if (write.kind !== 'publish' || write.calledAt <= subscribedAt) continue;
+      // `no-silent-hole` judges a message for which neither comes
+      const own = events.find((event) => event.type === 'message' && event.text === write.text);
+      const gap = events.find(({ type, at }) => type === 'gap' && at >= write.calledAt);
+      const servedAt = Math.min(own?.at ?? NEVER, gap?.at ?? NEVER);
+      if (servedAt === NEVER || servedAt <= write.returnedAt + DELIVERY_MS) continue;
+      const time = dueAfter(write.calledAt);
+      if (servedAt > time && !channel.mayBeDeleted(write, servedAt))
+        return yield late(time, `had not got ${describeWrite(write)}, but waited until ${seconds(servedAt)}`);
+    }
+  }
+
+  /** A client that is told why it waits gets the same time again to find a better node, but only once. */
+  #dueAt(user: string, from: number, dueAfter: (from: number) => number): number {
+    const dueAt = dueAfter(from);
+    const error = this.#history.errors.findLast((e) => e.user === user && e.at >= from && e.at <= dueAt);
+    return error === undefined ? dueAt : Math.max(dueAt, dueAfter(error.at));
+  }
+}
