@@ -16,6 +16,7 @@ import type {
   TransportName,
 } from './transport.js';
 import { headersOf } from './transport.js';
+import { WaitingQueries } from './waiting-queries.js';
 
 /** The answer to `hello=user`, which asks a node who this client is. Earlier releases only name the user. */
 type Hello = { user: string } & Partial<ServerMessageOf<'connected'>>;
@@ -35,6 +36,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   readonly #context: TransportContext;
   readonly #reader: HttpReader;
   readonly #requests = new AbortController();
+  readonly #waitingQueries = new WaitingQueries();
   readonly #path: string;
   /** URL of the node that serves this client; redirects change it. */
   #url: string;
@@ -74,11 +76,11 @@ class HttpTransport implements TransportConnection, ReaderHost {
       case 'publish': {
         const body = `{"messages":${encodeItems(message.messages)}}`;
         const url = this.urlFor('/v1/publish', [['author', message.author]]);
-        return this.#closeOnError(this.#call('published', message.ref, url, body));
+        return this.#deliverAnswer(this.#call('published', message.ref, url, body));
       }
       case 'history':
       case 'presence':
-        return this.#closeOnError(this.#query(message));
+        return this.#deliverAnswer(this.#query(message));
       case 'refresh':
         this.#token = message.token;
         return this.#reader.restart();
@@ -94,6 +96,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   close(): void {
     this.#requests.abort();
     this.#reader.close();
+    this.#waitingQueries.close();
   }
 
   fail(code: number, reason: string): void {
@@ -170,6 +173,10 @@ class HttpTransport implements TransportConnection, ReaderHost {
     call.catch((error: Error) => this.fail(CLOSED_ABNORMALLY, error.message));
   }
 
+  #deliverAnswer(answer: Promise<ServerMessage>): void {
+    this.#closeOnError(answer.then((message) => this.deliver(message)));
+  }
+
   async #start(): Promise<void> {
     this.#sendsCookies = await this.#greetNode();
     if (!this.isClosed) this.#events.onOpen();
@@ -227,10 +234,14 @@ class HttpTransport implements TransportConnection, ReaderHost {
     return new Response(new TextDecoder().decode(value).split('\n')[0]);
   }
 
-  #query({ type, ref, channel, ...options }: ClientMessageOf<'history' | 'presence'>): Promise<void> {
+  #query({ type, ref, channel, ...options }: ClientMessageOf<'history' | 'presence'>): Promise<ServerMessage> {
     // a page of a pattern has no channel
     const { path, query } = channel ? targetOf(type, channel) : { path: '/v1/history', query: [] };
-    return this.#call(type, ref, this.urlFor(path, [...query, ...Object.entries(options)]));
+    const ask = (signal?: AbortSignal): Promise<ServerMessage> => {
+      const fields = Object.entries(options).filter(([name]) => signal || name !== 'wait');
+      return this.#call(type, ref, this.urlFor(path, [...query, ...fields]), undefined, signal);
+    };
+    return 'wait' in options && options.wait ? this.#waitingQueries.run(this.helloUrl, ask) : ask();
   }
 
   async #ping(): Promise<void> {
@@ -241,11 +252,22 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.deliver({ type: 'pong' });
   }
 
-  /** Delivers the response as a message: it has the same fields, except `type` and `ref`. */
-  async #call(type: ServerMessage['type'], ref: number, url: string, body?: string): Promise<void> {
-    const response = await this.request(url, body);
-    if (!response.ok) return this.deliver({ type: 'error', ref, error: (await refusalOf(response)).error });
+  /** Resolves with the response as a message: it has the same fields, except `type` and `ref`. */
+  async #call(
+    type: ServerMessage['type'],
+    ref: number,
+    url: string,
+    body?: string,
+    signal?: AbortSignal,
+  ): Promise<ServerMessage> {
+    const response = await this.request(url, body, signal);
+    if (!response.ok) {
+      const { error, isFromNode } = await refusalOf(response);
+      // a proxy may fail after it has passed a publish on
+      const mayBeStored = type === 'published' && !isFromNode && response.status >= 500;
+      return { type: 'error', ref, error: mayBeStored ? { ...error, code: 'timeout' } : error };
+    }
     const fields = this.#context.parseJson(await response.text()) as object;
-    this.deliver(decodeAllData({ ...fields, type, ref } as ServerMessage));
+    return decodeAllData({ ...fields, type, ref } as ServerMessage);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Over HTTP/1.1, a browser allows six connections to a host for all tabs together. So the clients in a site's tabs
  * agree on which of them may keep a request open: visible ones first, then the most recently visible. A tab that
- * crashes still counts as one of them, which only means that others poll.
+ * crashes still counts as one of them, which only means that others poll. Each `Tabs` stands for one such request.
  */
 
 /** The other three connections remain for pages, publishes and short polls. */
@@ -19,9 +19,11 @@ export class Tabs {
   #isSuspended = false;
   #channel: BroadcastChannel | undefined;
   readonly #onChange: () => void;
+  readonly #weight: number;
 
-  /** `askedUrl` has already been fetched, so the browser knows which version of HTTP its host uses. */
-  constructor(askedUrl: string, onChange: () => void) {
+  /** `askedUrl` has already been fetched, so the browser knows which version of HTTP its host uses. A `weight` below 1 lowers the rank. */
+  constructor(askedUrl: string, onChange: () => void, weight = 1) {
+    this.#weight = weight;
     this.#onChange = onChange;
     try {
       // servers have a BroadcastChannel too, but no origin
@@ -56,7 +58,7 @@ export class Tabs {
   readonly #onEvent = ({ type }: { type: string }): void => {
     if (type !== 'visibilitychange') this.#isSuspended = type === 'pagehide' || type === 'freeze';
     // a later event ranks higher, the id breaks ties, and halving puts hidden tabs below all visible ones
-    const rank = (Date.now() + this.#id) / (globalThis.document?.hidden ? 2 : 1);
+    const rank = ((Date.now() + this.#id) * this.#weight) / (globalThis.document?.hidden ? 2 : 1);
     this.#announce(this.#isSuspended ? ABSENT : rank);
     this.#decide();
   };
