@@ -157,6 +157,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     );
     this.#stopWatching = platform.watch((hasNetworkChanged) => this.#checkConnection({ hasNetworkChanged }));
     this.#runtime.start(this.#core);
+    // that is `localStorage` in an Android WebView that has not enabled it
+    if (options.outbox === null) console.warn('halod: %s', 'the option outbox is null, so no message is saved');
     this.#outbox = options.outbox && this.#startOutbox();
     // prevents an unhandled rejection; each `publish` reports a failure to load the outbox
     this.#outbox?.catch(() => {});

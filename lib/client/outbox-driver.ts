@@ -3,7 +3,7 @@
 import { HalodError } from '../base/errors.js';
 import { warnUnheard } from '../reader/backlog.js';
 import type { ClientCore } from './core/core.js';
-import { AT_ONCE, dataOf, Outbox, userOf } from './core/outbox.js';
+import { AT_ONCE, dataOf, Outbox, SCAN_MS, userOf } from './core/outbox.js';
 import type { PublishDone } from './core/ports.js';
 import type { OutboxOptions, SavedMessage } from './core/saved-message.js';
 import type { PendingMessage, Unsent } from './options.js';
@@ -29,9 +29,16 @@ export function runOutbox(
   const report = (error: Error): void => {
     if (!emit('error', error)) warnUnheard(error);
   };
+  const lock = (name: string, onGranted: () => void): (() => void) =>
+    requestLock(name, () => {
+      onGranted();
+      stepSoonIfDue();
+    });
   const outbox = new Outbox(core, options, {
     time: Date.now,
     random: Math.random,
+    // insecure origins and React Native have no locks, and servers have no tabs
+    lock: globalThis.origin && globalThis.navigator?.locks ? lock : undefined,
     // listeners may call the client, so they wait until the step has ended
     onPending: (messages) => {
       client.pending = messages.map(pendingOf);
@@ -45,6 +52,10 @@ export function runOutbox(
         if (hasListener || isAwaited) return;
         report(new HalodError(code, `a message to ${saved.message.channel} has left the outbox: ${message}`));
       }),
+    onHeldUp: (saved, { code, message }) =>
+      queueMicrotask(() =>
+        report(new HalodError(code, `a message to ${saved.message.channel} waits in the outbox: ${message}`)),
+      ),
     onStorageError: (error) => queueMicrotask(() => report(error as Error)),
   });
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -80,6 +91,21 @@ export function runOutbox(
     outbox.add(key, done);
     stepSoonIfDue();
   };
+}
+
+/** A lock that the browser denies, as in a sandboxed frame, counts as granted. Returns a function that gives it up. */
+function requestLock(name: string, onGranted: () => void): () => void {
+  let release: () => void;
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const hold = (): Promise<void> => {
+    onGranted();
+    return released;
+  };
+  navigator.locks.request(name, hold).catch(onGranted);
+  // later, because a lock can reach another tab before this tab's last write does
+  return () => setTimeout(release, SCAN_MS);
 }
 
 function pendingOf(saved: SavedMessage): PendingMessage {

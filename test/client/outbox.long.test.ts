@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { mock } from 'node:test';
 import test from 'ava';
 import { build } from 'esbuild';
 import { type Client, connect } from '../../lib/client/index.js';
@@ -111,6 +112,29 @@ for (const [saved, written] of [
     t.is((await node.history('room')).messages.length, saved + written);
   });
 }
+
+test.serial('a storage that is null causes a warning', async (t) => {
+  const node = await startNode(t);
+  const warn = mock.method(console, 'warn', () => undefined);
+  t.teardown(() => warn.mock.restore());
+  await connect(node.url, { outbox: null as never }).close();
+  t.regex(String(warn.mock.calls[0]?.arguments), /outbox is null/);
+});
+
+test.serial("a proxy's failure is not taken for a node's refusal", async (t) => {
+  const node = await createNode({ port: 0, authorize: (_who, action) => action !== 'publish' });
+  t.teardown(() => node.close({ drain: false }));
+  const [statuses, direct] = [[502], fetch];
+  const proxy = mock.method(globalThis, 'fetch', async (url: string, init: RequestInit) =>
+    url.includes('/v1/publish') && statuses.length > 0
+      ? new Response('', { status: statuses.pop()! })
+      : direct(url, init),
+  );
+  t.teardown(() => proxy.mock.restore());
+  const client = connect(node.url, { user: 'ann', outbox: new MemoryStorage(), transports: ['sse'] });
+  t.teardown(() => client.close());
+  await t.throwsAsync(client.publish('room', 1), { code: 'unknown' });
+});
 
 declare const client: Client;
 

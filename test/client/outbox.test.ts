@@ -1,7 +1,7 @@
 /** The outbox under virtual time. Each `Tab` is a page; a reload is a new one with the same storage. */
 import test from 'ava';
 import { type ErrorCode, HalodError } from '../../lib/base/errors.js';
-import { dataOf, Outbox } from '../../lib/client/core/outbox.js';
+import { dataOf, Outbox, type OutboxPorts } from '../../lib/client/core/outbox.js';
 import { type OutboxOptions, saveMessage } from '../../lib/client/core/saved-message.js';
 import type { PublishOutcome } from '../../lib/wire/messages.js';
 import { MemoryStorage } from '../sim/model/memory-storage.js';
@@ -11,6 +11,22 @@ const HOUR_MS = 3_600_000;
 
 class Browser extends MemoryStorage {
   time = 1_800_000_000_000;
+  tabs = 0;
+  lock: OutboxPorts['lock'];
+  afterRemoval = (): unknown => undefined;
+
+  override removeItem(key: string): void {
+    super.removeItem(key);
+    this.afterRemoval();
+  }
+
+  /** Returns a function that writes the present values again, as a tab does that has not seen the changes since. */
+  lateWrite(): () => void {
+    const items = [...this.items];
+    return () => {
+      for (const [key, value] of items) this.setItem(key, value);
+    };
+  }
 }
 
 class Tab {
@@ -19,6 +35,7 @@ class Tab {
   /** The data and the code of each message that left with an error. */
   readonly unsent: string[] = [];
   readonly outcomes: string[] = [];
+  readonly heldUp: string[] = [];
   readonly storageErrors: unknown[] = [];
   readonly #browser: Browser;
   readonly #options: OutboxOptions;
@@ -30,9 +47,12 @@ class Tab {
     this.#browser = browser;
     this.#options = { outbox: browser, user };
     this.client = new ScriptedClient(token === undefined ? {} : { token: { value: token } }).start();
+    const random = ++browser.tabs / 101;
     this.#outbox = new Outbox(this.client.core, this.#options, {
       time: () => browser.time,
-      random: () => 0,
+      random: () => random,
+      lock: browser.lock,
+      onHeldUp: (_saved, { code }) => this.heldUp.push(code),
       onPending: (messages) => {
         this.pending = messages.map(dataOf);
       },
@@ -62,6 +82,13 @@ class Tab {
     return this.wait(1_000);
   }
 
+  /** Unlike `wait`, it keeps the connection alive. */
+  idle(ms: number): this {
+    this.#browser.time += ms;
+    this.client.advanceWithHeartbeats(this.client.newestConnection, ms);
+    return this.wait(0);
+  }
+
   wait(ms: number): this {
     this.#browser.time += ms;
     this.client.advance(ms);
@@ -77,10 +104,10 @@ class Tab {
   }
 
   /** Answers the latest attempt. */
-  answer(code?: ErrorCode): this {
+  answer(code?: ErrorCode, text?: string): this {
     this.sent();
     const stored = { id: 'stored', channel: 'room', position: '1~', copies: 2 };
-    const outcome: PublishOutcome = code ? { error: new HalodError(code).toBody() } : stored;
+    const outcome: PublishOutcome = code ? { error: new HalodError(code, text).toBody() } : stored;
     this.client.receive(this.client.newestConnection, { type: 'published', ref: this.#ref, results: [outcome] });
     return this.wait(0);
   }
@@ -163,6 +190,90 @@ test('an attempt that surely stored nothing does not count', (t) => {
   t.deepEqual(new Tab(browser).connect('ann').answer('forbidden').unsent, ['a forbidden']);
 });
 
+for (const [code, text] of [
+  ['copies'],
+  ['unavailable'],
+  ['overloaded'],
+  ['starting'],
+  ['timeout', 'the application did not answer'],
+] as [ErrorCode, string?][]) {
+  test(`a message stays through minutes of \`${code}\`, also if the attempts of two tabs overlap, and each tab says why once`, (t) => {
+    const browser = new Browser();
+    const tabs = [new Tab(browser).connect('ann').write('a', 'b').idle(2_000), new Tab(browser).connect('ann')];
+    for (let round = 0; round < 50; round++) for (const tab of tabs) tab.answer(code, text).idle(3_000);
+    t.deepEqual(tabs[0]!.answer().answer().outcomes, ['stored', 'stored']);
+    for (const tab of tabs) t.deepEqual([tab.unsent, tab.heldUp], [[], [code]]);
+  });
+}
+
+test('refusals do not make up for an attempt that may have stored the message', (t) => {
+  const tab = new Tab(new Browser()).connect('ann').write('a').answer('timeout');
+  for (let round = 0; round < 31; round++) tab.idle(3_000).answer('copies');
+  t.deepEqual(tab.outcomes, ['unknown']);
+});
+
+test("another tab's late write neither brings back a refused attempt nor hides an open one", (t) => {
+  const browser = new Browser();
+  const tab = new Tab(browser).connect('ann').write('a');
+  const whileOpen = browser.lateWrite();
+  tab.answer('copies');
+  const whileRefused = browser.lateWrite();
+  whileOpen();
+  browser.time += HOUR_MS;
+  t.deepEqual(tab.idle(1_000).sent(), ['a']);
+  whileRefused();
+  tab.idle(1_000);
+  browser.time += HOUR_MS;
+  t.deepEqual(new Tab(browser).connect('ann').unsent, ['a unknown']);
+});
+
+test("another tab's late write of the counter does not reorder messages", (t) => {
+  const browser = new Browser();
+  const tab = new Tab(browser, { user: 'ann' }).write('z');
+  const setBack = browser.lateWrite();
+  tab.write('y', 'x');
+  setBack();
+  t.deepEqual(tab.write('w').pending, ['z', 'y', 'x', 'w']);
+});
+
+test('a tab that looks while another ends its message still gets the outcome', (t) => {
+  const browser = new Browser();
+  const author = new Tab(browser, { user: 'ann' }).write('a');
+  const sender = new Tab(browser).connect('ann');
+  browser.afterRemoval = () => author.outcomes.length === 0 && author.wait(1_000);
+  sender.answer();
+  t.deepEqual(author.wait(1_000).outcomes, ['stored']);
+});
+
+test('a tab waits for the lock of a message, but not for a tab that is halted', (t) => {
+  const browser = new Browser();
+  const requests = new Set<() => void>();
+  browser.lock = (_name, grant) => {
+    requests.add(grant);
+    return () => requests.delete(grant);
+  };
+  const tab = new Tab(browser).connect('ann').write('a', 'b');
+  t.deepEqual(tab.sent(), []);
+  for (const grant of requests) grant();
+  t.deepEqual([tab.wait(0).sent(), tab.answer().idle(2_000).sent(), tab.idle(1_000).sent()], [['a'], [], ['b']]);
+  tab.answer();
+  t.is(requests.size, 0);
+});
+
+test('what 1.0.0-rc.3 has saved goes first, even from a full storage, and its attempts count', (t) => {
+  const browser = new Browser();
+  const time = browser.time - HOUR_MS;
+  const saved = (id: string, more = {}): string =>
+    JSON.stringify({ user: 'ann', message: { channel: 'room', data: `"${id}"`, id }, time, previous: 'ann', ...more });
+  browser.setItem('halod:9:a', saved('a') + ' '.repeat(40));
+  browser.setItem('halod:10:b', saved('b', { attempts: 1, since: time }));
+  browser.setItem('halod:count', '10');
+  browser.setItem('halod:user', 'ann');
+  const tab = new Tab(browser, { user: 'ann' }).write('c');
+  browser.charsMax = browser.chars;
+  t.deepEqual([tab.connect('ann').sent(), tab.answer().sent(), tab.unsent], [['a'], ['c'], ['b unknown']]);
+});
+
 test('a refusal after an attempt without an answer is `unknown`', (t) => {
   const tab = new Tab(new Browser()).connect('ann').write('a').lose().connect('ann').answer('forbidden');
   t.deepEqual(tab.outcomes, ['unknown']);
@@ -174,7 +285,7 @@ test('a full storage is still emptied, and a failing one is reported once', (t) 
   browser.charsMax = browser.chars;
   t.deepEqual(tab.connect('ann').answer().sent(), ['b']);
   browser.charsMax = 0;
-  t.is(tab.answer('timeout').wait(1_000).wait(1_000).storageErrors.length, 1);
+  t.is(tab.answer('copies').wait(1_000).wait(1_000).storageErrors.length, 1);
   browser.charsMax = Number.POSITIVE_INFINITY;
   t.deepEqual(tab.wait(1_000).sent(), ['b']);
 });

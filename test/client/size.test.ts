@@ -73,7 +73,7 @@ for (const [what, part, bytesMax] of [
   ['the transports over HTTP', PARTS.http, 5_500],
   ['the state of a channel', PARTS.state, 1_500],
   ['openSocket', PARTS.sockets, 4_000],
-  ['an outbox', PARTS.outbox, 3_000],
+  ['an outbox', PARTS.outbox, 3_500],
   ['patterns', PARTS.patterns, 3_500],
 ] as const) {
   test(`the code for ${what} is loaded on use, and is smaller than ${bytesMax} bytes`, async (t) => {

@@ -200,6 +200,69 @@ for (const name of ['Chromium', 'Firefox'] as const) {
     await expectIn(t, page, 'got', [1, 2]);
   });
 
+  for (const hasLocks of [true, false]) {
+    browserTest(
+      `${name} ${hasLocks ? 'with' : 'without'} locks: three tabs that share an outbox keep their order, and get each outcome`,
+      async (t) => {
+        const { url, server } = await startApp(t);
+        let [isAppDown, refusals] = [true, 0];
+        const onPublish = (): void => {
+          if (isAppDown) throw Object.assign(new Error(`refusal ${++refusals}`), { retry: true });
+        };
+        const node = (await createNode({ ...WITH_COOKIES, server, onPublish })).on('warning', () => undefined);
+        t.teardown(() => node.close({ drain: false }));
+        const tabs = [await openTab(t, name, url), await openTab(t, name, url), await openTab(t, name, url)];
+        for (const page of tabs) {
+          // as on an insecure origin
+          if (!hasLocks) await page.evaluate('delete Navigator.prototype.locks');
+          await page.evaluate(`window.outcomes = [];
+          window.client = halod.connect('/halod', { outbox: localStorage, user: 'ann' }); 0`);
+        }
+        // a message to itself ends the tab's turn, and unlike a timer is not delayed in the background
+        const write = (page: Page, tab: number, from: number) =>
+          page.evaluate(`(async () => {
+          const { port1, port2 } = new MessageChannel();
+          for (let n = ${from}; n < ${from + 50}; n++) {
+            client.publish('room', [${tab}, n]).then(() => 'stored', String).then((outcome) => outcomes.push(outcome));
+            await new Promise((resolve) => { port1.onmessage = resolve; port2.postMessage(0); });
+          }
+        })()`);
+        await Promise.all(tabs.map((page, tab) => write(page, tab, 0)));
+        await until(() => refusals > 0);
+        if (hasLocks) t.true(await tabs[0]!.evaluate('navigator.locks.query().then(({ held }) => held.length > 0)'));
+        isAppDown = false;
+        await Promise.all(tabs.map((page, tab) => write(page, tab, 50)));
+        for (const page of tabs) await expectIn(t, page, 'outcomes', Array(100).fill('stored'));
+        const stored = (await node.history('room', { limit: 1_000 })).messages.map(({ data }) => data as number[]);
+        for (const tab of tabs.keys())
+          t.deepEqual(
+            stored.flatMap(([of, n]) => (of === tab ? n : [])),
+            [...Array(100).keys()],
+          );
+      },
+    );
+  }
+
+  browserTest(`${name}: the patterns of all tabs leave connections for the page, over HTTP/1.1`, async (t) => {
+    const { url, server } = await startApp(t);
+    const node = await createNode({ ...WITH_COOKIES, server });
+    t.teardown(() => node.close({ drain: false }));
+    const tabs = [await openTab(t, name, url), await openTab(t, name, url), await openTab(t, name, url)];
+    for (const page of tabs) {
+      await page.evaluate(`window.got = []; window.asked = []; window.plainFetch = fetch.bind(window);
+        window.fetch = (url, init) => (url.includes('match=') && asked.push(/wait=[1-9]/.test(url)), plainFetch(url, init));
+        window.client = halod.connect('/halod', { transports: ['sse'] });
+        for (const match of ['a:*', 'b:*']) client.subscribe({ match }).on('message', (m) => got.push(m.data));
+        client.ready().then(() => (asked.length = 0))`);
+    }
+    // other requests have all three places, so the first tab asks without waiting
+    await expectIn(t, tabs[0]!, 'asked.slice(-4)', [false, false, false, false]);
+    for (const channel of ['a:1', 'b:1']) await node.publish(channel, 1);
+    for (const page of tabs) await expectIn(t, page, 'got', [1, 1]);
+    for (const page of tabs.slice(1)) await page.evaluate('client.close()');
+    await expectIn(t, tabs[0]!, 'asked.slice(-2)', [true, true]);
+  });
+
   browserTest(
     `${name}: ten tabs with 128 channels each load, publish, read and are present, over HTTP/1.1`,
     async (t) => {

@@ -1,7 +1,11 @@
 /**
- * Sends the messages that this user has saved in a storage which all tabs share. Tabs need no lock: each sends only the oldest
- * message of a channel, and nodes deduplicate by id. The outbox reads the storage again before each attempt. It does not use
- * `PublishSender`, which would retry under any login and after any pause.
+ * Sends the messages that this user has saved in a storage which all tabs share. Each tab sends only the oldest message of a
+ * channel, and nodes deduplicate by id. It does not use `PublishSender`, which would retry under any login and after any pause.
+ *
+ * A tab sees the writes of others late, and may overwrite them. A lock keeps two tabs from sending the same message, but not every
+ * platform has locks, and a halted tab keeps its own. So nothing below relies on one:
+ * - A tab knows its own attempts, and corrects its entry in `senders` whenever it finds another value there.
+ * - An outcome replaces its message in one write, so the tab that waits for it always finds one of the two.
  */
 
 import { type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js';
@@ -11,6 +15,7 @@ import type { PublishOutcome, ServerMessage } from '../../wire/messages.js';
 import { retryDelayMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import type { ClientCore } from './core.js';
+import { NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
 import { needsKeySupport, notUpgraded } from './publish-sender.js';
 import {
@@ -27,28 +32,42 @@ export interface OutboxPorts {
   /** The wall clock. */
   time(): number;
   random(): number;
+  /** Asks for a lock that all tabs share, and calls `onGranted` in a later turn. Returns a function that gives it up. */
+  readonly lock?: ((name: string, onGranted: () => void) => () => void) | undefined;
   /** The messages of this user were first read, or have changed. The oldest is first. */
   onPending(messages: readonly SavedMessage[]): void;
   /** A message has left the outbox with an error. `isAwaited`: its `publish` gets the error too. */
   onUnsent(message: SavedMessage, error: ErrorBody, isAwaited: boolean): void;
+  /** A message stays in the outbox, but has failed for a while. It is called once for each message. */
+  onHeldUp?(message: SavedMessage, error: ErrorBody): void;
   /** The storage has failed, for the first time since it last worked. */
   onStorageError(error: unknown): void;
 }
 
-/** This tab's latest attempt to send the oldest message of a channel. */
-interface Attempt {
-  readonly key: string;
-  readonly conn: Connection;
-  readonly tries: number;
-  /** Null once the attempt is answered. */
-  ref: number | null;
+/** This tab's work on the oldest message of a channel. */
+interface Sending {
+  /** By `ref`, the oldest first: the wall-clock time of each attempt that may have stored the message. */
+  readonly attempts: Map<number, number>;
+  /** The connection of the latest attempt. */
+  conn?: Connection;
+  tries: number;
+  /** It waits for the lock or for an answer, until `retryAt` at most. */
+  isInFlight: boolean;
   retryAt: number;
+  /** The first failure after this time is reported. */
+  heldUpAt: number;
+  unlock?: (() => void) | undefined;
 }
 
 /** A message's key in the storage is `halod:<number>:<id>`, and the numbers give the order. */
 const MESSAGE_KEY = /^halod:(\d+):/;
 /** How often the storage is scanned for the changes of other tabs. A tab also waits this long before it repeats another tab's first attempt. */
-const SCAN_MS = 1_000;
+export const SCAN_MS = 1_000;
+/** After this time a tab sends without the lock, because the tab that has it may be halted or offline. */
+const LOCK_WAIT_MS = 3_000;
+const HELD_UP_MS = 5_000;
+/** Temporary errors with which a node says that it has not stored the message. */
+const REFUSALS: readonly ErrorCode[] = ['copies', 'draining', 'overloaded', 'starting', 'too-many', 'unavailable'];
 /** A retry must reach the channel's owner while the owner still remembers the message's id from the first attempt. */
 const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
 export const OUTCOME_KEPT_MS = 3_600_000;
@@ -67,7 +86,10 @@ export class Outbox {
   #messages = new Map<string, SavedMessage>();
   /** By key: the callbacks of the messages that this client has saved. */
   readonly #waiting = new Map<string, PublishDone>();
-  readonly #attemptsByChannel = new Map<string, Attempt>();
+  /** By key. Each is also in `#messages`. */
+  readonly #sendings = new Map<string, Sending>();
+  /** This tab's name in `senders`. It is short enough for the padding of earlier releases. */
+  readonly #tab: string;
   #scanAt = AT_ONCE;
   /** The keys of the messages that `onPending` got last, joined. */
   #reportedKeys: string | undefined;
@@ -80,6 +102,7 @@ export class Outbox {
     this.#storage = options.outbox!;
     this.#core = core;
     this.#ports = ports;
+    this.#tab = ports.random().toString(36).slice(2, 8);
   }
 
   /** Takes over a message that this client has saved. */
@@ -92,19 +115,21 @@ export class Outbox {
   onMessage(m: ServerMessage, now: number): void {
     if (m.type === 'connected') this.stepAt = this.#scanAt = AT_ONCE;
     if (m.type !== 'published' && m.type !== 'error') return;
-    const attempt = [...this.#attemptsByChannel.values()].find(({ ref }) => ref === m.ref);
-    if (attempt === undefined) return;
-    this.#tryStorage(() => this.#onAnswer(attempt, m.type === 'error' ? { error: m.error } : m.results[0]!, now));
+    for (const [key, { attempts }] of this.#sendings) {
+      if (!attempts.has(m.ref!)) continue;
+      this.#tryStorage(() => this.#onAnswer(key, m.ref!, m.type === 'error' ? { error: m.error } : m.results[0]!, now));
+    }
   }
 
   step(now: number): void {
     this.stepAt = now + SCAN_MS;
+    const mustScan = now >= this.#scanAt;
     const hasWorked = this.#tryStorage(() => {
-      if (now >= this.#scanAt) this.#scan(now);
+      if (mustScan) this.#scan(now);
       const c = this.#core.manager.readyMain;
       if (c !== null) this.#sendOldestOfEachChannel(c, now);
     });
-    this.#isStorageFailing = !hasWorked;
+    if (mustScan && hasWorked) this.#isStorageFailing = false;
     this.#tryStorage(() => this.#reportPending());
   }
 
@@ -112,6 +137,7 @@ export class Outbox {
   close(): void {
     const outcome = failure('unknown', 'the client is closed; the message stays in the outbox');
     for (const key of this.#waiting.keys()) this.#settlePublish(key, outcome);
+    for (const { unlock } of this.#sendings.values()) unlock?.();
   }
 
   #tryStorage(act: () => void): boolean {
@@ -135,7 +161,7 @@ export class Outbox {
       .filter((key) => MESSAGE_KEY.test(key))
       .sort((a, b) => numberOf(a) - numberOf(b) || (a < b ? -1 : 1));
     this.#messages = new Map();
-    for (const key of new Set([...keys, ...this.#waiting.keys()])) {
+    for (const key of new Set([...keys, ...this.#waiting.keys(), ...this.#sendings.keys()])) {
       const saved = this.#reloadOrSettle(key);
       if (saved !== undefined && userOf(saved) === undefined) this.#assignAuthor(key, saved);
     }
@@ -155,20 +181,36 @@ export class Outbox {
     const saved = parse(text);
     if (saved !== undefined && 'message' in saved) {
       this.#messages.set(key, saved);
-      return saved;
+      return this.#recordAttempts(key, saved);
     }
-    this.#messages.delete(key);
+    this.#remove(key);
     const outcome = saved?.outcome ?? failure('unknown', 'the message has left the storage');
     const isAwaited = this.#settlePublish(key, outcome);
+    if (text === null) return undefined;
     // an outcome stays for a while if the tab that wrote the message may still wait for it
     if (isAwaited || !saved || this.#ports.time() > saved.time + OUTCOME_KEPT_MS) storage.removeItem(key);
-    if (text !== null && !saved) this.#ports.onStorageError(new Error(`${key} was damaged, and is removed`));
+    if (!saved) this.#ports.onStorageError(new Error(`${key} was damaged, and is removed`));
     return undefined;
   }
 
-  #write(key: string, saved: SavedMessage): void {
-    this.#storage.setItem(key, JSON.stringify(saved));
+  /** Makes this tab's entry in `senders` agree with its attempts. `next`: the time of one that is about to begin. */
+  #recordAttempts(key: string, saved: SavedMessage, next?: number): SavedMessage {
+    const [since = next] = this.#sendings.get(key)?.attempts.values() ?? [];
+    if (saved.senders?.[this.#tab] === since) return saved;
+    return this.#write(key, { ...saved, senders: { ...saved.senders, [this.#tab]: since } });
+  }
+
+  #write(key: string, saved: SavedMessage): SavedMessage {
+    const reservedChars = this.#storage.getItem(key)?.length ?? 0;
+    this.#storage.setItem(key, JSON.stringify(saved).padEnd(reservedChars));
     this.#messages.set(key, saved);
+    return saved;
+  }
+
+  #remove(key: string): void {
+    this.#messages.delete(key);
+    this.#sendings.get(key)?.unlock?.();
+    this.#sendings.delete(key);
   }
 
   /**
@@ -188,80 +230,100 @@ export class Outbox {
   }
 
   #sendOldestOfEachChannel(c: Connection, now: number): void {
-    for (const [channel, { key, conn }] of this.#attemptsByChannel) {
-      if (conn !== c || !this.#messages.has(key)) this.#attemptsByChannel.delete(channel);
-    }
+    const isDue = ({ conn = c, retryAt }: Sending): boolean => conn !== c || now >= retryAt;
+    let inFlight = [...this.#sendings.values()].filter((each) => each.isInFlight && !isDue(each)).length;
     const busyChannels = new Set<string>();
     for (const [key, saved] of this.#messages) {
+      if (inFlight >= IN_FLIGHT_MAX) break;
       const { channel } = saved.message;
       if (busyChannels.has(channel) || userOf(saved) !== c.user) continue;
-      const attempt = this.#attemptsByChannel.get(channel);
-      const isDue = attempt === undefined ? this.#attemptsByChannel.size < IN_FLIGHT_MAX : now >= attempt.retryAt;
-      if (isDue) this.#send(key, c, now);
+      const isNew = !this.#sendings.has(key);
+      const sending = this.#sendings.get(key) ?? this.#beginSending(key, now);
+      const beginsToWait = isDue(sending) ? this.#send(key, sending, c, now) : isNew;
+      if (beginsToWait) inFlight++;
       // if `#send` has ended the message, the channel's next one is now the oldest
       if (this.#messages.has(key)) busyChannels.add(channel);
     }
-    for (const { retryAt } of this.#attemptsByChannel.values())
-      if (retryAt > now) this.stepAt = Math.min(this.stepAt, retryAt);
+    for (const { retryAt } of this.#sendings.values()) if (retryAt > now) this.stepAt = Math.min(this.stepAt, retryAt);
   }
 
-  #send(key: string, c: Connection, now: number): void {
+  #beginSending(key: string, now: number): Sending {
+    const { lock } = this.#ports;
+    const retryAt = lock ? now + LOCK_WAIT_MS : AT_ONCE;
+    const sending: Sending = { attempts: new Map(), tries: 0, isInFlight: true, retryAt, heldUpAt: now + HELD_UP_MS };
+    this.#sendings.set(key, sending);
+    sending.unlock = lock?.(key, () => {
+      if (sending.tries === 0) this.stepAt = sending.retryAt = AT_ONCE;
+    });
+    return sending;
+  }
+
+  /** Returns true if it has begun an attempt. */
+  #send(key: string, sending: Sending, c: Connection, now: number): boolean {
     const saved = this.#reloadOrSettle(key);
-    if (saved === undefined) return;
+    if (saved === undefined) return false;
     const time = this.#ports.time();
-    const { message, attempts = 0, since = time } = saved;
-    const last = this.#attemptsByChannel.get(message.channel);
+    const { message } = saved;
+    const earlier = attemptTimesOf(saved);
     // the wall clock may have been set back
-    const ageMs = Math.abs(time - since);
+    const ageMs = Math.max(0, ...earlier.map((since) => Math.abs(time - since)));
+    const isOtherTabSending = sending.tries === 0 && earlier.length > 0 && ageMs < SCAN_MS;
     if (ageMs > RETRY_WITHIN_MS) {
       const why = 'it may or may not be stored, and the nodes may have forgotten its id by now';
-      return this.#end(key, saved, failure('unknown', why));
-    }
-    if (!c.knowsKeys && needsKeySupport(message)) return this.#end(key, saved, { error: notUpgraded().toBody() });
-    const isOtherTabSending = attempts > 0 && last?.key !== key && ageMs < SCAN_MS;
-    if (isOtherTabSending) return;
+      this.#end(key, saved, failure('unknown', why));
+    } else if (!c.knowsKeys && needsKeySupport(message)) this.#end(key, saved, { error: notUpgraded().toBody() });
+    if (isOtherTabSending || !this.#messages.has(key)) return false;
     // recorded first, because the page may be gone before the answer
-    this.#write(key, { ...saved, attempts: attempts + 1, since });
+    this.#recordAttempts(key, saved, time);
     const ref = this.#core.sender.nextRef();
-    const tries = last?.key === key ? last.tries + 1 : 0;
-    this.#attemptsByChannel.set(message.channel, { key, conn: c, tries, ref, retryAt: now + TIMEOUTS.answerMs });
+    sending.attempts.set(ref, time);
+    sending.conn = c;
+    sending.tries++;
+    sending.isInFlight = true;
+    sending.retryAt = now + TIMEOUTS.answerMs;
     const data = typeof message.data === 'string' ? message.data : decodeBase64(message.data[0]);
     c.send({ type: 'publish', ref, author: c.user, messages: [{ ...message, data, ageMs }] });
+    return true;
   }
 
-  #onAnswer(attempt: Attempt, outcome: PublishOutcome, now: number): void {
-    const { key, conn, tries } = attempt;
-    attempt.ref = null;
+  #onAnswer(key: string, ref: number, outcome: PublishOutcome, now: number): void {
+    const sending = this.#sendings.get(key)!;
+    const { conn, attempts, tries } = sending;
     this.stepAt = AT_ONCE;
-    attempt.retryAt = now + retryDelayMs(tries, this.#ports.random());
+    // a late answer must not hurry the retry of a newer attempt
+    if (ref === Math.max(...attempts.keys())) {
+      sending.isInFlight = false;
+      sending.retryAt = now + retryDelayMs(tries - 1, this.#ports.random());
+    }
+    if ('error' in outcome && isRefusal(outcome.error)) attempts.delete(ref);
     const saved = this.#reloadOrSettle(key);
     if (saved === undefined) return;
     if (!('error' in outcome)) return this.#end(key, saved, outcome);
     const { code, message, retry } = outcome.error;
-    const otherAttempts = (saved.attempts ?? 1) - 1;
     // over HTTP each request carries the current cookie or token, so the user may have changed, which a new connection
     // will show; but reconnecting does not help if the node demands the API key
-    const isOtherLogin = code === 'unauthorized' && !/API key/.test(message);
-    if (!retry && !isOtherLogin) {
+    if (code === 'unauthorized' && !/API key/.test(message)) {
+      if (conn === this.#core.manager.main) this.#core.expire(conn, now);
+    } else if (!retry) {
       // with these codes, the owner has found that no other attempt has stored the message
-      const isCertain = otherAttempts === 0 || code === 'refused' || code === 'exists' || code === 'deleted';
-      return this.#end(key, saved, isCertain ? outcome : failure('unknown', `${message}; it may or may not be stored`));
+      const isCertain =
+        attemptTimesOf(saved).length === 0 || code === 'refused' || code === 'exists' || code === 'deleted';
+      this.#end(key, saved, isCertain ? outcome : failure('unknown', `${message}; it may or may not be stored`));
+    } else if (now >= sending.heldUpAt) {
+      sending.heldUpAt = NEVER;
+      this.#ports.onHeldUp?.(saved, outcome.error);
     }
-    // this attempt cannot have stored the message, so it does not count
-    if (code === 'too-many' || code === 'draining' || code === 'unauthorized')
-      this.#write(key, { ...saved, attempts: otherAttempts, since: otherAttempts > 0 ? saved.since : undefined });
-    if (isOtherLogin && conn === this.#core.manager.main) this.#core.expire(conn, now);
   }
 
   #end(key: string, saved: SavedMessage, outcome: PublishOutcome): void {
     const storage = this.#storage;
-    // removed first, which also works if the storage is full
-    storage.removeItem(key);
-    this.#messages.delete(key);
+    const leaveOutcome = (): void =>
+      storage.setItem(key, JSON.stringify({ outcome, time: this.#ports.time() } satisfies SavedOutcome));
+    // the tab that wrote the message may wait for the outcome, but a full storage may have no room for that
+    if (this.#waiting.has(key) || !this.#tryStorage(leaveOutcome)) storage.removeItem(key);
+    this.#remove(key);
     const isAwaited = this.#settlePublish(key, outcome);
     if ('error' in outcome) this.#ports.onUnsent(saved, outcome.error, isAwaited);
-    // for the tab that wrote the message
-    if (!isAwaited) storage.setItem(key, JSON.stringify({ outcome, time: this.#ports.time() } satisfies SavedOutcome));
   }
 
   /** Returns whether a `publish` of this client was waiting for the outcome. */
@@ -282,6 +344,16 @@ export class Outbox {
     this.#reportedKeys = keys;
     this.#ports.onPending(shown.map(([, saved]) => saved));
   }
+}
+
+/** Whether the attempt has surely not stored the message. A node also answers `timeout` if the app was too slow to allow it. */
+function isRefusal({ code, message, retry }: ErrorBody): boolean {
+  return !retry || REFUSALS.includes(code) || (code === 'timeout' && message.startsWith('the application '));
+}
+
+/** For each tab that may have stored the message, when it first tried. */
+function attemptTimesOf({ senders, since }: SavedMessage): number[] {
+  return [since, ...Object.values(senders ?? {})].filter((time) => time !== undefined);
 }
 
 /** The user whom the token names, or else `user`; undefined if neither is known. */

@@ -18,8 +18,10 @@ export interface OutboxStorage {
 /** The user of the latest connection of any tab; '' if it was anonymous. */
 export const LAST_USER_KEY = 'halod:user';
 const COUNT_KEY = 'halod:count';
-/** Padding that reserves room for `attempts` and `since`. A message is only sent once they are saved, which must work in a full storage too. */
-const SPARE_CHARS = 40;
+/** Padding that reserves room for the `senders` of three tabs. A message is only sent once they are saved, which must work in a full storage too. */
+const SPARE_CHARS = 84;
+/** The number of this tab's latest message. The shared counter is not enough, because another tab's late write can set it back. */
+const lastNumbers = new WeakMap<OutboxStorage, number>();
 
 /** What a client knows of its user. */
 export interface Author {
@@ -36,8 +38,9 @@ export interface SavedMessage extends Author {
   readonly time: number;
   /** The value of `LAST_USER_KEY` at that time; null if no tab had connected yet. */
   readonly previous?: string | null | undefined;
-  /** How many attempts of all tabs may have stored it, and when the first of them began. */
-  readonly attempts?: number;
+  /** By tab: when the first of its attempts began that may have stored the message. Each tab only changes its own entry. */
+  readonly senders?: Readonly<Record<string, number | undefined>>;
+  /** The same for all tabs together that run a release up to 1.0.0-rc.3. */
   readonly since?: number | undefined;
 }
 
@@ -68,8 +71,10 @@ export function saveMessage(
   time: number,
 ): string {
   const storage = options.outbox!;
-  // a damaged counter is NaN, and begins again at 1
-  const count = Number(storage.getItem(COUNT_KEY)) + 1 || 1;
+  // the clock orders the messages of tabs that do not see each other's writes yet, and the counter those after a clock was set back
+  const count =
+    Math.max(Math.floor(time * 1_000), Number(storage.getItem(COUNT_KEY)) || 0, lastNumbers.get(storage) ?? 0) + 1;
+  lastNumbers.set(storage, count);
   // each message has a key of its own, so that tabs cannot overwrite each other's messages
   const key = `halod:${count}:${id}`;
   const { data } = item;

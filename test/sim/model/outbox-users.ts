@@ -89,12 +89,18 @@ export class OutboxUsers extends MemoryStorage {
     if (write === undefined && text !== undefined)
       this.#writes.set(key, this.#history.writes.findLast((other) => other.text === text)!);
     const outcome = write && JSON.parse(value).outcome;
-    if (outcome) answer(write, outcome.error ?? outcome);
+    if (!outcome) return;
+    this.#onLeft(key);
+    answer(write, outcome.error ?? outcome);
+  }
+
+  override removeItem(key: string): void {
+    super.removeItem(key);
+    this.#onLeft(key);
   }
 
   /** The next message of that user and channel counts as called now, so that the rule `in-order` demands the order of writing. */
-  override removeItem(key: string): void {
-    super.removeItem(key);
+  #onLeft(key: string): void {
     const write = this.#writes.get(key);
     if (write?.returnedAt !== NEVER) return;
     write.returnedAt = Math.max(write.calledAt, this.#ports.now());
