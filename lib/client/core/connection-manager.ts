@@ -30,6 +30,8 @@ interface PlannedMove {
   readonly deadlineAt: number;
 }
 
+const UNSERVED = 'the node cannot serve this client';
+
 export class ConnectionManager {
   state: ClientState = { state: 'connecting', reason: 'not started' };
   main: Connection | null = null;
@@ -48,6 +50,8 @@ export class ConnectionManager {
   #plannedMove: PlannedMove | null = null;
   /** The next connection inherits this one's `timeouts` and `pingsMax`, which reflect how slow the network is. */
   #previous: Connection | undefined;
+  /** Until then new connections ask for `relay`, because a redirect may lead back to a node that cannot serve this client. */
+  #relayUntil = 0;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, core: ManagedCore) {
     this.#relay = options.relay ?? false;
@@ -139,6 +143,22 @@ export class ConnectionManager {
       at: now + m.afterMs,
       deadlineAt: now + m.afterMs + m.deadlineMs,
     };
+  }
+
+  /** The node cannot serve this client. The client keeps its connection, which may work in part, until it has a better one. */
+  onUnserved(c: Connection, now: number): void {
+    const selector = this.#nodeSelector;
+    this.#relayUntil = now + TIMEOUTS.avoidNodeMs;
+    selector.avoid(c.nodeUrl, now);
+    // otherwise `url` may be a healthy node that has redirected a request over HTTP
+    if (c.relay || c.phase !== 'ready') selector.avoid(c.url, now);
+    if (c === this.next) this.#closeAsLost(c, UNSERVED, now);
+    const main = this.readyMain;
+    if (!main || this.next || this.#plannedMove?.reason === UNSERVED || !selector.avoids(main.nodeUrl, now)) return;
+    const url = selector.findAlternative(now);
+    if (url === undefined) return;
+    const at = now + this.#ports.random.next() * main.spreadMs;
+    this.#plannedMove = { reason: UNSERVED, url, relay: true, at, deadlineAt: at + TIMEOUTS.moveMs };
   }
 
   onLost(c: Connection, code: number, reason: string, now: number): void {
@@ -268,7 +288,7 @@ export class ConnectionManager {
 
   #connect(now: number): void {
     if (this.#core.isClosed) return;
-    this.main = this.#open({ url: this.#nodeSelector.pick(now), relay: this.#relay }, now);
+    this.main = this.#open({ url: this.#nodeSelector.pick(now), relay: this.#relay || now < this.#relayUntil }, now);
   }
 
   #open(target: Pick<ConnectionTarget, 'url' | 'relay' | 'redirects'>, now: number): Connection {

@@ -1,6 +1,6 @@
 /** One connection of a client or publisher: its phases, when to ping it, and how to react when it is closed. */
 
-import { CLOSE, ERRORS, type ErrorCode } from '../../base/errors.js';
+import { CLOSE, ERRORS, type ErrorBody, type ErrorCode } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ClientMessage, ServerMessageOf } from '../../wire/messages.js';
 import { CLIENT_LIMITS } from './limits.js';
@@ -190,6 +190,11 @@ export function reactionToClose(code: number): 'elsewhere' | 'later' | 'token' |
   if (code >= 4300 && code < 4400) return 'elsewhere';
   if (code >= 4400 && code < 4500) return 'stop';
   return 'later';
+}
+
+/** Whether the error says that this node cannot serve the client, although another node may. */
+export function isUnservedError({ code }: ErrorBody): boolean {
+  return code === 'unavailable' || code === 'copies';
 }
 
 /** The error for a close code after which the client must not reconnect. The code is 4,000 + its HTTP status. */

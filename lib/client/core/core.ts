@@ -4,15 +4,15 @@
  */
 
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../base/errors.js';
-import type { After, ServerMessage } from '../../wire/messages.js';
+import type { After, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
 import { BaseCore } from './base-core.js';
 import type { ChannelMembers } from './channel-members.js';
 import { ChannelReaders } from './channel-readers.js';
-import type { Connection } from './connection.js';
+import { type Connection, isUnservedError } from './connection.js';
 import { ConnectionManager, type ManagedCore } from './connection-manager.js';
 import type { PublishLimits } from './limits.js';
 import { PendingQueries, type Query, type QueryDone, type QueryRequest } from './pending-queries.js';
-import type { ClientCoreOptions, ClientPorts, ClientState, ExportedState } from './ports.js';
+import type { ClientCoreOptions, ClientPorts, ClientState, ConnectionId, ExportedState } from './ports.js';
 
 const PUBLISH_LIMITS: PublishLimits = { windowMax: 1_024, queueMax: 16_384, queuesMax: 1_024 };
 
@@ -94,6 +94,15 @@ export class ClientCore extends BaseCore implements ManagedCore {
 
   // events of connections
 
+  /** Over HTTP, a client that reads no channel learns only from its publishes that the node is cut off. */
+  override onMessage(conn: ConnectionId, m: ServerMessage, now: number): void {
+    super.onMessage(conn, m, now);
+    if (m.type !== 'published') return;
+    const c = this.connections.get(conn);
+    if (c?.channels.size === 0 && m.results.some((result) => 'error' in result && result.error.code === 'copies'))
+      this.manager.onUnserved(c, now);
+  }
+
   protected greeting(c: Connection): { user?: string; after?: After } {
     const { user, hasApiKey } = this.#options;
     // with the API key, the node has already subscribed to the user's channel, and `after` would make it answer twice
@@ -151,15 +160,22 @@ export class ClientCore extends BaseCore implements ManagedCore {
       case 'presence':
         return this.#queries.onAnswer(m);
       case 'error':
-        if (m.ref !== undefined) return this.#queries.onError(m.ref, m.error, now);
-        if (m.channel !== undefined) return this.readers.onRefused(c, m.channel, m.error, now);
-        return this.#ports.onProblem(m.error);
+        return this.#onError(c, m, now);
       case 'members':
       case 'members-changed':
         return this.readers.onMembers(m);
       default:
         m.type satisfies 'published' | 'pong';
     }
+  }
+
+  #onError(c: Connection, { ref, channel, error }: ServerMessageOf<'error'>, now: number): void {
+    if (ref === undefined && channel !== undefined) return this.readers.onRefused(c, channel, error, now);
+    // the application loses nothing if only a move fails
+    const endsMove = isUnservedError(error) && c === this.manager.next;
+    if (isUnservedError(error)) this.manager.onUnserved(c, now);
+    if (ref !== undefined) this.#queries.onError(ref, error, now);
+    else if (!endsMove) this.#ports.onProblem(error);
   }
 
   get #mainId(): number | null {

@@ -36,9 +36,15 @@ export class NodeSelector {
   }
 
   pick(now: number): string {
-    // if all addresses are avoided, the loop ends at the one where it began
-    for (let i = 0; i < this.#urls.length && this.avoids(this.#urls[this.#index]!, now); i++) this.#selectNext();
+    // if all addresses are avoided, take the one that failed longest ago
+    const at = Math.max(now, Math.min(...this.#urls.map((url) => this.#avoidedUntil.get(url) ?? 0)));
+    while (this.avoids(this.#urls[this.#index]!, at)) this.#selectNext();
     return this.#urls[this.#index]!;
+  }
+
+  /** The first known address that is not avoided. */
+  findAlternative(now: number): string | undefined {
+    return [...this.#fallbacks, ...this.#configured].find((url) => !this.avoids(url, now));
   }
 
   /** A configured address other than `url`; if there is none, `url` itself, because a load balancer may choose another node. */

@@ -163,7 +163,10 @@ export class PublisherCore extends BaseCore {
       if (isJustOpening) return null;
     }
     for (const c of this.connections.values()) if (c.phase === 'ready') return c;
-    for (const url of this.#options.urls) this.#connectIfDue(url, now);
+    const configured = this.#options.urls.map((url) => this.#connectIfDue(url, now));
+    // a node that is cut off refuses connections, but its table still names it as an owner
+    if (configured.every(({ tries }) => tries > 0))
+      for (const { url } of this.#table?.nodes ?? []) this.#connectIfDue(url, now);
     return null;
   }
 

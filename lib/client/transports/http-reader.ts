@@ -9,6 +9,7 @@ import { TIMEOUTS } from '../../base/timeouts.js';
 import type { After, PresenceRequest, ServerMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
 import { formatStreamPosition } from '../../wire/position/stream-position.js';
+import { isUnservedError } from '../core/connection.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, decodeFrame } from './json.js';
 import { messagesOf, type PollAnswer, positionAt } from './poll-answer.js';
@@ -252,12 +253,17 @@ export class HttpReader {
   }
 
   async #onRefusal(batch: Batch, response: Response): Promise<void> {
-    const { error, closeCode } = await refusalOf(response);
+    const { error, closeCode, isFromNode } = await refusalOf(response);
     const [channel] = batch[0]!;
     // an earlier release (405) or a proxy (`CLOSED_ABNORMALLY`) may only refuse POST, so try GET
     if (this.#mayPost && (response.status === 405 || closeCode === CLOSED_ABNORMALLY)) {
       this.#avoidPostUntil = performance.now() + POST_RETRY_MS;
       return;
+    }
+    if (isFromNode && isUnservedError(error)) {
+      // after a redirect, the core first has to learn which node has answered
+      this.#host.onReading(response);
+      this.#host.deliver({ type: 'error', error });
     }
     // a 400 or a 403 may be caused by a single channel
     const concernsChannel = closeCode === CLOSE.badFrame || closeCode === CLOSE.forbidden;
