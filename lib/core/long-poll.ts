@@ -39,7 +39,7 @@ export interface LongPollRequest extends ClientAccess {
 
 /** `M`: the type of messages in the answer. */
 export interface LongPollPorts<M> {
-  readonly core: Pick<Core, 'history' | 'openSession' | 'permissions'>;
+  readonly core: Pick<Core, 'channels' | 'history' | 'openSession' | 'permissions'>;
   now(): number;
   render(entry: Entry): M;
   /** Must call `onTimer` after this time, and replaces an earlier timer. */
@@ -85,6 +85,10 @@ export class LongPoll<M> implements SessionSink {
 
   start(): void {
     const { positions, after, starts, hasMismatchedPosition } = this.#request;
+    for (const channel of positions.channels) {
+      const error = this.#ports.core.channels.health.whyCannotRead(channel);
+      if (error !== null) return this.onUnserved(error);
+    }
     if (hasMismatchedPosition) for (const channel of positions.channels) this.gaps.push({ channel, reason: 'unknown' });
     if ((after === 'now' && starts === undefined) || hasMismatchedPosition) this.#waitForMessages();
     else this.#catchUp();
@@ -195,7 +199,7 @@ export class LongPoll<M> implements SessionSink {
   }
 
   #openSession(sink: SessionSink): void {
-    const isOnlyForPresence = sink === DISCARDING_SINK || this.#isFinished;
+    const isOnlyForPresence = sink !== this || this.#isFinished;
     const { user, address = '', grants, firstConnectedAt, info = '', positions } = this.#request;
     const { core, now } = this.#ports;
     const startOf = (channel: string): After =>
@@ -299,6 +303,10 @@ export class LongPoll<M> implements SessionSink {
     this.finish((refusal === undefined ? plainError('draining') : new HalodError(refusal, reason)).toBody());
   }
 
+  onUnserved(error: HalodError): void {
+    this.finish(error.toBody());
+  }
+
   /** The app must authorize the client again. Ending this poll is enough, because each poll is authorized. */
   refresh(): void {
     this.#finishSoon();
@@ -313,7 +321,8 @@ export class LongPoll<M> implements SessionSink {
 
   onTimer(): void {
     if (this.#isFinished) return;
-    if (this.#isCatchingUp) return this.#openSession(DISCARDING_SINK);
+    if (this.#isCatchingUp)
+      return this.#openSession({ ...DISCARDING_SINK, onUnserved: (error) => this.onUnserved(error) });
     if (this.#request.positions.isComplete) return this.finish(null);
     if (this.#awaitsPositions) return this.finish(plainError('timeout').toBody());
     this.#awaitsPositions = true;

@@ -20,6 +20,7 @@ function startPoll(cluster: TestCluster) {
     { ...request, positions: new StreamPositions([...CHANNELS, '@ann']), after: 'start', hasMismatchedPosition: false },
     {
       core: {
+        channels: core.channels,
         permissions: core.permissions,
         openSession: (...args) => core.openSession(...args),
         history: (...read) => void reads.push(read),

@@ -1,96 +1,116 @@
 /**
- * Sends an error to clients whose subscriptions this node cannot serve. That happens if the owner is alive but
- * unreachable (a third node can relay publishes, but not feeds), if this node still waits for its cluster, or if it has
- * too few peers to confirm what a channel holds.
+ * Sends an error to the clients that this node cannot serve (log/health.ts), and disconnects them, so that they try another node.
+ * The error names no channel, because that would end a subscription, which continues once the fault is over.
  */
 
 import { CLOSE, HalodError } from '../../base/errors.js';
-import type { NodeId } from '../../wire/ids.js';
-import { isLive } from '../cluster/membership/types.js';
-import type { FeedReader } from '../delivery/feed/reader.js';
 import type { DeliveryParts } from '../delivery/parts.js';
 import { COST, type Work } from '../runtime/slices.js';
-import { NOT_URGENT } from '../runtime/timers.js';
-import { type Session, SessionReader } from './session/session.js';
+import { NEVER, NOT_URGENT } from '../runtime/timers.js';
+import type { Session } from './session/session.js';
+import type { Sessions } from './session/sessions.js';
 
-const CHECK_INTERVAL_MS = 500;
-/** How long a problem must last before clients get the error. By then an unreachable member that has died would be suspected. */
+const CHECK_INTERVAL_MS = 250;
+/** For this long, missing nodes may just be starting or restarting. */
 const GRACE_MS = 3_000;
-/** A client that is still not served this long after it got the error is disconnected, so that it can try another node. */
-const DISCONNECT_AFTER_MS = 5_000;
+/** A client that still gets some of its channels has this long to move without a break. */
+const MOVE_MS = 2_000;
 
 const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
-const NO_COPIES = new HalodError('copies', 'too few nodes are up to confirm what a subscribed channel holds');
+
+/** What happens to a session that is not served. Both times count from when that was first noticed. */
+interface Treatment {
+  readonly error: HalodError;
+  readonly notifyAfterMs: number;
+  readonly closeAfterMs: number;
+}
+
+interface UnservedSession {
+  readonly since: number;
+  sentError?: HalodError;
+}
+
+interface ReachabilityParts extends DeliveryParts {
+  readonly sessions: Pick<Sessions, 'admitted'>;
+}
 
 export class Reachability {
-  readonly #parts: DeliveryParts;
-  #unreachableSince = new Map<NodeId, number>();
-  /** The sessions that are not served, and when they got the error. */
-  #notifiedAt = new Map<Session, number>();
-  #startedAt: number | undefined;
-  #isNotifying = false;
+  readonly #parts: ReachabilityParts;
+  #unserved = new Map<Session, UnservedSession>();
+  #outage: { readonly since: number; hasWarned: boolean } | null = null;
+  #isScanning = false;
 
-  constructor(parts: DeliveryParts) {
+  constructor(parts: ReachabilityParts) {
     this.#parts = parts;
     parts.timers.every(CHECK_INTERVAL_MS, (now) => this.#check(now), NOT_URGENT);
   }
 
+  get #hasNoCluster(): boolean {
+    return this.#parts.placement.table.members.length === 0;
+  }
+
   #check(now: number): void {
-    if (this.#isNotifying) return;
-    this.#startedAt ??= now;
-    const { placement, channels, slices } = this.#parts;
-    const { table } = placement;
-    const cutOff = this.#findCutOff(now);
-    const isCutOff = ({ channel }: FeedReader): boolean => cutOff.has(table.ownerOf(table.slotOf(channel))!);
-    const isOverdue = ({ hasStarted, attachedAt }: FeedReader): boolean => !hasStarted && now - attachedAt >= GRACE_MS;
-    const hasNoCluster = table.members.length === 0 && now - this.#startedAt >= GRACE_MS;
-    if (hasNoCluster) slices.start(this.#notify(() => true, NO_CLUSTER, now));
-    else if (cutOff.size > 0) slices.start(this.#notify(isCutOff, noLinkTo(cutOff), now));
-    else if (channels.copies.refusesPublishes) slices.start(this.#notify(isOverdue, NO_COPIES, now));
-    else this.#notifiedAt.clear();
+    if (this.#isScanning) return;
+    const { health, slices } = this.#parts;
+    this.#trackOutage(now);
+    if (this.#hasNoCluster || this.#outage !== null || health.unreachableMembers.size > 0)
+      slices.start(this.#scan(now));
+    else this.#unserved.clear();
   }
 
-  #findCutOff(now: number): Set<NodeId> {
-    const previous = this.#unreachableSince;
-    this.#unreachableSince = new Map();
-    const cutOff = new Set<NodeId>();
-    for (const id of this.#parts.network.unreachable) {
-      const member = this.#parts.membership.get(id);
-      if (member === undefined || !isLive(member)) continue;
-      const since = previous.get(id) ?? now;
-      this.#unreachableSince.set(id, since);
-      if (member.state === 'suspect' || now - since < GRACE_MS) continue;
-      cutOff.add(id);
-      this.#parts.ports.onUnreachable?.(id, member.record.url);
-    }
-    return cutOff;
+  #trackOutage(now: number): void {
+    const { health, ports } = this.#parts;
+    const error = this.#hasNoCluster ? null : health.outage;
+    this.#outage = error && (this.#outage ?? { since: now, hasWarned: false });
+    if (this.#outage === null || this.#outage.hasWarned || now - this.#outage.since < GRACE_MS) return;
+    this.#outage.hasWarned = true;
+    ports.warn?.(`${error!.message}, so publishes are refused; check the other nodes and the network between them`);
   }
 
-  /** The error names no channel, because that would end the subscription, which continues once the link is back. */
-  *#notify(isUnserved: (reader: FeedReader) => boolean, error: HalodError, now: number): Work {
-    this.#isNotifying = true;
-    const { feeds } = this.#parts;
-    const previous = this.#notifiedAt;
-    this.#notifiedAt = new Map();
-    for (const channel of feeds.channels()) {
-      for (const reader of feeds.readersOf(channel)) {
-        yield COST.check;
-        // a subscription of the app has no other node to try, and the app gets the node's warning
-        if (!(reader instanceof SessionReader) || !reader.isClient || !isUnserved(reader)) continue;
-        this.#notifiedAt.set(reader.session, previous.get(reader.session) ?? now);
-      }
+  *#scan(now: number): Work {
+    this.#isScanning = true;
+    const previous = this.#unserved;
+    this.#unserved = new Map();
+    for (const session of this.#parts.sessions.admitted) {
+      const unserved = previous.get(session) ?? { since: now };
+      const channels = session.readers().map(({ channel }) => channel);
+      const treatment = this.#treatmentOf(channels, unserved.since);
+      if (treatment !== null) this.#unserved.set(session, unserved);
+      const hasSent = treatment !== null && apply(treatment, session, unserved, now);
+      yield (hasSent ? COST.send : COST.check) + channels.length * COST.check;
     }
-    for (const [session, notifiedAt] of this.#notifiedAt) {
-      const isNewlyUnserved = notifiedAt === now;
-      if (isNewlyUnserved) session.send({ type: 'error', error: error.toBody() });
-      else if (now - notifiedAt >= DISCONNECT_AFTER_MS) session.closeAfterAnswers(CLOSE.draining, error.message, now);
-      yield COST.send;
+    this.#isScanning = false;
+  }
+
+  /** Returns null if this node can serve a session that reads these channels. */
+  #treatmentOf(channels: readonly string[], since: number): Treatment | null {
+    const { health } = this.#parts;
+    if (this.#hasNoCluster) return { error: NO_CLUSTER, notifyAfterMs: GRACE_MS, closeAfterMs: GRACE_MS + MOVE_MS };
+    const { outage } = health;
+    if (health.isCutOff) return { error: outage!, notifyAfterMs: 0, closeAfterMs: 0 };
+    for (const channel of channels) {
+      const error = health.whyCannotRead(channel);
+      if (error !== null) return { error, notifyAfterMs: 0, closeAfterMs: MOVE_MS };
     }
-    this.#isNotifying = false;
+    if (outage === null || this.#outage === null) return null;
+    // The other nodes seem to be down, but a firewall may reject only this node. So each client is sent away once. One that comes
+    // during the outage has probably found no better node, and stays for history, presence and messages that are not stored.
+    const cameDuringOutage = since > this.#outage.since;
+    return { error: outage, notifyAfterMs: GRACE_MS, closeAfterMs: cameDuringOutage ? NEVER : GRACE_MS + MOVE_MS };
   }
 }
 
-function noLinkTo(owners: ReadonlySet<NodeId>): HalodError {
-  const ids = [...owners].slice(0, 3).join(' or ');
-  return new HalodError('unavailable', `this node cannot reach the node that owns a subscribed channel: ${ids}`);
+/** Returns whether it has sent anything. */
+function apply(treatment: Treatment, session: Session, unserved: UnservedSession, now: number): boolean {
+  const { error, notifyAfterMs, closeAfterMs } = treatment;
+  const { sink } = session;
+  const mustNotify = now - unserved.since >= notifyAfterMs && unserved.sentError?.code !== error.code;
+  if (mustNotify) {
+    unserved.sentError = error;
+    if (sink.onUnserved) sink.onUnserved(error);
+    else session.send({ type: 'error', error: error.toBody() });
+  }
+  const mustClose = now - unserved.since >= closeAfterMs && !sink.onUnserved;
+  if (mustClose) session.closeAfterAnswers(CLOSE.draining, error.message, now);
+  return mustNotify || mustClose;
 }

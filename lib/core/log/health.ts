@@ -59,6 +59,12 @@ export class ClusterHealth {
     return new HalodError('unavailable', `this node cannot reach the node that owns a subscribed channel: ${owner}`);
   }
 
+  /** `whyCannotReach` for the channel's owner. */
+  whyCannotRead(channel: string): HalodError | null {
+    const { table, self } = this.#copies;
+    return this.whyCannotReach(table?.ownerOf(table.slotOf(channel)) ?? self.id);
+  }
+
   /**
    * Whether this node is cut off from nodes that may be serving without it. It cannot tell that from a fault that has silenced
    * them all. So the answer is yes only for a limited time, or the load balancer might be left without any node for good.

@@ -15,6 +15,8 @@ export interface AppSessionPorts {
   onEntry(entry: Entry): void;
   /** Everything except entries, such as `subscribed`, `gap` or an error. */
   onControl(message: ServerMessage): void;
+  /** The node cannot serve the channel for now. The session continues once it can. */
+  onUnserved?(error: HalodError): void;
   /** The node is leaving its cluster. */
   onDetached(): void;
 }
@@ -53,6 +55,10 @@ export class AppSession implements SessionSink {
     // without a user or a token, a session is only closed by a drain or because the node has reached a limit
     if (code === CLOSE.draining) this.#defer(() => this.#ports.onDetached());
     else this.send({ type: 'error', error: new HalodError('too-many', reason).toBody() });
+  }
+
+  onUnserved({ code, message }: HalodError): void {
+    this.#defer(() => this.#ports.onUnserved?.(new HalodError(code, message)));
   }
 
   onUnexpectedError(error: unknown): void {

@@ -29,6 +29,8 @@ export interface AppSubscriptionEvents<T = unknown, Value = unknown> {
   gap: [gap: { readonly reason: GapReason; readonly position: string }];
   /** The subscription is active. Emitted again after each pause. `recovered`: no message is missing. */
   subscribed: [subscribed: { readonly position: string; readonly recovered: boolean }];
+  /** The node cannot serve the channel for now. The subscription stays open, and continues where it was once the fault is over. */
+  unavailable: [error: HalodError];
   error: [error: Error];
   close: [];
 }
@@ -153,6 +155,7 @@ export class AppSubscription<T = unknown, Value = unknown>
     this.#session = new AppSession(this.channel, this.#after, this.#context(), {
       onEntry: (entry) => this.#onEntry(entry),
       onControl: (message) => this.#onControl(message),
+      onUnserved: (error) => emitIsolated(this, 'unavailable', error),
       onDetached: () => this.#stopReading('detached'),
     });
   }

@@ -252,8 +252,10 @@ export function live({ response }: UnidentifiedCall): void {
 }
 
 export function ready({ response }: UnidentifiedCall, { core }: NodeContext): void {
-  if (core.state === 'serving') return sendJson(response, 200, '{"ready":true}');
-  throw plainError(core.state === 'draining' || core.state === 'left' ? 'draining' : 'starting');
+  const { state, channels } = core;
+  if (state !== 'serving') throw plainError(state === 'draining' || state === 'left' ? 'draining' : 'starting');
+  if (channels.health.shouldLeaveBalancer) throw channels.health.outage;
+  sendJson(response, 200, '{"ready":true}');
 }
 
 export async function metrics({ response, port }: Call): Promise<void> {

@@ -121,7 +121,16 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
     'Number of nodes that the cluster needs; every node reports the same value',
     (_, cluster) => cluster.wanted.nodes,
   ],
-  ['halod_ready', '1 while this node serves clients', ({ core }) => Number(core.state === 'serving')],
+  [
+    'halod_ready',
+    '1 while this node serves clients',
+    ({ core }) => Number(core.state === 'serving' && core.channels.health.outage === null),
+  ],
+  [
+    'halod_unreachable_members',
+    'members that this node cannot reach, and that are not declared failed',
+    ({ core }) => core.channels.health.unreachableMembers.size,
+  ],
 ];
 
 function countLostMembers({ core: { membership } }: NodeContext): number {

@@ -25,6 +25,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
       { ...rest, user, grants, firstConnectedAt, info },
       {
         core: {
+          channels: core.channels,
           permissions: core.permissions,
           openSession: (...args) => core.openSession(...args),
           // the core may answer during a call of another client, which must not get this poll's errors

@@ -51,7 +51,7 @@ export class Sessions implements SessionHost {
 
   open(sink: SessionSink, request: SessionRequest, now: number): Session {
     const session = new Session(this, sink, request);
-    if (closeIfRevoked(session, this.parts.permissions, now)) return session;
+    if (closeIfRevoked(session, this.parts.permissions, now) || this.#closeIfCutOff(session)) return session;
     // this session missed a `refresh` that came after the app's decisions
     if (this.parts.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
     // an anonymous client gets its node when it subscribes, or at once if this one is full. An app is exempt: it may never read
@@ -61,6 +61,15 @@ export class Sessions implements SessionHost {
     if (mayEnter) this.#admit(session, now);
     else this.#waiting.add(session, request.user, request.address ?? '');
     return session;
+  }
+
+  /** Refuses the client before `connected`, so that it does not give up another connection for this one. */
+  #closeIfCutOff(session: Session): boolean {
+    const error = this.parts.health.whyCannotReach(this.parts.self);
+    if (error === null || session.isHidden || session.isOnlyForPresence) return false;
+    session.send({ type: 'error', error: error.toBody() });
+    session.close(CLOSE.draining, error.message);
+    return true;
   }
 
   keepForLater(session: Session, message: ClientMessage): void {
@@ -175,7 +184,8 @@ export class Sessions implements SessionHost {
   /** Sends clients the URLs to connect to if this node dies, unless they have them already. */
   updateFallbacks(now: number): void {
     this.#announcedSpreadMs = this.spreadMs();
-    this.#toNotify = [...this.admitted];
+    // in an outage, clients may still reach the nodes that this one has lost
+    this.#toNotify = this.parts.health.outage === null ? [...this.admitted] : [];
     this.#notifyTimer.setAtLatest(now + NOTIFY.pauseMs);
   }
 

@@ -1,5 +1,6 @@
 /** The interface between a session and its connection. */
 
+import type { HalodError } from '../../../base/errors.js';
 import type { Entry } from '../../../wire/entry/entry.js';
 import type { After, ServerMessage } from '../../../wire/messages.js';
 import type { Grants } from '../../delivery/grants.js';
@@ -29,6 +30,8 @@ export interface SessionSink {
   onAppRequest?(text: string): void;
   /** Handles an error while a session that had to wait is admitted, or in its first messages. If absent, it is thrown. */
   onUnexpectedError?(error: unknown): void;
+  /** This node cannot serve the session for now. If absent, the client gets the error as a message, and is then disconnected. */
+  onUnserved?(error: HalodError): void;
   /** Closes the connection after everything that was sent before. */
   close(code: number, reason: string): void;
 }
