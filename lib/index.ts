@@ -32,7 +32,7 @@ export type {
 export type { CloseOptions, NodeEvents } from './node/events.js';
 export type { Node } from './node/node.js';
 export type { Consumer } from './reader/consumer.js';
-export type { ConsumeOptions, GroupChannels, GroupGap } from './wire/client/groups.js';
+export type { ConsumeOptions, GroupChannels, GroupGap, WorkContext } from './wire/client/groups.js';
 export type {
   ChannelInfo,
   ChannelList,

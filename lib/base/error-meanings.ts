@@ -23,6 +23,7 @@ export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {
   exists: 'the key has a value, so `ifAbsent` stored nothing',
   'keys-full':
     "the channel has as many keys as it may keep, or the memory for keys, or the user's share of it, is full; nothing was stored",
+  'lease-lost': "a worker's lease has ended, and its messages may be with another worker",
   'not-upgraded': 'keys and edits need halod 1.0.0-rc.2 or later on every node; finish the upgrade first',
   aborted: 'the channel was ended with an error; the error text says which',
   'publisher-unknown': 'this node does not know the publisher session; its last messages may or may not be stored',

@@ -23,6 +23,7 @@ export const ERRORS = {
   deleted: { status: 409, retry: false },
   exists: { status: 409, retry: false },
   'keys-full': { status: 409, retry: false },
+  'lease-lost': { status: 409, retry: false },
   'not-upgraded': { status: 409, retry: false },
   aborted: { status: 409, retry: false },
   'publisher-unknown': { status: 409, retry: false },

@@ -37,6 +37,12 @@ export const TIMEOUTS = {
   /** Added to `queryMs` while the node that has the request is connected, because its answer may be arriving slowly. */
   slowAnswerMs: 80_000,
 
+  // groups
+  /** A node answers a call about a group within this time, or says why it cannot. A worker's wait goes on while the group's owner answers. */
+  groupCallMs: 9_000,
+  /** The same for a renewal. It is below `suspectMs`, so that a worker can tell a silent owner from a silent node of its own. */
+  renewalMs: 1_000,
+
   // a connection
   /** A client's initial timeout for opening a socket: longer than most handshakes, but short enough for a waiting user. */
   openMs: 5_000,

@@ -22,6 +22,6 @@ export function publisher(urls: string | readonly string[], options?: PublisherO
 }
 
 export type { Consumer } from '../reader/consumer.js';
-export type { ConsumeOptions, GroupChannels, GroupGap } from '../wire/client/groups.js';
+export type { ConsumeOptions, GroupChannels, GroupGap, WorkContext } from '../wire/client/groups.js';
 export * from './browser.js';
 export type { ServerPublisher as Publisher };

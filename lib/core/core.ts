@@ -24,7 +24,7 @@ import type { ChannelLocation, ClusterInfo } from './cluster/cluster-info.js';
 import type { Home } from './cluster/directory.js';
 import { countMachines, type DialFailure, isLive, type LinkDownReason } from './cluster/membership/types.js';
 import type { HistoryQueries } from './delivery/history/history-queries.js';
-import type { Acknowledgement, GroupStatus, WorkBatch } from './features/groups/calls.js';
+import type { Acknowledgement, BatchRenewal, GroupStatus, WorkBatch, WorkerTerms } from './features/groups/calls.js';
 import type { GroupSettings } from './features/groups/storage.js';
 import type { PatternStatePage } from './features/patterns/questions.js';
 import type { PatternPage, PatternQuery } from './features/patterns/reads.js';
@@ -356,8 +356,19 @@ export class Core {
     this.#runAppCall(now, () => this.#parts.groupCalls.delete(group, answer));
   }
 
-  nextBatch(group: string, limit: number, waitMs: number, answer: ResultCallback<WorkBatch>, now: number): () => void {
-    return this.#runAppCall(now, () => this.#parts.groupCalls.next(group, limit, waitMs, answer));
+  nextBatch(
+    group: string,
+    limit: number,
+    waitMs: number,
+    answer: ResultCallback<WorkBatch>,
+    now: number,
+    terms: WorkerTerms = {},
+  ): () => void {
+    return this.#runAppCall(now, () => this.#parts.groupCalls.next(group, limit, waitMs, terms, answer));
+  }
+
+  renewLease(group: string, renewal: BatchRenewal, answer: ResultCallback<number>, now: number): void {
+    this.#runAppCall(now, () => this.#parts.groupCalls.renew(group, renewal, answer));
   }
 
   acknowledgeBatch(group: string, acknowledgement: Acknowledgement, answer: ResultCallback<void>, now: number): void {

@@ -1,47 +1,61 @@
 /**
- * The worker behind `consume`, in the publisher and in the node. It fetches a batch, runs the handler, and acknowledges.
- * The batch is leased: if it is not acknowledged within the lease, other workers of the group get its messages.
+ * The worker behind `consume`, in the publisher and in the node. It fetches a batch whenever a handler is free, so it may have many.
+ * handler-pool.ts runs their messages, and leased-batch.ts tells the group about them.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { HalodError } from '../base/errors.js';
 import { warnOfMisspellings } from '../base/misspelling.js';
 import { ceilingMs } from '../base/retry.js';
-import type { ConsumeOptions, GroupBatch, GroupChannels, GroupGap, WorkHandler } from '../wire/client/groups.js';
+import type {
+  ConsumeOptions,
+  GroupBatch,
+  GroupChannels,
+  GroupGap,
+  GroupInfo,
+  WorkHandler,
+} from '../wire/client/groups.js';
 import { hintAtPatterns } from '../wire/client/pattern-pages.js';
 import type { WireMessage } from '../wire/messages.js';
+import type { GroupLink } from './group-link.js';
+import { HandlerPool } from './handler-pool.js';
+import { LeasedBatch, type LeasedBatchPorts } from './leased-batch.js';
 
-const OPTIONS = ['lease', 'limit', 'onGap', 'onError'];
-const BATCH_WAIT_S = 10;
+const OPTIONS = ['concurrency', 'timeout', 'whenFull', 'lease', 'limit', 'onGap', 'onError'];
+const DEFAULTS = { limit: 100, leaseS: 8, timeoutS: 600 } as const;
+/** It is short, because a stalled node is only noticed once the wait is over. */
+const BATCH_WAIT_S = 2;
 const RETRY_BASE_MS = 50;
-const RETRY_CAP_MS = 2_000;
-/** Handlers begin only within this fraction of the lease, so that each has most of the lease to finish. */
-const BEGIN_SHARE = 0.1;
-/** A handler that is still running after this fraction of the lease counts as failed. */
-const END_SHARE = 0.9;
+const RETRY_CAP_MS = 1_000;
+/** Leases and handlers are checked this often. So a message that is done before the rest of its batch is reported within this time. */
+const TICK_MS = 20;
+/** A tick that is this late means that the event loop was blocked. */
+const BLOCKED_MS = 500;
 /** `close` waits this long for a batch that may be on its way, because a lost one would stay leased. */
 const LAST_BATCH_MS = 250;
-/** Fewer failures in a row are not reported, because they are normal when a node leaves. */
-const FAILURES_TO_REPORT = 5;
-
-/** The calls that a worker makes for its group, with the fields of their HTTP bodies. Each rejects with a HalodError. */
-export interface GroupLink {
-  put(settings: object): Promise<unknown>;
-  next(request: { limit: number | undefined; wait: number }, signal: AbortSignal): Promise<GroupBatch>;
-  ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;
-}
+/** `close` waits this long for a handler that has called it, and that may be waiting for it in turn. */
+const OWN_HANDLER_MS = 1_000;
+/** A busy worker whose group is gone waits this long for its handlers, so that they do not run beside those of the new group. */
+const CREATE_AGAIN_MS = 5_000;
+/** A call is reported once it has failed this often or for this long. Less is normal when a node leaves. */
+const REPORT_AFTER = { failures: 5, ms: 8_000 } as const;
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export class Consumer {
   readonly #name: string;
   readonly #link: GroupLink;
-  readonly #handler: WorkHandler;
   readonly #options: ConsumeOptions;
-  readonly #groupCreated: Promise<unknown>;
+  readonly #groupCreated: Promise<GroupInfo>;
   readonly #ended: Promise<void>;
   readonly #abort = new AbortController();
+  /** Null until the group exists. */
+  #pool: HandlerPool | null = null;
+  /** From their arrival until they are acknowledged. */
+  readonly #batches = new Set<LeasedBatch>();
+  #isTicking = false;
   #isClosing = false;
-  /** The last batch's acknowledgement, which never rejects. The next batch is fetched meanwhile. */
-  #pendingAck: Promise<unknown> | undefined;
+  /** Resolve the promises of `#until`. */
+  readonly #waiters: (() => void)[] = [];
 
   /** The consumer adds itself to `open`, and removes itself when it has ended. */
   constructor(
@@ -54,22 +68,19 @@ export class Consumer {
   ) {
     if (typeof handler !== 'function' || typeof reads !== 'object' || reads === null || Array.isArray(reads))
       throw new HalodError('bad-request', 'call it as consume(name, { match } or { channels }, handler)');
-    if (options.limit !== undefined && !(Number.isInteger(options.limit) && options.limit > 0))
-      throw new HalodError('bad-request', 'limit must be a whole number above 0');
-    warnOfMisspellings(Object.keys(options), OPTIONS, `consume takes ${OPTIONS.join(', ')}`);
+    checkOptions(options);
     if ('channels' in reads && Array.isArray(reads.channels))
       for (const name of reads.channels) hintAtPatterns(`${name}`);
     this.#name = name;
     this.#link = link;
-    this.#handler = handler as WorkHandler;
     this.#options = options;
-    const create = () => this.#retry(() => link.put({ lease: options.lease, ...reads }));
-    this.#groupCreated = create();
-    this.#ended = this.#run(create)
+    this.#groupCreated = this.#create(reads);
+    this.#ended = this.#groupCreated
+      .then((group) => this.#run(group, reads, handler as WorkHandler))
       .catch((error: HalodError) => {
         if (!this.#isClosing) this.#report(new HalodError(error.code, `the worker has stopped: ${error.message}`));
       })
-      .finally(() => this.#pendingAck)
+      .finally(() => this.#until(() => this.#isIdle))
       .finally(() => open.delete(this));
     open.add(this);
   }
@@ -82,73 +93,110 @@ export class Consumer {
   /** Waits for the handlers that have begun, and acknowledges their messages. The rest goes to other workers. */
   async close(): Promise<void> {
     this.#isClosing = true;
+    const isInHandler = this.#pool?.close();
+    this.#onChange();
     await waitAtMost(LAST_BATCH_MS, this.#ended);
     this.#abort.abort();
-    await this.#ended;
+    if (!isInHandler) return this.#ended;
+    await this.#until(() => this.#pool!.hasOnlyClosers);
+    await waitAtMost(OWN_HANDLER_MS, this.#ended);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  async #run(create: () => Promise<unknown>): Promise<void> {
-    await this.#groupCreated;
-    const next = () => this.#link.next({ limit: this.#options.limit, wait: BATCH_WAIT_S }, this.#abort.signal);
+  get #isIdle(): boolean {
+    return this.#batches.size === 0 && this.#pool?.isEmpty !== false;
+  }
+
+  #create(reads: GroupChannels): Promise<GroupInfo> {
+    const { lease, whenFull } = this.#options;
+    return this.#retry(() => this.#link.put({ lease, whenFull, ...reads }));
+  }
+
+  async #run(group: GroupInfo, reads: GroupChannels, handler: WorkHandler): Promise<void> {
+    const {
+      limit = DEFAULTS.limit,
+      concurrency = limit,
+      lease = Math.min(DEFAULTS.leaseS, group.lease),
+    } = this.#options;
+    const timeoutMs = 1_000 * (this.#options.timeout ?? Math.max(DEFAULTS.timeoutS, group.lease));
+    const pool = new HandlerPool({
+      handler,
+      concurrency,
+      timeoutMs,
+      scope: this.#link.handlerScope,
+      onError: (error, message) => this.#report(error, message),
+      onSlotFree: () => this.#onChange(),
+    });
+    this.#pool = pool;
+    const ports: LeasedBatchPorts = {
+      link: this.#link,
+      timeoutMs,
+      retry: (call, closingDeadlineAt) => this.#retry(call, closingDeadlineAt),
+      onEnded: (batch, error) => this.#onBatchEnded(batch, error),
+    };
+    const expected = 'match' in group ? { match: group.match } : { channels: group.channels };
+    // an id stays until it has brought a batch, because an earlier call with it may still be waiting at a stalled node
+    let id = crypto.randomUUID();
+    const next = () =>
+      this.#link.next(
+        { id, limit, concurrency: pool.demand, lease, wait: BATCH_WAIT_S, ...expected },
+        this.#abort.signal,
+      );
     while (!this.#isClosing) {
-      try {
-        const batch = await this.#retry(next);
-        if (batch.messages.length > 0 || batch.gaps) await this.#handleBatch(batch);
-      } catch (error) {
-        if ((error as HalodError).code !== 'not-found' || this.#isClosing) throw error;
-        // the group was deleted, or a cluster without a disk has started again
-        await create();
-        await this.#onGap({ channel: null, reason: 'reset' });
-      }
+      const content = await this.#retry(next).catch((error: HalodError) => this.#createAgain(reads, error));
+      if (content === null || (content.messages.length === 0 && !content.gaps)) continue;
+      id = crypto.randomUUID();
+      await this.#take(content, pool, ports);
+      await this.#until(() => pool.demand > 0 || this.#isClosing);
     }
   }
 
-  async #handleBatch({ messages, gaps = [], receipt, lease }: GroupBatch): Promise<void> {
-    const beganAt = performance.now();
-    const leaseMs = 1_000 * lease;
-    // these are all indexes into `messages`
-    const done: number[] = [];
-    const failed: number[] = [];
-    const running = new Set<number>();
-    const channels = new Map(messages.map(({ channel }) => [channel, [] as number[]]));
-    for (const [i, { channel }] of messages.entries()) channels.get(channel)!.push(i);
-    const handleInOrder = async (indexes: readonly number[]): Promise<void> => {
-      for (const i of indexes) {
-        // the first message begins even if it is late, so that every batch makes progress
-        const isLate = i > 0 && performance.now() - beganAt > BEGIN_SHARE * leaseMs;
-        if (isLate || this.#isClosing) return;
-        running.add(i);
-        try {
-          await this.#handler(messages[i]!);
-          // a handler that was too slow is no longer in `running`, and has already counted as failed
-          if (running.delete(i)) done.push(i);
-        } catch (error) {
-          if (running.delete(i)) failed.push(i);
-          return this.#report(error, messages[i]);
-        }
-      }
-    };
-    for (const gap of gaps) await this.#onGap(gap);
-    const remainingMs = END_SHARE * leaseMs - (performance.now() - beganAt);
-    await waitAtMost(remainingMs, Promise.all([...channels.values()].map(handleInOrder)));
-    for (const i of running) {
-      failed.push(i);
-      this.#report(new HalodError('timeout', `the handler is too slow for a lease of ${lease} s`), messages[i]);
-    }
-    running.clear();
-    // without `done`, all messages count as done
-    const request = { receipt, done: done.length === messages.length ? undefined : done, failed };
-    const acknowledged = this.#retry(() => this.#link.ack(request), beganAt + leaseMs).catch((error: HalodError) =>
-      this.#report(new HalodError(error.code, `messages are not acknowledged, and may come again: ${error.message}`)),
+  /** The group was deleted, or a cluster without a disk has started again. */
+  async #createAgain(reads: GroupChannels, error: HalodError): Promise<null> {
+    if (error.code !== 'not-found' || this.#isClosing) throw error;
+    await waitAtMost(
+      CREATE_AGAIN_MS,
+      this.#until(() => this.#isIdle),
     );
-    await this.#pendingAck;
-    this.#pendingAck = acknowledged;
-    // after a slow batch the lease may have expired, and asking for more would reassign its messages before they are acknowledged
-    if (performance.now() - beganAt > BEGIN_SHARE * leaseMs) await acknowledged;
+    if (this.#isClosing) return null;
+    await this.#create(reads);
+    await this.#onGap({ channel: null, reason: 'reset' });
+    return null;
+  }
+
+  async #take(content: GroupBatch, pool: HandlerPool, ports: LeasedBatchPorts): Promise<void> {
+    const batch = new LeasedBatch(content, ports, performance.now());
+    this.#batches.add(batch);
+    if (!this.#isTicking) this.#tick(pool, performance.now());
+    for (const gap of content.gaps ?? []) await waitAtMost(ports.timeoutMs, this.#onGap(gap));
+    pool.add(batch);
+  }
+
+  #onBatchEnded(batch: LeasedBatch, error: HalodError | undefined): void {
+    if (error)
+      this.#report(new HalodError(error.code, `messages are not acknowledged, and may come again: ${error.message}`));
+    this.#batches.delete(batch);
+    this.#onChange();
+  }
+
+  #tick(pool: HandlerPool, dueAt: number): void {
+    const now = performance.now();
+    if (now - dueAt > BLOCKED_MS) for (const batch of this.#batches) batch.onBlocked(now);
+    pool.onTick(now);
+    for (const batch of this.#batches) batch.onTick(now);
+    this.#isTicking = !this.#isIdle;
+    if (this.#isTicking) setTimeout(() => this.#tick(pool, now + TICK_MS), TICK_MS);
+  }
+
+  async #until(condition: () => boolean): Promise<void> {
+    while (!condition()) await new Promise<void>((resolve) => this.#waiters.push(resolve));
+  }
+
+  #onChange(): void {
+    while (this.#waiters.length > 0) this.#waiters.pop()!();
   }
 
   async #onGap(gap: GroupGap): Promise<void> {
@@ -163,15 +211,30 @@ export class Consumer {
 
   /** Repeats the call until it succeeds or fails permanently. A closing worker only retries before `closingDeadlineAt`, by default never. */
   async #retry<T>(call: () => Promise<T>, closingDeadlineAt = 0): Promise<T> {
-    for (let failures = 1; ; failures++) {
-      try {
-        return await call();
-      } catch (error) {
-        if (!(error as HalodError).retry || (this.#isClosing && performance.now() > closingDeadlineAt)) throw error;
-        if (failures === FAILURES_TO_REPORT) this.#report(error);
+    let failure: HalodError | undefined;
+    let isReported = false;
+    const reportOnce = (): void => {
+      if (isReported || failure === undefined) return;
+      isReported = true;
+      this.#report(failure);
+    };
+    const reportAt = performance.now() + REPORT_AFTER.ms;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    try {
+      for (let failures = 1; ; failures++) {
+        try {
+          return await call();
+        } catch (error) {
+          failure = error as HalodError;
+        }
+        if (!failure.retry || (this.#isClosing && performance.now() > closingDeadlineAt)) throw failure;
+        if (failures === REPORT_AFTER.failures) reportOnce();
+        timer ??= setTimeout(reportOnce, Math.max(0, reportAt - performance.now()));
         const waitMs = Math.random() * ceilingMs(RETRY_BASE_MS, RETRY_CAP_MS, failures);
         await new Promise((resolve) => setTimeout(resolve, waitMs));
       }
+    } finally {
+      clearTimeout(timer);
     }
   }
 
@@ -185,8 +248,20 @@ export class Consumer {
   }
 }
 
+function checkOptions(options: ConsumeOptions): void {
+  for (const name of ['limit', 'concurrency'] as const) {
+    const { [name]: count = 1 } = options;
+    if (!(Number.isInteger(count) && count > 0))
+      throw new HalodError('bad-request', `${name} must be a whole number above 0`);
+  }
+  const { timeout = 1 } = options;
+  if (!(typeof timeout === 'number' && timeout > 0))
+    throw new HalodError('bad-request', 'timeout must be a number of seconds above 0');
+  warnOfMisspellings(Object.keys(options), OPTIONS, `consume takes ${OPTIONS.join(', ')}`);
+}
+
 export async function waitAtMost(ms: number, promise: Promise<unknown>): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  await Promise.race([promise, new Promise((resolve) => (timer = setTimeout(resolve, Math.max(0, ms))))]);
+  await Promise.race([promise, new Promise((resolve) => (timer = setTimeout(resolve, Math.min(ms, TIMER_MS_MAX))))]);
   clearTimeout(timer);
 }

@@ -4,8 +4,9 @@ import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { checkNames } from '../../base/nearest.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
-import type { Acknowledgement, WorkBatch } from '../../core/features/groups/calls.js';
+import type { Acknowledgement, BatchRenewal, WorkBatch, WorkerTerms } from '../../core/features/groups/calls.js';
 import type { GroupSettings } from '../../core/features/groups/storage.js';
+import type { ChannelChoice } from '../../wire/peer/patterns.js';
 
 const LEASE_S = { min: 1, max: 3_600 } as const;
 const DEFAULT_LIMIT = 100;
@@ -14,24 +15,44 @@ const RECEIPT = /^([\w-]+)\.(\d{1,4})(?:\.([\da-f]{1,250}))?$/;
 
 /** Without `lease`, `leaseMs` is 0, which keeps the group's present lease or the default. */
 export function settingsFrom(fields: object): GroupSettings {
-  const { match, channels, lease } = knownFields(fields, ['match', 'channels', 'lease']);
+  const { match, channels, lease, whenFull } = knownFields(fields, ['match', 'channels', 'lease', 'whenFull']);
+  if (whenFull !== undefined && whenFull !== 'drop' && whenFull !== 'refuse')
+    refuse('whenFull must be "drop" or "refuse"');
+  return { choice: choiceFrom(match, channels), leaseMs: leaseMsFrom(lease), whenFull };
+}
+
+/** The core lowers the numbers to their maximums. */
+export function nextFrom(fields: object): { limit: number; waitMs: number; terms: WorkerTerms } {
+  const known = knownFields(fields, ['limit', 'wait', 'id', 'lease', 'concurrency', 'match', 'channels']);
+  const { limit = DEFAULT_LIMIT, concurrency = limit, wait = TIMEOUTS.pollWaitMs / 1_000, id, match, channels } = known;
+  if (typeof wait !== 'number' || wait < 0) refuse('wait must be a number of seconds, 0 or more');
+  if (id !== undefined && typeof id !== 'string') refuse('id must be a string');
+  const choice = match === undefined && channels === undefined ? undefined : choiceFrom(match, channels);
+  return {
+    limit: countFrom('limit', limit),
+    waitMs: Math.round(1_000 * wait),
+    terms: { id, choice, leaseMs: leaseMsFrom(known.lease), concurrency: countFrom('concurrency', concurrency) },
+  };
+}
+
+function choiceFrom(match: unknown, channels: unknown): ChannelChoice {
   const hasBoth = match !== undefined && channels !== undefined;
   const names = match === undefined ? channels : [match];
   if (hasBoth || !Array.isArray(names) || names.some((name) => typeof name !== 'string'))
     refuse('a group reads either match, a pattern such as "order:*", or channels, a list of names');
-  if (lease !== undefined && !(typeof lease === 'number' && lease >= LEASE_S.min && lease <= LEASE_S.max))
-    refuse(`lease must be a number of seconds from ${LEASE_S.min} to ${LEASE_S.max}`);
-  const choice = { names: [...new Set<string>(names)], isLiteral: match === undefined };
-  return { choice, leaseMs: Math.round(1_000 * (lease ?? 0)) };
+  return { names: [...new Set<string>(names)], isLiteral: match === undefined };
 }
 
-/** The core lowers `limit` and `waitMs` to their maximums. */
-export function nextFrom(fields: object): { limit: number; waitMs: number } {
-  const { limit = DEFAULT_LIMIT, wait = TIMEOUTS.pollWaitMs / 1_000 } = knownFields(fields, ['limit', 'wait']);
-  if (typeof limit !== 'number' || !Number.isInteger(limit) || limit < 1)
-    refuse('limit must be a whole number above 0');
-  if (typeof wait !== 'number' || wait < 0) refuse('wait must be a number of seconds, 0 or more');
-  return { limit, waitMs: Math.round(1_000 * wait) };
+function leaseMsFrom(lease: unknown): number {
+  if (lease !== undefined && !(typeof lease === 'number' && lease >= LEASE_S.min && lease <= LEASE_S.max))
+    refuse(`lease must be a number of seconds from ${LEASE_S.min} to ${LEASE_S.max}`);
+  return Math.round(1_000 * (lease ?? 0));
+}
+
+function countFrom(name: string, value: unknown): number {
+  if (typeof value !== 'number' || !Number.isInteger(value) || value < 1)
+    refuse(`${name} must be a whole number above 0`);
+  return value;
 }
 
 /** A worker numbers only the messages of a batch, but the core numbers its gaps too. The receipt says where the gaps are, so any node can convert them. */
@@ -41,7 +62,25 @@ export function receiptOf({ receipt, items }: WorkBatch): string {
 }
 
 export function acknowledgementFrom(fields: object): Acknowledgement {
-  const { receipt: text, done, failed = [] } = knownFields(fields, ['receipt', 'done', 'failed']);
+  const { receipt, done, failed } = indexesFrom(knownFields(fields, ['receipt', 'done', 'failed']));
+  return { receipt, done, failed };
+}
+
+export function renewalFrom(fields: object): BatchRenewal {
+  const {
+    receipt,
+    count,
+    done = [],
+    failed = [],
+    returned,
+  } = indexesFrom(knownFields(fields, ['receipt', 'done', 'failed', 'returned']));
+  const settled = new Set([...done, ...failed, ...returned]);
+  return { receipt, done, failed, keep: [...Array(count).keys()].filter((i) => !settled.has(i)) };
+}
+
+/** Converts a worker's indexes to those of the core, of which the batch has `count`. */
+function indexesFrom(fields: Record<string, unknown>): Acknowledgement & { count: number; returned: number[] } {
+  const { receipt: text, done, failed = [], returned = [] } = fields;
   const [, receipt, count, hex = '0'] = (typeof text === 'string' && RECEIPT.exec(text)) || [];
   if (receipt === undefined || Number(count) > LIMITS.patternPageMax)
     refuse('pass the receipt that came with the messages');
@@ -61,6 +100,8 @@ export function acknowledgementFrom(fields: object): Acknowledgement {
     receipt,
     done: done === undefined ? done : [...gaps, ...coreIndexesOf('done', done)],
     failed: coreIndexesOf('failed', failed),
+    returned: coreIndexesOf('returned', returned),
+    count: Number(count),
   };
 }
 

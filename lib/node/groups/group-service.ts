@@ -1,11 +1,13 @@
 /** Takes the calls about groups, from HTTP and from the workers in this process. Each rejects with a HalodError. */
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { GroupStatus, WorkBatch } from '../../core/features/groups/calls.js';
 import { entryOf } from '../../core/features/patterns/items.js';
-import { Consumer, type GroupLink, waitAtMost } from '../../reader/consumer.js';
+import { Consumer, waitAtMost } from '../../reader/consumer.js';
+import type { GroupLink } from '../../reader/group-link.js';
 import { wireMessageOf } from '../../wire/client/codec-json.js';
 import type {
   ConsumeOptions,
@@ -18,11 +20,13 @@ import type {
 import type { PatternItem } from '../../wire/peer/pattern-items.js';
 import { type CoreAccess, type CoreCall, query } from '../core-queries.js';
 import type { Stats } from '../stats.js';
-import { acknowledgementFrom, nextFrom, receiptOf, settingsFrom } from './fields.js';
+import { acknowledgementFrom, nextFrom, receiptOf, renewalFrom, settingsFrom } from './fields.js';
 
 interface ServiceContext extends CoreAccess {
   readonly stats: Stats;
 }
+
+const handlerScope: GroupLink['handlerScope'] = new AsyncLocalStorage();
 
 export class GroupService {
   readonly #localWorkers = new Set<Consumer>();
@@ -36,8 +40,9 @@ export class GroupService {
     this.#context = context;
   }
 
-  put(name: string, fields: object): Promise<void> {
-    return this.#ask((core, answer, now) => core.putGroup(name, settingsFrom(fields), answer, now));
+  put(name: string, fields: object): Promise<GroupInfo> {
+    const stored = this.#ask<void>((core, answer, now) => core.putGroup(name, settingsFrom(fields), answer, now));
+    return inTime(stored.then(() => this.#info(name)));
   }
 
   delete(name: string): Promise<void> {
@@ -46,11 +51,11 @@ export class GroupService {
 
   /** `signal` is aborted when the worker disconnects. */
   async next(name: string, fields: object, signal: AbortSignal): Promise<GroupBatch<PatternItem>> {
-    const { limit, waitMs } = nextFrom(fields);
+    const { limit, waitMs, terms } = nextFrom(fields);
     if (this.#isLeaving || signal.aborted) throw plainError('draining');
     let withdraw = (): void => {};
     const batch = await this.#ask<WorkBatch>((core, answer, now) => {
-      const cancel = core.nextBatch(name, limit, waitMs, answer, now);
+      const cancel = core.nextBatch(name, limit, waitMs, answer, now, terms);
       withdraw = () => {
         cancel();
         answer({ ok: false, error: plainError('draining').toBody() });
@@ -66,25 +71,53 @@ export class GroupService {
       .filter(({ gap }) => gap !== undefined)
       .map(({ channel, gap }): GroupGap => ({ channel: channel || null, reason: gap! }));
     this.#context().stats.patternGaps += gaps.length;
-    return { messages, ...(gaps.length > 0 && { gaps }), receipt: receiptOf(batch), lease: batch.leaseMs / 1_000 };
+    const attempts = batch.attempts?.filter((_, i) => batch.items[i]?.gap === undefined);
+    return {
+      messages,
+      ...(attempts && { attempts }),
+      ...(gaps.length > 0 && { gaps }),
+      receipt: receiptOf(batch),
+      lease: batch.leaseMs / 1_000,
+    };
   }
 
   ack(name: string, fields: object): Promise<void> {
     return this.#ask((core, answer, now) => core.acknowledgeBatch(name, acknowledgementFrom(fields), answer, now));
   }
 
-  async info(name: string): Promise<GroupInfo> {
-    const { choice, leaseMs, node, lag, leased, setAside } = await this.#ask<GroupStatus>((core, answer, now) =>
-      core.groupStatus(name, answer, now),
+  async renew(name: string, fields: object): Promise<{ lease: number }> {
+    const leaseMs = await this.#ask<number>((core, answer, now) =>
+      core.renewLease(name, renewalFrom(fields), answer, now),
     );
-    const reads = choice.isLiteral ? { channels: choice.names } : { match: choice.names[0]! };
-    return { name, ...reads, lease: leaseMs / 1_000, node, lag, leased, setAside };
+    return { lease: leaseMs / 1_000 };
   }
 
-  async list(): Promise<GroupInfo[]> {
+  info(name: string): Promise<GroupInfo> {
+    return inTime(this.#info(name));
+  }
+
+  list(): Promise<GroupInfo[]> {
+    return inTime(this.#list());
+  }
+
+  async #info(name: string): Promise<GroupInfo> {
+    const {
+      choice,
+      leaseMs,
+      whenFull = 'drop',
+      node,
+      lag,
+      leased,
+      setAside,
+    } = await this.#ask<GroupStatus>((core, answer, now) => core.groupStatus(name, answer, now));
+    const reads = choice.isLiteral ? { channels: choice.names } : { match: choice.names[0]! };
+    return { name, ...reads, lease: leaseMs / 1_000, whenFull, node, lag, leased, setAside };
+  }
+
+  async #list(): Promise<GroupInfo[]> {
     const names = await this.#ask<string[]>((core, answer, now) => core.groupNames(answer, now));
     const unlessDeleted = (error: HalodError) => (error.code === 'not-found' ? [] : Promise.reject(error));
-    return (await Promise.all(names.map((name) => this.info(name).catch(unlessDeleted)))).flat();
+    return (await Promise.all(names.map((name) => this.#info(name).catch(unlessDeleted)))).flat();
   }
 
   consume(
@@ -97,6 +130,8 @@ export class GroupService {
     if (this.#isLeaving) throw new HalodError('draining', 'the node was closed');
     const link: GroupLink = {
       put: (settings) => untilNodeServes().then(() => this.put(name, settings)),
+      handlerScope,
+      renew: (request) => this.renew(name, request),
       ack: (request) => this.ack(name, request),
       next: async (request, signal) => {
         const batch = await this.next(name, request, signal);
@@ -123,4 +158,13 @@ export class GroupService {
     if (this.#hasStopped) return Promise.reject(new HalodError('aborted', 'the node was closed'));
     return query(this.#context(), call);
   }
+}
+
+/** One deadline for a call of several steps, each of which has its own. */
+function inTime<T>(call: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const text = 'a node does not answer, or cannot store; see `halod status`';
+    const timer = setTimeout(() => reject(new HalodError('timeout', text)), TIMEOUTS.groupCallMs);
+    call.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
 }

@@ -134,10 +134,16 @@ const LEASE: Schema = {
   ...NUMBER,
   description: 'seconds after which messages that are not acknowledged go to another worker',
 };
+const WHEN_FULL: Schema = {
+  ...TEXT,
+  description: 'drop or refuse: what happens when waiting messages fill their memory',
+};
+const INDEXES: Schema = { ...list(COUNT), description: 'indexes into messages' };
 const GROUP = object({
   name: TEXT,
   ...GROUP_READS,
   lease: LEASE,
+  whenFull: WHEN_FULL,
   node: TEXT,
   lag: { ...COUNT, description: 'messages that are not acknowledged' },
   leased: { ...COUNT, description: 'messages that workers have now' },
@@ -333,7 +339,7 @@ const CALLS_BY_PATH = {
     method: 'PUT',
     path: '/v1/groups/{name}',
     summary: 'create a group of workers, which begins now',
-    body: object({ ...GROUP_READS, 'lease?': LEASE }),
+    body: object({ ...GROUP_READS, 'lease?': LEASE, 'whenFull?': WHEN_FULL }),
     answer: GROUP,
   },
   groupInfo: { method: 'GET', path: '/v1/groups/{name}', summary: 'see a group and its lag', answer: GROUP },
@@ -341,13 +347,28 @@ const CALLS_BY_PATH = {
     method: 'POST',
     path: '/v1/groups/{name}/next',
     summary: 'lease the next messages of a group',
-    body: object({ 'limit?': QUERY.limit, 'wait?': { ...NUMBER, description: QUERY.wait.description } }),
+    body: object({
+      'limit?': QUERY.limit,
+      'wait?': { ...NUMBER, description: QUERY.wait.description },
+      'id?': { ...TEXT, description: 'a repeated call with the same id gets the same batch' },
+      'concurrency?': { ...COUNT, description: 'the most channels in the batch' },
+      'lease?': LEASE,
+      ...GROUP_READS,
+    }),
     answer: object({
       messages: list(MESSAGE),
+      'attempts?': { ...list(COUNT), description: 'for each message, counted from 1' },
       'gaps?': list(object({ channel: { type: ['string', 'null'] }, reason: TEXT })),
       receipt: TEXT,
       lease: LEASE,
     }),
+  },
+  renewOfGroup: {
+    method: 'POST',
+    path: '/v1/groups/{name}/renew',
+    summary: 'extend the lease of a receipt, for those messages that are not done, failed or returned',
+    body: object({ receipt: TEXT, 'done?': INDEXES, 'failed?': INDEXES, 'returned?': INDEXES }),
+    answer: object({ lease: LEASE }),
   },
   ackOfGroup: {
     method: 'POST',
@@ -356,7 +377,7 @@ const CALLS_BY_PATH = {
     body: object({
       receipt: TEXT,
       'done?': { ...list(COUNT), description: 'indexes into messages; by default all that have not failed' },
-      'failed?': { ...list(COUNT), description: 'indexes into messages' },
+      'failed?': INDEXES,
     }),
     answer: object({}),
   },

@@ -19,12 +19,12 @@ export async function callGroups(
 ): Promise<string | Uint8Array> {
   if (rest === null) return JSON.stringify({ groups: await groups.list() });
   const { method } = response.req;
-  const [, encoded, action] = /^([^/]*)(?:\/(next|ack))?$/.exec(rest) ?? [];
+  const [, encoded, action] = /^([^/]*)(?:\/(next|renew|ack))?$/.exec(rest) ?? [];
   const fitsMethod = method === 'POST' ? action !== undefined : action === undefined;
   if (encoded === undefined || !fitsMethod)
     throw new HalodError(
       'not-found',
-      'a group takes PUT, GET and DELETE at /v1/groups/NAME, and POST at its /next and /ack',
+      'a group takes PUT, GET and DELETE at /v1/groups/NAME, and POST at its /next, /renew and /ack',
     );
   const name = decoded(encoded, 'group');
   const isRead = method === 'GET' || method === 'HEAD';
@@ -37,9 +37,9 @@ export async function callGroups(
   const fields = parseObject((await readBody(response.req)) || '{}');
   if (method === 'PUT') {
     if (rights !== undefined) await checkMayCreate(groups, access, name, fields);
-    await groups.put(name, fields);
-    return JSON.stringify(await groups.info(name));
+    return JSON.stringify(await groups.put(name, fields));
   }
+  if (action === 'renew') return JSON.stringify(await groups.renew(name, fields));
   if (action === 'ack') return groups.ack(name, fields).then(() => '{}');
   const disconnected = new AbortController();
   if (response.destroyed) disconnected.abort();

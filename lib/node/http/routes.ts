@@ -39,6 +39,7 @@ export const ROUTES = {
   groupInfo: { allow: ['inspect', 'group'], handle: handlers.group },
   putGroup: { allow: ['group'], handle: handlers.group },
   nextOfGroup: { allow: ['group'], handle: handlers.group },
+  renewOfGroup: { allow: ['group'], handle: handlers.group },
   ackOfGroup: { allow: ['group'], handle: handlers.group },
   deleteGroup: { allow: API_KEY_ONLY, handle: handlers.deleteGroup },
 

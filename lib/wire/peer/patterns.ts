@@ -6,13 +6,26 @@
 import { ERRORS, type ErrorCode } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { bool, bytes, list, text, uint } from './fields.js';
-import { codecOf, type Field, listOf, type MessageOf, nullable, record, textUpTo } from './layouts.js';
+import {
+  codecOf,
+  type Field,
+  flag,
+  indexIn,
+  listOf,
+  type MessageOf,
+  nullable,
+  optional,
+  record,
+  textUpTo,
+} from './layouts.js';
 import { type PatternItem, packItems, unpackItems } from './pattern-items.js';
 import { NOTE_NAME_BYTES_MAX, type Note } from './push.js';
 
 export const PATTERNS_FROM = 160;
 /** Nodes of this wire version or a later one know these messages. */
 export const WIRE_WITH_PATTERNS = 3;
+/** Earlier nodes ignore the optional fields of the messages about groups. */
+export const WIRE_WITH_RENEWALS = 4;
 
 /** The channels to read. `names` has one pattern or, with `isLiteral`, the names of the channels. */
 export interface ChannelChoice {
@@ -27,6 +40,9 @@ const choice = record({ names: listOf(channel, LIMITS.groupChannelsMax), isLiter
 const tableRequest = { req: uint, iteration: shortText };
 const groupRequest = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
 const indexes = listOf(uint, LIMITS.patternPageMax);
+const whenFull = optional(indexIn(['drop', 'refuse'] as const));
+/** What a worker says about itself (`WorkerTerms`); '' and 0 where it says nothing. */
+const worker = optional(record({ id: textUpTo(36), leaseMs: uint, concurrency: uint }));
 
 const items: Field<readonly PatternItem[]> = { read: (value) => unpackItems(bytes(value)), write: packItems };
 
@@ -80,17 +96,42 @@ const MESSAGES = {
   'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax) }],
 
   /** Creates the group, which then reads what follows the place `after`. */
-  'group-put': [170, { ...groupRequest, choice, leaseMs: uint, after: place }],
+  'group-put': [170, { ...groupRequest, choice, leaseMs: uint, after: place, whenFull }],
   'group-delete': [171, groupRequest],
   /** Leases a batch. The sender chooses the `receipt`, the batch's id, so that a repeated request gets the same messages. */
-  'group-next': [172, { ...groupRequest, receipt: shortText, limit: uint, waitMs: uint }],
-  /** `done` and `failed` are indexes of the receipt's messages. If `done` is null, it means all that have not failed. */
-  'group-ack': [173, { ...groupRequest, receipt: shortText, done: nullable(indexes), failed: indexes }],
+  'group-next': [172, { ...groupRequest, receipt: shortText, limit: uint, waitMs: uint, worker }],
+  /**
+   * The lists are indexes of the receipt's messages. If `done` is null, it means all that have not failed. The lease is renewed for
+   * those in `keep`. `isUndelivered`: the sender could not pass the batch on to its worker.
+   */
+  'group-ack': [
+    173,
+    {
+      ...groupRequest,
+      receipt: shortText,
+      done: nullable(indexes),
+      failed: indexes,
+      keep: optional(indexes),
+      isUndelivered: flag,
+    },
+  ],
   'group-status': [174, groupRequest],
   /** The answer to all requests about a group. `open` counts unacknowledged messages up to `upTo`, `setAside` dead letters. */
   'group-answer': [
     175,
-    { req: uint, choice, leaseMs: uint, upTo: place, open: uint, leased: uint, setAside: uint, items },
+    {
+      req: uint,
+      choice,
+      leaseMs: uint,
+      upTo: place,
+      open: uint,
+      leased: uint,
+      setAside: uint,
+      items,
+      whenFull,
+      /** The lease that the request is about, if it exists. `leaseMs` is then its length. */
+      batch: optional(record({ receipt: shortText, attempts: indexes })),
+    },
   ],
 } as const;
 

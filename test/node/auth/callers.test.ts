@@ -57,6 +57,7 @@ const ROWS: Readonly<Record<CallName, Row>> = {
   groupInfo: [['inspect', 'group'], '/v1/groups/jobs'],
   putGroup: [['group'], '/v1/groups/jobs', { match: 'job:*' }],
   nextOfGroup: [['group'], '/v1/groups/jobs/next', { wait: 0 }],
+  renewOfGroup: [['group'], '/v1/groups/jobs/renew', { receipt: 'r.0' }],
   ackOfGroup: [['group'], '/v1/groups/jobs/ack', { receipt: 'r.0' }],
   deleteGroup: [[], '/v1/groups/jobs'],
   cluster: [['token', 'metrics', 'inspect', 'publish', 'group', 'elsewhere'], '/v1/cluster'],

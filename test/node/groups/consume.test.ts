@@ -77,7 +77,7 @@ test.serial('a handler that hangs fails alone, and the rest is acknowledged', as
   const node = await withWork(t, ['a1', 'b1']);
   const [got, errors] = [[] as unknown[], [] as unknown[]];
   const onError = (error: Error) => errors.push((error as HalodError).code);
-  node.consume('work', ORDERS, ({ data }) => got.push(data) === 1 && latch().opened, { lease: 2, onError });
+  node.consume('work', ORDERS, ({ data }) => got.push(data) === 1 && latch().opened, { timeout: 0.2, onError });
   await until(() => got.length === 3);
   t.deepEqual([got, errors], [['a1', 'b1', 'a1'], ['timeout']]);
 });

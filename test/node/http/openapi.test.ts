@@ -54,6 +54,7 @@ const REQUESTS: Partial<Record<CallName, { path: string; body?: unknown }>> = {
   putGroup: { path: '/v1/groups/work', body: { match: 'room*' } },
   groupInfo: { path: '/v1/groups/work' },
   nextOfGroup: { path: '/v1/groups/work/next', body: { wait: 0 } },
+  renewOfGroup: { path: '/v1/groups/work/renew', body: { receipt: 'unknown.0' } },
   ackOfGroup: { path: '/v1/groups/work/ack', body: { receipt: 'unknown.0' } },
   deleteGroup: { path: '/v1/groups/work' },
   channels: { path: '/v1/channels' },

@@ -6,17 +6,24 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { checkChannel } from '../../../wire/names.js';
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
-import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { type ChannelChoice, type PatternMessageOf, WIRE_WITH_RENEWALS } from '../../../wire/peer/patterns.js';
 import { parsePlace } from '../../../wire/position/pattern-position.js';
 import { isOfSource } from '../../delivery/grants.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import type { Patterns } from '../patterns/patterns.js';
 import { ASK_AGAIN, mapResult, NO_ANSWER, type PatternRequest, type RequestParts } from '../patterns/requests.js';
-import { checkGroupName, GROUP_PREFIX } from './names.js';
+import { checkGroupName, GROUP_PREFIX, mismatchOf } from './names.js';
 import type { GroupSettings } from './storage.js';
 
 const ALL_GROUPS: ChannelChoice = { names: [`${GROUP_PREFIX}*`], isLiteral: false };
+/** A long wait is made of several requests of this length, so that a silent owner is noticed within `TIMEOUTS.groupCallMs`. */
+const OWNER_WAIT_MS = 3_000;
+const OLD_OWNER = new HalodError(
+  'not-upgraded',
+  "the group's node runs a release without renewals and whenFull; upgrade it",
+);
+const LEASE_LOST = new HalodError('lease-lost', 'the lease has ended, and its messages may be with another worker');
 
 export interface GroupStatus extends GroupSettings {
   readonly name: string;
@@ -34,6 +41,20 @@ export interface WorkBatch {
   readonly items: readonly PatternItem[];
   readonly receipt: string;
   readonly leaseMs: number;
+  /** For each item, counted from 1. Absent without items, and if the group's owner is too old to renew leases. */
+  readonly attempts?: readonly number[] | undefined;
+}
+
+/** What a worker may say about itself when it asks for a batch. */
+export interface WorkerTerms {
+  /** Asking again with the same id, at any node, gives the same batch until that is renewed or acknowledged. */
+  readonly id?: string | undefined;
+  /** Instead of the group's lease. */
+  readonly leaseMs?: number | undefined;
+  /** The most channels in the batch. */
+  readonly concurrency?: number | undefined;
+  /** The call is refused if the group reads other channels. */
+  readonly choice?: ChannelChoice | undefined;
 }
 
 /** Indexes of a batch's items. Without `done`, every item that has not failed is done. Items that are not done are handed out again. */
@@ -41,6 +62,11 @@ export interface Acknowledgement {
   readonly receipt: string;
   readonly done?: readonly number[] | undefined;
   readonly failed?: readonly number[] | undefined;
+}
+
+/** The items in `keep` stay leased. The others are acknowledged, but only those in `done` are done. */
+export interface BatchRenewal extends Acknowledgement {
+  readonly keep: readonly number[];
 }
 
 type CallParts = RequestParts & { readonly health: ClusterHealth };
@@ -57,8 +83,8 @@ export class GroupCalls {
     this.#patterns = patterns;
   }
 
-  /** Creates the group, which begins now. If it exists with the same channels, only its lease changes, unless `leaseMs` is 0. */
-  put(group: string, { choice, leaseMs }: GroupSettings, answer: ResultCallback<void>): void {
+  /** Creates the group, which begins now. If it exists with the same channels, only the given settings change; a `leaseMs` of 0 is not given. */
+  put(group: string, { choice, leaseMs, whenFull }: GroupSettings, answer: ResultCallback<void>): void {
     checkGroupName(group);
     checkChoice(choice);
     const askedAt = this.#parts.slices.now;
@@ -71,7 +97,14 @@ export class GroupCalls {
       this.#patterns.reads.read({ choice, after: 'now', limit: 1, waitMs: 0 }, (page) => {
         if (!page.ok) return answer(page);
         // the read has found the present position, at which a new group begins
-        const request = { type: 'group-put', group, choice, leaseMs, after: parsePlace(page.value.position) } as const;
+        const request = {
+          type: 'group-put',
+          group,
+          choice,
+          leaseMs,
+          whenFull,
+          after: parsePlace(page.value.position),
+        } as const;
         this.#call(this.#unlessStale(askedAt, request), withoutValue(answer));
       });
     });
@@ -86,22 +119,52 @@ export class GroupCalls {
   }
 
   /** Leases up to `limit` messages. Call the returned function if the worker disconnects, so that another worker gets them. */
-  next(group: string, limit: number, waitMs: number, answer: ResultCallback<WorkBatch>): () => void {
+  next(
+    group: string,
+    limit: number,
+    waitMs: number,
+    terms: WorkerTerms,
+    answer: ResultCallback<WorkBatch>,
+  ): () => void {
     checkGroupName(group);
+    if (terms.id !== undefined && !/^[\w-]{1,36}$/.test(terms.id))
+      throw new HalodError('bad-id', 'the id of a call has 1 to 36 letters, digits and the signs _ -');
     const { slices, core } = this.#parts;
     const receipt = core.newId();
+    const { id = '', leaseMs = 0, concurrency = 0, choice } = terms;
+    const worker = { id, leaseMs, concurrency: Math.min(concurrency, LIMITS.patternPageMax) };
+    const request = {
+      type: 'group-next',
+      group,
+      receipt,
+      limit: Math.min(limit, LIMITS.patternPageMax),
+      worker,
+    } as const;
     const waitsUntil = slices.now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
     let isWanted = true;
-    const request = (): GroupRequest => {
-      const leftMs = isWanted ? Math.max(0, Math.ceil(waitsUntil - slices.now)) : 0;
-      return { type: 'group-next', group, receipt, limit: Math.min(limit, LIMITS.patternPageMax), waitMs: leftMs };
+    const giveBack = (): void => {
+      const ack = { type: 'group-ack', group, receipt, done: [], failed: [], keep: [], isUndelivered: true } as const;
+      this.#call(
+        () => ack,
+        () => undefined,
+      );
     };
-    const done: ResultCallback<GroupAnswer> = (result) => {
-      if (isWanted) return answer(result.ok ? { ok: true, value: { ...result.value, receipt } } : result);
-      // the worker has gone, so its messages are given back
-      if (result.ok && result.value.items.length > 0) this.acknowledge(group, { receipt, done: [] }, () => undefined);
+    const ask = (): void => {
+      const endsAt = Math.min(waitsUntil, slices.now + OWNER_WAIT_MS);
+      this.#call(() => ({ ...request, waitMs: isWanted ? Math.max(0, Math.ceil(endsAt - slices.now)) : 0 }), onResult);
     };
-    this.#call(request, done, waitsUntil - slices.now);
+    const onResult: ResultCallback<GroupAnswer> = (result) => {
+      const mismatch = result.ok && choice !== undefined ? mismatchOf(group, result.value.choice, choice) : null;
+      const mayHaveLease = result.ok ? result.value.items.length > 0 : result.error.retry;
+      if (mayHaveLease && (!isWanted || !result.ok || mismatch !== null)) giveBack();
+      if (!isWanted) return;
+      if (!result.ok) return answer(result);
+      if (mismatch !== null) return answer(failure(mismatch));
+      const { items, leaseMs, batch } = result.value;
+      if (items.length === 0 && slices.now < waitsUntil) ask();
+      else answer({ ok: true, value: { items, leaseMs, receipt, ...batch } });
+    };
+    ask();
     return () => {
       isWanted = false;
     };
@@ -110,11 +173,21 @@ export class GroupCalls {
   /** It also succeeds if the receipt was acknowledged before, or its messages have gone to another worker. */
   acknowledge(group: string, { receipt, done, failed = [] }: Acknowledgement, answer: ResultCallback<void>): void {
     checkGroupName(group);
-    if (!/^[\w-]{1,64}$/.test(receipt))
-      throw new HalodError('bad-request', 'pass the receipt that came with the messages');
-    if (Math.max(done?.length ?? 0, failed.length) > LIMITS.patternPageMax)
-      throw new HalodError('bad-request', `a receipt has at most ${LIMITS.patternPageMax} messages`);
+    checkReceipt(receipt, done ?? [], failed);
     this.#call(() => ({ type: 'group-ack', group, receipt, done: done ?? null, failed }), withoutValue(answer));
+  }
+
+  /** The answer is the length of the lease, which begins again. */
+  renew(group: string, { receipt, keep, done = [], failed = [] }: BatchRenewal, answer: ResultCallback<number>): void {
+    checkGroupName(group);
+    checkReceipt(receipt, keep, done, failed);
+    const onResult: ResultCallback<GroupAnswer> = (result) => {
+      if (!result.ok) answer(result);
+      else if (result.value.batch === undefined && keep.length > 0) answer(failure(LEASE_LOST));
+      else answer({ ok: true, value: result.value.leaseMs });
+    };
+    const timeoutMs = done.length + failed.length === 0 ? TIMEOUTS.renewalMs : TIMEOUTS.groupCallMs;
+    this.#call(() => ({ type: 'group-ack', group, receipt, done, failed, keep }), onResult, timeoutMs);
   }
 
   status(group: string, answer: ResultCallback<GroupStatus>): void {
@@ -123,8 +196,8 @@ export class GroupCalls {
       () => ({ type: 'group-status', group }),
       (result) => {
         if (!result.ok) return answer(result);
-        const { choice, leaseMs, upTo, open, leased, setAside } = result.value;
-        const status = { name: group, choice, leaseMs, node: this.#ownerOf(group)!, leased, setAside };
+        const { choice, leaseMs, whenFull, upTo, open, leased, setAside } = result.value;
+        const status = { name: group, choice, leaseMs, whenFull, node: this.#ownerOf(group)!, leased, setAside };
         const onCounted = mapResult(answer, (unread: number) => ({ ...status, lag: open + unread }));
         this.#patterns.questions.count(choice, upTo, onCounted);
       },
@@ -156,16 +229,43 @@ export class GroupCalls {
   }
 
   /** Asks the group's owner, with retries. `requestNow` creates the request for each attempt, or returns null to give up. */
-  #call(requestNow: () => GroupRequest | null, answer: ResultCallback<GroupAnswer>, waitMs = 0): void {
+  #call(
+    requestNow: () => GroupRequest | null,
+    answer: ResultCallback<GroupAnswer>,
+    timeoutMs: number = TIMEOUTS.groupCallMs,
+  ): void {
+    const { network, health } = this.#parts;
+    let owner: NodeId | undefined;
     const attempt = (done: ResultCallback<GroupAnswer>): void => {
       const request = requestNow();
       if (request === null) return done({ ok: false, error: NO_ANSWER });
-      const owner = this.#ownerOf(request.group);
-      if (owner === undefined) done({ ok: false, error: ASK_AGAIN });
+      owner = this.#ownerOf(request.group);
+      if (owner === undefined) return done({ ok: false, error: ASK_AGAIN });
+      const isOld = (network.wireOf(owner) ?? WIRE_WITH_RENEWALS) < WIRE_WITH_RENEWALS;
+      const error = isOld && needsNewOwner(request) ? OLD_OWNER : health.whyCannotReach(owner);
+      if (error !== null) done(failure(error));
       else this.#patterns.requests.ask(owner, request, done);
     };
-    this.#patterns.requests.retry(attempt, answer, waitMs + TIMEOUTS.routeMs);
+    const explain: ResultCallback<GroupAnswer> = (result) => {
+      const cause =
+        !result.ok && result.error.code === 'timeout' && owner !== undefined && health.whyCannotReach(owner);
+      answer(cause ? failure(cause) : result);
+    };
+    this.#patterns.requests.retry(attempt, explain, timeoutMs);
   }
+}
+
+/** An older owner ignores the fields that it does not know, which would change the meaning of these requests. */
+function needsNewOwner(request: GroupRequest): boolean {
+  if (request.type === 'group-put') return request.whenFull === 'refuse';
+  return request.type === 'group-ack' && (request.keep?.length ?? 0) > 0;
+}
+
+function checkReceipt(receipt: string, ...indexLists: (readonly number[])[]): void {
+  if (!/^[\w-]{1,64}$/.test(receipt))
+    throw new HalodError('bad-request', 'pass the receipt that came with the messages');
+  if (indexLists.some(({ length }) => length > LIMITS.patternPageMax))
+    throw new HalodError('bad-request', `a receipt has at most ${LIMITS.patternPageMax} messages`);
 }
 
 function withoutValue(answer: ResultCallback<void>): ResultCallback<unknown> {

@@ -10,7 +10,7 @@ import { entryJson, wireMessageOf } from '../../../wire/client/codec-json.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { isData } from '../../../wire/json.js';
-import type { PatternItem } from '../../../wire/peer/pattern-items.js';
+import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
@@ -30,6 +30,9 @@ const IDLE_SAVE_MS = 60_000;
 /** If the last read is older than this, the group reads again before it passes a message on, which may have been deleted since. */
 const STALE_MS = 1_000;
 
+/** If the cluster's time moves further than this between two ticks, the node has stalled or the clock was set. */
+const JUMP_MS = 1_000;
+
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
@@ -41,9 +44,11 @@ export interface GroupParts extends StorageParts {
 
 export type WorkerRequest = PatternMessageOf<'group-next' | 'group-ack' | 'group-status'>;
 
-interface Call {
+type NextRequest = PatternMessageOf<'group-next'>;
+
+interface Call<Request = WorkerRequest> {
   readonly reply: PatternReply;
-  readonly request: WorkerRequest;
+  readonly request: Request;
   readonly arrivedAt: number;
   /** The number of reads that had begun before the call arrived. */
   readonly readsBefore: number;
@@ -54,7 +59,7 @@ export class Group {
   readonly #reads: PatternReads;
   readonly #deadLetterChannel: string;
   readonly #storage: GroupStorage;
-  readonly #settings: GroupSettings;
+  #settings: GroupSettings;
   readonly #ledger: GroupLedger;
   /** Calls that wait for messages or for the ledger to load. Invariant: a call is in only one of `#waiting`, `#unsaved` and `#saving`. */
   #waiting: Call[] = [];
@@ -72,6 +77,8 @@ export class Group {
   #exhaustedAt: number | null = null;
   readonly #deadLettersInFlight = new Set<Task>();
   #usedAt: number;
+  /** The cluster's time at the last `#readClock`. */
+  #lastTime: number;
   #isScheduled = false;
   #hasEnded = false;
 
@@ -81,10 +88,11 @@ export class Group {
     this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
     this.#settings = saved.settings;
-    this.#ledger = new GroupLedger(saved.ledger);
+    this.#ledger = new GroupLedger(saved.ledger, saved.settings.leaseMs);
     this.#savedStamp = saved.ledger.upTo.stamp;
     this.#storageVersion = storage.version;
     this.#usedAt = this.#now;
+    this.#lastTime = this.#clusterTime;
   }
 
   get #now(): number {
@@ -112,8 +120,33 @@ export class Group {
     const call = { reply, request, arrivedAt: this.#now, readsBefore: this.#readsBegun };
     if (request.type === 'group-status') return this.#answer(call);
     this.#usedAt = this.#now;
+    // a node that asks again no longer waits for the first answer
+    if (request.type === 'group-next')
+      this.#waiting = this.#waiting.filter(
+        ({ request: old }) => old.type !== 'group-next' || old.receipt !== request.receipt,
+      );
     this.#waiting.push(call);
-    this.schedule();
+    this.#schedule();
+  }
+
+  /** Each worker writes the settings when it starts. The group goes on, because loading it again would extend the leases of dead workers. */
+  onSettingsWritten(): void {
+    this.#settings = this.#storage.read()!.settings;
+    this.#storageVersion = this.#storage.version;
+  }
+
+  onTick(): void {
+    this.#readClock();
+    if (this.isBusy) this.#schedule();
+  }
+
+  /** Returns the cluster's time. If that has jumped, the leases move with it. */
+  #readClock(): number {
+    const time = this.#clusterTime;
+    const passedMs = time - this.#lastTime;
+    this.#lastTime = time;
+    if (Math.abs(passedMs) > JUMP_MS) for (const lease of this.#ledger.leases) lease.postpone(passedMs);
+    return time;
   }
 
   /** The peer has given up its requests, so no messages may be leased to them. */
@@ -130,7 +163,7 @@ export class Group {
   }
 
   /** Does what is due at the end of this turn. */
-  schedule(): void {
+  #schedule(): void {
     if (!this.#isScheduled) this.#parts.slices.add(this.#advance());
     this.#isScheduled = true;
   }
@@ -154,35 +187,64 @@ export class Group {
   }
 
   #serveCalls(): void {
-    const ledger = this.#ledger;
-    const time = this.#clusterTime;
-    const calls = this.#waiting;
-    this.#waiting = [];
-    for (const call of calls) {
+    const time = this.#readClock();
+    const workers: Call<NextRequest>[] = [];
+    for (const call of this.#waiting.splice(0)) {
       const { request } = call;
-      if (request.type !== 'group-ack') continue;
-      ledger.acknowledge(request.receipt, request.done, request.failed, time);
-      this.#unsaved.push(call);
+      if (request.type === 'group-ack') this.#settle({ ...call, request }, time);
+      else if (this.#isStaleAt(call.arrivedAt)) this.#waiting.push(call);
+      else if (request.type === 'group-next' && !this.#repeat({ ...call, request }, time))
+        workers.push({ ...call, request });
     }
-    const workers = calls.filter(({ request }) => request.type === 'group-next');
-    // as long as no other worker wants its messages, a worker may acknowledge them late
-    if (workers.length > 0) ledger.expireLeases(time);
+    if (workers.length > 0) this.#handOut(workers, time);
+  }
+
+  #settle(call: Call<PatternMessageOf<'group-ack'>>, time: number): void {
+    const { request } = call;
+    const lease = this.#ledger.leaseOf(request.receipt);
+    if (lease === undefined || (request.isUndelivered && lease.isRepeated)) return void this.#unsaved.push(call);
+    const count = lease.tasks.length;
+    this.#ledger.settle(lease, request, time);
+    lease.renew(time);
+    this.#needsSave ||= lease.needsSave;
+    // a repeated report changes nothing either, but the first one may not be committed yet
+    const isOnlyRenewal = lease.tasks.length === count && request.done?.length === 0 && request.failed.length === 0;
+    if (isOnlyRenewal && lease.isCommitted) this.#answer(call);
+    else this.#unsaved.push(call);
+  }
+
+  /** If the call has got a batch before, it gets the same again. */
+  #repeat(call: Call<NextRequest>, time: number): boolean {
+    const { receipt, worker } = call.request;
+    const lease = this.#ledger.leaseOf(receipt, worker?.id || undefined);
+    if (lease === undefined) return false;
+    if (worker?.id) lease.repeat(time);
+    this.#unsaved.push({ ...call, request: { ...call.request, receipt: lease.receipt } });
+    return true;
+  }
+
+  #handOut(workers: readonly Call<NextRequest>[], time: number): void {
+    // as long as no other worker wants its messages, a worker may renew or acknowledge them late
+    this.#ledger.expireLeases(time);
     let gotLease = true;
+    const unsavedBefore = this.#unsaved.length;
     for (const [i, call] of workers.entries()) {
-      const { receipt, limit, waitMs } = call.request as PatternMessageOf<'group-next'>;
-      const expiresAt = time + this.#settings.leaseMs;
-      const isRepeated = ledger.itemsOf(receipt) !== undefined;
-      if (!isRepeated && this.#isStaleAt(call.arrivedAt)) {
-        this.#waiting.push(call);
-        continue;
-      }
+      // a call may be waiting beside its own repetition
+      if (this.#unsaved.length > unsavedBefore && this.#repeat(call, time)) continue;
       // once a worker has got nothing, the later ones need not try
-      if (!isRepeated && gotLease) gotLease = ledger.lease(receipt, limit, workers.length - i, expiresAt, time);
-      const isWaitOver = this.#now >= call.arrivedAt + waitMs && (this.#hasCaughtUpWith(call) || !ledger.hasRoom);
-      if (isRepeated || gotLease) this.#unsaved.push(call);
-      else if (isWaitOver) this.#answer(call);
+      gotLease &&= this.#lease(call.request, workers.length - i, time);
+      const isWaitOver = this.#now >= call.arrivedAt + call.request.waitMs;
+      if (gotLease) this.#unsaved.push(call);
+      else if (isWaitOver && (this.#hasCaughtUpWith(call) || !this.#ledger.hasRoom)) this.#answer(call);
       else this.#waiting.push(call);
     }
+  }
+
+  #lease({ receipt, limit, worker }: NextRequest, workers: number, time: number): boolean {
+    const id = worker?.id || undefined;
+    const durationMs = worker?.leaseMs || this.#settings.leaseMs;
+    const terms = { receipt, id, durationMs, isRenewable: Boolean(id ?? worker?.leaseMs) };
+    return this.#ledger.lease(terms, { messages: limit, channels: worker?.concurrency || limit, workers }, time);
   }
 
   /** Whether the ledger may lack deletions. A full ledger cannot read on, so it never counts as stale. */
@@ -196,9 +258,18 @@ export class Group {
   }
 
   #answer({ reply, request }: Call): void {
-    const items = request.type === 'group-next' ? (this.#ledger.itemsOf(request.receipt) ?? []) : [];
     const status = request.type === 'group-status' ? this.#ledger.statusAt(this.#clusterTime) : NO_STATUS;
-    reply.send({ type: 'group-answer', ...this.#settings, ...status, items });
+    const answer = { type: 'group-answer', ...this.#settings, ...status, items: [] } as const;
+    if (request.type === 'group-status') return reply.send(answer);
+    const lease = this.#ledger.leaseOf(request.receipt);
+    if (lease === undefined) return reply.send(answer);
+    const tasks = request.type === 'group-next' ? lease.tasks : [];
+    // a repeated batch must keep its indexes, but not a message that was deleted meanwhile
+    const items = tasks.map(({ item, isGone }) =>
+      isGone ? gapItem(item.stamp, item.rank, item.channel, 'size') : item,
+    );
+    const batch = { receipt: lease.receipt, attempts: tasks.map(({ tries }) => tries + 1) };
+    reply.send({ ...answer, items, leaseMs: lease.durationMs, batch });
   }
 
   /** One write is under way at a time, and serves all calls that have come before it. */
@@ -210,9 +281,10 @@ export class Group {
     this.#savedStamp = ledger.upTo.stamp;
     this.#storage.write({ ledger }, ({ ok }) => {
       if (!ok) return this.end();
+      for (const lease of this.#ledger.leases) lease.onCommitted();
       for (const call of this.#saving!) this.#answer(call);
       this.#saving = null;
-      this.schedule();
+      this.#schedule();
     });
     this.#storageVersion = this.#storage.version;
   }
@@ -231,19 +303,30 @@ export class Group {
     const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
     const cancel = this.#reads.read(query, (result) => {
       this.#currentRead = null;
-      if (!result.ok) return this.end(result.error);
+      if (!result.ok) return this.#onReadFailed(result.error);
       this.#onPage(result.value);
       if (!result.value.hasMore || !this.#ledger.hasRoom) this.#lastCatchUp = thisRead;
     });
     this.#currentRead = { waits: !mustNotWait, cancel };
   }
 
+  /** The ledger stays, so that workers can renew and acknowledge what they have. */
+  #onReadFailed(error: ErrorBody): void {
+    if (!this.#ledger.isLoaded) return this.end(error);
+    for (const call of this.#waiting.splice(0)) {
+      if (call.request.type === 'group-next') call.reply.refuse(error);
+      else this.#waiting.push(call);
+    }
+  }
+
   #onPage({ items, position }: PatternPage): void {
     const end = parsePlace(position);
+    const wasLoaded = this.#ledger.isLoaded;
     this.#ledger.add(items, end, (item) => this.#isWork(item));
+    if (!wasLoaded && this.#ledger.isLoaded) for (const lease of this.#ledger.leases) lease.onLoaded(this.#readClock());
     const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
     if (hasMoved && this.#ledger.isEmpty) this.#needsSave = true;
-    this.schedule();
+    this.#schedule();
   }
 
   /** Workers get gaps, and the stored messages that users and apps have published. */
@@ -278,7 +361,7 @@ export class Group {
       if (!ok) return;
       this.#ledger.onDeadLetter(task);
       this.#needsSave = true;
-      this.schedule();
+      this.#schedule();
     };
     // the id is the same for each attempt, so that a repeated dead letter is recognised as a duplicate
     const request = { ...message, explicitId: formatPlace({ stamp, rank }), firstTriedAt: this.#now, done };

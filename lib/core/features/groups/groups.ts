@@ -5,8 +5,8 @@ import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
 import type { PatternReads } from '../patterns/reads.js';
 import type { PatternReply } from '../patterns/requests.js';
-import { Selection } from '../patterns/selection.js';
 import { Group, type GroupParts, NO_STATUS } from './group.js';
+import { mismatchOf } from './names.js';
 import { GroupStorage } from './storage.js';
 
 /** Groups check this often for leases and waits that have ended. */
@@ -47,24 +47,24 @@ export class Groups {
   }
 
   #put(
-    { req, group, choice, leaseMs, after }: PatternMessageOf<'group-put'>,
+    { req, group, choice, leaseMs, after, whenFull }: PatternMessageOf<'group-put'>,
     storage: GroupStorage,
     reply: PatternReply,
   ): void {
     const existing = storage.read();
-    if (existing !== null && new Selection(existing.settings.choice).key !== new Selection(choice).key) {
-      const [first, ...more] = existing.settings.choice.names;
-      const reads = more.length === 0 ? first : `${first} and ${more.length} more`;
-      const text = `the group ${group} reads other channels (${reads}); delete it first`;
-      return reply.refuse(new HalodError('exists', text));
-    }
+    const mismatch = existing && mismatchOf(group, existing.settings.choice, choice);
+    if (mismatch !== null) return reply.refuse(mismatch);
     const emptyLedger = { upTo: after, open: '', leases: [], setAside: 0 };
-    const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? DEFAULT_LEASE_MS) };
+    const old = existing?.settings ?? { choice, leaseMs: DEFAULT_LEASE_MS };
+    const settings = { ...old, ...(leaseMs > 0 && { leaseMs }), ...(whenFull && { whenFull }) };
+    const running = this.#groups.get(group);
+    const isRunning = running?.isCurrent;
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger: emptyLedger }), settings }, (result) => {
       if (result.ok) this.onRequest({ type: 'group-status', req, group }, reply);
       else reply.refuse(result.code === 'keys-full' ? result : undefined);
     });
+    if (isRunning) running.onSettingsWritten();
   }
 
   #load(name: string, storage: GroupStorage): Group | null {
@@ -93,7 +93,7 @@ export class Groups {
 
   #check(): void {
     this.dropOutdated();
-    for (const group of this.#groups.values()) if (group.isBusy) group.schedule();
+    for (const group of this.#groups.values()) group.onTick();
   }
 }
 

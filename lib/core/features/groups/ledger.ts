@@ -7,10 +7,12 @@
 import { LIMITS } from '../../../base/limits.js';
 import { idToDelete } from '../../../wire/entry/entry.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
-import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { comparePlaces, type PatternPlace } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
 import { ALL_CHANNELS, bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
+import { GroupLease, type LeaseTerms } from './group-lease.js';
 import { RecordsWriter, readRecords } from './open-records.js';
+import { acknowledgedUpTo, type SavedLedger } from './saved-ledger.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
 export const OPEN_TASKS_MAX = 4_000;
@@ -23,32 +25,41 @@ const BACKOFF_MS = 1_000;
 
 export interface Task {
   readonly item: PatternItem;
-  /** The tasks of its channel, in the order of their places. */
-  readonly queue: Task[];
+  readonly queue: Queue;
   tries: number;
   /** The task is not handed out before this time. */
   dueAt: number;
-  lease: WorkerLease | null;
+  lease: BatchLease | null;
   isRemoved: boolean;
   /** The message has left its channel while a worker had it. The task stays until the lease ends, so that the worker's indexes stay valid. */
   isGone: boolean;
 }
 
-interface WorkerLease {
-  readonly receipt: string;
-  readonly expiresAt: number;
+export type BatchLease = GroupLease<Task>;
+
+/** The open messages of one channel. */
+interface Queue {
+  readonly channel: string;
   /** In the order of their places. */
   readonly tasks: Task[];
+  /** The number of its tasks that have a lease. */
+  leased: number;
 }
 
-export interface SavedLedger {
-  /** All messages up to this place are acknowledged, except those in `open`. */
-  readonly upTo: PatternPlace;
-  /** See open-records.ts. */
-  readonly open: string;
-  readonly leases: readonly (readonly [receipt: string, expiresAt: number])[];
-  /** The number of dead letters. */
-  readonly setAside: number;
+/** How much a worker takes at once. */
+export interface BatchSize {
+  readonly messages: number;
+  readonly channels: number;
+  /** The free channels are divided among this many workers that wait. */
+  readonly workers: number;
+}
+
+/** Indexes into a batch. A `done` of null means all. Messages that are in none of the lists are returned. */
+export interface Settlement {
+  readonly done: readonly number[] | null;
+  readonly failed: readonly number[];
+  /** These stay leased. */
+  readonly keep?: readonly number[] | undefined;
 }
 
 type Attempts = Pick<Task, 'tries' | 'lease'>;
@@ -60,13 +71,18 @@ export class GroupLedger {
   /** Sorted by place. Invariant: each task is also in the queue of its channel, and counts in `#bytes`. */
   #tasks: Task[] = [];
   /**
-   * By channel; no queue is empty. Invariant: a channel gets a new lease only while none of its tasks has one, so its messages are
+   * By channel, in the order of their turns; no queue is empty.
+   * Invariant: a channel gets a new lease only while none of its tasks has one, so its messages are
    * processed in order. Placeholders for missing messages may share a queue across leases, because their channel is only a guess.
    */
-  readonly #queues = new Map<string, Task[]>();
+  readonly #queues = new Map<string, Queue>();
   #bytes = 0;
   /** By receipt. Invariant: a lease lists exactly the tasks whose `lease` it is. */
-  readonly #leases = new Map<string, WorkerLease>();
+  readonly #leases = new Map<string, BatchLease>();
+  /** The tasks that have had their last try, and that no worker has. */
+  readonly #exhausted = new Set<Task>();
+  /** The tasks that stand in for leased messages which are gone. */
+  readonly #placeholders = new Set<Task>();
   /** The place of the last message that was handed out, or up to which there is nothing to hand out. */
   #handedOutUpTo: PatternPlace;
   #readUpTo: PatternPlace;
@@ -74,15 +90,16 @@ export class GroupLedger {
   #toFind: (PatternPlace & Attempts)[] = [];
   #deadLetters: number;
 
-  constructor({ upTo, open, leases, setAside }: SavedLedger) {
+  constructor(saved: SavedLedger, leaseMs: number) {
+    const { upTo, open, leases, setAside } = saved;
     this.#handedOutUpTo = upTo;
     this.#deadLetters = setAside;
-    for (const [receipt, expiresAt] of leases) this.#leases.set(receipt, { receipt, expiresAt, tasks: [] });
+    for (const lease of leases.map((each) => GroupLease.fromSaved<Task>(each, leaseMs)))
+      this.#leases.set(lease.receipt, lease);
     const byIndex = [null, ...this.#leases.values()];
     for (const record of readRecords(open)) this.#toFind.push({ ...record, lease: byIndex[record.lease] ?? null });
-    const [first] = this.#toFind;
     // `via` names the stream that may serve a position. None is named `saved`, so a new one reads the history again, with all its gaps.
-    this.#readUpTo = { ...(first === undefined ? upTo : placeAfter(first.stamp - 1)), via: 'saved' };
+    this.#readUpTo = { ...acknowledgedUpTo(saved), via: 'saved' };
   }
 
   get readUpTo(): PatternPlace {
@@ -100,6 +117,10 @@ export class GroupLedger {
 
   get isEmpty(): boolean {
     return this.#tasks.length === 0;
+  }
+
+  get leases(): Iterable<BatchLease> {
+    return this.#leases.values();
   }
 
   statusAt(time: number): { upTo: PatternPlace; open: number; leased: number; setAside: number } {
@@ -120,9 +141,13 @@ export class GroupLedger {
     for (const { item, tries, lease } of this.#handedOut())
       recordsWriter.add(item, tries, lease === null ? 0 : indexes.get(lease)!);
     const open = recordsWriter.take();
-    const upTo = { stamp: this.#handedOutUpTo.stamp, rank: this.#handedOutUpTo.rank };
-    const savedLeases = leases.map(({ receipt, expiresAt }) => [receipt, expiresAt] as const);
-    return { upTo, open, leases: savedLeases, setAside: this.#deadLetters };
+    const { stamp, rank, via } = this.#handedOutUpTo;
+    return {
+      upTo: { stamp, rank, via },
+      open,
+      leases: leases.map((lease) => lease.toSaved()),
+      setAside: this.#deadLetters,
+    };
   }
 
   // reading
@@ -150,11 +175,13 @@ export class GroupLedger {
   }
 
   #addTask(item: PatternItem, { tries, lease }: Attempts, { isGone = false } = {}): void {
-    const queue = this.#queues.get(item.channel) ?? [];
-    if (queue.length === 0) this.#queues.set(item.channel, queue);
+    const queue = this.#queues.get(item.channel) ?? { channel: item.channel, tasks: [], leased: 0 };
+    if (queue.tasks.length === 0) this.#queues.set(item.channel, queue);
     const task = { item, queue, tries, dueAt: 0, lease, isGone, isRemoved: false };
-    queue.push(task);
-    lease?.tasks.push(task);
+    queue.tasks.push(task);
+    if (lease !== null) assign(task, lease);
+    else if (tries >= LIMITS.groupTriesMax) this.#exhausted.add(task);
+    if (isGone) this.#placeholders.add(task);
     this.#tasks.push(task);
     this.#bytes += bytesOfItem(item);
   }
@@ -166,8 +193,8 @@ export class GroupLedger {
     for (const record of this.#toFind.splice(0))
       if (record.lease !== null)
         this.#addPlaceholder(record, channelsBySlot.get(slotOfPlace(record)) ?? ALL_CHANNELS, record);
-    const ofLeases = [...this.#leases.values()].map((lease) => lease.tasks);
-    for (const tasks of [this.#tasks, ...this.#queues.values(), ...ofLeases]) tasks.sort(byPlace);
+    this.#tasks.sort(byPlace);
+    for (const { tasks } of [...this.#queues.values(), ...this.#leases.values()]) tasks.sort(byPlace);
   }
 
   /** The saved record of an item that was handed out before; undefined if it was acknowledged. */
@@ -187,7 +214,7 @@ export class GroupLedger {
     const id = idToDelete(fieldsOf(deletion)!);
     const isDeleted = ({ item }: Task): boolean =>
       item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
-    const deleted = this.#queues.get(deletion.channel)?.filter(isDeleted) ?? [];
+    const deleted = this.#queues.get(deletion.channel)?.tasks.filter(isDeleted) ?? [];
     for (const task of deleted) task.isGone = true;
     this.#remove(deleted.filter(({ lease }) => lease === null));
   }
@@ -199,9 +226,11 @@ export class GroupLedger {
       assert(!task.isRemoved && task.lease === null, 'a task is removed once, and not while a worker has it');
       task.isRemoved = true;
       this.#bytes -= bytesOfItem(item);
-      if (queue[0] === task) queue.shift();
-      else queue.splice(queue.indexOf(task), 1);
-      if (queue.length === 0) this.#queues.delete(item.channel);
+      if (task.tries > 0) this.#exhausted.delete(task);
+      if (task.isGone) this.#placeholders.delete(task);
+      if (queue.tasks[0] === task) queue.tasks.shift();
+      else queue.tasks.splice(queue.tasks.indexOf(task), 1);
+      if (queue.tasks.length === 0) this.#queues.delete(item.channel);
     }
     this.#tasks = this.#tasks.filter(({ isRemoved }) => !isRemoved);
     this.#advanceIfEmpty();
@@ -213,65 +242,80 @@ export class GroupLedger {
 
   // handing out
 
-  /** The messages of this receipt; undefined if it has none, or its lease has ended. */
-  itemsOf(receipt: string): PatternItem[] | undefined {
-    return this.#leases.get(receipt)?.tasks.map(({ item }) => item);
+  /** The lease with this receipt, or else that of the call with this id; undefined if there is none, or it has ended. */
+  leaseOf(receipt: string, id?: string): BatchLease | undefined {
+    if (id === undefined || this.#leases.has(receipt)) return this.#leases.get(receipt);
+    for (const lease of this.#leases.values()) if (lease.id === id) return lease;
+    return undefined;
   }
 
-  /** Leases up to `limit` messages, and returns whether there were any. The free channels are divided among `workers` waiting workers. */
-  lease(receipt: string, limit: number, workers: number, expiresAt: number, time: number): boolean {
-    assert(!this.#leases.has(receipt), 'a receipt has one lease');
+  /** Leases the oldest messages of the channels whose turn it is, and returns whether there were any. */
+  lease(terms: LeaseTerms, { messages, channels, workers }: BatchSize, time: number): boolean {
+    assert(!this.#leases.has(terms.receipt), 'a receipt has one lease');
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
-    const eligible = this.#tasks.slice(0, OPEN_TASKS_MAX);
-    const queues = freeQueuesOf(eligible, time);
-    const lease = { receipt, expiresAt, tasks: [] as Task[] };
-    let count = 0;
+    const firstBeyond = this.#tasks[OPEN_TASKS_MAX];
+    const isDue = (task: Task): boolean =>
+      task.dueAt <= time &&
+      task.tries < LIMITS.groupTriesMax &&
+      (firstBeyond === undefined || byPlace(task, firstBeyond) < 0);
+    const queues = this.#freeQueues().filter(({ tasks }) => isDue(tasks[0]!));
+    const lease = new GroupLease<Task>(terms, time + terms.durationMs);
+    const { tasks } = lease;
     let bytes = 0;
-    for (const queue of queues.slice(0, Math.ceil(queues.length / workers))) {
-      const mustBeAlone = queue[0]!.tries >= ALONE_FROM_TRIES;
-      if (mustBeAlone && count > 0) continue;
-      for (const task of queue) {
-        const isFull = count >= (mustBeAlone ? 1 : limit) || bytes >= ANSWER_BYTES;
+    for (const queue of queues.slice(0, Math.min(channels, Math.ceil(queues.length / workers)))) {
+      const mustBeAlone = queue.tasks[0]!.tries >= ALONE_FROM_TRIES;
+      if (mustBeAlone && tasks.length > 0) continue;
+      for (const task of queue.tasks) {
+        const isFull = tasks.length >= (mustBeAlone ? 1 : messages) || bytes >= ANSWER_BYTES;
         const needsOwnLease = task.tries >= ALONE_FROM_TRIES && !mustBeAlone;
-        const isEligible = byPlace(task, eligible.at(-1)!) <= 0;
-        if (isFull || needsOwnLease || !isEligible) break;
+        if (isFull || needsOwnLease || !isDue(task)) break;
         assert(task.lease === null, 'a channel of a group has one lease at a time');
-        task.lease = lease;
-        count++;
+        assign(task, lease);
         bytes += bytesOfItem(task.item);
       }
-      if (mustBeAlone || count >= limit) break;
+      if (mustBeAlone || tasks.length >= messages) break;
     }
-    if (count === 0) return false;
-    lease.tasks = this.#tasks.filter((task) => task.lease === lease);
-    this.#leases.set(receipt, lease);
-    const last = lease.tasks.at(-1)!.item;
+    if (tasks.length === 0) return false;
+    this.#leases.set(lease.receipt, lease);
+    const last = tasks.sort(byPlace).at(-1)!.item;
     if (comparePlaces(last, this.#handedOutUpTo) > 0) this.#handedOutUpTo = last;
     return true;
   }
 
+  #freeQueues(): Queue[] {
+    const free = [...this.#queues.values()].filter(({ leased }) => leased === 0);
+    // a new owner knows only the slot of a message that is gone, so its worker may have any channel of that slot
+    const busySlots = new Set([...this.#placeholders].map(({ item }) => slotOfPlace(item)));
+    return busySlots.size === 0 ? free : free.filter(({ tasks }) => !busySlots.has(slotOfPlace(tasks[0]!.item)));
+  }
+
   /**
-   * Ends a lease. `done` and `failed` are indexes of its messages, and a `done` of null means all. Each channel keeps its order: if its
-   * second message has failed, its third is handed out again too, even if the worker has done it.
+   * Takes messages out of a lease, which ends if it keeps none. Each channel keeps its order: if its second message has failed, its
+   * third is handed out again too, even if the worker has done it. Likewise the third stays leased while the second does.
    */
-  acknowledge(receipt: string, done: readonly number[] | null, failed: readonly number[], time: number): void {
-    const lease = this.#leases.get(receipt);
-    if (lease === undefined) return;
-    this.#leases.delete(receipt);
-    const [doneIndexes, failedIndexes] = [done && new Set(done), new Set(failed)];
-    const stoppedQueues = new Set<Task[]>();
+  settle(lease: BatchLease, { done, failed, keep }: Settlement, time: number): void {
+    const [doneIndexes, failedIndexes, keptIndexes] = [done && new Set(done), new Set(failed), new Set(keep)];
+    const unfinished = new Map<Queue, 'kept' | 'stopped'>();
     const finished: Task[] = [];
-    for (let i = 0; i < lease.tasks.length; i++) {
-      const task = lease.tasks[i]!;
-      task.lease = null;
-      if (failedIndexes.has(i)) {
-        task.dueAt = time + BACKOFF_MS * 2 ** task.tries;
-        task.tries++;
-      }
-      if (failedIndexes.has(i) || doneIndexes?.has(i) === false) stoppedQueues.add(task.queue);
-      if (task.isGone || stoppedQueues.size === 0 || !stoppedQueues.has(task.queue)) finished.push(task);
-    }
+    lease.retain((task, i) => {
+      // a placeholder's channel is only a guess, so it neither follows nor leads other tasks
+      const isInOrder = !(task.isGone && this.#placeholders.has(task));
+      const earlier = isInOrder && unfinished.size > 0 ? unfinished.get(task.queue) : undefined;
+      const isUndone = failedIndexes.has(i) || doneIndexes?.has(i) === false;
+      const isKept = earlier !== 'stopped' && (keptIndexes.has(i) || (earlier === 'kept' && !isUndone));
+      if (isInOrder && (isKept || isUndone)) unfinished.set(task.queue, isKept ? 'kept' : 'stopped');
+      if (isKept) return true;
+      if (failedIndexes.has(i)) task.dueAt = time + BACKOFF_MS * 2 ** task.tries++;
+      this.#release(task);
+      if (task.isGone || (earlier === undefined && !isUndone)) finished.push(task);
+      return false;
+    });
+    if (lease.tasks.length === 0) this.#leases.delete(lease.receipt);
+    const served = new Set(finished.map(({ queue }) => queue));
     this.#remove(finished);
+    // a channel that was served goes to the end of the line
+    for (const queue of served)
+      if (queue.tasks.length > 0 && this.#queues.delete(queue.channel)) this.#queues.set(queue.channel, queue);
   }
 
   /** Ends the leases whose time is over. Each of their messages has had one more try. */
@@ -280,16 +324,22 @@ export class GroupLedger {
       if (expiresAt > time) continue;
       this.#leases.delete(receipt);
       for (const task of tasks) {
-        task.lease = null;
         task.tries++;
+        this.#release(task);
       }
       this.#remove(tasks.filter(({ isGone }) => isGone));
     }
   }
 
+  #release(task: Task): void {
+    task.lease = null;
+    task.queue.leased--;
+    if (task.tries >= LIMITS.groupTriesMax) this.#exhausted.add(task);
+  }
+
   /** The messages that have had their last try. */
   get exhausted(): Task[] {
-    return this.#tasks.filter(({ tries, lease }) => tries >= LIMITS.groupTriesMax && lease === null);
+    return [...this.#exhausted];
   }
 
   onDeadLetter(task: Task): void {
@@ -299,18 +349,10 @@ export class GroupLedger {
   }
 }
 
-/** The queues of the channels that can be leased now, ordered by their oldest task. */
-function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
-  const isBlocked = ({ lease, dueAt, tries }: Task): boolean =>
-    lease !== null || dueAt > time || tries >= LIMITS.groupTriesMax;
-  // a new owner knows only the slot of a message that is gone, so its worker may have any channel of that slot
-  const busySlots = new Set(
-    tasks.filter(({ isGone, item }) => isGone && item.gap !== undefined).map(({ item }) => slotOfPlace(item)),
-  );
-  const isInBusySlot = ({ item }: Task): boolean => busySlots.size > 0 && busySlots.has(slotOfPlace(item));
-  return tasks
-    .filter((task) => task === task.queue[0] && !task.queue.some(isBlocked) && !isInBusySlot(task))
-    .map(({ queue }) => queue);
+function assign(task: Task, lease: BatchLease): void {
+  task.lease = lease;
+  task.queue.leased++;
+  lease.tasks.push(task);
 }
 
 function byPlace(a: Task, b: Task): number {

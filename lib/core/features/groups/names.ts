@@ -1,6 +1,7 @@
 /** The channels that belong to a group of workers. */
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
+import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 
 export { GROUP_PREFIX } from '../../../wire/client/groups.js';
 
@@ -14,4 +15,16 @@ export function checkGroupName(name: string): void {
   if (/^\w[\w.:-]*$/.test(name) && name.length <= LIMITS.groupNameBytesMax) return;
   const rule = `up to ${LIMITS.groupNameBytesMax} letters, digits and the signs _ . : -`;
   throw new HalodError('bad-request', `the name of a group has ${rule}, and begins with a letter or a digit`);
+}
+
+/** The error for a caller that expects the group to read other channels; null if they are the same, in any order. */
+export function mismatchOf(group: string, actual: ChannelChoice, expected: ChannelChoice): HalodError | null {
+  const keyOf = ({ isLiteral, names }: ChannelChoice): string => [isLiteral, ...names.toSorted()].join('\n');
+  if (keyOf(actual) === keyOf(expected)) return null;
+  const [first, ...more] = actual.names;
+  const reads = more.length === 0 ? first : `${first} and ${more.length} more`;
+  return new HalodError(
+    'exists',
+    `the group ${group} reads other channels (${reads}); use another name, or delete it first`,
+  );
 }

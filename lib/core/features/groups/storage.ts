@@ -3,6 +3,7 @@
  * reads and writes them, so the lease of an owner also keeps two nodes from running one group.
  */
 
+import type { WhenFull } from '../../../wire/client/groups.js';
 import type { AppendResult } from '../../../wire/entry/entry.js';
 import { newEntry } from '../../../wire/entry/entry-bytes.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
@@ -10,12 +11,14 @@ import type { BaseParts } from '../../host/base-parts.js';
 import type { Channels } from '../../log/channels.js';
 import { isShown } from '../../log/storage/keys/keys.js';
 import { entryOfValue } from '../../log/storage/keys/values.js';
-import type { SavedLedger } from './ledger.js';
 import { GROUP_PREFIX } from './names.js';
+import type { SavedLedger } from './saved-ledger.js';
 
 export interface GroupSettings {
   readonly choice: ChannelChoice;
   readonly leaseMs: number;
+  /** `drop` if it was never set. */
+  readonly whenFull?: WhenFull | undefined;
 }
 
 export interface SavedGroup {

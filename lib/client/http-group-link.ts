@@ -1,0 +1,123 @@
+/** A worker's calls over HTTP. It chooses the node, and leaves out what a node of 1.0.0-rc.3 would refuse. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { RequestOptions } from 'node:http';
+import { type ErrorBody, HalodError } from '../base/errors.js';
+import { ceilingMs } from '../base/retry.js';
+import { TIMEOUTS } from '../base/timeouts.js';
+import type { GroupLink, NextFields } from '../reader/group-link.js';
+import type { GroupBatch, GroupInfo, WhenFull } from '../wire/client/groups.js';
+import type { WireMessage } from '../wire/messages.js';
+import { standBy } from './standby-thread.js';
+import { decodeData } from './transports/json.js';
+
+const SILENT = 'timeout';
+
+const handlerScope: GroupLink['handlerScope'] = new AsyncLocalStorage();
+
+export class HttpGroupLink implements GroupLink {
+  readonly handlerScope = handlerScope;
+  readonly #path: string;
+  readonly #urls: readonly string[];
+  readonly #owner: () => string | undefined;
+  readonly #headers: Record<string, string>;
+  /** The nodes at which a call has failed, and when. */
+  readonly #failedAt = new Map<string, number>();
+  /** By action: the calls in a row that got no answer. Each doubles the time for the next, because the network may just be slow. */
+  readonly #silences = new Map<string, number>();
+
+  /** `owner` returns the address of the group's owner, which is preferred because it saves a hop. */
+  constructor(
+    group: string,
+    urls: readonly string[],
+    owner: () => string | undefined,
+    headers: Record<string, string>,
+  ) {
+    this.#path = `/v1/groups/${encodeURIComponent(group)}`;
+    this.#urls = urls;
+    this.#owner = owner;
+    this.#headers = headers;
+  }
+
+  put(settings: { whenFull?: WhenFull }): Promise<GroupInfo> {
+    return this.#call<GroupInfo>('', settings).catch((error: HalodError) => {
+      if (!isUnknownField(error, 'whenFull')) throw error;
+      if (settings.whenFull === 'drop') return this.#call('', { ...settings, whenFull: undefined });
+      throw new HalodError('not-upgraded', 'a node runs a release without whenFull; upgrade it');
+    });
+  }
+
+  async next({ id, limit, wait, ...others }: NextFields, signal: AbortSignal): Promise<GroupBatch> {
+    const ask = (fields: object) => this.#call<GroupBatch>('/next', fields, 1_000 * wait, signal);
+    const batch = await ask({ id, limit, wait, ...others }).catch((error: HalodError) => {
+      if (!isUnknownField(error, 'id')) throw error;
+      return ask({ limit: Math.min(limit, others.concurrency), wait });
+    });
+    return { ...batch, messages: batch.messages.map(decodeData<WireMessage>) };
+  }
+
+  renew(request: object): Promise<unknown> {
+    return this.#call('/renew', request);
+  }
+
+  ack(request: object): Promise<unknown> {
+    return this.#call('/ack', request);
+  }
+
+  standBy(receipt: string, everyMs: number, forMs: number): void {
+    const urls = this.#nodes().map((url) => `${url}${this.#path}/renew`);
+    standBy({ receipt, urls, headers: this.#headers, everyMs, forMs });
+  }
+
+  /** The node that has failed most recently comes last. */
+  #nodes(): string[] {
+    const failedAt = this.#failedAt;
+    const owner = this.#owner();
+    const urls = new Set(owner === undefined ? this.#urls : [owner, ...this.#urls]);
+    for (const url of failedAt.keys()) if (!urls.has(url)) failedAt.delete(url);
+    return [...urls].sort((a, b) => (failedAt.get(a) ?? 0) - (failedAt.get(b) ?? 0));
+  }
+
+  async #call<T>(action: string, fields: object, waitMs = 0, signal?: AbortSignal): Promise<T> {
+    const url = this.#nodes()[0]!;
+    const silences = this.#silences.get(action) ?? 0;
+    const timeout = waitMs + ceilingMs(TIMEOUTS.suspectMs, TIMEOUTS.queryMs, silences);
+    const options = { method: action === '' ? 'PUT' : 'POST', headers: this.#headers, timeout, signal };
+    try {
+      const { status, text } = await send(url + this.#path + action, options, JSON.stringify(fields));
+      this.#silences.delete(action);
+      const answer = JSON.parse(text) as T & { error?: ErrorBody };
+      if (status === 200) return answer;
+      const { code, message } = answer.error ?? {};
+      if (action === '/renew' && status === 404 && !message?.startsWith('there is no group'))
+        throw new Error('it is too old to renew');
+      throw code && message ? new HalodError(code, message) : new Error(`status ${status}`);
+    } catch (thrown) {
+      const { message, code } = thrown as NodeJS.ErrnoException;
+      if (message === SILENT) this.#silences.set(action, silences + 1);
+      const error =
+        thrown instanceof HalodError
+          ? thrown
+          : new HalodError('unavailable', `no node answers at ${url}: ${message || code}`);
+      if (error.retry) this.#failedAt.set(url, performance.now());
+      throw error;
+    }
+  }
+}
+
+function isUnknownField({ code, message }: HalodError, name: string): boolean {
+  return code === 'bad-request' && message.startsWith(`unknown field "${name}"`);
+}
+
+/** Uses `node:http`, because `fetch` would take a third of a worker's time. */
+async function send(url: string, options: RequestOptions, body: string): Promise<{ status: number; text: string }> {
+  const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http');
+  return new Promise((resolve, reject) => {
+    const call = request(url, options, (response) => {
+      const chunks: Buffer[] = [];
+      response.on('data', (chunk) => chunks.push(chunk)).on('error', reject);
+      response.on('end', () => resolve({ status: response.statusCode!, text: Buffer.concat(chunks).toString() }));
+    });
+    call.on('timeout', () => call.destroy(new Error(SILENT))).on('error', reject);
+    call.end(body);
+  });
+}

@@ -1,0 +1,22 @@
+/** What a worker needs from the publisher or the node that it runs in. */
+import type { GroupBatch, GroupInfo } from '../wire/client/groups.js';
+
+export interface NextFields {
+  readonly id: string;
+  readonly limit: number;
+  readonly concurrency: number;
+  readonly lease: number;
+  readonly wait: number;
+}
+
+/** The calls take the fields of their HTTP bodies, and reject with a HalodError. */
+export interface GroupLink {
+  put(settings: object): Promise<GroupInfo>;
+  next(request: NextFields, signal: AbortSignal): Promise<GroupBatch>;
+  renew(request: { receipt: string; done?: number[]; failed?: number[]; returned?: number[] }): Promise<unknown>;
+  ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;
+  /** Renews the lease from another thread, for up to `forMs`, if this is not called again within `everyMs`. */
+  standBy?(receipt: string, everyMs: number, forMs: number): void;
+  /** An `AsyncLocalStorage`, which tells `close` that a handler is calling it. */
+  readonly handlerScope: { run<R>(store: object, callback: () => R): R; getStore(): object | undefined };
+}

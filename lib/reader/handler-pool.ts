@@ -1,0 +1,197 @@
+/**
+ * Runs a worker's handlers, at most `concurrency` at once. A lane is the messages of one channel in one batch. It takes one slot, and
+ * runs them in order. Messages that cannot begin soon are returned to the group, so that no worker hoards them.
+ */
+import { HalodError } from '../base/errors.js';
+import type { WorkContext, WorkHandler } from '../wire/client/groups.js';
+import type { WireMessage } from '../wire/messages.js';
+import type { GroupLink } from './group-link.js';
+import type { LeasedBatch } from './leased-batch.js';
+
+/** A lane waits this long for a slot. */
+const WAIT_MS = 50;
+/** A lane begins messages for this long, and then it is another channel's turn. */
+const TURN_MS = 500;
+/** A handler that ignores its timeout keeps its slot for this much longer. Keeping it forever would let hung handlers stop the worker. */
+const ABANDON_MS = 10_000;
+
+export interface PoolSettings {
+  readonly handler: WorkHandler;
+  readonly concurrency: number;
+  readonly timeoutMs: number;
+  readonly scope: GroupLink['handlerScope'];
+  onError(error: unknown, message: WireMessage): void;
+  onSlotFree(): void;
+}
+
+interface Lane {
+  readonly batch: LeasedBatch;
+  readonly arrivedAt: number;
+  /** The indexes of the messages that have not begun. */
+  readonly rest: number[];
+  /** The message whose handler is running; null once its outcome is settled. */
+  job: { readonly index: number; readonly context: JobContext } | null;
+  /** When its last handler began. */
+  beganAt: number;
+}
+
+/** The signal is created on demand, because it costs more than all else that a worker does for a message. */
+class JobContext implements WorkContext {
+  readonly attempt: number;
+  #controller: AbortController | undefined;
+
+  constructor(attempt: number) {
+    this.attempt = attempt;
+  }
+
+  get signal(): AbortSignal {
+    return JobContext.controllerOf(this).signal;
+  }
+
+  static controllerOf(context: JobContext): AbortController {
+    context.#controller ??= new AbortController();
+    return context.#controller;
+  }
+
+  static hasSignal(context: JobContext): boolean {
+    return context.#controller !== undefined;
+  }
+}
+
+export class HandlerPool {
+  readonly #settings: PoolSettings;
+  /** Invariant: outside of `#fill`, lanes wait only while all slots are taken. */
+  readonly #waiting: Lane[] = [];
+  readonly #running = new Set<Lane>();
+  /** Lanes whose handler has called `close`, which therefore cannot wait for them. */
+  readonly #closers = new WeakSet<object>();
+  /** Grows with each lane that ends quickly, so that quick handlers get many channels for one round trip. */
+  #prefetch = 0;
+  #isFilling = false;
+  #isClosed = false;
+
+  constructor(settings: PoolSettings) {
+    this.#settings = settings;
+  }
+
+  get isEmpty(): boolean {
+    return this.#running.size === 0;
+  }
+
+  get hasOnlyClosers(): boolean {
+    return [...this.#running].every((lane) => this.#closers.has(lane));
+  }
+
+  /** How many channels the next batch should have; 0 while no slot is free. */
+  get demand(): number {
+    const free = this.#settings.concurrency - this.#running.size;
+    return free === 0 ? 0 : free + this.#prefetch;
+  }
+
+  add(batch: LeasedBatch): void {
+    const { messages } = batch.content;
+    if (messages.length === 0) return batch.settle('done');
+    const channels = new Map<string, number[]>();
+    for (const [i, { channel }] of messages.entries()) {
+      if (channels.has(channel)) channels.get(channel)!.push(i);
+      else channels.set(channel, [i]);
+    }
+    const arrivedAt = performance.now();
+    for (const rest of channels.values()) this.#waiting.push({ batch, arrivedAt, rest, job: null, beganAt: arrivedAt });
+    this.#prefetch = Math.min(this.#prefetch, channels.size);
+    this.#fill();
+  }
+
+  /** No further handler begins. Returns whether the caller is one of those that are running. */
+  close(): boolean {
+    this.#isClosed = true;
+    const caller = this.#settings.scope.getStore() as Lane | undefined;
+    if (caller !== undefined) this.#closers.add(caller);
+    return caller !== undefined && this.#running.has(caller);
+  }
+
+  onTick(now: number): void {
+    const { timeoutMs } = this.#settings;
+    for (const lane of this.#running) {
+      const { batch, job, beganAt } = lane;
+      if (!this.#mayBegin(lane, TURN_MS, now)) returnRest(lane);
+      if (job === null) {
+        if (now > beganAt + timeoutMs + ABANDON_MS) this.#free(lane);
+      } else if (batch.loss !== null) this.#abort(lane, batch.loss);
+      else if (now > beganAt + timeoutMs)
+        this.#abort(
+          lane,
+          new HalodError('timeout', `the handler has taken longer than its timeout of ${timeoutMs / 1_000} s`),
+        );
+      // a handler without a signal would go on anyway, and its acknowledgement may still count
+      else if (batch.isInDoubt(now) && JobContext.hasSignal(job.context))
+        this.#abort(lane, new HalodError('lease-lost', 'no node has renewed the lease in time'));
+    }
+    this.#fill();
+  }
+
+  #mayBegin({ batch, arrivedAt }: Lane, withinMs: number, now: number): boolean {
+    return !this.#isClosed && batch.loss === null && now - arrivedAt <= withinMs;
+  }
+
+  #fill(): void {
+    if (this.#isFilling) return;
+    this.#isFilling = true;
+    for (let lane = this.#waiting[0]; lane !== undefined; lane = this.#waiting[0]) {
+      const mayBegin = this.#mayBegin(lane, WAIT_MS, performance.now());
+      if (mayBegin && this.demand === 0) break;
+      this.#waiting.shift();
+      if (mayBegin) void this.#settings.scope.run(lane, () => this.#run(lane));
+      else returnRest(lane);
+    }
+    this.#isFilling = false;
+  }
+
+  async #run(lane: Lane): Promise<void> {
+    const { handler } = this.#settings;
+    const { messages, attempts } = lane.batch.content;
+    this.#running.add(lane);
+    lane.beganAt = performance.now();
+    do {
+      const index = lane.rest.shift()!;
+      lane.job = { index, context: new JobContext(attempts?.[index] ?? 1) };
+      try {
+        const result = handler(messages[index]!, lane.job.context) as PromiseLike<unknown> | undefined;
+        if (typeof result?.then === 'function') await result;
+        // a handler that was aborted may have returned early
+        if (lane.job !== null) lane.batch.settle('done', index);
+      } catch (error) {
+        this.#fail(lane, error);
+      }
+      lane.beganAt = performance.now();
+    } while (lane.rest.length > 0 && this.#mayBegin(lane, TURN_MS, lane.beganAt));
+    returnRest(lane);
+    this.#prefetch = lane.beganAt - lane.arrivedAt < WAIT_MS / 2 ? this.#prefetch + 1 : this.#prefetch >> 1;
+    this.#free(lane);
+  }
+
+  #abort(lane: Lane, error: HalodError): void {
+    const { context } = lane.job!;
+    this.#fail(lane, error);
+    JobContext.controllerOf(context).abort(error);
+  }
+
+  #fail(lane: Lane, error: unknown): void {
+    const { batch, job } = lane;
+    if (job === null) return;
+    lane.job = null;
+    returnRest(lane);
+    batch.settle('failed', job.index);
+    this.#settings.onError(error, batch.content.messages[job.index]!);
+  }
+
+  #free(lane: Lane): void {
+    this.#running.delete(lane);
+    this.#fill();
+    this.#settings.onSlotFree();
+  }
+}
+
+function returnRest({ batch, rest }: Lane): void {
+  if (rest.length > 0) batch.settle('returned', ...rest.splice(0));
+}
