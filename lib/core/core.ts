@@ -229,6 +229,7 @@ export class Core {
     this.#parts.network.onLinkUp(peer, wire, now, wasRecentlyCutOff);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
+    this.#parts.groupHolds.spread.onLinkUp(peer);
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
     this.membership.onLinkUp(peer, generation, now, dialled);
     this.#afterInput(now);

@@ -38,6 +38,7 @@ import { HeavyKeyUsers } from './delivery/routing/heavy-key-users.js';
 import { PublishRouter } from './delivery/routing/publish-router.js';
 import { GroupCalls } from './features/groups/calls.js';
 import { Groups } from './features/groups/groups.js';
+import { GroupHolds } from './features/groups/holds.js';
 import { Patterns } from './features/patterns/patterns.js';
 import { ChannelPresence } from './features/presence/presence.js';
 import type { CoreCallbacks } from './host/base-parts.js';
@@ -90,6 +91,7 @@ export class Parts implements DeliveryParts {
   readonly surveys: Surveys;
   readonly patterns: Patterns;
   readonly groups: Groups;
+  readonly groupHolds: GroupHolds;
   readonly groupCalls: GroupCalls;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
@@ -147,6 +149,7 @@ export class Parts implements DeliveryParts {
     this.sessionMoves = new SessionMoves(this);
     this.surveys = new Surveys(this);
     this.patterns = new Patterns(this);
+    this.groupHolds = new GroupHolds(this);
     this.groups = new Groups(this, this.patterns.reads);
     this.groupCalls = new GroupCalls(this, this.patterns);
     this.lifecycle = new Lifecycle(this, isFirstNode);

@@ -1,6 +1,7 @@
 /** Passes each message from a peer to the part of this node that handles it. */
 
 import type { NodeId } from '../wire/ids.js';
+import { decodeHolds, HOLDS_FROM } from '../wire/peer/holds.js';
 import { decodeMembership } from '../wire/peer/membership.js';
 import { decodePattern, PATTERNS_FROM } from '../wire/peer/patterns.js';
 import { decodePresence, PRESENCE_FROM } from '../wire/peer/presence.js';
@@ -23,6 +24,7 @@ export class PeerInbox {
     const type = message[0] as number;
     if (type < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
     if (type < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
+    if (type >= HOLDS_FROM) return this.#parts.groupHolds.spread.onMessage(from, decodeHolds(message));
     if (type >= PATTERNS_FROM) return this.#parts.patterns.onMessage(from, decodePattern(message));
     if (type >= SURVEYS_FROM) return this.#parts.surveys.onMessage(from, decodeSurvey(message));
     if (type >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message));
@@ -95,6 +97,7 @@ export class PeerInbox {
     this.#parts.requests.onPeerEvent(peer, event, now);
     this.#parts.handover.onPeerReset(peer);
     this.#parts.groups.onPeerReset(peer);
+    this.#parts.groupHolds.spread.onPeerReset(peer);
     this.#parts.patterns.onPeerReset(peer);
     this.#parts.balance.onReport(peer, undefined); // discards the peer's last report
     this.#parts.presence.onPeerReset(peer, now);

@@ -1,7 +1,8 @@
 /** Estimates how much of a node's limits a backup will use, without keeping its messages in memory. */
+import { CHANNEL_BYTES } from '../../core/log/storage/channel.js';
 import { KEY_BYTES, KEYED_CHANNEL_BYTES } from '../../core/log/storage/keys/keys.js';
 import { PRODUCER_BYTES } from '../../core/log/storage/producers.js';
-import { CHANNEL_BYTES, DELETION_BYTES } from '../../core/log/storage/store.js';
+import { DELETION_BYTES } from '../../core/log/storage/store.js';
 import { bufferOver } from '../../wire/bytes.js';
 import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
 import { HEAD_BYTES, lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';

@@ -6,6 +6,7 @@
 
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import { WIRE_VERSIONS } from '../../wire/peer/handshake.js';
+import type { Hold } from '../../wire/peer/holds.js';
 import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Table } from '../cluster/table/table.js';
 import { COST_PER_SHARE } from '../runtime/slices.js';
@@ -31,6 +32,7 @@ import type { SyncBarrier } from './replication/sync-barrier.js';
 import { Eviction } from './retention/eviction.js';
 import { LimitChanges } from './retention/limit-changes.js';
 import { Retention } from './retention/retention.js';
+import { WorkRelease } from './retention/work-release.js';
 import { SlotRound } from './storage/slot-round.js';
 import { ChannelStore } from './storage/store.js';
 
@@ -71,6 +73,7 @@ export class Channels {
   readonly #takeover: Takeover;
   readonly #retention: Retention;
   readonly #eviction: Eviction;
+  readonly #workRelease: WorkRelease;
   readonly #keyUpkeep: KeyUpkeep;
   readonly #formerSlots: FormerSlots;
   readonly #journal: Journal | null;
@@ -122,6 +125,7 @@ export class Channels {
     this.#sender = new Sender(this.store, this.copies, this.#barrier, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, { ...ports, health });
     this.#eviction = new Eviction(this.store, ports);
+    this.#workRelease = new WorkRelease(this.store, ports);
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, health, isReadable });
     this.#formerSlots = new FormerSlots(this.store, this.copies, health, ports.slices, () =>
       this.#journal?.compaction.eraseSoon(),
@@ -141,8 +145,10 @@ export class Channels {
       }
       this.#retention.trim(now);
       this.limitChanges.lowerGuessIfFull(/* budget */ Number.POSITIVE_INFINITY);
+      if (this.#eviction.isAbove(RESTORE_MEMORY_FACTOR)) this.#workRelease.releaseAll();
       this.#eviction.evictAbove(RESTORE_MEMORY_FACTOR);
     }
+    this.#workRelease.releaseAll();
     this.#eviction.evictAbove(/* factor */ 1);
     this.limitChanges.onRestored(now);
     if (this.store.mayHoldExpired(now)) this.#retention.sweepAll();
@@ -304,6 +310,10 @@ export class Channels {
     this.#journal?.onNotesChanged();
   }
 
+  writeHold(hold: Hold): void {
+    this.#journal?.onHoldChanged(hold);
+  }
+
   /** The lowest stamp of a publish that waits for its commit; infinity if none does. */
   get oldestUncommittedStamp(): number {
     return this.#delivery.oldestUncommittedStamp;
@@ -403,6 +413,7 @@ export class Channels {
       ...this.store.sizes,
       ...this.#delivery.counters,
       underReplicated: this.#sender.unconfirmed(),
+      evictedEarly: this.#eviction.evictedCount,
       twoOwners: this.#receiver.twoOwners,
     };
   }

@@ -12,6 +12,8 @@ export interface ChannelStats {
   readonly committed: number;
   /** Messages that retention removed. */
   readonly removed: number;
+  /** Those of them that were evicted because the node was full. */
+  readonly evictedEarly: number;
   readonly gaps: number;
   /** How often a slot got an extra copy because the others did not confirm in time. */
   readonly hedges: number;

@@ -1,4 +1,4 @@
-/** The metrics of the groups that this node owns. A node that owns none sends no request for them. */
+/** The metrics of groups. A node that owns no group sends no request for them. */
 import { Counter, Gauge, type Registry } from 'prom-client';
 import { waitAtMost } from '../../reader/consumer.js';
 import { GROUP_PREFIX, type GroupInfo } from '../../wire/client/groups.js';
@@ -7,18 +7,29 @@ import type { NodeContext } from '../node-context.js';
 /** The lag is counted by all nodes. While one is silent, a scrape gets the last figures, so that it does not time out. */
 const WAIT_MS = 2_000;
 
-export const GROUP_METRICS = [
+/** Only the owner of a group reports these. */
+const OF_OWNER = [
   ['halod_group_lag', 'Messages of the group that are not acknowledged', 'lag'],
   ['halod_group_leased', 'Messages of the group that workers have now', 'leased'],
   ['halod_group_set_aside_total', 'Messages of the group that kept failing, and were set aside', 'setAside'],
 ] as const;
+/** Every node reports these, for all groups. */
+const LOST = ['halod_group_lost_total', 'Messages that this node removed before the group acknowledged them'] as const;
+const MEMORY = [
+  'halod_group_memory_ratio',
+  "Memory of the group's unacknowledged messages on this node, divided by the group's share",
+] as const;
+
+export const GROUP_METRICS = [...OF_OWNER, LOST, MEMORY] as const;
 
 /** Returns a function that updates the metrics. */
 export function addGroupMetrics(context: NodeContext, registry: Registry) {
-  const metrics = GROUP_METRICS.map(([name, help, field]) => {
+  const create = (name: string, help: string): Counter | Gauge => {
     const options = { name, help, registers: [registry], labelNames: ['group'] };
-    return { metric: name.endsWith('_total') ? new Counter(options) : new Gauge(options), field };
-  });
+    return name.endsWith('_total') ? new Counter(options) : new Gauge(options);
+  };
+  const metrics = OF_OWNER.map(([name, help, field]) => ({ metric: create(name, help), field }));
+  const [lost, memory] = [create(...LOST), create(...MEMORY)];
   const latest = new Map<string, GroupInfo>();
   return async (): Promise<void> => {
     const { channels } = context.core;
@@ -30,6 +41,12 @@ export function addGroupMetrics(context: NodeContext, registry: Registry) {
     for (const { metric, field } of metrics) {
       metric.reset();
       for (const [group, info] of latest) metric.inc({ group }, info[field]);
+    }
+    lost.reset();
+    memory.reset();
+    for (const backlog of channels.store.holds.backlogs) {
+      lost.inc({ group: backlog.hold.group }, backlog.lost);
+      memory.inc({ group: backlog.hold.group }, channels.store.work.usedShareOf(backlog));
     }
   };
 }

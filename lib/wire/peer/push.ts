@@ -23,6 +23,11 @@
  *   notes     head  (name  stamp)*
  *             Only in journals and backups: what readers of patterns may have missed (core/features/patterns/notes.ts).
  *
+ * Since disk format 5, and only in journals and backups:
+ *
+ *   hold      head  text
+ *             What a group has not acknowledged: the JSON of the array that nodes send each other (holds.ts).
+ *
  * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
  */
 
@@ -31,10 +36,11 @@ import { ByteReader, ByteWriter, malformed, UINT_BYTES_MAX } from '../bytes.js';
 import { BACK_AT } from '../entry/entry-bytes.js';
 import { HEAD_BYTES, PART, partAt } from '../entry/entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from '../ids.js';
+import { HOLD, type Hold } from './holds.js';
 
 const HAS_WRITER = 4;
 /** The flags that distinguish the parts of the kind `removed`. */
-const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16 } as const;
+const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16, hold: 20 } as const;
 const FACTS_MASK = 28;
 export const NOTE_NAME_BYTES_MAX = 96;
 /** This keeps a part below its maximum size of 1 MiB. */
@@ -109,7 +115,8 @@ export type Facts =
   | { readonly type: 'survivors'; readonly survivors: readonly Survivor[] }
   | ({ readonly type: 'summary' } & SummaryPart)
   | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] }
-  | { readonly type: 'notes'; readonly notes: readonly Note[] };
+  | { readonly type: 'notes'; readonly notes: readonly Note[] }
+  | { readonly type: 'hold'; readonly hold: Hold };
 
 /** Writes the parts that are not entries; each call returns where its part starts, and `length` is where it ends. */
 export class PartWriter extends ByteWriter {
@@ -192,6 +199,13 @@ export class PartWriter extends ByteWriter {
     return this.#close(start, PART.removed | FACTS.notes);
   }
 
+  hold(hold: Hold): number {
+    const json = JSON.stringify(HOLD.write(hold));
+    const start = this.#open(UINT_BYTES_MAX + Buffer.byteLength(json));
+    this.text(json);
+    return this.#close(start, PART.removed | FACTS.hold);
+  }
+
   #numbers(numbers: readonly number[]): void {
     this.reserve(numbers.length * UINT_BYTES_MAX);
     for (const number of numbers) this.uint(number);
@@ -247,6 +261,7 @@ class PartReader extends ByteReader {
       return { type: 'survivors', survivors: this.#rest(() => [this.uint(), this.uint()]) };
     if (flags === FACTS.notes)
       return { type: 'notes', notes: this.#rest(() => [this.text(NOTE_NAME_BYTES_MAX), this.uint()]) };
+    if (flags === FACTS.hold) return { type: 'hold', hold: this.#hold() };
     const slot = this.#slot();
     // no hash is 0, which marks a free bucket (known-ids.ts)
     if (flags === FACTS.ids)
@@ -259,6 +274,14 @@ class PartReader extends ByteReader {
       forgottenStamp: this.uint(),
     }));
     return { type: 'summary', slot, followsAllValues, unlistedUpTo, logs };
+  }
+
+  #hold(): Hold {
+    try {
+      return HOLD.read(JSON.parse(this.text(this.buffer.length)));
+    } catch {
+      return malformed('hold');
+    }
   }
 
   /** The items that fill the rest of the part. */
@@ -276,7 +299,7 @@ class PartReader extends ByteReader {
   }
 }
 
-/** The slot that a part belongs to. Survivors belong to the slot of the `next` part, and notes to `all`. Malformed bytes give an arbitrary slot. */
+/** The slot that a part belongs to. Survivors belong to the slot of the `next` part, and notes and holds to `all`. Malformed bytes give an arbitrary slot. */
 export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' {
   const part = partAt(bytes, start);
   if (part === PART.entry || part === PART.kept) {
@@ -287,7 +310,7 @@ export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' 
   }
   const facts = part === PART.removed ? bytes[start]! & FACTS_MASK : FACTS.removed;
   if (facts === FACTS.survivors) return 'next';
-  if (facts === FACTS.notes) return 'all';
+  if (facts === FACTS.notes || facts === FACTS.hold) return 'all';
   // the other parts begin with their slot, as a varint of up to three bytes
   let slot = 0;
   for (let at = start + HEAD_BYTES, shift = 0; shift <= 14; at++, shift += 7) {

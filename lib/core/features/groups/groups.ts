@@ -6,6 +6,7 @@ import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patter
 import type { PatternReads } from '../patterns/reads.js';
 import type { PatternReply } from '../patterns/requests.js';
 import { Group, type GroupParts, NO_STATUS } from './group.js';
+import type { GroupHolds } from './holds.js';
 import { mismatchOf } from './names.js';
 import { GroupStorage } from './storage.js';
 
@@ -14,12 +15,16 @@ const CHECK_MS = 100;
 const IDLE_MS = 60_000;
 const DEFAULT_LEASE_MS = 30_000;
 
+interface GroupsParts extends GroupParts {
+  readonly groupHolds: GroupHolds;
+}
+
 export class Groups {
-  readonly #parts: GroupParts;
+  readonly #parts: GroupsParts;
   readonly #reads: PatternReads;
   readonly #groups = new Map<string, Group>();
 
-  constructor(parts: GroupParts, reads: PatternReads) {
+  constructor(parts: GroupsParts, reads: PatternReads) {
     this.#parts = parts;
     this.#reads = reads;
     const hasGroups = (): boolean => this.#groups.size > 0;
@@ -41,8 +46,9 @@ export class Groups {
     const { settings } = storage.read()!;
     group.end(notFound(name).toBody());
     storage.write({ settings: null, ledger: null }, ({ ok }) => {
-      if (ok) reply.send({ type: 'group-answer', ...settings, ...NO_STATUS, items: [] });
-      else reply.refuse();
+      if (!ok) return reply.refuse();
+      parts.groupHolds.announce(name);
+      reply.send({ type: 'group-answer', ...settings, ...NO_STATUS, items: [] });
     });
   }
 
@@ -59,9 +65,11 @@ export class Groups {
     const settings = { ...old, ...(leaseMs > 0 && { leaseMs }), ...(whenFull && { whenFull }) };
     const running = this.#groups.get(group);
     const isRunning = running?.isCurrent;
+    const answer = (isHeld: boolean): void =>
+      isHeld ? this.onRequest({ type: 'group-status', req, group }, reply) : reply.refuse();
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger: emptyLedger }), settings }, (result) => {
-      if (result.ok) this.onRequest({ type: 'group-status', req, group }, reply);
+      if (result.ok) this.#parts.groupHolds.announce(group, answer);
       else reply.refuse(result.code === 'keys-full' ? result : undefined);
     });
     if (isRunning) running.onSettingsWritten();

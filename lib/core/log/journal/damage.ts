@@ -32,7 +32,8 @@ export function noteLossIfUnrepairable(store: ChannelStore, copies: Copies, now:
 
 /** Forgets a loss once all entries from before it would have expired anyway. */
 export function forgetExpiredLoss(store: ChannelStore, now: number): void {
-  if (lostUpTo(store) < store.stampAt(now - store.limits.longestAgeMs)) store.closed.notes.delete(LOST);
+  const oldestKept = Math.min(store.stampAt(now - store.limits.longestAgeMs), store.holds.oldestStamp);
+  if (lostUpTo(store) < oldestKept) store.closed.notes.delete(LOST);
 }
 
 /** Acknowledged entries up to this stamp may be lost; 0 if none are. */

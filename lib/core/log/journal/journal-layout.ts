@@ -105,7 +105,7 @@ class RecordsByShard {
   }
 }
 
-/** The parts of the record that belong to the included slots, and its notes. The result may be empty. */
+/** The parts of the record that belong to the included slots, and its notes and holds. The result may be empty. */
 export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boolean): Uint8Array {
   const bytes = bufferOver(record);
   const kept = new Pieces();
@@ -115,7 +115,7 @@ export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boole
   return kept.take();
 }
 
-/** `slot` is null for notes. Survivors (slot-summary.ts) have the slot 'next', and are visited together with the summary that follows them. */
+/** `slot` is null for notes and holds. Survivors (slot-summary.ts) have the slot 'next', and are visited together with the summary that follows them. */
 function visitParts(bytes: Buffer, visit: (slot: Slot | null, start: number, end: number) => void): void {
   for (let at = 0, start = 0; at < bytes.length; ) {
     const slot = slotOfPart(bytes, at);

@@ -2,6 +2,7 @@
  * Writes everything that this node holds to a journal on disk: each entry before it is confirmed, delivered or acknowledged.
  * The records are the bytes that nodes push to each other, so after a restart `Receiver` reads them like messages from a peer.
  */
+import type { Hold } from '../../../wire/peer/holds.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
 import type { ChannelsPorts, JournalPort } from '../ports.js';
 import { SyncBarrier } from '../replication/sync-barrier.js';
@@ -9,7 +10,7 @@ import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
 import { Compaction } from './compaction.js';
 
-/** With less free space, notes (closed-stamps.ts) wait for their next change or a snapshot, so that a node can start on a full disk. */
+/** With less free space, notes (closed-stamps.ts) and holds wait for their next change or a snapshot, so that a node can start on a full disk. */
 const NOTES_ROOM_BYTES = 256 * 1024;
 
 export class Journal {
@@ -44,6 +45,10 @@ export class Journal {
 
   onNotesChanged(): void {
     if (this.#port.freeBytes >= NOTES_ROOM_BYTES) this.#pieces.addNotes(this.#store.closed.notes);
+  }
+
+  onHoldChanged(hold: Hold): void {
+    if (this.#port.freeBytes >= NOTES_ROOM_BYTES) this.#pieces.addHold(hold);
   }
 
   onReceived(pushed: Uint8Array): void {

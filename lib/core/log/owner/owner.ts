@@ -150,6 +150,8 @@ export class Owner {
     if (refusedByRules === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
     if (refusedByRules !== null) return this.#refuse(request, channel, refusedByRules);
     if (request.entry.ifAbsent && this.#wasClaimRefused(request)) return request.done(KEY_EXISTS);
+    const refusedByGroup = this.#store.work.mayRefuse ? this.#refusalByGroups(request.entry, slot) : null;
+    if (refusedByGroup !== null) return request.done(refusedByGroup);
     if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
     channel ??= this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now);
     this.#appendToLog(request, channel, now);
@@ -231,6 +233,15 @@ export class Owner {
     if ((key === undefined && replaces === undefined) || isFromUpkeep(entry)) return null;
     if (this.#ports.awaitsEntries(slot)) return SLOT_MOVED;
     return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
+  }
+
+  /** Deletions and the node's own upkeep of keys are never refused for a group. */
+  #refusalByGroups(entry: Entry, slot: Slot): AppendResult | null {
+    if (entry.kind === 'deletion' || isFromUpkeep(entry)) return null;
+    const group = this.#store.work.fullGroupOf(entry.channel, (peer) => this.#copies.isHolder(peer, slot));
+    if (group === undefined) return null;
+    const cause = `the group ${group} is full: its unacknowledged messages take its whole share of --history-memory`;
+    return refusal('overloaded', `${cause}; try again when its workers have caught up`);
   }
 
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {

@@ -246,6 +246,8 @@ export class Receiver {
       case 'notes':
         this.#store.closed.mergeNotes(facts.notes);
         return;
+      case 'hold':
+        return this.#store.holds.merge(facts.hold);
       default:
         facts satisfies never;
     }

@@ -3,9 +3,11 @@
  * one more peer. Entries of all logs are sent in the order of their stamps (times), so a copy never gets a message before an
  * earlier one that is held here.
  */
+
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { WIRE_WITH_SUMMARY } from '../../../wire/peer/handshake.js';
+import type { Hold } from '../../../wire/peer/holds.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
 import type { ReplicaProgress } from '../storage/log.js';
@@ -54,7 +56,25 @@ export function* copyStore(
   const pieces = new Pieces();
   const ids = { left: idsMax };
   pieces.addNotes(store.closed.notes);
-  for (const slot of store.slots) if (includes(slot)) yield* copyWholeSlot(store, slot, includes, pieces, ids);
+  // a group's hold must precede its entries, or a restore would trim them; that includes groups that are created meanwhile
+  const written = new WeakSet<Hold>();
+  let epoch = 0;
+  const addNewHolds = (): void => {
+    if (epoch === store.holds.epoch) return;
+    epoch = store.holds.epoch;
+    for (const hold of store.holds.byGroup.values()) {
+      if (!written.has(hold)) pieces.addHold(hold);
+      written.add(hold);
+    }
+  };
+  addNewHolds();
+  for (const slot of store.slots) {
+    if (!includes(slot)) continue;
+    for (const record of copyWholeSlot(store, slot, includes, pieces, ids)) {
+      yield record;
+      addNewHolds();
+    }
+  }
   if (pieces.length > 0) yield pieces.take();
 }
 

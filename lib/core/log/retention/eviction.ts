@@ -2,12 +2,17 @@
  * Keeps history within the node's memory. A full node removes its oldest messages, whatever their channels may keep, and a
  * node with much unused space between its entries moves them together. Each turn does as much of this as its new messages
  * have made necessary, and the rest runs in slices. A heavy user is one who takes too much of the memory (user-bytes.ts).
+ * Work, the messages that a group has not acknowledged, is evicted only if it exceeds its share (waiting-work.ts).
  */
+
 import { LIMITS } from '../../../base/limits.js';
 import { COST } from '../../runtime/slices.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Channel } from '../storage/channel.js';
 import type { ChannelStore } from '../storage/store.js';
+import type { GroupBacklog } from '../storage/work/backlog.js';
+import { neededFrom } from '../storage/work/holds.js';
+import { EvictionSearch } from './eviction-search.js';
 
 /** What a turn may spend at once for each byte that it has added: enough to remove as many bytes of the shortest entries. */
 const COST_PER_ADDED_BYTE = 1 / 16;
@@ -18,6 +23,11 @@ const BULK = { rounds: 3, share: 3 / 4, excessMin: 1 / 100 } as const;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** In place of a user's key in `UserBytes`. */
 const ANY_USER = null;
+/** A backlog counts among the largest from the first of these shares of the largest one, and until it falls below the second. */
+const AMONG_LARGEST = { from: 0.9, until: 0.75 } as const;
+
+/** Which entries a step evicts: those that no group needs, or work that only the largest backlogs, only groups that drop, or any groups need. */
+type Step = 'history' | 'largest' | 'dropping' | 'work';
 
 type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
 
@@ -26,8 +36,16 @@ export class Eviction {
   readonly #ports: Ports;
   readonly #makeRoom: (budget: number) => void;
   readonly #compact: (budget: number) => void;
-  /** By user, where the search for the oldest entry continues. Invariant: a cursor that has ended is not in the map. */
-  readonly #cursors = new Map<number | null, Iterator<number>>();
+  /** By step and user. */
+  readonly #searches: Readonly<Record<Step, Map<number | null, EvictionSearch>>> = {
+    history: new Map(),
+    largest: new Map(),
+    dropping: new Map(),
+    work: new Map(),
+  };
+  /** The largest backlogs of groups that drop. There may be several, because groups that read the same channels can only lose together. */
+  #largest: readonly GroupBacklog[] = [];
+  #evictedCount = 0;
   /** Where the search for the channels and producers of heavy users continues. */
   #channelCursor: Iterator<Channel> | null = null;
   /** The node was still full when nothing more could be removed. `keepUp` then starts no eviction until the next `sweep`. */
@@ -45,6 +63,11 @@ export class Eviction {
     this.#compact = ports.slices.job(() => this.#moveTogether());
   }
 
+  /** The entries that were removed for lack of memory. */
+  get evictedCount(): number {
+    return this.#evictedCount;
+  }
+
   /** Call it at the end of each turn that may have added something. */
   keepUp(): void {
     const { addedBytes } = this.#store;
@@ -56,11 +79,12 @@ export class Eviction {
 
   /** While the journal is restored: if history takes more than `factor` times its memory, evicts at once until it fits. */
   evictAbove(factor: number): void {
-    const { bytes, channelCount, options } = this.#store;
-    if (bytes > options.historyBytesPerNode * factor || channelCount > LIMITS.channelsMax * factor) {
-      this.#cursors.clear();
+    if (this.isAbove(factor)) {
+      for (const searches of Object.values(this.#searches)) searches.clear();
       // runs all steps at once
       for (const _ of this.#evict({ inBulk: true }));
+      // the previous process has already evicted and counted most of these
+      this.#evictedCount = 0;
     }
     this.#addedBytes = this.#store.addedBytes;
     // a factor above 1 means that more records follow, which need the room now; after the last one it can be freed in slices
@@ -69,17 +93,23 @@ export class Eviction {
 
   /** Call it about once a second. */
   sweep(): void {
+    // searches begin again, because they have passed entries that could not be removed yet, or were moved
+    for (const searches of Object.values(this.#searches))
+      for (const [user, search] of searches)
+        if ((user === ANY_USER || search.hasPassed) && (search.sweep() || this.#isStuck)) searches.delete(user);
     this.#isStuck = false;
     this.#isOverheadStuck = false;
-    // the search begins again, because it has passed entries that could not be removed yet, or were moved
-    this.#cursors.delete(ANY_USER);
     this.keepUp();
     if (this.#store.entries.isWasteful) this.#compact(/* budget to spend at once */ 0);
   }
 
-  get #isFull(): boolean {
+  isAbove(factor: number): boolean {
     const { bytes, channelCount, options } = this.#store;
-    return bytes > options.historyBytesPerNode || channelCount > LIMITS.channelsMax;
+    return bytes > options.historyBytesPerNode * factor || channelCount > LIMITS.channelsMax * factor;
+  }
+
+  get #isFull(): boolean {
+    return this.isAbove(1);
   }
 
   get #wastesTooMuch(): boolean {
@@ -87,21 +117,62 @@ export class Eviction {
     return entries.wastedBytes > options.historyBytesPerNode * WASTED_SHARE_MAX && entries.isWasteful;
   }
 
-  /** Removes first the entries of deleted histories, then what heavy users have added, then any messages, and finally empty channels. */
+  /**
+   * Removes, in this order: the entries of deleted histories, work beyond its share, what heavy users have added, any messages that are
+   * not work, and empty channels. Only then do groups that refuse lose work, as when this node has had to replace others.
+   */
   *#evict({ inBulk }: { readonly inBulk: boolean }): Generator<number, void> {
-    const { userBytes } = this.#store;
+    const { userBytes, holds } = this.#store;
     yield* this.#evictCleared();
     if (this.#isFull) this.#warn();
-    for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
+    if (holds.hasGroups) {
+      this.#chooseLargest();
+      yield* this.#evictWork('largest');
+      yield* this.#evictWork('dropping');
+    }
+    for (const user of userBytes.heavyUsers()) yield* this.#evictOldest('history', user);
     yield* this.#evictOverhead();
     if (inBulk) this.#evictInBulk();
-    yield* this.#evictOldest(ANY_USER);
+    yield* this.#evictOldest('history', ANY_USER);
     for (const channel of this.#store.channels) {
       if (!this.#isFull) return;
       if (channel.length === 0) this.#store.evictChannel(channel);
       yield COST.item;
     }
+    yield* this.#evictWork('dropping');
+    yield* this.#evictWork('work');
     this.#isStuck = this.#isFull;
+  }
+
+  #chooseLargest(): void {
+    const before = new Set(this.#largest);
+    const dropping = [...this.#store.holds.backlogs].filter(({ refuses, tally }) => !refuses && tally.bytes > 0);
+    const most = Math.max(...dropping.map(({ tally }) => tally.bytes));
+    const shareOf = (backlog: GroupBacklog): number => (before.has(backlog) ? AMONG_LARGEST.until : AMONG_LARGEST.from);
+    this.#largest = dropping.filter((backlog) => backlog.tally.bytes >= most * shareOf(backlog));
+    if (this.#largest.some((backlog) => !before.has(backlog))) this.#searches.largest.clear();
+  }
+
+  *#evictWork(step: Step): Generator<number, void> {
+    if (!this.#isDue(step)) return;
+    for (const user of [...this.#store.userBytes.heavyUsers(), ANY_USER]) yield* this.#evictOldest(step, user);
+  }
+
+  #isDue(step: Step): boolean {
+    const { work } = this.#store;
+    if (!this.#isFull) return false;
+    if (step === 'largest') return this.#largest.some((backlog) => work.usedShareOf(backlog) > 1);
+    return step === 'history' || work.isExcessive;
+  }
+
+  /** Whether the step evicts the channel's entry with this stamp. A group that does not need an entry needs no earlier one either. */
+  #applies(step: Step, channel: Channel, stamp: number): boolean {
+    const { holds } = this.#store;
+    const isWork = stamp >= holds.keptFrom(channel);
+    if (step === 'history') return !isWork;
+    const isSpared = (backlog: GroupBacklog): boolean =>
+      step === 'largest' ? !this.#largest.includes(backlog) : step === 'dropping' && backlog.refuses;
+    return isWork && !holds.of(channel).some((one) => one.isKept && stamp >= neededFrom(one, channel) && isSpared(one));
   }
 
   *#evictCleared(): Generator<number, void> {
@@ -119,18 +190,21 @@ export class Eviction {
   }
 
   /** Evicts the oldest messages of a user, or of `ANY_USER`. Earlier messages of other users in the same channels are evicted too. */
-  *#evictOldest(user: number | null): Generator<number, void> {
+  *#evictOldest(step: Step, user: number | null): Generator<number, void> {
     const store = this.#store;
     const { entries, userBytes } = store;
-    while (this.#isFull && (user === ANY_USER || userBytes.isHeavy(user))) {
-      const address = this.#nextAddress(user);
+    while (this.#isDue(step) && (user === ANY_USER || userBytes.isHeavy(user))) {
+      const search = this.#searchOf(step, user);
+      const address = search.next();
       if (address === undefined) return;
       if (user !== ANY_USER && userBytes.keyOf(entries.at(address).user) !== user) {
         yield COST.glance;
         continue;
       }
       const channel = store.channelAt(address);
-      while (entries.isHeld(address) && store.mayRemoveFirst(channel)) {
+      const applies = this.#applies(step, channel, entries.stampOf(address));
+      if (!applies) search.onPassed();
+      while (applies && entries.isHeld(address) && store.mayRemoveFirst(channel)) {
         this.#evictFirst(channel);
         yield COST.item;
       }
@@ -147,13 +221,15 @@ export class Eviction {
       const upTo = store.entries.stampAtShare(excess * BULK.share);
       store.entries.visitOlderThan(upTo, (address) => {
         const channel = store.channelAt(address);
-        while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < upTo && this.#isFull)
+        const end = Math.min(upTo, store.holds.keptFrom(channel));
+        while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < end && this.#isFull)
           this.#evictFirst(channel);
       });
     }
   }
 
   #evictFirst(channel: Channel): void {
+    this.#evictedCount++;
     this.#store.evictedNames.add(channel.slot.number, channel.name);
     this.#store.removeFirst(channel, 'size', this.#ports.slices.now);
     if (channel.length === 0) this.#store.forgetChannel(channel);
@@ -191,12 +267,9 @@ export class Eviction {
     return this.#channelCursor.next().value;
   }
 
-  #nextAddress(user: number | null): number | undefined {
-    const cursor = this.#cursors.get(user) ?? this.#store.entries.oldestFirst();
-    const next = cursor.next();
-    if (next.done === true) this.#cursors.delete(user);
-    else this.#cursors.set(user, cursor);
-    return next.value;
+  #searchOf(step: Step, user: number | null): EvictionSearch {
+    const searches = this.#searches[step];
+    return searches.get(user) ?? searches.set(user, new EvictionSearch(this.#store.entries)).get(user)!;
   }
 
   #warn(): void {

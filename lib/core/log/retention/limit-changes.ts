@@ -101,7 +101,7 @@ export class LimitChanges {
     let expired = 0;
     for (const channel of store.mayHoldExpired(now) ? store.channels : []) {
       const keptStamps = channel.limits.keptMs * STAMPS_PER_MS;
-      const expiredNow = store.entries.indexOfStamp(channel, stampNow - keptStamps);
+      const expiredNow = store.entries.indexOfStamp(channel, Math.min(stampNow - keptStamps, store.holds.keptFrom(channel)));
       if (expiredNow === 0) continue;
       const expiredThen = Math.min(expiredNow, store.entries.indexOfStamp(channel, stampThen - keptStamps));
       entries -= expiredThen;
@@ -141,7 +141,7 @@ export class LimitChanges {
 
   #removeFirstIfOver(channel: Channel, limits: KeptLimits): boolean {
     const store = this.#store;
-    if (!store.mayRemoveFirst(channel)) return false;
+    if (!store.mayRemoveFirst(channel) || store.isFirstWork(channel)) return false;
     const { now } = this.#ports.slices;
     const ageMs = (store.stampAt(now) - store.entries.stampOf(channel.at(0)!)) / STAMPS_PER_MS;
     const isTooOld = this.#ports.isTimeKnown() && ageMs > limits.keptMs;

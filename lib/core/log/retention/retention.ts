@@ -20,6 +20,8 @@ const CHECK_ALL_MS = 60_000;
 const SWEEP_CHANNELS_MIN = 1_000;
 /** If more than this share of the memory is used, empty channels are forgotten early, so that they push out no messages. */
 const NEARLY_FULL_SHARE = 0.9;
+/** Deleting a group may release a million messages of a channel. What exceeds this number is trimmed in slices (work-release.ts). */
+const RELEASED_PER_TURN = 1_000;
 
 type Ports = Pick<ChannelsPorts, 'timeAt' | 'isTimeKnown' | 'slices'>;
 
@@ -47,7 +49,8 @@ export class Retention {
       // A journal or a returning node may bring messages whose ids other nodes have long freed. Those ids are freed even before the
       // cluster's time is known, because a wrongly free id only stores a retry twice, but a wrongly taken one loses a message.
       const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
-      while (store.isOverLimit(channel) && store.mayRemoveFirst(channel))
+      let left = store.work.has(channel) ? RELEASED_PER_TURN : Number.POSITIVE_INFINITY;
+      while (store.isOverLimit(channel) && store.mayRemoveFirst(channel) && left-- > 0)
         store.removeFirst(channel, 'size', now, /* freesId */ store.entries.stampOf(channel.at(0)!) < longExpired);
       store.updateOverLimit(channel);
     }
@@ -104,8 +107,9 @@ export class Retention {
     return channel.length < length;
   }
 
+  /** A message does not expire while a group needs it. */
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
-    if (channel.length === 0) return false;
+    if (channel.length === 0 || this.#store.isFirstWork(channel)) return false;
     const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
     // until the cluster's time is known, the local date may be wrong; a message that reuses an expired id proves that its own stamp has passed
     const surelyPassed = this.#ports.isTimeKnown()

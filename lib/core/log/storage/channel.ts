@@ -3,6 +3,7 @@
  * by log, so every node has the same order. History, retention and paging follow this order.
  */
 
+import type { ChannelGroups } from './work/backlog.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
@@ -19,6 +20,9 @@ import type { ParentSlot, SlotLog } from './log.js';
 import type { KeptLimits } from './longest-limits.js';
 import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
+
+/** Heap bytes of a channel with one message, including its share of lists and maps. */
+export const CHANNEL_BYTES = 420;
 
 /** The `askedAt` of a deletion that another process has stored, whose clock may differ. No publish counts as tried before such a deletion. */
 export const ASKED_ELSEWHERE = Number.NEGATIVE_INFINITY;
@@ -49,6 +53,8 @@ export class Channel {
   #limits: KeptLimits;
   /** Caches that no pattern matches the channel. Only `SelectionIndex` (features/patterns/selection.ts) reads and sets it. */
   selectionsChecked = 0;
+  /** Caches the groups that read the channel. Only `Holds` reads and sets it. */
+  groups: ChannelGroups | null = null;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
   #addresses = NO_ENTRIES;
   /** Invariant: less than the length of `#addresses`, or 0 if the channel is empty. */

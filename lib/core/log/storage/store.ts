@@ -3,6 +3,8 @@
  * ids always match them. An entry is found by its address in memory (segments.ts), and `s` is its number in its log.
  */
 
+import { Holds } from './work/holds.js';
+import { WaitingWork } from './work/waiting-work.js';
 import { LIMITS } from '../../../base/limits.js';
 import { idToDelete } from '../../../wire/entry/entry.js';
 import { placeEntry, roomFor, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
@@ -16,7 +18,7 @@ import { EvictedNames } from '../../runtime/memory/evicted-names.js';
 import { NO_USER, UserBytes } from '../../runtime/memory/user-bytes.js';
 import type { ChannelsOptions } from '../options.js';
 import type { ChannelsPorts } from '../ports.js';
-import { ALL_MESSAGES, ASKED_ELSEWHERE, Channel } from './channel.js';
+import { ALL_MESSAGES, ASKED_ELSEWHERE, CHANNEL_BYTES, Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import { ClosedStamps } from './closed-stamps.js';
 import { Deduplicator, type OtherEntry } from './deduplicator.js';
@@ -26,12 +28,11 @@ import { claimedValueOf, isBeatenClaim } from './keys/claims.js';
 import { KeyStore } from './keys/key-store.js';
 import { keptNameOf } from './keys/keys.js';
 import { SlotLog, type Writer } from './log.js';
-import { LongestLimits } from './longest-limits.js';
+import { type KeptLimits, LongestLimits } from './longest-limits.js';
 import { PRODUCER_BYTES } from './producers.js';
 import { SlotState } from './slot.js';
 
-/** Heap bytes of each such object, including its share of lists and maps, measured with one message in each channel. */
-export const CHANNEL_BYTES = 420;
+/** Heap bytes of each such object, including its share of lists and maps. */
 export const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
@@ -44,6 +45,8 @@ const HEAVY_USER_SHARE = 1 / 8;
 const EVICTED_NAMES_SHARE = 1 / 64;
 /** An evicted channel is remembered for as long as any channel keeps messages, and at least this long. */
 const EVICTED_KEPT_MS_MIN = 3_600_000;
+/** The name of a note: a node has evicted a channel with entries up to its stamp, while it may have kept older ones for a group. */
+const EVICTED_NOTE = 'evicted';
 
 export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate'> {
   isServed(slot: Slot): boolean;
@@ -59,6 +62,8 @@ export class ChannelStore {
   readonly deduplicator: Deduplicator;
   readonly deletions: Deletions;
   readonly keys: KeyStore;
+  readonly holds = new Holds();
+  readonly work: WaitingWork;
   /** The memory of each user's messages, and of the channels to which only that user has written. */
   readonly userBytes: UserBytes;
   /** The memory that stays when a user's messages are gone: producers, and empty channels to which only that user has written. */
@@ -104,6 +109,12 @@ export class ChannelStore {
       onPurged: (name) => this.#onPurged(name),
     });
     this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
+    this.work = new WaitingWork({
+      holds: this.holds,
+      entries: this.entries,
+      memoryBytes: options.historyBytesPerNode,
+      fixedBytes: () => this.keys.bytes,
+    });
   }
 
   // what is held
@@ -336,6 +347,7 @@ export class ChannelStore {
     this.closed.onStored(stamp);
     this.#entryCount++;
     this.#addedBytes += length;
+    if (this.holds.hasGroups) this.work.onAdded(channel, stamp, length);
     if (other !== null) this.deduplicator.hideDuplicate(channel, address, stamp, other);
     const isDisputed = this.#isDisputed(log, other);
     if (entry.hasTags && !channel.isCleared(entry)) {
@@ -411,7 +423,17 @@ export class ChannelStore {
     return this.entries.oldestStamp < (this.#ports.timeAt(now) - this.limits.shortestKeptMs) * STAMPS_PER_MS;
   }
 
+  /** Whether the channel's oldest entry has to go because of the limits for number and bytes. */
   isOverLimit(channel: Channel, limits = channel.limits): boolean {
+    return this.#exceeds(channel, limits) && !this.isFirstWork(channel);
+  }
+
+  /** Whether a group has not acknowledged the oldest entry of the channel, which must have one. No limit of the channel applies to it. */
+  isFirstWork(channel: Channel): boolean {
+    return this.holds.hasGroups && this.entries.stampOf(channel.at(0)!) >= this.holds.keptFrom(channel);
+  }
+
+  #exceeds(channel: Channel, limits: KeptLimits): boolean {
     const { slot } = channel;
     const messages = limits.messages === 0 && !slot.isServed ? MESSAGES_ON_COPIES : limits.messages;
     // with a history of 1, the end of a channel must not push out its last value
@@ -458,6 +480,7 @@ export class ChannelStore {
     if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, idFate);
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
+    if (this.holds.hasGroups) this.work.onRemoving(channel, entry);
     channel.removeFirst(part, entry, reason);
     if (channel.length === 0) this.#chargeChannel(channel, this.userBytes, this.userOverhead);
     this.entries.trimIds(channel);
@@ -503,6 +526,13 @@ export class ChannelStore {
 
   /** Forgets an empty channel. Its logs remember up to which number they had entries of it. */
   forgetChannel(channel: Channel): void {
+    this.#removeChannel(channel);
+    if (!this.holds.hasGroups) return;
+    this.holds.onChannelForgotten(channel);
+    this.closed.mergeNotes([[EVICTED_NOTE, this.#evictedUpTo]]);
+  }
+
+  #removeChannel(channel: Channel): void {
     assert(channel.length === 0, 'only an empty channel is forgotten');
     for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
     if (this.evictedNames.has(channel.slot.number, channel.name))
@@ -521,12 +551,17 @@ export class ChannelStore {
     this.#wasEvictedElsewhere = true;
   }
 
-  /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so what they evicted is older than all that they sent here. */
+  /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so what they evicted is older than all that they sent here, unless a note says otherwise. */
   get evictedUpTo(): number {
     if (!this.#wasEvictedElsewhere) return this.#evictedUpTo;
     let beforeOldest = this.closed.floor;
     for (const { firstStamp } of this.logs()) beforeOldest = Math.min(beforeOldest, firstStamp - 1);
-    return Math.max(this.#evictedUpTo, beforeOldest);
+    return Math.max(this.#evictedUpTo, beforeOldest, this.closed.notes.get(EVICTED_NOTE) ?? 0);
+  }
+
+  /** Like `evictedUpTo`, for the channels that this process has evicted. */
+  get evictedHereUpTo(): number {
+    return this.#evictedUpTo;
   }
 
   /** Removes an empty channel early. Its name is remembered, so that it does not look new if it is used again. */
@@ -539,8 +574,9 @@ export class ChannelStore {
   discardSlot(slot: SlotState, now: number): void {
     for (const channel of [...slot.channels]) {
       while (channel.length > 0) this.removeFirst(channel, 'size', now);
-      this.forgetChannel(channel);
+      this.#removeChannel(channel);
     }
+    for (const backlog of this.holds.backlogs) backlog.onSlotDiscarded(slot);
     this.keys.forgetSlot(slot.number);
     slot.reset();
     this.closed.forget(slot.number);

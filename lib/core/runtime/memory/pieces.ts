@@ -2,6 +2,7 @@
  * Collects the byte ranges that make up one push (a frame with entries that a peer lacks), or one record of the journal. Entries
  * stay where they are stored, and adjacent ranges are merged, so usually nothing is copied.
  */
+import type { Hold } from '../../../wire/peer/holds.js';
 import type { Slot } from '../../../wire/ids.js';
 import {
   PartWriter,
@@ -52,6 +53,10 @@ export class Pieces {
 
   addNotes(notes: ReadonlyMap<string, number>): void {
     if (notes.size > 0) this.#addPart((parts) => parts.notes(notes));
+  }
+
+  addHold(hold: Hold): void {
+    this.#addPart((parts) => parts.hold(hold));
   }
 
   /** `write` returns where its part starts. */

@@ -84,6 +84,11 @@ export class Segments {
     return this.#heldBytes;
   }
 
+  /** The number of the segment for new entries. It only rises. */
+  get openSegmentNumber(): number {
+    return this.#open.number;
+  }
+
   /** Bytes of all segments. */
   get bytes(): number {
     return this.#bytes;
@@ -191,8 +196,8 @@ export class Segments {
    * Addresses of held entries by rising stamp. Entries may be added and removed meanwhile. The order in memory would not do,
    * because a start or a join stores one slot after the other.
    */
-  *oldestFirst(): Generator<number> {
-    for (let from = 0; ; ) {
+  *oldestFirst(firstSegment = 0): Generator<number> {
+    for (let from = firstSegment; ; ) {
       const { number, end } = this.#open;
       yield* this.#merged(from);
       // entries that were added meanwhile need another pass

@@ -1,0 +1,34 @@
+/** Finds the groups that read a channel, for retention. */
+
+import type { GroupBacklog } from '../../log/storage/work/backlog.js';
+import type { BacklogIndex } from '../../log/storage/work/holds.js';
+import { Selection, SelectionIndex } from '../patterns/selection.js';
+import { deadLetterChannelOf } from './names.js';
+
+interface Indexed {
+  readonly selection: Selection;
+  readonly backlog: GroupBacklog;
+}
+
+export class HoldIndex implements BacklogIndex {
+  readonly #index = new SelectionIndex<Indexed>();
+  /** Invariant: the same values as in `#index`. */
+  readonly #indexed = new Map<GroupBacklog, Indexed>();
+
+  add(backlog: GroupBacklog): void {
+    const indexed = { selection: new Selection(backlog.hold.choice), backlog };
+    this.#indexed.set(backlog, indexed);
+    this.#index.add(indexed);
+  }
+
+  delete(backlog: GroupBacklog): void {
+    this.#index.delete(this.#indexed.get(backlog)!);
+    this.#indexed.delete(backlog);
+  }
+
+  /** A group's own dead letters are no work for it, and it must be able to publish them while it is full. */
+  find(channel: string): GroupBacklog[] {
+    const backlogs = [...(this.#index.find({ name: channel }) ?? [])].map(({ backlog }) => backlog);
+    return backlogs.filter(({ hold }) => channel !== deadLetterChannelOf(hold.group));
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Sends holds to all nodes and to the journal. A node passes a new group's hold on before anything else, and begins each link with all
+ * holds. So no node gets an entry, or a confirmation of one, from a peer that knows of a group which it does not know itself.
+ */
+
+import type { NodeId } from '../../../wire/ids.js';
+import { encodeHolds, type Hold, type HoldMessage, WIRE_WITH_HOLDS } from '../../../wire/peer/holds.js';
+import type { Directory } from '../../cluster/directory.js';
+import type { PeerNetwork } from '../../cluster/peer-network.js';
+import type { ChannelStore } from '../../log/storage/store.js';
+import { ANY_LINK_EVENT, type PeerRequest } from '../../runtime/peer-requests.js';
+import { NEVER } from '../../runtime/timers.js';
+import type { StorageParts } from './storage.js';
+
+const ANSWER_MS = 1_000;
+/** As `req`: the sender waits for no confirmation. */
+const NO_REQUEST = 0;
+
+export interface HoldParts extends StorageParts {
+  readonly network: PeerNetwork;
+  readonly directory: Directory;
+}
+
+export class HoldSpread {
+  readonly #parts: HoldParts;
+  readonly #store: ChannelStore;
+  /** For each hold that the journal has, the linked peers that have it too. A hold that changes is a new object. */
+  readonly #knownTo = new WeakMap<Hold, Set<NodeId>>();
+  #sentFull: ReadonlySet<string>;
+  #gossipCount = 0;
+
+  constructor(parts: HoldParts) {
+    this.#parts = parts;
+    this.#store = parts.channels.store;
+    const { work } = this.#store;
+    this.#sentFull = work.fullGroups;
+    parts.timers.whenDue(
+      () => (work.fullGroups === this.#sentFull ? NEVER : parts.slices.now),
+      () => {
+        this.#sentFull = work.fullGroups;
+        for (const peer of parts.network.linked) this.#sendFull(peer);
+      },
+    );
+  }
+
+  /** Applies a hold of a group that this node owns, and sends it to all nodes. */
+  publish(hold: Hold): void {
+    this.#sendToAll(this.#apply(hold));
+  }
+
+  /** `done` gets true once retention obeys the hold on all nodes. */
+  confirm(hold: Hold, done: (ok: boolean) => void): void {
+    const { directory, network, requests } = this.#parts;
+    const request: PeerRequest<Extract<HoldMessage, { type: 'hold-stored' }>> = {
+      send: (to, req) => this.#send(to, { type: 'hold', req, hold }),
+      answerTypes: ['hold-stored'],
+      timeoutMs: ANSWER_MS,
+      endsOn: ANY_LINK_EVENT,
+    };
+    const peers = directory.livePeers().filter((id) => (network.wireOf(id) ?? WIRE_WITH_HOLDS) >= WIRE_WITH_HOLDS);
+    // one node may be silent, because it commits nothing without a peer, from which it gets the hold first
+    const silentMax = this.#store.options.acks > 1 ? 1 : 0;
+    requests.askAll(peers, request, (_, missing) => done(missing.size <= silentMax));
+  }
+
+  /** Sends all nodes the holds that the store has changed, and one peer all that it may lack, in case its link with an owner is broken. */
+  gossip(): void {
+    const peers = [...this.#parts.network.linked];
+    const peer = peers[this.#gossipCount++ % peers.length];
+    for (const hold of this.#store.holds.byGroup.values()) {
+      if (!this.#knownTo.has(hold)) this.#sendToAll(hold);
+      else if (peer !== undefined) this.#sendUnlessKnown(peer, hold);
+    }
+  }
+
+  onLinkUp(peer: NodeId): void {
+    for (const hold of this.#store.holds.byGroup.values()) this.#send(peer, { type: 'hold', req: NO_REQUEST, hold });
+    if (this.#sentFull.size > 0) this.#sendFull(peer);
+  }
+
+  onPeerReset(peer: NodeId): void {
+    this.#store.work.setFullAt(peer, []);
+  }
+
+  onMessage(from: NodeId, m: HoldMessage): void {
+    switch (m.type) {
+      case 'hold': {
+        const { epoch } = this.#store.holds;
+        const hold = this.#apply(m.hold);
+        const isSame = hold.version === m.hold.version && hold.lostUpTo === m.hold.lostUpTo;
+        if (isSame) this.#peersWith(hold).add(from);
+        if (this.#store.holds.epoch !== epoch && hold.mode !== 'deleted') this.#sendToAll(hold);
+        if (m.req > NO_REQUEST) this.#send(from, { type: 'hold-stored', req: m.req });
+        return;
+      }
+      case 'hold-stored':
+        return this.#parts.requests.onAnswer(from, m);
+      case 'holds-full':
+        return this.#store.work.setFullAt(from, m.groups);
+      default:
+        m satisfies never;
+    }
+  }
+
+  /** Returns the hold that applies now. */
+  #apply(hold: Hold): Hold {
+    const store = this.#store;
+    // until now, this node may have evicted the group's channels without noting it
+    const isNew = hold.mode !== 'deleted' && (store.holds.byGroup.get(hold.group)?.mode ?? 'deleted') === 'deleted';
+    store.holds.merge(isNew ? { ...hold, lostUpTo: Math.max(hold.lostUpTo, store.evictedHereUpTo) } : hold);
+    return store.holds.byGroup.get(hold.group)!;
+  }
+
+  /** The first call for a hold writes it to the journal. */
+  #peersWith(hold: Hold): Set<NodeId> {
+    if (!this.#knownTo.has(hold)) {
+      this.#knownTo.set(hold, new Set());
+      this.#parts.channels.writeHold(hold);
+      this.#parts.core.requestFlush();
+    }
+    return this.#knownTo.get(hold)!;
+  }
+
+  #sendToAll(hold: Hold): void {
+    this.#peersWith(hold);
+    for (const peer of this.#parts.network.linked) this.#sendUnlessKnown(peer, hold);
+  }
+
+  #sendUnlessKnown(peer: NodeId, hold: Hold): void {
+    const peers = this.#peersWith(hold);
+    if (!peers.has(peer)) this.#send(peer, { type: 'hold', req: NO_REQUEST, hold });
+    peers.add(peer);
+  }
+
+  #sendFull(peer: NodeId): void {
+    this.#send(peer, { type: 'holds-full', groups: [...this.#sentFull] });
+  }
+
+  #send(to: NodeId, message: HoldMessage): void {
+    const { network } = this.#parts;
+    if ((network.wireOf(to) ?? 0) >= WIRE_WITH_HOLDS) network.send(to, encodeHolds(message));
+  }
+}

@@ -1,0 +1,151 @@
+/**
+ * On the owner of a group: derives the group's hold from what is stored and committed. The stored group is the truth, so a new owner,
+ * a restored backup and a group from an earlier release need no steps of their own. See docs/design/waiting-work.md.
+ */
+
+import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
+import { EARLIER_SLOTS_MAX, type Hold } from '../../../wire/peer/holds.js';
+import { placeAfter } from '../../../wire/position/pattern-position.js';
+import type { ChannelStore } from '../../log/storage/store.js';
+import { RETRY_MS } from '../../runtime/peer-requests.js';
+import { slotOfPlace } from '../patterns/items.js';
+import { HoldIndex } from './hold-index.js';
+import { type HoldParts, HoldSpread } from './hold-spread.js';
+import { GROUP_PREFIX } from './names.js';
+import { readRecords } from './open-records.js';
+import { GroupStorage, type SavedGroup } from './storage.js';
+
+const CHECK_MS = 250;
+/** A group that no worker has used for this long keeps nothing beyond the limits of its channels, and refuses no publisher. */
+const ABANDONED_MS = 7 * 86_400_000;
+/** An owner waits this long before it takes a group for abandoned or missing, because workers and nodes may be about to return. */
+const GRACE_MS = 3_600_000;
+/** After this time, an old hold of a deleted group can come back with a node that was down. It then ends as a missing group's does. */
+const DELETED_KEPT_MS = 3_600_000;
+const NOTHING = { choice: { names: [], isLiteral: true }, from: 0, earlier: [], lostUpTo: 0 } as const;
+
+/** What the last check has seen of a group that this node owns. */
+interface Checked {
+  /** The stamp of the group's last write; 0 if nothing is stored. */
+  readonly stamp: number;
+  /** Since when the stamp has been the same. */
+  readonly since: number;
+  /** The version of the hold that was derived from that write; null while it waits for the commit. */
+  version: number | null;
+}
+
+export class GroupHolds {
+  readonly spread: HoldSpread;
+  readonly #parts: HoldParts;
+  readonly #store: ChannelStore;
+  readonly #checked = new Map<string, Checked>();
+
+  constructor(parts: HoldParts) {
+    this.#parts = parts;
+    this.#store = parts.channels.store;
+    this.spread = new HoldSpread(parts);
+    const { holds } = this.#store;
+    holds.setIndex(new HoldIndex());
+    parts.timers.every(
+      CHECK_MS,
+      (now) => this.#checkAll(now),
+      () => holds.hasGroups,
+    );
+  }
+
+  /** Call it when the group's creation or deletion is committed. `done` gets true once all nodes keep its messages. */
+  announce(group: string, done?: (ok: boolean) => void): void {
+    this.#publish(group, { isOverdue: false }, (hold) => {
+      if (hold === null) done?.(false);
+      else if (done !== undefined) this.spread.confirm(hold, done);
+    });
+  }
+
+  #checkAll(now: number): void {
+    const { holds, keys } = this.#store;
+    if (holds.byGroup.size === 0 && keys.ofGroups.size === 0) return;
+    const groups = new Set([...holds.backlogs].map(({ hold }) => hold.group));
+    for (const { channel, count } of keys.ofGroups) if (count > 0) groups.add(channel.slice(GROUP_PREFIX.length));
+    for (const group of groups) if (!new GroupStorage(this.#parts, group).isOwned) groups.delete(group);
+    for (const group of this.#checked.keys()) if (!groups.has(group)) this.#checked.delete(group);
+    for (const group of groups) this.#check(group, now);
+    holds.forgetDeletedBefore(this.#store.stampAt(now - DELETED_KEPT_MS));
+    this.spread.gossip();
+  }
+
+  #check(group: string, now: number): void {
+    const last = this.#checked.get(group);
+    if (last?.version === null) return;
+    const stamp = this.#stampOf(group);
+    const known = this.#store.holds.byGroup.get(group);
+    const since = last?.stamp === stamp ? last.since : now;
+    const isOverdue = now - since >= GRACE_MS && stamp < this.#store.stampAt(now) - ABANDONED_MS * STAMPS_PER_MS;
+    const isUnchanged = last?.stamp === stamp && last.version === known?.version;
+    if (isUnchanged && (!isOverdue || known.mode === 'abandoned')) return;
+    const checked: Checked = { stamp, since, version: null };
+    this.#checked.set(group, checked);
+    this.#publish(group, { isOverdue }, (hold) => {
+      checked.version = hold?.version ?? 0;
+    });
+  }
+
+  #stampOf(group: string): number {
+    const keys = this.#store.keys.of(GROUP_PREFIX + group);
+    return Math.max(keys?.newestOf('settings')?.stamp ?? 0, keys?.newestOf('ledger')?.stamp ?? 0);
+  }
+
+  /** `done` gets null if there is nothing to publish, or this node no longer owns the group. */
+  #publish(group: string, { isOverdue }: { readonly isOverdue: boolean }, done: (hold: Hold | null) => void): void {
+    const storage = new GroupStorage(this.#parts, group);
+    const stamp = this.#stampOf(group);
+    const hold = this.#holdOf(group, storage.read(), stamp, isOverdue);
+    // a next owner may lack an acknowledgement that is not committed, and would then need its messages
+    const publishIfCommitted = (): void => {
+      if (hold === null || !storage.isOwned) return done(null);
+      if (!this.#isCommitted(group, stamp)) return void this.#parts.timers.after(RETRY_MS, publishIfCommitted);
+      this.spread.publish(hold);
+      done(hold);
+    };
+    publishIfCommitted();
+  }
+
+  #isCommitted(group: string, stamp: number): boolean {
+    const { entries } = this.#store;
+    const channel = this.#store.channel(GROUP_PREFIX + group);
+    const firstWaiting = channel?.at(entries.indexOfUndelivered(channel));
+    return firstWaiting === undefined || entries.stampOf(firstWaiting) > stamp;
+  }
+
+  #holdOf(group: string, saved: SavedGroup | null, stamp: number, isOverdue: boolean): Hold | null {
+    const store = this.#store;
+    const known = store.holds.byGroup.get(group);
+    const version = Math.max(stamp, (known?.version ?? 0) + 1);
+    const stampNow = store.stampAt(this.#parts.slices.now);
+    if (saved === null) {
+      // a group of which nothing is stored here may still be on its way from a node that was down, or has restored a backup
+      const isDeleted = stamp > 0 || isOverdue;
+      return isDeleted ? { group, version: Math.max(version, stampNow), mode: 'deleted', ...NOTHING } : null;
+    }
+    const { choice, whenFull = 'drop' } = saved.settings;
+    const isAbandoned = isOverdue || (known?.mode === 'abandoned' && stamp < known.version);
+    // without a hold, the group's empty channels were forgotten like any others
+    const wasKept = known?.mode === 'drop' || known?.mode === 'refuse';
+    const lostUpTo = wasKept ? 0 : Math.max(0, stampNow - store.options.emptyChannelTtlMs * STAMPS_PER_MS);
+    return { group, version, mode: isAbandoned ? 'abandoned' : whenFull, choice, ...neededBy(saved), lostUpTo };
+  }
+}
+
+function neededBy({ ledger: { upTo, open } }: SavedGroup): Pick<Hold, 'from' | 'earlier'> {
+  let from = upTo.rank === placeAfter(upTo.stamp).rank ? upTo.stamp + 1 : upTo.stamp;
+  const earlier = new Map<number, Hold['earlier'][number]>();
+  for (const place of readRecords(open)) {
+    const slot = slotOfPlace(place);
+    if (earlier.has(slot)) continue;
+    if (earlier.size === EARLIER_SLOTS_MAX) {
+      from = place.stamp;
+      break;
+    }
+    earlier.set(slot, { slot, from: place.stamp });
+  }
+  return { from, earlier: [...earlier.values()] };
+}

@@ -1,0 +1,80 @@
+/** Trims the messages that were kept only for a group, once it has acknowledged them, and warns of those that groups have lost. */
+
+import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
+import type { ChannelsPorts } from '../ports.js';
+import type { ChannelStore } from '../storage/store.js';
+import type { GroupBacklog } from '../storage/work/backlog.js';
+
+const INTERVAL_MS = 250;
+/** With very many channels that have work, passes become rarer, so that they take about 2 % of a processor core. */
+const CHANNELS_PER_MS = 40;
+const WARNING_INTERVAL_MS = 10 * 60_000;
+
+type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn'>;
+
+export class WorkRelease {
+  readonly #store: ChannelStore;
+  readonly #ports: Ports;
+  readonly #pass: (budget: number) => void;
+  #nextPassAt = 0;
+  readonly #lastWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly lost: number }>();
+
+  constructor(store: ChannelStore, ports: Ports) {
+    this.#store = store;
+    this.#ports = ports;
+    this.#pass = ports.slices.job(() => this.#trimAndRecount());
+    const isNeeded = (): boolean => store.holds.hasGroups || store.work.channelCount > 0;
+    const check = (now: number): void => {
+      if (isNeeded() && now >= this.#nextPassAt) this.#pass(COST_PER_SHARE);
+    };
+    ports.timers.every(INTERVAL_MS, check, isNeeded);
+  }
+
+  /** Does a whole pass at once, while the journal is restored. */
+  releaseAll(): void {
+    this.#pass(Number.POSITIVE_INFINITY);
+  }
+
+  *#trimAndRecount(): Generator<number, void> {
+    const store = this.#store;
+    const { slices } = this.#ports;
+    yield* this.#includeFrom(store.holds.takeNewlyHeldFrom());
+    for (const channel of store.work.recount()) {
+      // nothing may yield between the end of this loop and the channel's count, after which it may get no further visit
+      yield COST.check;
+      while (store.isOverLimit(channel) && store.mayRemoveFirst(channel)) {
+        store.removeFirst(channel, 'size', slices.now);
+        yield COST.item;
+      }
+      store.updateOverLimit(channel);
+    }
+    for (const backlog of store.holds.backlogs) {
+      backlog.countLossesOfGainedSlots();
+      this.#warnOfLoss(backlog, slices.now);
+    }
+    this.#nextPassAt = slices.now + store.work.channelCount / CHANNELS_PER_MS;
+  }
+
+  *#includeFrom(stamp: number): Generator<number, void> {
+    if (stamp === Number.POSITIVE_INFINITY) return;
+    for (const slot of this.#store.slots.filter(({ lastStamp }) => lastStamp >= stamp)) {
+      for (const channel of slot.iterateChannels()) {
+        this.#store.work.include(channel);
+        yield COST.check;
+      }
+    }
+  }
+
+  #warnOfLoss(backlog: GroupBacklog, now: number): void {
+    const { lost, hold, isKept, refuses } = backlog;
+    const last = this.#lastWarnings.get(backlog) ?? { at: Number.NEGATIVE_INFINITY, lost: 0 };
+    if (lost === last.lost || now < last.at + WARNING_INTERVAL_MS) return;
+    this.#lastWarnings.set(backlog, { at: now, lost });
+    const reason = isKept
+      ? `--history-memory is full; add workers or memory${refuses ? '' : ", or set whenFull to 'refuse'"}`
+      : 'it has had no worker for a week; start one, or delete the group';
+    this.#ports.warn?.(
+      `the group ${hold.group} has lost ${lost - last.lost} unacknowledged messages because ${reason}`,
+    );
+  }
+}

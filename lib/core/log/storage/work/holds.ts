@@ -1,0 +1,152 @@
+/**
+ * The holds of all groups in the cluster (wire/peer/holds.ts), and which of them apply to a channel. They come from the groups'
+ * owners and from the journal, in any order. See docs/design/waiting-work.md.
+ */
+
+import type { Hold } from '../../../../wire/peer/holds.js';
+import type { ChannelChoice } from '../../../../wire/peer/patterns.js';
+import type { Channel } from '../channel.js';
+import { type ChannelGroups, GroupBacklog } from './backlog.js';
+
+/** Knows which channels a choice includes, which is a matter of patterns (features/groups/hold-index.ts). */
+export interface BacklogIndex {
+  add(backlog: GroupBacklog): void;
+  delete(backlog: GroupBacklog): void;
+  find(channel: string): GroupBacklog[];
+}
+
+export class Holds {
+  /** By group. It includes recently deleted groups, so that their older holds do not come back. */
+  readonly #holds = new Map<string, Hold>();
+  /** By group. Invariant: it has each group of `#holds` that is not deleted, with that hold, and so has `#index`. */
+  readonly #backlogs = new Map<string, GroupBacklog>();
+  #index: BacklogIndex | null = null;
+  /** Channels with the same groups share one object. */
+  readonly #shared = new Map<string, ChannelGroups>();
+  #epoch = 0;
+  #newlyHeldFrom = Number.POSITIVE_INFINITY;
+
+  /** Call it before the first hold arrives. */
+  setIndex(index: BacklogIndex): void {
+    this.#index = index;
+  }
+
+  get hasGroups(): boolean {
+    return this.#backlogs.size > 0;
+  }
+
+  /** It rises when a group is added or deleted, or changes its mode. */
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  get byGroup(): ReadonlyMap<string, Hold> {
+    return this.#holds;
+  }
+
+  get backlogs(): Iterable<GroupBacklog> {
+    return this.#backlogs.values();
+  }
+
+  merge(other: Hold): void {
+    const known = this.#holds.get(other.group);
+    const newer = known === undefined || other.version > known.version ? other : known;
+    const lostUpTo = Math.max(other.lostUpTo, known?.lostUpTo ?? 0);
+    if (newer === known && lostUpTo === known.lostUpTo) return;
+    const hold = { ...newer, lostUpTo };
+    this.#holds.set(hold.group, hold);
+    const hasOtherChannels = known === undefined || !isSameChoice(known.choice, hold.choice);
+    if (hasOtherChannels || hold.mode === 'deleted') this.#deleteBacklog(hold.group);
+    const isNew = hasOtherChannels || hold.mode !== known.mode;
+    if (isNew) {
+      this.#epoch++;
+      this.#shared.clear();
+    }
+    if (hold.mode === 'deleted') return;
+    const backlog = this.#backlogs.get(hold.group) ?? this.#addBacklog(hold);
+    const heldFromBefore = isNew ? Number.POSITIVE_INFINITY : backlog.oldestStamp;
+    backlog.setHold(hold);
+    if (backlog.oldestStamp < heldFromBefore) this.#newlyHeldFrom = Math.min(this.#newlyHeldFrom, backlog.oldestStamp);
+  }
+
+  #addBacklog(hold: Hold): GroupBacklog {
+    const backlog = new GroupBacklog(hold);
+    this.#backlogs.set(hold.group, backlog);
+    this.#index?.add(backlog);
+    return backlog;
+  }
+
+  #deleteBacklog(group: string): void {
+    const backlog = this.#backlogs.get(group);
+    if (backlog !== undefined) this.#index?.delete(backlog);
+    this.#backlogs.delete(group);
+  }
+
+  forgetDeletedBefore(stamp: number): void {
+    for (const { group, mode, version } of this.#holds.values())
+      if (mode === 'deleted' && version < stamp) this.#holds.delete(group);
+  }
+
+  /** Entries from this stamp on may have come under a hold since the last call; infinity if none have. */
+  takeNewlyHeldFrom(): number {
+    const stamp = this.#newlyHeldFrom;
+    this.#newlyHeldFrom = Number.POSITIVE_INFINITY;
+    return stamp;
+  }
+
+  /** The backlogs of the groups that read the channel. */
+  find(channel: string): readonly GroupBacklog[] {
+    return this.#index?.find(channel) ?? [];
+  }
+
+  /** Like `find`, but the channel caches the result. */
+  of(channel: Channel): readonly GroupBacklog[] {
+    if (channel.groups?.epoch !== this.#epoch) {
+      const backlogs = this.find(channel.name);
+      const key = backlogs.map(({ hold }) => hold.group).join();
+      channel.groups = this.#shared.get(key) ?? { epoch: this.#epoch, backlogs };
+      this.#shared.set(key, channel.groups);
+    }
+    return channel.groups.backlogs;
+  }
+
+  /** The channel's entries from this stamp on are kept for a group; infinity if none are. */
+  keptFrom(channel: Channel): number {
+    let from = Number.POSITIVE_INFINITY;
+    if (!this.hasGroups) return from;
+    for (const backlog of this.of(channel)) if (backlog.isKept) from = Math.min(from, neededFrom(backlog, channel));
+    return from;
+  }
+
+  /** No entry with a lower stamp is kept for a group. */
+  get oldestStamp(): number {
+    let oldest = Number.POSITIVE_INFINITY;
+    for (const { isKept, oldestStamp } of this.backlogs) if (isKept) oldest = Math.min(oldest, oldestStamp);
+    return oldest;
+  }
+
+  /** No node has forgotten a chosen channel that had entries after this stamp. It is infinity unless a group has this choice. */
+  completeAfter(choice: ChannelChoice): number {
+    let stamp = Number.POSITIVE_INFINITY;
+    for (const { isKept, hold } of this.backlogs)
+      if (isKept && isSameChoice(hold.choice, choice)) stamp = Math.min(stamp, Math.max(hold.from - 1, hold.lostUpTo));
+    return stamp;
+  }
+
+  /** The channel can no longer report its own gap, so groups that needed its entries must get one for all channels. */
+  onChannelForgotten(channel: Channel): void {
+    for (const backlog of this.of(channel))
+      if (channel.removedStamp >= backlog.from(channel.slot.number))
+        this.merge({ ...backlog.hold, lostUpTo: channel.removedStamp });
+  }
+}
+
+/** The group needs the channel's entries from this stamp on. */
+export function neededFrom(backlog: GroupBacklog, channel: Channel): number {
+  return Math.max(backlog.from(channel.slot.number), channel.clearedStamp);
+}
+
+function isSameChoice(a: ChannelChoice, b: ChannelChoice): boolean {
+  const hasSameNames = a.names.length === b.names.length && a.names.every((name) => b.names.includes(name));
+  return hasSameNames && a.isLiteral === b.isLiteral;
+}

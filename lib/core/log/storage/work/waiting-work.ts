@@ -1,0 +1,192 @@
+/**
+ * Measures the memory that unacknowledged messages (work) take on this node, and decides how much of it each group may have. It keeps
+ * nothing for a pair of group and channel, so acknowledgements only show after a recount. See docs/design/waiting-work.md.
+ */
+
+import { LIMITS } from '../../../../base/limits.js';
+import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
+import type { NodeId } from '../../../../wire/ids.js';
+import { CHANNEL_BYTES, type Channel } from '../channel.js';
+import type { Entries } from '../entries.js';
+import { PRODUCER_BYTES } from '../producers.js';
+import { ByteTally, type GroupBacklog } from './backlog.js';
+import { type Holds, neededFrom } from './holds.js';
+
+/** On a full node, all work together may take this share of the memory that keys leave. The rest stays for other history. */
+const WORK_SHARE = 7 / 8;
+/** A group may take this share of what the other groups leave, so that the next one always finds room. Alone it gets 3/4 of the memory. */
+const GROUP_SHARE = 6 / 7;
+/** About what `ChannelStore.bytes` counts for the address and the ids of an entry. */
+const ENTRY_OVERHEAD_BYTES = 48;
+
+export interface WorkPorts {
+  readonly holds: Holds;
+  readonly entries: Entries;
+  readonly memoryBytes: number;
+  /** The memory that eviction cannot free. */
+  fixedBytes(): number;
+}
+
+export class WaitingWork {
+  readonly #ports: WorkPorts;
+  readonly #holds: Holds;
+  /** A node is also full at `LIMITS.channelsMax` channels, so with much memory a channel counts for more than it takes. */
+  readonly #channelBytes: number;
+  /** The work of any group, and of any group that refuses. An entry counts once, however many groups need it. */
+  readonly #ofAll = new ByteTally();
+  readonly #ofRefusing = new ByteTally();
+  /** The channels that had work at their last count, or have got some since, each with the number of that recount. */
+  readonly #channels = new Map<Channel, number>();
+  #recountNumber = 0;
+  /** Groups that refuse, and are full on this node. The set is replaced when it changes. */
+  #full: ReadonlySet<string> = new Set();
+  /** The same of other nodes. Invariant: no set is empty. */
+  readonly #fullAtPeers = new Map<NodeId, ReadonlySet<string>>();
+
+  constructor(ports: WorkPorts) {
+    this.#ports = ports;
+    this.#holds = ports.holds;
+    this.#channelBytes = Math.max(CHANNEL_BYTES, ports.memoryBytes / LIMITS.channelsMax);
+  }
+
+  get channelCount(): number {
+    return this.#channels.size;
+  }
+
+  /** Whether the next recount visits the channel. */
+  has(channel: Channel): boolean {
+    return this.#channels.size > 0 && this.#channels.has(channel);
+  }
+
+  // counting
+
+  onAdded(channel: Channel, stamp: number, length: number): void {
+    if (stamp < this.#holds.keptFrom(channel)) return;
+    const isFirst = !this.#channels.has(channel);
+    if (isFirst) this.#channels.set(channel, this.#recountNumber);
+    this.#add(channel, stamp, length + ENTRY_OVERHEAD_BYTES + (isFirst ? this.#channelBytes : 0));
+    for (const backlog of this.#holds.of(channel))
+      if (this.#isFull(backlog) && !this.#full.has(backlog.hold.group)) this.#updateFull();
+  }
+
+  /** Call it before the channel's first entry is removed. */
+  onRemoving(channel: Channel, entry: EntryReader): void {
+    const { stamp, length } = entry;
+    let isWork = false;
+    for (const backlog of this.#holds.of(channel)) {
+      if (stamp < neededFrom(backlog, channel)) continue;
+      isWork = true;
+      if (!entry.isDeletion && !entry.isErased && !entry.isDuplicate) backlog.onLost(channel.slot, stamp);
+    }
+    if (!isWork) return;
+    const isLast = channel.length === 1;
+    this.#add(channel, stamp, -(length + ENTRY_OVERHEAD_BYTES + (isLast ? this.#channelBytes : 0)));
+    if (isLast) this.#channels.delete(channel);
+  }
+
+  /** Adds to the tallies of all groups that keep the channel's entry with this stamp. */
+  #add(channel: Channel, stamp: number, bytes: number): void {
+    const isRecounted = this.#channels.get(channel) === this.#recountNumber;
+    let isKept = false;
+    let isRefused = false;
+    for (const backlog of this.#holds.of(channel)) {
+      if (!backlog.isKept || stamp < neededFrom(backlog, channel)) continue;
+      backlog.tally.add(bytes, isRecounted);
+      isKept = true;
+      isRefused ||= backlog.refuses;
+    }
+    if (isKept) this.#ofAll.add(bytes, isRecounted);
+    if (isRefused) this.#ofRefusing.add(bytes, isRecounted);
+  }
+
+  /** The channel may have work that was stored before its hold arrived. The next recount finds it. */
+  include(channel: Channel): void {
+    if (channel.lastStamp >= this.#holds.keptFrom(channel)) this.#channels.set(channel, this.#recountNumber);
+  }
+
+  /** Yields each channel that had work, so that the caller can trim it. Only one recount may run at a time. */
+  *recount(): Generator<Channel> {
+    const tallies = [this.#ofAll, this.#ofRefusing, ...[...this.#holds.backlogs].map(({ tally }) => tally)];
+    this.#recountNumber++;
+    for (const tally of tallies) tally.beginRecount();
+    for (const [channel, number] of this.#channels) {
+      // channels that were added meanwhile come last, and are counted already
+      if (number === this.#recountNumber) break;
+      yield channel;
+      if (this.#channels.get(channel) === number) this.#recountChannel(channel);
+    }
+    for (const tally of tallies) tally.endRecount();
+    this.#updateFull();
+  }
+
+  #recountChannel(channel: Channel): void {
+    let ofAll = 0;
+    let ofRefusing = 0;
+    for (const backlog of this.#holds.of(channel)) {
+      const bytes = backlog.isKept ? this.#bytesFrom(channel, neededFrom(backlog, channel)) : 0;
+      backlog.tally.addToRecount(bytes);
+      ofAll = Math.max(ofAll, bytes);
+      if (backlog.refuses) ofRefusing = Math.max(ofRefusing, bytes);
+    }
+    this.#ofAll.addToRecount(ofAll);
+    this.#ofRefusing.addToRecount(ofRefusing);
+    if (ofAll > 0) this.#channels.set(channel, this.#recountNumber);
+    else this.#channels.delete(channel);
+  }
+
+  /** Estimates the memory of the channel's entries from this stamp on, by their average size. */
+  #bytesFrom(channel: Channel, stamp: number): number {
+    const { length, bytes, producers, lastStamp } = channel;
+    const count = stamp > lastStamp ? 0 : length - this.#ports.entries.indexOfStamp(channel, stamp);
+    if (count === 0) return 0;
+    return this.#channelBytes + count * (ENTRY_OVERHEAD_BYTES + (bytes + producers.size * PRODUCER_BYTES) / length);
+  }
+
+  // shares
+
+  get #bytesMax(): number {
+    return WORK_SHARE * (this.#ports.memoryBytes - this.#ports.fixedBytes());
+  }
+
+  /** All work together takes more than its share. */
+  get isExcessive(): boolean {
+    return this.#ofAll.bytes > Math.max(0, this.#bytesMax);
+  }
+
+  /** The group's work, divided by what it may take. Work that can be dropped takes nothing away from a group that refuses. */
+  usedShareOf({ tally, refuses }: GroupBacklog): number {
+    const ofOthers = (refuses ? this.#ofRefusing : this.#ofAll).bytes - tally.bytes;
+    return tally.bytes / Math.max(1, GROUP_SHARE * (this.#bytesMax - ofOthers));
+  }
+
+  // refusing publishes
+
+  #isFull(backlog: GroupBacklog): boolean {
+    return backlog.refuses && this.usedShareOf(backlog) >= 1;
+  }
+
+  #updateFull(): void {
+    const full = [...this.#holds.backlogs].filter((backlog) => this.#isFull(backlog)).map(({ hold }) => hold.group);
+    if (full.length !== this.#full.size || !full.every((group) => this.#full.has(group))) this.#full = new Set(full);
+  }
+
+  get fullGroups(): ReadonlySet<string> {
+    return this.#full;
+  }
+
+  setFullAt(peer: NodeId, groups: readonly string[]): void {
+    if (groups.length === 0) this.#fullAtPeers.delete(peer);
+    else this.#fullAtPeers.set(peer, new Set(groups));
+  }
+
+  get mayRefuse(): boolean {
+    return this.#full.size > 0 || this.#fullAtPeers.size > 0;
+  }
+
+  /** The name of a group that reads the channel, refuses, and is full on this node or on another holder of the channel. */
+  fullGroupOf(channel: string, isHolder: (peer: NodeId) => boolean): string | undefined {
+    const isFull = (group: string): boolean =>
+      this.#full.has(group) || [...this.#fullAtPeers].some(([peer, full]) => full.has(group) && isHolder(peer));
+    return this.#holds.find(channel).find(({ refuses, hold }) => refuses && isFull(hold.group))?.hold.group;
+  }
+}

@@ -1,0 +1,40 @@
+/** Messages between nodes about what groups of workers have not acknowledged, with the numbers 200 to 209. */
+
+import { LIMITS } from '../../base/limits.js';
+import { bool, uint } from './fields.js';
+import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueOf } from './layouts.js';
+
+export const HOLDS_FROM = 200;
+/** Nodes of this wire version or a later one know these messages. */
+export const WIRE_WITH_HOLDS = 4;
+export const EARLIER_SLOTS_MAX = 256;
+
+const group = textUpTo(LIMITS.groupNameBytesMax);
+
+/** Tells retention which messages a group still needs, like a replication slot in PostgreSQL. Journals and backups have holds too. */
+export type Hold = ValueOf<typeof HOLD>;
+export const HOLD = record({
+  group,
+  /** Of two holds of a group, the one with the higher version applies. It is a stamp from about the group's last change. */
+  version: uint,
+  /** The first two are the group's `whenFull`. The others keep nothing. */
+  mode: indexIn(['drop', 'refuse', 'abandoned', 'deleted'] as const),
+  choice: record({ names: listOf(textUpTo(LIMITS.channelBytesMax), LIMITS.groupChannelsMax), isLiteral: bool }),
+  /** The group needs the entries of its channels from this stamp on. */
+  from: uint,
+  /** Slots in which it needs older entries too, the oldest first. So one long job holds back only its own slot. */
+  earlier: listOf(record({ slot: uint, from: uint }), EARLIER_SLOTS_MAX),
+  /** A node may have forgotten a channel with needed entries up to this stamp. Any node may raise it, whatever the version. */
+  lostUpTo: uint,
+});
+
+const MESSAGES = {
+  /** If `req` is above 0, the receiver answers `hold-stored`. */
+  hold: [200, { req: uint, hold: HOLD }],
+  'hold-stored': [201, { req: uint }],
+  /** All groups with the mode `refuse` for whose messages the sender has no more room. */
+  'holds-full': [202, { groups: listOf(group) }],
+} as const;
+
+export type HoldMessage = MessageOf<typeof MESSAGES>;
+export const { encode: encodeHolds, decode: decodeHolds } = codecOf(MESSAGES);

@@ -1,0 +1,275 @@
+/** What a group has not acknowledged is kept beyond the limits of its channels, on every copy, and within a share of the memory. */
+import test from 'ava';
+import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
+import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
+import type { AppendResult } from '../../../../lib/wire/entry/entry.js';
+import { MemoryJournal } from '../../../sim/memory-journal.js';
+import type { TestNode } from '../../cluster.js';
+import { codeOf } from '../../log/keyed-cluster.js';
+import { matching, PatternCluster, shown } from '../patterns/cluster.js';
+
+const HOUR = 3_600_000;
+const SHORT = { history: { messages: 5, bytes: 10_000, ageMs: 5_000 } };
+const MEMORY = 2 * 1024 * 1024;
+const SMALL = { historyBytesPerNode: MEMORY };
+const PADDING = 'x'.repeat(2_000);
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+
+class WorkCluster extends PatternCluster {
+  put(group: string, pattern: string, whenFull: 'drop' | 'refuse' = 'drop'): void {
+    const settings = { choice: matching(pattern), leaseMs: HOUR, whenFull };
+    this.call((core, answer, now) => core.putGroup(group, settings, answer, now));
+  }
+
+  /** Publishes all at once. */
+  burst(channel: string, messages: readonly unknown[], user = ''): AppendResult[] {
+    const sent = messages.map((data) => this.publish(this.live[0]!, channel, data, undefined, undefined, { user }));
+    this.runUntil(() => sent.every(({ result }) => result !== undefined), 12_000);
+    return sent.map(({ result }) => result!);
+  }
+
+  /** Publishes twice as much as the memory holds, in 100 channels. */
+  flood(prefix: string, user = ''): AppendResult[] {
+    const results = upTo(100).flatMap((i) => this.burst(`${prefix}:${i}`, Array(20).fill(PADDING), user));
+    this.run(1_500);
+    return results;
+  }
+
+  /** Everything that the group `work` hands out, with its gaps. */
+  workOff(): unknown[] {
+    const done: unknown[] = [];
+    for (let batch = this.next(1_000); batch.items.length > 0; batch = this.next(1_000)) {
+      done.push(...shown(batch.items));
+      this.ack(batch);
+    }
+    return done;
+  }
+
+  lengths(channel: string): number[] {
+    return this.live.map(({ core }) => core.channels.store.channel(channel)?.length ?? 0);
+  }
+
+  lost(group: string): number {
+    const backlogs = this.live.flatMap(({ core }) => [...core.channels.store.holds.backlogs]);
+    return backlogs.reduce((sum, { hold, lost }) => sum + (hold.group === group ? lost : 0), 0);
+  }
+
+  addWith(channels: Partial<ChannelsOptions>, journal = new MemoryJournal()): TestNode {
+    const seeds = this.live.slice(0, 1).map(({ index }) => index);
+    const node = this.start({ seeds, channels: { ...this.channels, ...channels }, slots: 16, journal });
+    this.runUntil(() => this.agreed(this.live.length), 60_000);
+    return node;
+  }
+
+  stop(node: TestNode): void {
+    this.kill(node);
+    if (this.live.length > 0) this.runUntil(() => this.agreed(this.live.length), 60_000);
+  }
+
+  skip(ms: number): void {
+    this.now += ms;
+    this.run(20_000);
+  }
+}
+
+function withJobs(nodes: number, options: Partial<ChannelsOptions> = SHORT): WorkCluster {
+  const cluster = new WorkCluster(nodes, options);
+  cluster.put('work', 'job:*');
+  cluster.burst('job:a', upTo(300));
+  return cluster;
+}
+
+test('jobs stay on every copy beyond the limits of number, bytes and age, and are trimmed once they are done', (t) => {
+  const cluster = withJobs(3);
+  cluster.burst('chat', upTo(300));
+  cluster.run(100);
+  t.deepEqual(cluster.lengths('chat'), [5, 5, 5]);
+  cluster.run(30_000);
+  t.deepEqual(cluster.lengths('job:a'), [300, 300, 300]);
+  t.deepEqual(cluster.workOff(), upTo(300));
+  cluster.run(3_000);
+  t.true(cluster.lengths('job:a').every((length) => length <= 1));
+  t.is(cluster.lost('work'), 0);
+});
+
+test('a channel without history keeps its jobs too', (t) => {
+  t.deepEqual(withJobs(3, { history: { ...SHORT.history, messages: 0 } }).workOff(), upTo(300));
+});
+
+test('jobs outlast the replacement of every node', (t) => {
+  const cluster = withJobs(3);
+  for (const node of cluster.live) {
+    cluster.add();
+    cluster.stop(node);
+    // three failures within a minute would count as the loss of all copies
+    cluster.run(61_000);
+  }
+  t.deepEqual(cluster.lengths('job:a'), [300, 300, 300]);
+  t.deepEqual(cluster.workOff(), upTo(300));
+});
+
+test('jobs outlast a restart from a journal with snapshots', (t) => {
+  const cluster = new WorkCluster(1, SHORT);
+  cluster.stop(cluster.live[0]!);
+  const journal = new MemoryJournal();
+  const node = cluster.addWith({ journalBytesMin: 20_000 }, journal);
+  cluster.put('work', 'job:*');
+  for (const i of upTo(40)) {
+    cluster.burst(`job:${i}`, upTo(20));
+    cluster.burst('chat', Array(20).fill(PADDING));
+    cluster.run(1_000);
+  }
+  t.true(journal.files.some(({ kind }) => kind === 'snapshot'));
+  cluster.stop(node);
+  cluster.add(journal.records());
+  t.is(cluster.workOff().filter((data) => typeof data === 'number').length, 800);
+});
+
+test('a backup that is restored after a month has the jobs', (t) => {
+  const cluster = withJobs(3);
+  cluster.run(100);
+  const backup = cluster.backupOf(cluster.live[1]!);
+  for (const node of cluster.live) cluster.kill(node);
+  cluster.skip(30 * 24 * HOUR);
+  cluster.add(backup);
+  cluster.add();
+  cluster.run(20_000);
+  t.deepEqual(cluster.workOff(), upTo(300));
+});
+
+test('a snapshot has the jobs of a group that is created while it is written', (t) => {
+  const cluster = new WorkCluster(1, { history: { messages: 50, bytes: 1_000_000, ageMs: HOUR } });
+  const node = cluster.live[0]!;
+  cluster.burst('job:a', Array(50).fill(PADDING));
+  const records: Buffer[] = [];
+  for (const record of node.core.channels.backup()) {
+    if (records.push(Buffer.from(record)) > 1) continue;
+    cluster.put('work', 'job:*');
+    cluster.burst('job:a', upTo(300));
+  }
+  cluster.stop(node);
+  cluster.add(records);
+  t.deepEqual(cluster.lengths('job:a'), [300]);
+});
+
+test('a long job holds back only its own slot, and causes no gap at the next owner', (t) => {
+  const cluster = new WorkCluster(3, SHORT);
+  cluster.put('work', 'job:*');
+  cluster.burst('job:long', ['long']);
+  const long = cluster.next();
+  cluster.burst('job:a', upTo(300));
+  t.deepEqual(cluster.workOff(), upTo(300));
+  cluster.run(1_000);
+  t.deepEqual(cluster.lengths('job:a'), [5, 5, 5]);
+  cluster.run(30_000);
+  cluster.stop(cluster.ownerOf(`${GROUP_PREFIX}work`));
+  cluster.ack(long, { done: [] });
+  t.deepEqual(cluster.workOff(), ['long']);
+});
+
+test('a message stays until the last group is done with it, or is deleted', (t) => {
+  const cluster = new WorkCluster(3, SHORT);
+  for (const group of ['work', 'audit']) cluster.put(group, 'job:*');
+  cluster.burst('job:a', upTo(300));
+  cluster.workOff();
+  cluster.run(1_000);
+  t.deepEqual(cluster.lengths('job:a'), [300, 300, 300]);
+  cluster.call((core, answer, now) => core.deleteGroup('audit', answer, now));
+  cluster.run(1_000);
+  t.deepEqual(cluster.lengths('job:a'), [5, 5, 5]);
+});
+
+test('a full node evicts newer messages before jobs, and only their readers get a gap', (t) => {
+  const cluster = withJobs(3, { ...SMALL, emptyChannelTtlMs: HOUR });
+  const { position } = cluster.read('chat:*', 'now');
+  cluster.flood('chat');
+  for (const node of cluster.live) {
+    t.true(node.core.channels.store.bytes <= MEMORY);
+    cluster.addWith({ historyBytesPerNode: 2 * MEMORY });
+    cluster.stop(node);
+    cluster.run(61_000);
+  }
+  t.deepEqual(cluster.workOff(), upTo(300));
+  t.true(shown(cluster.readAll('chat:*', position).items).includes('gap in '));
+});
+
+test('the loss of jobs is counted when it happens, and the worker gets a gap', (t) => {
+  const cluster = new WorkCluster(3, SMALL);
+  cluster.put('work', 'job:*');
+  const { length } = cluster.flood('job');
+  const lost = cluster.lost('work');
+  t.true(cluster.live.some(({ warnings }) => warnings.some((text) => /group work has lost \d+/.test(text))));
+  const done = cluster.workOff();
+  t.is(done.filter((data) => data === PADDING).length, length - lost);
+  t.true(done.includes('gap in '));
+});
+
+test('what only a copy has evicted counts as lost when that copy takes over', (t) => {
+  const cluster = new WorkCluster(1);
+  cluster.addWith(SMALL);
+  cluster.put('work', 'job:*');
+  const { length } = cluster.flood('job');
+  const before = cluster.lost('work');
+  cluster.stop(cluster.live[0]!);
+  cluster.run(3_000);
+  const lost = cluster.lost('work');
+  t.true(lost > before);
+  t.is(cluster.workOff().filter((data) => data === PADDING).length, length - lost);
+});
+
+for (const whenFull of ['drop', 'refuse'] as const) {
+  test(`groups without workers that ${whenFull} leave room for other groups and for history`, (t) => {
+    const cluster = withJobs(3, SMALL);
+    cluster.burst('chat', upTo(100));
+    for (const group of ['first', 'second']) cluster.put(group, 'old:*', whenFull);
+    cluster.put('strict', 'order:*', 'refuse');
+    cluster.flood('old');
+    t.true(cluster.burst('order:a', upTo(100)).every(({ ok }) => ok));
+    t.true(cluster.live.every(({ core }) => core.channels.store.bytes <= MEMORY));
+    t.deepEqual(cluster.lengths('chat'), [100, 100, 100]);
+    t.deepEqual(cluster.workOff(), upTo(300));
+  });
+}
+
+test('a user who floods a group loses the own messages first', (t) => {
+  const cluster = withJobs(3, SMALL);
+  cluster.flood('job', 'loud');
+  t.true(cluster.lost('work') > 0);
+  t.deepEqual(cluster.lengths('job:a'), [300, 300, 300]);
+});
+
+test('a group that refuses loses nothing, even if only a copy is full, and accepts again when its worker has caught up', (t) => {
+  const cluster = new WorkCluster(1);
+  cluster.addWith(SMALL);
+  cluster.put('work', 'job:*', 'refuse');
+  const results = cluster.flood('job');
+  const accepted = results.filter(({ ok }) => ok).length;
+  t.true(accepted * PADDING.length > MEMORY / 2);
+  t.regex(JSON.stringify(results.at(-1)), /overloaded.*the group work is full/);
+  t.true(cluster.flood('chat').every(({ ok }) => ok));
+  cluster.stop(cluster.live[0]!);
+  t.is(cluster.workOff().filter((data) => data === PADDING).length, accepted);
+  cluster.run(1_000);
+  t.deepEqual([cluster.burst('job:a', [1]).map(codeOf), cluster.lost('work')], [['ok'], 0]);
+});
+
+test('after a week without a worker the limits apply again, until a worker returns', (t) => {
+  const cluster = withJobs(1);
+  cluster.skip(6 * 24 * HOUR);
+  t.deepEqual(cluster.lengths('job:a'), [300]);
+  cluster.skip(25 * HOUR);
+  t.deepEqual([cluster.lengths('job:a'), cluster.lost('work')], [[0], 300]);
+  t.regex(String(cluster.workOff()), /^gap in/);
+  cluster.put('work', 'job:*');
+  cluster.burst('job:a', upTo(300));
+  t.deepEqual(cluster.workOff(), upTo(300));
+});
+
+test('the hold of a group that is stored nowhere ends, and is then forgotten', (t) => {
+  const cluster = withJobs(1);
+  const { holds } = cluster.live[0]!.core.channels.store;
+  holds.merge({ ...holds.byGroup.get('work')!, group: 'gone' });
+  for (const ms of [0, HOUR, HOUR]) cluster.skip(ms);
+  t.deepEqual([...holds.byGroup.keys()], ['work']);
+});
