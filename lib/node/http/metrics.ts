@@ -63,6 +63,7 @@ const CHANNEL_GAUGES: readonly ChannelRow[] = [
 const CHANNEL_COUNTERS: readonly ChannelRow[] = [
   ['halod_committed_total', 'Messages committed in slots of this node', 'committed'],
   ['halod_evicted_total', 'Messages that retention deleted', 'removed'],
+  ['halod_evicted_early_total', 'Messages that were evicted because --history-memory was full', 'evictedEarly'],
   ['halod_gaps_total', 'Gaps reported to readers and workers', 'gaps'],
   ['halod_hedges_total', 'How often a slot got one more copy because the others did not confirm in time', 'hedges'],
   ['halod_two_owners_total', 'Batches from another node that believed it owned a slot of this node', 'twoOwners'],
