@@ -17,27 +17,38 @@ const CONNECTION_CLOSED = 3000;
 /** What fits into the close frame of a WebSocket. */
 const REASON_BYTES_MAX = 123;
 
-export async function disconnect(params: Params, { context }: Caller): Promise<string> {
+export async function disconnect(params: Params, { context, socket }: Caller): Promise<string> {
   const user = userOf(params);
   const client = params.text('client');
   const whitelist = params.texts('whitelist');
   // gocent writes this name with a capital letter
   const close = closeOf(params.object('disconnect') ?? params.object('Disconnect'));
   const isForAll = client === '' && whitelist.length === 0;
-  // the revoker closes Centrifugo's clients with `forced`, so that case needs no notice
-  if (!isForAll || close !== DISCONNECT.forced) await notify(context, user, { client, whitelist, close });
-  if (isForAll && forbidsReconnect(close.code)) await context.revoker.disconnect(user);
+  const act = async (): Promise<void> => {
+    // the revoker closes Centrifugo's clients with `forced`, so that case needs no notice
+    if (!isForAll || close !== DISCONNECT.forced) await notify(context, user, { client, whitelist, close });
+    if (isForAll && forbidsReconnect(close.code)) await context.revoker.disconnect(user);
+  };
+  await context.adminLog.track('disconnect', { user, ...(client && { client }) }, socket, act());
   return '{}';
 }
 
 /** Without `channel`, it applies to all channels; without `client`, to all connections of the user. */
-export async function unsubscribe(params: Params, { context }: Caller): Promise<string> {
+export async function unsubscribe(params: Params, { context, socket }: Caller): Promise<string> {
   const user = userOf(params);
   const client = params.text('client');
   const channel = params.text('channel');
   if (channel !== '') checkChannel(channel);
-  if (client === '') await survey(context, { type: 'unsubscribe-user', user, channel });
-  else await notify(context, user, { client, whitelist: [], unsubscribe: channel });
+  const act: Promise<unknown> =
+    client === ''
+      ? survey(context, { type: 'unsubscribe-user', user, channel })
+      : notify(context, user, { client, whitelist: [], unsubscribe: channel });
+  await context.adminLog.track(
+    'unsubscribe',
+    { user, ...(channel && { channel }), ...(client && { client }) },
+    socket,
+    act,
+  );
   return '{}';
 }
 
