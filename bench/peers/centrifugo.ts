@@ -13,13 +13,13 @@ export function centrifugoBinary(): string {
   return existsSync(OWN_BINARY) ? OWN_BINARY : 'centrifugo';
 }
 
-function versions(): Versions {
+export function centrifugoVersion(): Versions {
   const install = `GOBIN=$PWD/bench/peers/bin go install ${MODULE}@v6.9.1`;
   const reported = versionOf('centrifugo', [centrifugoBinary(), 'version'], /v([\d.]+)/, install);
   // A binary built by `go install` reports no real version, but contains that of the module from which it was built.
   const buildInfo = outputOf(['go', 'version', '-m', centrifugoBinary()]);
   const moduleVersion = new RegExp(`\\smod\\s+${MODULE}\\s+v(\\S+)`).exec(buildInfo)?.[1];
-  return { ...reported, ...(moduleVersion === undefined ? {} : { centrifugo: moduleVersion }), ...redisVersion() };
+  return { ...reported, ...(moduleVersion === undefined ? {} : { centrifugo: moduleVersion }) };
 }
 
 function configurationOf(port: number, redisPort: number | undefined, hasHistory: boolean): string {
@@ -43,7 +43,7 @@ function systemOf(
   return {
     ...description,
     isClustered: true,
-    versions,
+    versions: () => ({ ...centrifugoVersion(), ...redisVersion() }),
     start: (nodes, directory) =>
       startNodes(nodes, (port, redisPort) => {
         const file = join(directory, `centrifugo-${port}.json`);

@@ -77,6 +77,11 @@ export function replaceTokens(text: string, replace: (token: string) => string):
   return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, replace);
 }
 
+/** Writes strings without needless escapes, which would count towards the size of the message. */
+export function unescaped(json: string): string {
+  return replaceTokens(json, (token) => (token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token));
+}
+
 const TAB = 0x09;
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;

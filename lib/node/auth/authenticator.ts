@@ -138,12 +138,17 @@ export class Authenticator {
   }
 
   /** Verifies a Centrifugo subscription token, which allows a connected client one channel. @throws HalodError */
-  async verifyChannelToken({ user, firstConnectedAt }: ClientAccess, channel: string, token: string): Promise<Access> {
+  async verifyChannelToken(
+    { user, firstConnectedAt }: ClientAccess,
+    clientId: string,
+    channel: string,
+    token: string,
+  ): Promise<Access> {
     try {
       const principal = await this.#tokens!.verify(token);
-      if (principal.channel === channel && principal.user === user)
+      if (principal.channel === channel && principal.user === user && (principal.client ?? clientId) === clientId)
         return this.#checkNotRevoked({ firstConnectedAt, ...principal });
-      throw new HalodError('forbidden', 'the token is for another channel or user');
+      throw new HalodError('forbidden', 'the token is for another channel, user or client');
     } catch (error) {
       this.#ports.stats.refusedTokens++;
       throw error;

@@ -10,7 +10,7 @@ import { FairShares } from '../../core/runtime/memory/fair-shares.js';
 import { encodeBase64 } from '../../wire/base64.js';
 import type { AppendResult } from '../../wire/entry/entry.js';
 import { ANONYMOUS, messageIdOf } from '../../wire/entry/entry.js';
-import { type Fields, parseMessages, replaceTokens, TOO_DEEP, tooDeep } from '../../wire/json.js';
+import { type Fields, parseMessages, TOO_DEEP, tooDeep, unescaped } from '../../wire/json.js';
 import type { Data, PublishItem } from '../../wire/messages.js';
 import { checkSize, encodeData } from '../../wire/payload.js';
 import { matches } from '../../wire/wildcards.js';
@@ -237,11 +237,6 @@ function dataIn({ data, encoding }: Fields): Buffer | JsonText | undefined {
   // `Buffer.from` would skip other characters
   if (!/^[\w+/=\s-]*$/.test(base64)) throw new Error('the data of its answer is not base64');
   return Buffer.from(base64, 'base64');
-}
-
-/** Writes strings without needless escapes, which would count towards the size of the message. */
-function unescaped(json: string): string {
-  return replaceTokens(json, (token) => (token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token));
 }
 
 function dataFields(data: unknown): string {

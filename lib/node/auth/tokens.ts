@@ -31,6 +31,8 @@ export interface Principal {
   readonly sockets?: readonly string[];
   /** With `--centrifugo`: the token is only for subscribing to this channel, on a connection that its user has already. */
   readonly channel?: string;
+  /** With `channel`: the token is only for the connection with this id. */
+  readonly client?: string;
   /** With `--centrifugo`: the token's server-side subscriptions. They apply only where `grants` allow them. */
   readonly subscriptions?: readonly string[];
 }
@@ -206,17 +208,36 @@ export class Tokens {
           ...(tokenIssuer === '' ? {} : { issuer: tokenIssuer }),
         });
         this.#checkAudience(payload);
-        if (centrifugo && payload['channel']) return { ...readChannelToken(payload, tokenLifetimeMs), keyId: id };
+        const claims = centrifugo ? this.#applyCentrifugoClaims(payload) : payload;
+        if (centrifugo && claims['channel']) return { ...readChannelToken(claims, tokenLifetimeMs), keyId: id };
         this.#checkChannelsClaim(payload, isSymmetric);
         // an issuer with a key set may not know about halod, so by default its users may only read their own channel
         const defaultChannels = isSymmetric ? ['*'] : [];
-        const principal = { ...readClaims(payload, tokenLifetimeMs, defaultChannels), keyId: id };
+        const principal = { ...readClaims(claims, tokenLifetimeMs, defaultChannels), keyId: id };
         return centrifugo ? Object.assign(principal, { subscriptions: subscriptionsOf(payload) }) : principal;
       } catch (error) {
         if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
       }
     }
     return null;
+  }
+
+  /** Centrifugo's claims that restrict a token take effect, are refused, or cause a warning. @throws HalodError `unauthorized` */
+  #applyCentrifugoClaims(payload: JWTPayload): JWTPayload {
+    const { caps, allow, channels, subs } = payload;
+    if (caps && typeOf(channels) !== 'an object')
+      throw invalid('halod does not read its claim caps; give the rights as "channels": {"sub": […], "pub": […]}');
+    if (caps || allow)
+      this.#warnOnce(
+        `a token's claim ${caps ? 'caps' : 'allow'} has no effect; rights come from channels and channel, and reading includes history and presence`,
+      );
+    if ([payload, ...Object.values(subs ?? {})].some((options) => (options as JWTPayload | null)?.['override']))
+      this.#warnOnce(`a token's claim override has no effect, so it cannot hide its user from presence`);
+    const expireAt = payload['expire_at'] ?? 0;
+    if (typeof expireAt !== 'number') throw invalid('its expire_at must be a number of seconds since 1970');
+    if (expireAt <= 0) return payload;
+    if (expireAt * 1_000 + CLOCK_SKEW_MS < Date.now()) throw new ExpiredToken();
+    return { ...payload, exp: Math.min(payload.exp!, expireAt) };
   }
 
   /** Some issuers, such as Cognito and Clerk, name the application in another claim than `aud`. @throws HalodError `unauthorized` */
@@ -230,9 +251,13 @@ export class Tokens {
     if (accepted.length === 0 || accepted.includes('*')) return;
     const claim = AUDIENCE_CLAIMS.find((name) => payload[name] !== undefined);
     if (claim === undefined)
-      throw unauthorized(`the token has no aud, azp or client_id; --token-audience '*' accepts such tokens`);
+      throw unauthorized(
+        `the token has no aud, azp or client_id; --token-audience '*' accepts such tokens (in createNode: tokenAudience)`,
+      );
     if ([payload[claim]].flat().some((audience) => accepted.includes(audience))) return;
-    throw unauthorized(`the token is for another application: its ${claim} does not match --token-audience`);
+    throw unauthorized(
+      `the token is for another application: its ${claim} does not match --token-audience (in createNode: tokenAudience)`,
+    );
   }
 
   /** Warns of a misspelt `channels` claim, which would silently give the default rights. @throws HalodError `unauthorized` */
@@ -251,7 +276,7 @@ export class Tokens {
     const found = claim === null ? 'null as its claim channels' : `no claim channels${hint}`;
     if (this.#options.tokenRequireChannels) {
       if (misspelling !== undefined) this.#warnOnce(`a token has ${found}, so it is refused`);
-      throw invalid(`it has ${found} (--token-require-channels)`);
+      throw invalid(`it has ${found}, which --token-require-channels refuses (in createNode: tokenRequireChannels)`);
     }
     if (misspelling === undefined) return;
     const effect = isSymmetric ? 'all shared channels' : "only its user's own channel";
@@ -296,7 +321,9 @@ function toHalodError(error: unknown, errors: typeof import('jose')['errors']): 
   if (reason === 'missing') return invalid(`it has no ${claim}`);
   if (reason !== 'check_failed') return invalid(`its ${claim} must be a number of seconds since 1970`);
   if (claim === 'nbf') return notYetValid(claim, payload.nbf! * 1_000 - Date.now());
-  return unauthorized('the token is for another application: its iss does not match --token-issuer');
+  return unauthorized(
+    'the token is for another application: its iss does not match --token-issuer (in createNode: tokenIssuer)',
+  );
 }
 
 /** The error is retryable, unless the time is further ahead than a wrong time zone can explain. */
@@ -320,7 +347,7 @@ function readClaims(
   if (validFrom > now + CLOCK_SKEW_MS) throw notYetValid('iat', validFrom - now);
   // if --token-lifetime is at its maximum of a year, a longer token is accepted, and `expiresAt` below cuts it to a year
   if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR)
-    throw unauthorized('the token is valid for longer than --token-lifetime allows');
+    throw unauthorized('the token is valid for longer than --token-lifetime allows (in createNode: tokenLifetimeMs)');
   if (typeof jti === 'string' && jti.length > LIMITS.revokedNameBytesMax)
     throw unauthorized(`the id of the token (jti) is longer than ${LIMITS.revokedNameBytesMax} characters`);
   // revocations are kept for a year at most, so no token may outlast that
@@ -341,10 +368,14 @@ function readClaims(
 
 /** The claim `channel` allows reading that channel. A name with `*` allows nothing, because it would act as a pattern. */
 function readChannelToken(payload: JWTPayload, lifetimeMs: number): Omit<Principal, 'keyId'> {
-  const { channel } = payload;
+  const { channel, client } = payload;
   if (typeof channel !== 'string') throw invalid(`its channel must be a string, not ${typeOf(channel)}`);
   const channels = { sub: channel.includes('*') ? [] : [channel] };
-  return { ...readClaims({ ...payload, channels }, lifetimeMs, []), channel };
+  return {
+    ...readClaims({ ...payload, channels }, lifetimeMs, []),
+    channel,
+    ...(client ? { client: String(client) } : {}),
+  };
 }
 
 /** The channels in the claim `subs`, and in `channels` if that is a list. Patterns in `channels` are skipped. */

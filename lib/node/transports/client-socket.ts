@@ -15,7 +15,7 @@ export interface FrameReceiver {
   receive(data: Buffer, isBinary: boolean): boolean;
   onPing(data: Buffer): void;
   /** ws has received a frame that violates the WebSocket protocol or is too large, and closes with 1002, 1007 or 1009. */
-  onProtocolError(): void;
+  onProtocolError(error: Error): void;
   onEnd(): void;
 }
 
@@ -32,7 +32,7 @@ export class ClientSocket extends WebSocket {
     if (event === 'message') this.#receive(connection, first as Buffer, second as boolean);
     else if (event === 'pong') connection.alive = true;
     else if (event === 'ping') connection.onPing(first as Buffer);
-    else if (event === 'error') connection.onProtocolError();
+    else if (event === 'error') connection.onProtocolError(first as Error);
     else if (event === 'close') connection.onEnd();
     else return false;
     return true;

@@ -16,7 +16,7 @@ import { ClientPipeline } from '../pipeline/client-pipeline.js';
 import type { ClientConnection, SessionPlacement } from '../pipeline/connection.js';
 import type { ClientSocket, FrameReceiver } from './client-socket.js';
 import { type ClientFrame, closeReason, isBinaryFrame, isPong, PING_FRAME, payloadOf, pongFrame } from './frames.js';
-import { bypassesWs, limitPayload, socketOf, unreadInputBytes } from './ws-internals.js';
+import { bypassesWs, limitPayload, payloadLimitOf, socketOf, unreadInputBytes } from './ws-internals.js';
 
 export interface WebSocketProtocol {
   readonly path: string;
@@ -47,11 +47,13 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
   #bytesReadAtPing = 0;
   #pausedAt: number | null = null;
 
-  constructor({ ws, allowance, keeper, context }: OpenedSocket) {
+  /** `extraBytes`: what the protocol's first frame may have besides the token. */
+  constructor({ ws, allowance, keeper, context }: OpenedSocket, extraBytes = 0) {
     super(context, allowance);
     this.#keeper = keeper;
     this.#ws = ws;
-    if (context.authenticator.requiresTokens) limitPayload(ws, LIMITS.unauthenticatedFrameBytesMax);
+    if (context.authenticator.requiresTokens)
+      limitPayload(ws, Math.min(LIMITS.unauthenticatedFrameBytesMax + extraBytes, LIMITS.clientFrameBytesMax));
     context.stats.webSockets++;
     ws.connection = this;
     ws.departures = context.departures;
@@ -115,8 +117,13 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
     this.allowance?.spend(this, 1, data.length);
   }
 
-  onProtocolError(): void {
+  onProtocolError(error: NodeJS.ErrnoException): void {
     this.context.stats.badFrames++;
+    const isTooLarge = error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
+    const code = isTooLarge ? 'too-large' : 'bad-request';
+    const message = isTooLarge ? `the frame is larger than ${payloadLimitOf(this.#ws)} bytes` : error.message;
+    if (this.session === null) this.context.userLog.onRefusal('', 'connect', '', { code, message });
+    else this.logEnd(code, message);
   }
 
   onEnd(): void {

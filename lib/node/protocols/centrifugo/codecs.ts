@@ -1,10 +1,12 @@
 /** The two encodings of Centrifugo's client protocol: frames to commands, and replies to frames. */
 import { isUtf8 } from 'node:buffer';
 import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
 import { checkMessageCount, isObject } from '../../../wire/client/codec-json.js';
 import type { Entry } from '../../../wire/entry/entry.js';
-import { isData, parseCommands, parseData, TOO_DEEP, tooDeep } from '../../../wire/json.js';
+import { isData, parseCommands, parseData, TOO_DEEP, tooDeep, unescaped } from '../../../wire/json.js';
 import type { Data } from '../../../wire/messages.js';
+import { isLongerThan } from '../../../wire/names.js';
 import { checkSize } from '../../../wire/payload.js';
 import { type ClientFrame, webSocketBinaryFrame, webSocketTextFrame } from '../../transports/frames.js';
 import { readProtobuf, writeProtobuf } from './protobuf.js';
@@ -43,6 +45,7 @@ export class ProtocolCodec {
 
 /** How deep `data` is nested in a command, as in `{"publish":{"data":…}}`. */
 const DATA_DEPTH = 2;
+const ESCAPE_CHARS = 6;
 
 function readJson(frame: Buffer): readonly ProtocolCommand[] {
   if (!isUtf8(frame)) throw new HalodError('bad-json', 'the frame is not UTF-8');
@@ -91,12 +94,15 @@ const HAS_TYPE: Readonly<Record<Extract<FieldType, string>, (value: unknown) => 
 
 /**
  * The data of a publish as halod stores it. Protobuf carries bytes. Valid JSON is stored as JSON, so that clients of
- * other protocols get a value. The text is unchanged, except that an object or a list is put on one line.
+ * other protocols get a value. The text is unchanged, except that an object or a list is put on one line, and that
+ * a text over the limit loses its needless escapes: PHP and Python write six characters for each letter outside ASCII.
  * @throws HalodError `bad-request`, `too-large`
  */
 export function dataOf(sent: Data | typeof TOO_DEEP | undefined): Data {
   if (sent === TOO_DEEP) throw tooDeep();
   if (sent === undefined || sent.length === 0) throw new HalodError('bad-request', 'data is missing');
+  const mayFitUnescaped = typeof sent === 'string' && sent.length <= LIMITS.dataBytesMax * ESCAPE_CHARS;
+  if (mayFitUnescaped && isLongerThan(sent, LIMITS.dataBytesMax)) return checkSize(unescaped(sent));
   checkSize(sent);
   if (typeof sent === 'string' || !isUtf8(sent)) return sent;
   const text = Buffer.from(sent).toString();

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HalodError } from '../../../base/errors.js';
-import { TIMEOUTS } from '../../../base/timeouts.js';
+import { LIMITS } from '../../../base/limits.js';
 import { rateError } from '../../../core/clients/session/request-costs.js';
 import type { Entry } from '../../../wire/entry/entry.js';
 import type { After, ServerMessage } from '../../../wire/messages.js';
@@ -27,6 +27,10 @@ export interface UpgradeCredentials {
 }
 
 const CLIENT_ID_BYTES = 12;
+/** Clients leave a silent node after this time plus their `maxServerPingDelay`. */
+const PING_S = 3;
+/** The JavaScript client sends all its subscriptions, each with its token and epoch, in one frame with `connect`. */
+const FIRST_FRAME_BYTES_PER_CHANNEL = 2_048;
 
 export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> implements SubscriptionsHost {
   readonly clientId: string;
@@ -37,9 +41,12 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   /** Set while an anonymous client's session waits to be admitted. */
   #onAdmitted: (() => void) | null = null;
   #hasSentConnectReply = false;
+  #ticks = 0;
+  /** The unanswered requests for presence; null if there are none. */
+  #presenceQueries: { readonly refs: Set<number>; onAnswer?: () => void } | null = null;
 
   constructor(opened: OpenedSocket, codec: ProtocolCodec, upgrade: UpgradeCredentials) {
-    super(opened);
+    super(opened, opened.context.options.clientChannels * FIRST_FRAME_BYTES_PER_CHANNEL);
     this.clientId = opened.context.random.name(CLIENT_ID_BYTES);
     this.#codec = codec;
     this.#upgrade = upgrade;
@@ -76,9 +83,8 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     if (command.unsubscribe) return this.#subscriptions.unsubscribe(id, command.unsubscribe.channel ?? '');
     if (command.history) return this.#queryHistory(id, command.history);
     // the session echoes `ref` in its answer; a negative one marks `presence_stats`
-    if (command.presence) return this.request({ type: 'presence', ref: id, channel: command.presence.channel ?? '' });
-    if (command.presence_stats)
-      return this.request({ type: 'presence', ref: -id, channel: command.presence_stats.channel ?? '' });
+    if (command.presence) return this.#queryPresence(id, command.presence);
+    if (command.presence_stats) return this.#queryPresence(-id, command.presence_stats);
     if (command.refresh) return this.#refresh(id, command.refresh.token ?? '');
     if (command.sub_refresh) return this.#subscriptions.refresh(id, command.sub_refresh);
     if (command.rpc || command.ping) return this.reply({ id, error: ERROR.notAvailable });
@@ -149,7 +155,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   #sendConnectReply(id: number, { grants }: Access, results: ReadonlyMap<string, TakeResult>): void {
     const current = [...results].filter(([channel]) => this.#subscriptions.has(channel));
     const subs = Object.fromEntries(current.map(([channel, take]) => [channel, take()]));
-    const pings = { ping: TIMEOUTS.clientPingMs / 1_000, pong: true };
+    const pings = { ping: PING_S, pong: true };
     const connect = { client: this.clientId, version: VERSION, ...expiryOf(grants), ...pings };
     this.reply({ id, connect: current.length === 0 ? connect : { ...connect, subs } });
     this.#hasSentConnectReply = true;
@@ -184,6 +190,30 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       return this.reply({ id, error: errorOf(this.context.boundary.handleError(error)) });
     }
     this.request({ type: 'publish', ref: id, messages: [{ channel, data: stored }] });
+  }
+
+  /** At the session's limit, later commands wait for an answer, because these clients do not repeat a refused request. */
+  #queryPresence(ref: number, { channel = '' }: CommandOf<'presence'>): void {
+    this.#presenceQueries ??= { refs: new Set() };
+    const queries = this.#presenceQueries;
+    queries.refs.add(ref);
+    this.request({ type: 'presence', ref, channel });
+    if (queries.refs.size < LIMITS.queriesPerSession) return;
+    const answered = new Promise<void>((resolve) => {
+      queries.onAnswer = resolve;
+    });
+    this.waitFor(
+      answered,
+      () => undefined,
+      (refusal) => this.closeWith(refusal),
+    );
+  }
+
+  #onAnswer(ref: number): void {
+    const queries = this.#presenceQueries;
+    if (!queries?.refs.delete(ref)) return;
+    queries.onAnswer?.();
+    if (queries.refs.size === 0) this.#presenceQueries = null;
   }
 
   /** Later commands wait for the answer, because a page takes several reads. */
@@ -226,11 +256,13 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       const [id, outcome] = [message.ref, message.results[0]!];
       this.reply('error' in outcome ? { id, error: errorOf(outcome.error) } : { id, publish: {} });
     } else if (message.type === 'presence') {
+      this.#onAnswer(message.ref);
       const id = Math.abs(message.ref);
       const wantsStats = message.ref < 0;
       if (wantsStats) this.reply({ id, presence_stats: presenceStatsOf(message) });
       else this.reply({ id, presence: { presence: presenceOf(message) } });
     } else if (message.type === 'error' && message.ref !== undefined) {
+      this.#onAnswer(message.ref);
       this.reply({ id: Math.abs(message.ref), error: errorOf(message.error) });
     } else if (message.type === 'connected') {
       this.#onAdmitted?.();
@@ -262,10 +294,15 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
 
   // lifecycle
 
-  /** Clients expect an empty message at each ping, because most of them cannot see WebSocket pings. */
+  /** Most clients cannot see WebSocket pings, and expect an empty message instead, even between other messages. */
+  override onTick(): void {
+    // an unfinished first frame may be large, and must count towards `--client-memory`
+    if (!this.#hasSentConnectReply) this.context.backlog.update(this);
+    else if (++this.#ticks % PING_S === 0) this.sendHeartbeat();
+  }
+
   override ping(): void {
     super.ping();
-    if (this.#hasSentConnectReply) this.sendHeartbeat();
     this.#subscriptions.endRevoked();
   }
 

@@ -70,8 +70,20 @@ export function epochOf(newest: Position, logs: Iterable<LogId>): Position {
   return new Map([...ordered, ...newest]);
 }
 
-/** Null if the epoch does not come from halod. Clients that have no epoch yet send ''. */
-export function parseEpoch(epoch: string): Position | null {
+/**
+ * An empty position names no log whose loss would show, so its epoch has the cluster's time instead. That is written as entry 0
+ * of a lost log, which earlier releases accept.
+ */
+const EMPTY_EPOCH = /^1~([0-9a-z]{8})-\.0$/;
+
+export function formatEpoch(position: Position, time: number): string {
+  return position.size > 0 ? formatPosition(position) : `1~${Math.ceil(time).toString(36).padStart(8, '0')}-.0`;
+}
+
+/** Null if the epoch does not come from halod, or is from before `clusterBeganAt`. Clients that have no epoch yet send ''. */
+export function parseEpoch(epoch: string, clusterBeganAt = 0): Position | null {
+  const time = EMPTY_EPOCH.exec(epoch)?.[1];
+  if (time !== undefined) return Number.parseInt(time, 36) < clusterBeganAt ? null : EMPTY_POSITION;
   try {
     return epoch === '' ? EMPTY_POSITION : parsePosition(epoch);
   } catch {

@@ -8,7 +8,7 @@ import { formatPosition, mergePositions, type Position, parsePosition } from '..
 import type { Presence } from '../../../wire/queries.js';
 import { readHistory } from '../../core-queries.js';
 import type { NodeContext } from '../../node-context.js';
-import { epochOf, offsetOf, parseEpoch, positionAt, type StreamPosition } from './offsets.js';
+import { epochOf, formatEpoch, offsetOf, parseEpoch, positionAt, type StreamPosition } from './offsets.js';
 import {
   anonymousInfoOf,
   type ClientInfo,
@@ -40,6 +40,12 @@ export function keepsHistory({ core }: NodeContext, channel: string): boolean {
   return core.channels.store.limits.knownOf(channel).messages > 0;
 }
 
+/** The time for `formatEpoch`. It is never before the cluster's start, even if the clock was set back. */
+export function epochTime(context: NodeContext): number {
+  const { clock } = context.core;
+  return Math.max(clock.beganAt, clock.at(context.now()));
+}
+
 export async function readNewestPosition(context: NodeContext, channel: string): Promise<Position> {
   return (await readHistory(context, channel, 'now', 1)).position;
 }
@@ -53,7 +59,7 @@ export async function queryHistory(
   if (!keepsHistory(context, channel)) throw new HalodError('not-acceptable', 'this channel keeps no history');
   const count = limit < 0 ? LIMITS.historyMessagesMax : Math.min(limit, LIMITS.historyMessagesMax);
   let newest = await readNewestPosition(context, channel);
-  const epoch = parseEpoch(since?.epoch ?? '');
+  const epoch = parseEpoch(since?.epoch ?? '', context.core.clock.beganAt);
   // undefined without `since`; null if `since` stands for no position in this channel
   const from = since === undefined ? undefined : epoch && positionAt(since.offset ?? 0, epoch, newest.keys());
   if (from === null) throw unrecoverable();
@@ -66,7 +72,7 @@ export async function queryHistory(
   const logs = positions.flatMap(([own, ...others]) => [...others, own!].map(([log]) => log));
   newest = epochOf(newest, logs);
   if (reverse) publications.reverse();
-  return { publications, offset: offsetOf(newest), epoch: formatPosition(newest) };
+  return { publications, offset: offsetOf(newest), epoch: formatEpoch(newest, epochTime(context)) };
 }
 
 async function readBefore(context: NodeContext, channel: string, before: string | undefined, count: number) {

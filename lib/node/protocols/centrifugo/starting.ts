@@ -30,7 +30,7 @@ export function startOf(context: NodeContext, channel: string, request: Request)
   checkChannel(channel);
   if (!request.recover || !keepsHistory(context, channel)) return 'now';
   const { offset = 0 } = request;
-  const epoch = parseEpoch(request.epoch ?? '');
+  const epoch = parseEpoch(request.epoch ?? '', context.core.clock.beganAt);
   if (epoch === null) return null;
   const position = positionAt(offset, epoch);
   if (position !== null) return formatPosition(position);

@@ -2,20 +2,24 @@
  * One subscription of a Centrifugo client. An epoch and an offset can describe progress in only one log (offsets.ts).
  * So when a message of another log arrives, the client is asked to resubscribe for a new epoch, and messages are
  * buffered meanwhile. A gap also makes the client resubscribe, and the reply then says that it has not recovered.
+ *
+ * Deletions are not sent, so they do not move the client's offset. Once they have left the history, that would look like a gap.
+ * So if no message follows them, the client is asked to resubscribe before then, and the reply has an offset after them.
  */
 
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
 import { copyOf, type Entry, positionAfter } from '../../../wire/entry/entry.js';
 import { lengthOf } from '../../../wire/entry/entry-head.js';
 import type { LogId } from '../../../wire/ids.js';
-import { formatPosition, mergePositions, type Position, parsePosition } from '../../../wire/position/position.js';
+import { mergePositions, type Position, parsePosition } from '../../../wire/position/position.js';
 import type { JoinsAndLeaves } from './joins-and-leaves.js';
-import { epochOf, firstOffsetOf, OFFSET_STEP, offsetOf, positionAt } from './offsets.js';
+import { epochOf, firstOffsetOf, formatEpoch, OFFSET_STEP, offsetOf, parseEpoch, positionAt } from './offsets.js';
 import { isPublication, type Publication, publicationOf } from './publication.js';
 import type { CommandOf, SubscribeResult } from './schema.js';
 
 /** Missed messages beyond this follow the reply one by one, because some clients refuse frames above 1 MiB. */
 const REPLY_BYTES_MAX = 128 * 1024;
+const SKIPPED_WAIT_MAX_MS = 3_600_000;
 
 export interface ParentOfSubscription {
   /**
@@ -25,6 +29,8 @@ export interface ParentOfSubscription {
   reserve(bytes: number, isMissed?: boolean): boolean;
   pushPublication(entry: Entry, offset: number | undefined): void;
   askToResubscribe(subscription: ChannelSubscription): void;
+  epochTime(): number;
+  historyLimitsOf(channel: string): { readonly messages: number; readonly ageMs: number };
 }
 
 /** Messages that the client cannot take yet. `isTruncated`: later ones are missing, because of a gap or for lack of memory. */
@@ -63,6 +69,8 @@ export class ChannelSubscription {
   /** The offset that entry 0 of `#log` would have. */
   #firstOffset = 0;
   #sentOffset = 0;
+  /** The entries after `#sentOffset` that were not sent. Null unless the subscription is live, and there are any. */
+  #skipped: { readonly last: Entry; readonly count: number; readonly timer: NodeJS.Timeout } | null = null;
 
   constructor(
     parent: ParentOfSubscription,
@@ -123,15 +131,33 @@ export class ChannelSubscription {
 
   onEntry(entry: Entry): void {
     const state = this.#state;
-    if (!isPublication(entry)) return;
     if (state.at === 'started' || state.at === 'interrupted') return this.#buffer(state, entry);
     if (state.at !== 'live') return;
+    if (!isPublication(entry)) return this.#skip(entry);
     if (entry.kind === 'ephemeral' || !this.#isRecoverable)
       return this.#parent.pushPublication(entry, this.#ephemeralOffset);
     const fitsEpoch = entry.logId === this.#log || this.#tryAdoptLog(entry.logId);
     if (!fitsEpoch) return this.#buffer(this.#interrupt(), entry);
     this.#sentOffset = this.#firstOffset + entry.s * OFFSET_STEP;
+    this.#clearSkipped();
     this.#parent.pushPublication(entry, this.#sentOffset);
+  }
+
+  #skip(entry: Entry): void {
+    if (!this.#isRecoverable) return;
+    const { messages, ageMs } = this.#parent.historyLimitsOf(this.channel);
+    // random, so that the readers of a channel do not all come at once
+    const waitMs = Math.min(ageMs / 2, SKIPPED_WAIT_MAX_MS) * (1 - Math.random() / 2);
+    const { count = 0, timer = setTimeout(() => this.#interrupt(), waitMs).unref() } = this.#skipped ?? {};
+    this.#skipped = { last: copyOf(entry), count: count + 1, timer };
+    // the first is leaving the history already, so only this connection can still tell that the client has missed nothing
+    if (count >= messages && !this.isServerSide) this.#interrupt();
+  }
+
+  #clearSkipped(): void {
+    if (this.#skipped === null) return;
+    clearTimeout(this.#skipped.timer);
+    this.#skipped = null;
   }
 
   /** The offset of a message that is not kept. In server-side subscriptions, the JavaScript client would store a missing offset as 0. */
@@ -142,7 +168,7 @@ export class ChannelSubscription {
   /** Makes `log` the log of this epoch. Returns false if the epoch already has one, or if the checksum would be ambiguous. */
   #tryAdoptLog(log: LogId): boolean {
     if (this.#log !== null) return false;
-    const epoch = parsePosition(this.#epoch);
+    const epoch = parseEpoch(this.#epoch)!;
     this.#firstOffset = firstOffsetOf(log, epoch);
     if (positionAt(this.#firstOffset + OFFSET_STEP, epoch, [log]) === null) return false;
     this.#log = log;
@@ -152,6 +178,8 @@ export class ChannelSubscription {
   #interrupt(): Buffered {
     const state = { at: 'interrupted', entries: [], isTruncated: false } satisfies State;
     this.#state = state;
+    if (this.#skipped !== null) this.#buffer(state, this.#skipped.last);
+    this.#clearSkipped();
     this.#parent.askToResubscribe(this);
     return state;
   }
@@ -164,13 +192,13 @@ export class ChannelSubscription {
   }
 
   #beginEpoch(position: Position, lastLog?: LogId): void {
-    this.#epoch = formatPosition(position);
+    this.#epoch = formatEpoch(position, this.#parent.epochTime());
     this.#sentOffset = offsetOf(position, lastLog);
     this.#log = null;
   }
 
   get #position(): Position {
-    const epoch = parsePosition(this.#epoch);
+    const epoch = parseEpoch(this.#epoch)!;
     if (this.#log === null) return epoch;
     return new Map(epoch).set(this.#log, (this.#sentOffset - this.#firstOffset) / OFFSET_STEP);
   }
@@ -182,16 +210,20 @@ export class ChannelSubscription {
     let position = this.#position;
     const logs = new Set(position.keys());
     let bytes = 0;
+    let count = 0;
     for (const entry of entries) {
       if (bytes >= REPLY_BYTES_MAX || entry.kind === 'ephemeral') break;
       bytes += lengthOf(entry);
       position = mergePositions(position, parsePosition(positionAfter(entry)));
       logs.add(entry.logId);
-      publications.push(publicationOf(entry, offsetOf(position, entry.logId)));
+      count++;
+      if (isPublication(entry)) publications.push(publicationOf(entry, offsetOf(position, entry.logId)));
     }
-    const replied = entries.splice(0, publications.length);
+    const replied = entries.splice(0, count);
     this.#beginEpoch(epochOf(position, logs), replied.at(-1)?.logId);
     this.#parent.reserve(-bytes);
+    // the last publication's offset also covers the deletions after it
+    if (publications.length > 0) publications.push({ ...publications.pop()!, offset: this.#sentOffset });
     const result = { ...this.result(), was_recovering: true, recovered: true };
     // the reply repeats the client's offset, because clients store it first, and then that of each publication
     return publications.length === 0 ? result : { ...result, offset: offset || undefined, publications };
@@ -225,6 +257,7 @@ export class ChannelSubscription {
   #discardBufferAndSetLive(): void {
     const state = this.#state;
     if ('entries' in state) this.#parent.reserve(-state.entries.reduce((sum, entry) => sum + lengthOf(entry), 0));
+    this.#clearSkipped();
     this.#state = LIVE;
   }
 }

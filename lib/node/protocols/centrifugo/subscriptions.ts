@@ -1,6 +1,6 @@
 /** Handles the commands and the session output that concern the subscriptions of one Centrifugo client. */
 
-import type { HalodError } from '../../../base/errors.js';
+import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Session } from '../../../core/clients/session/session.js';
 import type { Grants } from '../../../core/delivery/grants.js';
@@ -12,7 +12,7 @@ import type { NodeContext } from '../../node-context.js';
 import { ChannelTokens } from './channel-tokens.js';
 import { DISCONNECT, type EndReason, ERROR, errorOf, UNSUBSCRIBE } from './errors.js';
 import { JoinsAndLeaves } from './joins-and-leaves.js';
-import { keepsHistory } from './queries.js';
+import { epochTime, keepsHistory } from './queries.js';
 import type { CommandOf, ProtocolReply, SubscribeResult } from './schema.js';
 import { start, startOf, type TakeResult } from './starting.js';
 import { ChannelSubscription, type ParentOfSubscription } from './subscription.js';
@@ -25,6 +25,7 @@ const BUFFERED_BYTES_MAX = LIMITS.clientQueueBytesMax / 2;
 /** The client's connection. */
 export interface SubscriptionsHost {
   readonly context: NodeContext;
+  readonly clientId: string;
   readonly session: Session | null;
   request(message: ClientMessage): void;
   waitFor<T>(answer: Promise<T>, proceed: (value: T) => void, refuse: (refusal: HalodError) => void): void;
@@ -73,14 +74,17 @@ export class ClientSubscriptions implements ParentOfSubscription {
       return this.#host.reply({ id, error: ERROR.alreadySubscribed });
     if (token === '' || !this.#host.context.authenticator.acceptsTokens)
       return this.#subscribe(id, channel, request, {});
-    this.#withToken(id, channel, token, (grants) => this.#subscribe(id, channel, request, expiryOf(grants)));
+    const onExpired = (): void => this.#host.reply({ id, error: ERROR.tokenExpired });
+    this.#withToken(id, channel, token, onExpired, (grants) => this.#subscribe(id, channel, request, expiryOf(grants)));
   }
 
   refresh(id: number, { channel = '', token = '', type }: CommandOf<'sub_refresh'>): void {
     const host = this.#host;
     if (type || !host.context.authenticator.acceptsTokens) return host.reply({ id, error: ERROR.notAvailable });
     if (!this.#byChannel.has(channel)) return host.reply({ id, error: ERROR.permissionDenied });
-    this.#withToken(id, channel, token, (grants) => {
+    // clients give a subscription up after the error `tokenExpired` here, but get a new token after reconnecting
+    const onExpired = (): void => host.dismiss(DISCONNECT.subscriptionExpired);
+    this.#withToken(id, channel, token, onExpired, (grants) => {
       // the subscription may have ended meanwhile
       if (!this.#byChannel.has(channel)) this.#tokens?.delete(channel);
       host.reply({ id, sub_refresh: expiryOf(grants) });
@@ -121,16 +125,29 @@ export class ClientSubscriptions implements ParentOfSubscription {
     this.#tokens?.delete(channel);
   }
 
-  #withToken(id: number, channel: string, token: string, proceed: (grants: Grants) => void): void {
-    const { context, session } = this.#host;
+  #withToken(
+    id: number,
+    channel: string,
+    token: string,
+    onExpired: () => void,
+    proceed: (grants: Grants) => void,
+  ): void {
+    const { context, session, clientId } = this.#host;
     const add = (principal: Principal): void => {
       this.#tokens ??= new ChannelTokens(session!, context, (ended) => this.#onTokenEnded(ended));
       this.#tokens.add(channel, principal);
       proceed(principal.grants);
     };
-    const refuse = (refusal: HalodError): void =>
-      this.#host.reply({ id, error: refusal instanceof ExpiredToken ? ERROR.tokenExpired : errorOf(refusal) });
-    this.#host.waitFor(context.authenticator.verifyChannelToken(session!, channel, token), add, refuse);
+    const refuse = (refusal: HalodError): void => {
+      const name = JSON.stringify(channel.slice(0, LIMITS.channelBytesMax));
+      const explained = new HalodError(refusal.code, `the subscription's token for ${name}: ${refusal.message}`);
+      context.userLog.onRefusal(session!.user, 'subscribe', channel, explained);
+      if (refusal instanceof ExpiredToken) return onExpired();
+      context.mistakes.onRefusal(session!.user, explained);
+      const error = errorOf(refusal);
+      this.#host.reply({ id, error: { ...error, message: `${error.message}: ${refusal.message}` } });
+    };
+    this.#host.waitFor(context.authenticator.verifyChannelToken(session!, clientId, channel, token), add, refuse);
   }
 
   #onTokenEnded(channel: string): void {
@@ -263,6 +280,14 @@ export class ClientSubscriptions implements ParentOfSubscription {
 
   pushPublication(entry: Entry, offset: number | undefined): void {
     this.#host.pushPublication(entry, offset);
+  }
+
+  epochTime(): number {
+    return epochTime(this.#host.context);
+  }
+
+  historyLimitsOf(channel: string): ReturnType<ParentOfSubscription['historyLimitsOf']> {
+    return this.#host.context.core.channels.store.limits.knownOf(channel);
   }
 
   askToResubscribe({ channel, isServerSide }: ChannelSubscription): void {

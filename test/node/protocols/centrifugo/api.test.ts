@@ -171,3 +171,10 @@ test.serial('calls that are sent on one connection without waiting take effect i
   await until(() => statuses.length === 50, 'all answers');
   t.deepEqual(await dataOf(node, 'a'), [...Array(150).keys()]);
 });
+
+test.serial('escapes do not count towards the size of data', async (t) => {
+  const node = await startNode(t, ON);
+  const publish = (letters: number) => api(node, 'publish', `{"channel":"a","data":"${'\\u044f'.repeat(letters)}"}`);
+  t.deepEqual([(await publish(32_000)).error, (await publish(33_000)).error.code], [undefined, 106]);
+  t.deepEqual(await dataOf(node, 'a'), ['я'.repeat(32_000)]);
+});

@@ -246,12 +246,106 @@ test('a subscription ends when its token expires or is revoked, and a connection
     await client.ask({ rpc: {} });
   }
   t.deepEqual(ended(), ['revoked']);
-  t.true(client.replies.some((reply) => Object.keys(reply).length === 0));
   for (const hours of [1.5, 2]) expiry.tick(Date.now() + hours * HOUR_S * 1_000);
   await until(() => ended().length > 1, 'the end of the subscription');
   t.deepEqual(ended(), ['revoked', 'expires']);
   for (const hours of [4, 5]) expiry.tick(Date.now() + hours * HOUR_S * 1_000);
   t.is(await client.waitForClose(), 3005);
+});
+
+test('a client gets pings as often as it was told, which is every few seconds', async (t) => {
+  const node = await startCentrifugo(t);
+  const { pinger } = contextOf(node);
+  pinger.stop();
+  const client = await connected(t, node);
+  for (let second = 0; second < 9; second++) {
+    pinger.tick();
+    await client.ask({ rpc: {} });
+  }
+  await until(() => client.replies.filter((reply) => Object.keys(reply).length === 0).length === 3, 'three pings');
+  t.is(client.replies[0]!.connect!.ping, 3);
+});
+
+test('the first frame may have as many subscriptions with tokens as a client may read, but is still limited', async (t) => {
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
+  const channels = Array.from({ length: 128 }, (_, i) => `${i}`.padEnd(200, 'x'));
+  const commands = channels.map(async (channel) => ({ subscribe: { channel, token: await sign({ channel }) } }));
+  const client = new PlainClient(t, node.url);
+  await client.ask({ connect: { token: await sign() } }, ...(await Promise.all(commands)));
+  t.is(client.replies.filter(({ subscribe }) => subscribe).length, 128);
+  await t.throwsAsync(new PlainClient(t, node.url).ask({ connect: { token: 'x'.repeat(300_000) } }), {
+    message: 'closed with 1009',
+  });
+  t.like(contextOf(node).userLog.eventsOf(''), [{ action: 'connect', code: 'too-large' }]);
+});
+
+test('each claim that restricts takes effect, is refused, or causes a warning', async (t) => {
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
+  const warnings: string[] = [];
+  node.on('warning', (warning) => warnings.push(String(warning)));
+  const soon = Date.now() / 1_000 + 600;
+  const client = await connected(t, node, await sign({ expire_at: soon }));
+  const connect = client.replies[0]!.connect!;
+  const subscribe = async (channel: string, claims: object) =>
+    client.ask({ subscribe: { channel, token: await sign({ channel, ...claims }) } });
+  t.true(connect.ttl! <= 600);
+  t.true((await subscribe('a', { expire_at: soon, client: connect.client })).subscribe!.ttl! <= 600);
+  t.true(
+    (await subscribe('b', { expire_at: 0, override: { presence: { value: false } }, allow: [] })).subscribe!.ttl! > 600,
+  );
+  t.is((await subscribe('c', { expire_at: 1 })).error?.code, 109);
+  t.is((await subscribe('c', { client: 'other' })).error?.code, 103);
+  t.regex(warnings.join(), /claim allow has no effect.*claim override has no effect/);
+  for (const claims of [{ expire_at: 1 }, { expire_at: `${soon}` }, { caps: [] }])
+    t.is((await call(node, `/v1/history/a?token=${await sign(claims)}`)).status, 401);
+});
+
+test("the client, the log and `why` say what is wrong with a subscription's token", async (t) => {
+  const node = await startCentrifugo(t, { tokenSecret: SECRET, apiKey: `${SECRET}!` });
+  const client = await connected(t, node, await sign({ channels: [] }));
+  const warned = once(node, 'warning');
+  const { error } = await client.ask({
+    subscribe: { channel: 'a', token: await sign({ channel: 'a', exp: undefined }) },
+  });
+  for (const text of [error!.message, await warned]) t.regex(String(text), /it has no exp/);
+});
+
+test('a client that renews a subscription with an expired token is made to connect again', async (t) => {
+  const client = await connected(t, await startCentrifugo(t, { tokenSecret: SECRET }), await sign());
+  await client.ask({ subscribe: { channel: 'a', token: await sign({ channel: 'a' }) } });
+  const renewal = { channel: 'a', token: await sign({ channel: 'a' }, -60) };
+  await t.throwsAsync(client.ask({ sub_refresh: renewal }), { message: 'closed with 3006' });
+});
+
+for (const [limit, rule] of [
+  ['age', { historyAge: '2s' }],
+  ['count', { history: 2 }],
+] as const) {
+  test(`a client that has missed nothing recovers after deletions have left the history by ${limit}`, async (t) => {
+    const node = await startCentrifugo(t, { channels: { room: rule } });
+    const client = await connected(t, node);
+    const first = (await client.ask({ subscribe: { channel: 'room' } })).subscribe!;
+    await node.publish('room', 1);
+    for (let i = 0; i < 3; i++) await node.deleteHistory('room');
+    await until(() => client.pushes('unsubscribe').length > 0, 'the request to subscribe again');
+    const request = { channel: 'room', recover: true, epoch: first.epoch, offset: client.publications()[0]!.offset };
+    const { recovered, epoch, offset } = (await client.ask({ subscribe: request })).subscribe!;
+    if (limit === 'age') await until(() => !node.core.channels.store.channel('room')?.at(0), 'an empty history');
+    const again = await (await connected(t, node)).ask({ subscribe: { ...request, epoch, offset } });
+    t.deepEqual([recovered, again.subscribe?.recovered], [true, true]);
+  });
+}
+
+test('a recovery that ends with a deletion gives the offset after it, also in a subscription by the server', async (t) => {
+  const node = await startCentrifugo(t, { tokenSecret: SECRET });
+  for (const id of ['a', 'b']) await node.publish('@ann', id, { id });
+  await node.deleteMessage('@ann', 'b');
+  const client = new PlainClient(t, node.url);
+  const { history } = await client.ask(
+    { connect: { token: await sign(), subs: { '@ann': { recover: true } } } },
+    { history: { channel: '@ann' } },
+  );
+  t.deepEqual(client.publications(), [{ data: '"a"', offset: history!.offset }]);
 });
 
 test('an expired token gets the error that makes a client fetch a new one, whatever follows in its frame', async (t) => {
@@ -296,7 +390,7 @@ test('commands that follow each other in one frame each get their own reply, how
   const recover = { subscribe: { channel: 'room', recover: true } };
   await client.ask({ connect: {} }, { subscribe: { channel: 'other' } }, subscribe, unsubscribe, recover);
   t.deepEqual(
-    client.replies.map(({ id, error }) => [id, error?.code]),
+    client.replies.filter(({ id }) => id).map(({ id, error }) => [id, error?.code]),
     [
       [1, undefined],
       [2, 103],

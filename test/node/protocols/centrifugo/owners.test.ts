@@ -10,7 +10,7 @@ import {
   streamPositionOf,
 } from '../../../../lib/node/protocols/centrifugo/offsets.js';
 import type { LogId } from '../../../../lib/wire/ids.js';
-import { formatPosition, type Position } from '../../../../lib/wire/position/position.js';
+import { formatPosition, type Position, parsePosition } from '../../../../lib/wire/position/position.js';
 import { startCluster, startNode, until } from '../../running.js';
 import { PlainClient } from './plain-client.js';
 
@@ -124,6 +124,30 @@ test('a client of a cluster whose history is gone is not recovered, although the
     const { subscribe } = await new PlainClient(t, fresh.url).ask({ connect: {} }, { subscribe: request });
     t.like(subscribe, { was_recovering: true, recovered: undefined, publications: undefined });
   }
+});
+
+test('a client that saw an empty channel recovers at a node that has joined since, but not in a new cluster', async (t) => {
+  const old = await startNode(t, OPTIONS);
+  const ask = (node: Node, request: object) =>
+    new PlainClient(t, node.url).ask({ connect: {} }, { subscribe: { channel: 'room', ...request } });
+  const { epoch } = (await ask(old, {})).subscribe!;
+  t.notThrows(() => parsePosition(epoch!), 'earlier releases read an epoch as a position');
+  const [joined, fresh] = [await startNode(t, { ...OPTIONS, seeds: [old.url] }), await startNode(t, OPTIONS)];
+  t.true((await ask(joined, { recover: true, epoch })).subscribe?.recovered);
+  t.like((await ask(fresh, { recover: true, epoch })).subscribe, { was_recovering: true, recovered: undefined });
+});
+
+test('requests for presence beyond the limit of a session wait for their turn', async (t) => {
+  const client = new PlainClient(t, (await threeNodes(t, '')).home.url);
+  const requests = Array.from({ length: 150 }, (_, i) => ({
+    [i % 2 ? 'presence' : 'presence_stats']: { channel: `${i}` },
+  }));
+  await client.ask({ connect: {} }, ...requests);
+  await until(() => client.replies.filter(({ id }) => id).length > requests.length, 'all replies');
+  t.deepEqual(
+    client.replies.filter(({ error }) => error),
+    [],
+  );
 });
 
 test('clients stay when a node joins, and a drain lets them go as the other nodes allow', async (t) => {

@@ -21,19 +21,31 @@ export function inSeconds(seconds: number): number {
 }
 
 export class Conversation {
-  readonly #url: string;
+  #url: string;
+  readonly #startAnother: () => Promise<string>;
   readonly #answers: [question: string, answer: Json][] = [];
   readonly #sockets: WebSocket[] = [];
 
-  constructor(url: string) {
+  constructor(url: string, startAnother: () => Promise<string>) {
     this.#url = url;
+    this.#startAnother = startAnother;
+  }
+
+  /** Goes on with a new server of the same kind, as after a restart without any data. */
+  async restart(): Promise<void> {
+    this.#url = await this.#startAnother();
+  }
+
+  /** Records a fact about values that are not compared themselves. */
+  note(question: string, answer: unknown): void {
+    this.#answers.push([question, String(answer)]);
   }
 
   /** A string is sent as it is. Returns the result. */
-  async api(method: string, body: unknown, key = API_KEY): Promise<Json> {
+  async api(method: string, body: unknown, key = API_KEY, type = 'application/json'): Promise<Json> {
     const response = await fetch(`${this.#url}/api${method && `/${method}`}`, {
       method: 'POST',
-      headers: { 'x-api-key': key, 'content-type': 'application/json' },
+      headers: { 'x-api-key': key, 'content-type': type },
       body: typeof body === 'string' ? body : JSON.stringify(body),
     });
     const text = await response.text();
@@ -89,6 +101,13 @@ class RawCentrifugoClient {
     const reply = await this.#take(method, (message) => message.id === id);
     this.id = reply.connect?.client ?? this.id;
     return reply[method];
+  }
+
+  /** Sends the commands in one frame, and waits for all replies. */
+  async sendAll(commands: readonly object[]): Promise<void> {
+    const numbered = commands.map((command) => ({ id: ++this.#lastId, ...command }));
+    this.socket.send(numbered.map((command) => JSON.stringify(command)).join('\n'));
+    for (const { id } of numbered) await this.#take(`command ${id}`, (message) => message.id === id);
   }
 
   /** Waits for the next push, or the end of the connection. */

@@ -5,13 +5,15 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort, killTree, startServer, temporaryDirectory } from '../../../../../bench/harness/servers.js';
-import { centrifugo, centrifugoBinary } from '../../../../../bench/peers/centrifugo.js';
+import { centrifugoBinary, centrifugoVersion } from '../../../../../bench/peers/centrifugo.js';
 import { createNode } from '../../../../../lib/index.js';
 import { API_KEY, Conversation, TOKEN_SECRET } from './conversation.js';
 import { type DifferentialScenario, SCENARIOS } from './scenarios.js';
 
+const stops: (() => unknown)[] = [];
+
 /** Centrifugo with what halod does by default. */
-async function startCentrifugo() {
+async function startCentrifugo(): Promise<string> {
   const allowed = ['subscribe', 'publish', 'history', 'presence'].map((action) => [`allow_${action}_for_client`, true]);
   const plain = { ...Object.fromEntries(allowed), presence: true, join_leave: true };
   const kept = (size: number) => ({ ...plain, history_size: size, history_ttl: '600s', force_recovery: true });
@@ -26,21 +28,32 @@ async function startCentrifugo() {
       without_namespace: kept(100),
       namespaces: [
         { name: 'small', ...kept(2) },
+        { name: 'brief', ...kept(100), history_ttl: '2s' },
         { name: 'plain', ...plain },
       ],
     },
   };
   writeFileSync(file, JSON.stringify(configuration));
-  return { url: `http://127.0.0.1:${port}`, process: await startServer([centrifugoBinary(), '--config', file], port) };
+  const server = await startServer([centrifugoBinary(), '--config', file], port);
+  stops.push(() => killTree(server));
+  return `http://127.0.0.1:${port}`;
 }
 
-function startNode(seeds: string[]) {
-  const channels = { 'small:*': { history: 2 }, 'plain:*': { history: 0 } };
-  return createNode({ port: 0, seeds, centrifugo: true, apiKey: API_KEY, tokenSecret: TOKEN_SECRET, channels });
+async function startNode(seeds: string[] = []): Promise<string> {
+  const channels = { 'small:*': { history: 2 }, 'plain:*': { history: 0 }, 'brief:*': { historyAge: '2s' } };
+  const node = await createNode({
+    port: 0,
+    seeds,
+    centrifugo: true,
+    apiKey: API_KEY,
+    tokenSecret: TOKEN_SECRET,
+    channels,
+  });
+  stops.push(() => node.close({ drain: false }));
+  return node.on('warning', () => undefined).url;
 }
 
-async function play(scenario: DifferentialScenario, url: string, name: string): Promise<string[]> {
-  const conversation = new Conversation(url);
+async function play(scenario: DifferentialScenario, conversation: Conversation, name: string): Promise<string[]> {
   const failure = await scenario.run(conversation, name).then(
     () => [],
     (error: Error) => [`the scenario failed: ${error.message}`],
@@ -48,18 +61,17 @@ async function play(scenario: DifferentialScenario, url: string, name: string): 
   return [...conversation.end(), ...failure];
 }
 
-console.log(`Centrifugo ${centrifugo.versions()['centrifugo']}`);
+console.log(`Centrifugo ${centrifugoVersion()['centrifugo']}`);
 const reference = await startCentrifugo();
-const first = await startNode([]);
-const nodes = [first, await startNode([first.url]), await startNode([first.url])];
+const first = await startNode();
+const nodes = [first, await startNode([first]), await startNode([first])];
 const counts = { same: 0, known: 0, unexpected: 0, answers: 0 };
 for (const [index, scenario] of SCENARIOS.entries()) {
   if (!scenario.title.includes(process.argv[2] ?? '')) continue;
-  const urls = [reference.url, nodes[index % nodes.length]!.url];
-  const [theirs, ours] = (await Promise.all(urls.map((url) => play(scenario, url, `n${index}`)))) as [
-    string[],
-    string[],
-  ];
+  const [theirs, ours] = await Promise.all([
+    play(scenario, new Conversation(reference, startCentrifugo), `n${index}`),
+    play(scenario, new Conversation(nodes[index % nodes.length]!, startNode), `n${index}`),
+  ]);
   const differing = (ours.length > theirs.length ? ours : theirs).flatMap((_, i) =>
     theirs[i] === ours[i] ? [] : `\n    Centrifugo  ${theirs[i]}\n    halod       ${ours[i]}`,
   );
@@ -71,7 +83,6 @@ for (const [index, scenario] of SCENARIOS.entries()) {
     `${outcome.padEnd(11)}${scenario.title}${scenario.differs ? `: ${scenario.differs}` : ''}${differing.join('')}`,
   );
 }
-killTree(reference.process);
-await Promise.all(nodes.map((node) => node.close({ drain: false })));
+await Promise.all(stops.map((stop) => stop()));
 console.log(counts);
 process.exitCode = counts.unexpected > 0 ? 1 : 0;

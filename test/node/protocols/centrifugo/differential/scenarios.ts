@@ -1,5 +1,6 @@
 /** What both servers are asked. */
-import { type Conversation, inSeconds, tokenOf } from './conversation.js';
+import { setTimeout as pause } from 'node:timers/promises';
+import { API_KEY, type Conversation, inSeconds, tokenOf } from './conversation.js';
 
 export interface DifferentialScenario {
   readonly title: string;
@@ -167,6 +168,23 @@ same('disconnecting a user', async (server, user) => {
   await c.push();
 });
 
+same('a body with the type that fetch sends by default', (server, channel) =>
+  server.api('publish', { channel, data: 1 }, API_KEY, 'text/plain;charset=UTF-8'),
+);
+
+same('12,000 letters, escaped as PHP does', async (server, channel) => {
+  await server.api('publish', `{"channel":"${channel}","data":"${'\\u044f'.repeat(12_000)}"}`);
+  await server.api('history', { channel, limit: 1 });
+});
+
+same('a batch of 1.2 MB', (server, channel) =>
+  server.api('batch', { commands: Array(40).fill({ publish: { channel, data: 'x'.repeat(30_000) } }) }),
+);
+
+different('a message of 70 kB', 'data is limited to 64 KiB', (server, channel) =>
+  publish(server, channel, 'x'.repeat(70_000)),
+);
+
 // clients
 
 same('tokens that are not valid', async (server, sub) => {
@@ -286,3 +304,119 @@ same('subscriptions by the token', async (server, channel) => {
   await publish(server, channel, 1);
   await client.push();
 });
+
+different('another channel than those that the token lists', 'the list is also the rights', async (server, channel) =>
+  (await server.connect(channel, { channels: [channel] })).send('subscribe', { channel: 'other' }),
+);
+
+same('100 subscriptions with tokens in the first frame', async (server, sub) => {
+  const commands: object[] = [{ connect: { token: await tokenOf({ sub }) } }];
+  for (let i = 0; i < 100; i++) {
+    const channel = `${sub}.${i}`;
+    commands.push({ subscribe: { channel, token: await tokenOf({ sub, channel }) } });
+  }
+  await (await server.open()).sendAll(commands);
+});
+
+same('presence of 100 channels at once', async (server, user) =>
+  (await server.connect(user)).sendAll(
+    Array.from({ length: 100 }, (_, i) => ({ presence: { channel: `${user}.${i}` } })),
+  ),
+);
+
+async function noteLifetimes(server: Conversation, sub: string, claims: object): Promise<void> {
+  const client = await server.open();
+  const connection = await client.send('connect', { token: await tokenOf({ sub, ...claims }) });
+  const subscription = await client.send('subscribe', {
+    channel: sub,
+    token: await tokenOf({ sub, channel: sub, ...claims }),
+  });
+  for (const { ttl } of [connection, subscription]) server.note('minutes left', Math.round(ttl / 60));
+}
+
+same('expire_at before exp', (server, sub) => noteLifetimes(server, sub, { expire_at: inSeconds(60) }));
+
+different('expire_at after exp', 'nothing outlasts exp', (server, sub) =>
+  noteLifetimes(server, sub, { expire_at: inSeconds(6_000) }),
+);
+
+different(
+  'a token for one client',
+  'for another client, an error in place of closing the connection',
+  async (server, sub) => {
+    const [one, other] = [await server.connect(sub), await server.connect(sub)];
+    const token = await tokenOf({ sub, channel: sub, client: one.id });
+    for (const client of [one, other]) await client.send('subscribe', { channel: sub, token });
+  },
+);
+
+different('the claim caps', 'it is refused, because the token would allow all channels', (server, user) =>
+  server.connect(user, { caps: [{ channels: ['news'], allow: ['sub'] }] }),
+);
+
+different('tokens without exp', 'they are refused, because they would outlast any revocation', async (server, sub) => {
+  await server.connect(sub, { exp: undefined });
+  await (await server.connect(sub)).send('subscribe', {
+    channel: sub,
+    token: await tokenOf({ sub, channel: sub, exp: undefined }),
+  });
+});
+
+different(
+  "an expired token as a subscription's renewal",
+  'close code 3006, where Centrifugo 6.9.1 accepts it',
+  async (server, sub) => {
+    const client = await subscribed(server, sub, sub, { token: await tokenOf({ sub, channel: sub }) });
+    await client.send('sub_refresh', {
+      channel: sub,
+      token: await tokenOf({ sub, channel: sub, exp: inSeconds(-60) }),
+    });
+  },
+);
+
+same('recovery in a channel that was empty, after a restart has lost a message', async (server, channel) => {
+  const { epoch } = await (await server.connect(channel)).send('subscribe', { channel });
+  await publish(server, channel, 1);
+  await server.restart();
+  await subscribed(server, channel, channel, { recover: true, epoch });
+  await server.api('history', { channel, since: { epoch }, limit: 5 });
+});
+
+same('recovery after a removal of history has aged out', async (server, user) => {
+  const channel = `brief:${user}`;
+  const [since] = await publish(server, channel, 1);
+  await server.api('history_remove', { channel });
+  const { epoch, offset } = await (await server.connect(user)).send('subscribe', { channel, recover: true, ...since });
+  await pause(4_000);
+  await subscribed(server, user, channel, { recover: true, epoch, offset });
+});
+
+different(
+  'no message follows a removal of history',
+  'the client is asked to subscribe again, for a later offset',
+  async (server, user) => {
+    const channel = `brief:${user}`;
+    await publish(server, channel, 1);
+    const client = await subscribed(server, user, channel);
+    await server.api('history_remove', { channel });
+    await client.push();
+  },
+);
+
+different("the sender's details", 'halod knows users, and keeps their info only in presence', async (server, sub) => {
+  const client = await server.connect(sub, { info: { name: 'Ann' } });
+  await client.send('subscribe', { channel: sub, token: await tokenOf({ sub, channel: sub, info: { role: 'host' } }) });
+  await client.send('publish', { channel: sub, data: 1 });
+  server.note('info.client is the id of the connection', (await client.push()).pub.info.client === client.id);
+  await client.send('presence', { channel: sub });
+});
+
+same('data and headers for proxies, while there are none', async (server, sub) => {
+  const client = await server.open();
+  await client.send('connect', { token: await tokenOf({ sub }), data: { a: 1 }, headers: { b: '2' } });
+  await client.send('subscribe', { channel: sub, data: { a: 1 } });
+});
+
+different('the time between pings', 'it is short, so that clients leave a stalled node soon', async (server, sub) =>
+  server.note('seconds', (await (await server.open()).send('connect', { token: await tokenOf({ sub }) })).ping),
+);
