@@ -5,24 +5,30 @@ import { WebSocket } from 'ws';
 import type { Addresses } from './addresses.js';
 import type { ReaderRecorder } from './log.js';
 
-export function readWithCentrifuge(recorder: ReaderRecorder, addresses: Addresses): void {
-  const isJson = recorder.plan.transport === 'centrifugo-json';
+export const RESUBSCRIBE_DELAYS = { minResubscribeDelay: 50, maxResubscribeDelay: 1_000 } as const;
+
+export function balancedCentrifuge(addresses: Addresses, format: 'json' | 'protobuf'): Centrifuge {
   class BalancedSocket extends WebSocket {
     constructor(_url: string, protocol?: string) {
       super(`${addresses.next().replace(/^http/, 'ws')}/connection/websocket`, protocol);
     }
   }
   const options = { websocket: BalancedSocket, minReconnectDelay: 50, maxReconnectDelay: 1_000 };
-  const client = new (isJson ? Centrifuge : (ProtobufCentrifuge as unknown as typeof Centrifuge))(
+  return new (format === 'json' ? Centrifuge : (ProtobufCentrifuge as unknown as typeof Centrifuge))(
     'ws://nodes',
     options,
   );
+}
+
+export function readWithCentrifuge(recorder: ReaderRecorder, addresses: Addresses): void {
+  const isJson = recorder.plan.transport === 'centrifugo-json';
+  const client = balancedCentrifuge(addresses, isJson ? 'json' : 'protobuf');
   client.on('connected', () => recorder.state('connected', '?'));
   client.on('connecting', ({ code, reason }) => recorder.state('connecting', `${code} ${reason}`));
   client.on('disconnected', ({ code, reason }) => recorder.state('closed', `${code} ${reason}`));
   for (const channel of recorder.channels) {
     client
-      .newSubscription(channel, { minResubscribeDelay: 50, maxResubscribeDelay: 1_000 })
+      .newSubscription(channel, RESUBSCRIBE_DELAYS)
       .on('subscribed', ({ wasRecovering, recovered }) => {
         if (wasRecovering && !recovered) recorder.notRecovered(channel);
         recorder.subscribed(channel, recovered);

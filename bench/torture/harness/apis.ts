@@ -18,8 +18,9 @@ import {
   type ReadKind,
   type WriteAnswer,
 } from '../../../test/sim/model/callers.js';
-import { type ReaderRecord, textsIn, type Write } from '../../../test/sim/model/history.js';
+import { type ReaderRecord, textsIn, type UserHistory, type Write } from '../../../test/sim/model/history.js';
 
+export const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
 const REQUEST_TIMEOUT_MS = 40_000;
 
 /** The data and the options of a publish, as a user writes them. */
@@ -32,13 +33,23 @@ function publishOf(write: Write) {
 const textsOf = ({ messages }: { readonly messages: readonly { readonly data: unknown }[] }): string[] =>
   messages.flatMap(({ data }) => textsIn(data));
 
+interface Login {
+  readonly user: string;
+  readonly transport: (typeof TRANSPORTS)[number];
+  readonly outbox?: OutboxStorage;
+}
+
 export class LibraryApi implements ClientApi {
   readonly client: Client;
   readonly #subscriptions = new Map<string, Subscription>();
+  readonly #readings: ReaderRecord[] = [];
 
-  constructor(urls: readonly string[], user: string, transport: 'websocket' | 'sse' | 'poll', outbox?: OutboxStorage) {
-    // failures show in the answers and in the events of subscriptions
-    this.client = connect(urls, { user, transports: [transport], outbox }).on('error', () => undefined);
+  constructor(urls: readonly string[], { user, transport, outbox }: Login, { errors }: UserHistory) {
+    this.client = connect(urls, { user, transports: [transport], outbox });
+    this.client.on('error', (error) => errors.push({ user, at: performance.now(), code: (error as HalodError).code }));
+    this.client.on('state', () => {
+      for (const reading of this.#readings) reading.movedAt?.push(performance.now());
+    });
   }
 
   write(write: Write, done: (answer: WriteAnswer) => void): void {
@@ -56,6 +67,7 @@ export class LibraryApi implements ClientApi {
   join(reading: ReaderRecord, after: string): void {
     const subscription = this.client.subscribe(reading.channel, { after, state: true });
     this.#subscriptions.set(reading.channel, subscription);
+    this.#readings.push(reading);
     const { events } = reading;
     const onMessage = ({ id, data, user }: Message): void => {
       for (const text of textsIn(data)) events.push({ at: performance.now(), type: 'message', text, id, user });

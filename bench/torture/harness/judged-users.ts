@@ -12,6 +12,7 @@ import {
   type Outage,
   type Period,
   type ReaderRecord,
+  type UserHistory,
 } from '../../../test/sim/model/history.js';
 import { ManyReaders } from '../../../test/sim/model/many-readers.js';
 import { OutboxUsers } from '../../../test/sim/model/outbox-users.js';
@@ -19,13 +20,13 @@ import { judge } from '../../../test/sim/model/rules.js';
 import { OperationMix, USERS } from '../../../test/sim/model/workload.js';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { TortureOutcome } from '../scenario.js';
-import { HttpApi, LibraryApi } from './apis.js';
+import { HttpApi, LibraryApi, TRANSPORTS } from './apis.js';
 import { until } from './cluster.js';
 import type { TortureNode } from './node-process.js';
 import { HttpPatternApi } from './pattern-api.js';
+import { STEADY_CHANNELS, SteadyUsers } from './steady-users.js';
 import type { TortureTestbed } from './testbed.js';
 
-const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
 const LARGE_BYTES = 1_500;
 /** The limits of channels, by the first part of their names. */
 const LIMITS = new Map(
@@ -63,18 +64,19 @@ export class JudgedUsers {
   readonly #random: SeededRandom;
   readonly #callers: Callers;
   readonly #nodes: number;
-  readonly #channels: string[] = [];
+  readonly #channels = [...STEADY_CHANNELS];
   /** By round and user. */
   readonly #clients = new Map<string, LibraryApi>();
   readonly #many: ManyReaders[] = [];
   readonly #timers: NodeJS.Timeout[];
   readonly #browser: OutboxUsers;
+  readonly #steady: SteadyUsers;
   #roundChannels: readonly string[] = [];
   #mix!: OperationMix;
   #rounds = 0;
   #volleys = 0;
 
-  constructor(testbed: TortureTestbed, random: SeededRandom) {
+  constructor(testbed: TortureTestbed, random: SeededRandom, unreached?: UserHistory['unreached']) {
     const { cluster } = testbed;
     this.#testbed = testbed;
     this.#random = random;
@@ -82,9 +84,13 @@ export class JudgedUsers {
     this.#callers = new Callers({
       now: () => performance.now(),
       after: (ms, run) => void setTimeout(run, ms),
-      client: (user, channel) => this.#clients.get(`${channel.split(':')[1]} ${user}`)!,
+      client: (user, channel) =>
+        this.#steady.clients.get(user) ?? this.#clients.get(`${channel.split(':')[1]} ${user}`)!,
       node: (number) => new HttpApi(cluster.urls[number % cluster.urls.length]!),
     });
+    this.#callers.history.unreached = unreached;
+    this.#steady = new SteadyUsers(cluster.urls, this.#callers, new SeededRandom(random.below(2 ** 30), 13));
+    this.#steady.start();
     this.#beginRound();
     this.#browser = this.#startBrowser();
     this.#timers = [
@@ -98,9 +104,12 @@ export class JudgedUsers {
   onOutage(kind: Outage['kind'], nodes: readonly string[]): () => Promise<void> {
     const outage = { kind, nodes, from: performance.now(), to: NEVER };
     this.#callers.history.outages.push(outage);
+    const many = this.#many.at(-1)!;
     return async () => {
       await this.#testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
       outage.to = performance.now();
+      // it begins when the nodes have met, so no split excuses what it gets
+      if (nodes.length > 1) setTimeout(() => many.addReader('start'), MEET_MS + 100);
     };
   }
 
@@ -134,7 +143,7 @@ export class JudgedUsers {
     return this.#readAtEveryNode(this.#channels.slice(-4 * VOLLEY.channels));
   }
 
-  /** The cluster has just gone back to a backup that was made in this period. */
+  /** The cluster has just gone back to its state of some time in this period. */
   onRollback({ from, to }: Period): void {
     this.#callers.history.addRollback({ lostFrom: to, at: performance.now() }, from);
   }
@@ -145,7 +154,7 @@ export class JudgedUsers {
     const callers = this.#callers;
     const { history } = callers;
     for (const timer of this.#timers) clearInterval(timer);
-    for (const users of [this.#browser, ...this.#many]) users.calmDown();
+    for (const users of [this.#browser, this.#steady, ...this.#many]) users.calmDown();
     // after the timeout, they are reported below
     await until('all calls are answered', ANSWER_TIMEOUT_MS, () => callers.unanswered === 0).catch(() => undefined);
     const unanswered = history.writes.filter(({ returnedAt }) => returnedAt === NEVER);
@@ -161,10 +170,11 @@ export class JudgedUsers {
       memoryBytes: CHANNELS_DEFAULTS.historyBytesPerNode,
       noticeMs: NOTICE_MS,
       meetMs: MEET_MS,
-      limitsOf: (channel) => LIMITS.get(channel.split(':')[0]!)!,
+      limitsOf: (channel) => LIMITS.get(channel.split(':')[0]!) ?? CHANNELS_DEFAULTS.history,
     });
     writeFileSync(join(directory, 'judged.txt'), describeHistory(history).join('\n'));
     await Promise.all([...this.#clients.values()].map(({ client }) => client.close()));
+    await this.#steady.close();
     const stored = history.writes.filter(({ outcome }) => outcome === 'stored');
     const count = (...kinds: string[]): number => stored.filter(({ kind }) => kinds.includes(kind)).length;
     const received = (by: ReaderRecord['by']): number =>
@@ -181,6 +191,8 @@ export class JudgedUsers {
         { name: 'judged: writes that were refused or got no answer', value: history.writes.length - stored.length },
         { name: 'judged: messages read by pattern', value: received('pattern') },
         { name: 'judged: messages given to workers', value: received('group') },
+        { name: "judged: messages read by Centrifugo's client", value: received('centrifugo') },
+        { name: 'judged: messages reported as unreached', value: history.unreached?.size ?? 0 },
         { name: 'judged: reads and backups', value: history.reads.length },
         { name: 'judged: broken rules', value: violations.length, goalMax: 0 },
       ],
@@ -195,7 +207,11 @@ export class JudgedUsers {
         after: (ms, run) => void setTimeout(run, ms),
         channels: () => this.#roundChannels,
         open: (_, { user }, outbox) => {
-          const api = new LibraryApi(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS), outbox);
+          const api = new LibraryApi(
+            this.#testbed.cluster.urls,
+            { user, transport: random.pick(TRANSPORTS), outbox },
+            this.#callers.history,
+          );
           return { write: (write, done) => api.write(write, done), close: () => void api.client.close() };
         },
       },
@@ -229,7 +245,10 @@ export class JudgedUsers {
     this.#channels.push(...channels);
     this.#roundChannels = channels;
     for (const user of USERS)
-      this.#clients.set(`${round} ${user}`, new LibraryApi(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS)));
+      this.#clients.set(
+        `${round} ${user}`,
+        new LibraryApi(this.#testbed.cluster.urls, { user, transport: random.pick(TRANSPORTS) }, this.#callers.history),
+      );
     this.#many.push(this.#startMany(round, channels));
     this.#mix = new OperationMix(random, channels, LARGE_BYTES, round * 10_000);
     for (const operation of this.#mix.opening()) this.#callers.perform(operation);

@@ -1,4 +1,5 @@
-/** Gives each node of a run a zone and a disk of its own, and keeps the disks busy, so that journals are compacted all the time. */
+/** Gives each node of a run a zone, a clock and a disk of its own, and keeps the disks busy, so that journals are compacted all the time. */
+import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { directoryBytes } from '../../harness/directory-size.js';
 import type { Figure } from '../../harness/figures.js';
@@ -13,6 +14,7 @@ const DISK_FACTOR = 6;
 const SAMPLE_INTERVAL_MS = 50;
 /** About 1 MB a second. A channel keeps 1 MiB, so the ballast evicts nothing. */
 const BALLAST = { channels: 8, data: '.'.repeat(50_000), intervalMs: 50, underWayMax: 8, timeoutMs: 3_000 } as const;
+const CLOCK_PRELOAD = new URL('./clock-preload.js', import.meta.url).href;
 
 interface Machine {
   readonly zone: string;
@@ -33,14 +35,15 @@ export class Machines {
   #directoryBytesMax = 0;
 
   /** Call it before the first node starts. */
-  constructor(cluster: TortureCluster, memoryMiB: number) {
+  constructor(cluster: TortureCluster, memoryMiB: number, moreOptions: readonly string[]) {
     this.#cluster = cluster;
     this.#memoryBytes = memoryMiB * 2 ** 20;
     cluster.machineOf = (name) => {
       const { zone, disk } = this.of(name);
-      const options = ['--data', disk.data, '--zone', zone, '--history-memory', `${memoryMiB}MiB`];
+      const options = ['--data', disk.data, '--zone', zone, '--history-memory', `${memoryMiB}MiB`, ...moreOptions];
       if (this.fsync === 'always') options.push('--fsync', 'always');
-      return { options, environment: disk.environment };
+      const NODE_OPTIONS = `${disk.environment.NODE_OPTIONS} --import=${CLOCK_PRELOAD}`;
+      return { options, environment: { ...disk.environment, NODE_OPTIONS, TORTURE_CLOCK: this.#clockFile(name) } };
     };
     this.#timers = [
       setInterval(() => this.#measureDirectories(), SAMPLE_INTERVAL_MS),
@@ -62,12 +65,24 @@ export class Machines {
 
   /** New machines go to the zones in turn. */
   of(name: string): Machine {
+    if (!this.#byName.has(name)) this.setClock(name, 0);
     const machine = this.#byName.get(name) ?? {
       zone: ZONES[this.#byName.size % ZONES.length]!,
       disk: new TortureDisk(join(this.folder, name), this.#memoryBytes * DISK_FACTOR),
     };
     this.#byName.set(name, machine);
     return machine;
+  }
+
+  /** From now on the machine's wall clock is ahead by this much. */
+  setClock(name: string, aheadMs: number): void {
+    const file = this.#clockFile(name);
+    writeFileSync(`${file}.new`, String(aheadMs));
+    renameSync(`${file}.new`, file);
+  }
+
+  #clockFile(name: string): string {
+    return join(this.folder, `${name}.clock`);
   }
 
   /** Also ends the nodes, which cannot outlive their disks. */

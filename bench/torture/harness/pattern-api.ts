@@ -1,14 +1,8 @@
 /** The calls of the model's pattern readers and workers (test/sim/model/many-readers.ts) to a real node, with plain HTTP. */
 import type { GroupBatch } from '../../../lib/wire/client/groups.js';
 import { itemsOf, type PageAnswer } from '../../../lib/wire/client/pattern-pages.js';
-import {
-  eventsOf,
-  gapOf,
-  LEASE_MS,
-  type PatternApi,
-  type SeenItem,
-  WAIT_MS,
-} from '../../../test/sim/model/many-readers.js';
+import { LEASE_MS, type PatternApi, WAIT_MS } from '../../../test/sim/model/many-readers.js';
+import { eventsOf, gapOf, type SeenItem } from '../../../test/sim/model/seen-items.js';
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const WAIT_S = WAIT_MS / 1_000;

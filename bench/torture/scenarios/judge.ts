@@ -5,6 +5,7 @@
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import { JUDGED_OPTIONS, JudgedUsers } from '../harness/judged-users.js';
 import { Machines } from '../harness/machines.js';
+import { UnreachedApp } from '../harness/unreached-app.js';
 import type { TortureScenario } from '../scenario.js';
 import { Nemesis } from './nemesis.js';
 import { StorageFaults } from './storage-faults.js';
@@ -19,10 +20,12 @@ export const judge: TortureScenario = {
   testbed: { nodes: 0, options: JUDGED_OPTIONS },
   async run(testbed, { seed, say, minutes, faults }) {
     const { cluster, network } = testbed;
-    const machines = new Machines(cluster, Math.max(MEMORY_MIB.min, Math.ceil(minutes * MEMORY_MIB.perMinute)));
+    const app = new UnreachedApp();
+    const memoryMiB = Math.max(MEMORY_MIB.min, Math.ceil(minutes * MEMORY_MIB.perMinute));
+    const machines = new Machines(cluster, memoryMiB, await app.listen(network.outsideHost));
     try {
       await cluster.startAll(NODES);
-      const users = new JudgedUsers(testbed, new SeededRandom(seed, 2));
+      const users = new JudgedUsers(testbed, new SeededRandom(seed, 2), app.reportedAt);
       const storage = new StorageFaults(cluster, machines, users, new SeededRandom(seed, 3));
       if (!network.canCut) say('without partitions, which need root');
       if (!storage.canFill) say('without full disks, which need root');
@@ -36,6 +39,7 @@ export const judge: TortureScenario = {
       };
     } finally {
       await machines.close();
+      app.close();
     }
   },
 };

@@ -1,6 +1,7 @@
 /** Injects random faults, like the nemesis of Jepsen, but only those that the guarantees cover. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Outage } from '../../../test/sim/model/history.js';
+import { SOON_MS } from '../../../test/sim/model/timeline.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
 import type { Figure } from '../../harness/figures.js';
 import type { TortureCluster } from '../harness/cluster.js';
@@ -10,8 +11,10 @@ import type { TortureTestbed } from '../harness/testbed.js';
 
 /** Average time between the starts of two faults. */
 const FAULT_INTERVAL_MEAN_MS = 10_000;
-/** NemesisFault-free time before a kill, in which lost copies of messages are replaced. */
+/** Fault-free time before a kill, in which lost copies of messages are replaced. */
 const BEFORE_KILL_MS = 4_000;
+/** A stall or a cut lasts for up to this long, which is longer than any client may wait. */
+const LONG_MS = 18_000;
 const AGREE_TIMEOUT_MS = 60_000;
 /** Maximum number of nodes besides those that the run started with. */
 const JOINED_MAX = 2;
@@ -62,6 +65,7 @@ export class Nemesis {
       { name: 'drain', inject: () => this.drain() },
       { name: 'partition', inject: () => this.partition(), isPossible: canCut },
       { name: 'isolate', inject: () => this.isolate(), isPossible: canCut },
+      { name: 'link', inject: () => this.breakLink(), isPossible: canCut },
       { name: 'join', inject: () => this.join(), isPossible: () => this.#joined.length < JOINED_MAX },
       { name: 'leave', inject: () => this.leave(), isPossible: () => this.#joined.length > 0 },
       ...moreFaults,
@@ -127,7 +131,9 @@ export class Nemesis {
 
   async stop(): Promise<string> {
     const node = this.#random.pick(this.#testbed.cluster.live);
-    const stoppedMs = this.#random.chance(0.5) ? this.#random.between(200, 1_500) : this.#random.between(3_000, 10_000);
+    const stoppedMs = this.#random.chance(0.5)
+      ? this.#random.between(200, 1_500)
+      : this.#random.between(3_000, LONG_MS);
     this.#begin('unreachable', 'stop', node);
     node.signal('SIGSTOP');
     await pause(stoppedMs);
@@ -143,7 +149,7 @@ export class Nemesis {
     this.#begin('unreachable', 'partition', ...sides[0]);
     for (const one of sides[0]) for (const other of sides[1]) this.#cutApart(one, other);
     const names = sides.map((side) => side.map(({ name }) => name).join('+'));
-    return `partition ${names.join(' | ')} for ${await this.#healAfter(2_000, 12_000)}`;
+    return `partition ${names.join(' | ')} for ${await this.#healAfter(2_000, LONG_MS)}`;
   }
 
   /** Drops what one node gets from its peers, what it sends to them, or both. Clients still reach it. */
@@ -155,7 +161,19 @@ export class Nemesis {
       if (direction !== 'out') this.#testbed.network.cut(other.place, node!.place);
       if (direction !== 'in') this.#testbed.network.cut(node!.place, other.place);
     }
-    return `isolate ${node!.name} (${direction}) for ${await this.#healAfter(1_000, 10_000)}`;
+    return `isolate ${node!.name} (${direction}) for ${await this.#healAfter(this.#random.pick([1_000, SOON_MS]), LONG_MS)}`;
+  }
+
+  /** Two nodes cannot reach each other, but both reach all others. So the model counts no node as away. */
+  async breakLink(): Promise<string> {
+    const { cluster, network } = this.#testbed;
+    await cluster.untilAgreed(AGREE_TIMEOUT_MS);
+    const [a, b] = this.#random.shuffled(cluster.live) as [TortureNode, TortureNode];
+    this.#endOutage = this.#users.onOutage('unsettled', []);
+    this.#record('link', a, b);
+    network.cut(a.place, b.place);
+    if (this.#random.chance(0.7)) network.cut(b.place, a.place);
+    return `no link between ${a.name} and ${b.name} for ${await this.#healAfter(SOON_MS, LONG_MS)}`;
   }
 
   async drain(): Promise<string> {

@@ -1,6 +1,6 @@
 /**
- * Faults of disks, of power and of zones, and the slips and restores of an operator. The model only learns which nodes were away,
- * so it expects every acknowledged write afterwards. The one exception is a restore of the whole cluster, which goes back in time.
+ * Faults of disks, of power, of clocks and of zones, and the slips and restores of an operator. The model only learns which nodes were away,
+ * so it expects every acknowledged write afterwards. The exceptions are `restore-all` and `lost-tails`, which go back in time.
  */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -27,6 +27,9 @@ const STAYS_UP_MS = 2_000;
 const HANG_SEEN_MS = 5_000;
 /** With `--fsync always`, a node stops after an fsync of 10 s (docs/storage.md). It outlasts a short hang, but not a long one. */
 const HANG_MS = { short: 7_000, long: 40_000 } as const;
+/** With `--fsync second`, what is older than this is on the disk. */
+const SYNCED_MS = 2_500;
+const CLOCK_STEPS_MS = [-300_000, -3_000, 3_000, 300_000];
 const SHORTER_RETENTION = [
   ['--history', '1'],
   ['--history-age', '1s'],
@@ -62,6 +65,8 @@ export class StorageFaults {
       'hung-fsync': () => this.#hungFsync(),
       'power-of-one': () => this.#losePower([this.#anyNode()]),
       'power-of-all': () => this.#losePowerOfAll(),
+      'lost-tails': () => this.#loseTails(),
+      clock: () => this.#stepClocks(),
       'restore-one': () => this.#restoreOne(),
       'restore-all': () => this.#restoreAll(),
       'lost-zone': () => this.#loseZone(),
@@ -163,17 +168,61 @@ export class StorageFaults {
   /** Only `--fsync always` covers this. The nodes come back with either setting, so the other faults meet both. */
   async #losePowerOfAll(): Promise<string> {
     const machines = this.#machines;
-    if (machines.fsync === 'second') {
-      const nodes = this.#cluster.live;
-      await this.#killAndRestart(nodes, () => {
-        for (const node of nodes) this.#diskOf(node).syncAll();
-        machines.fsync = 'always';
-      });
-      await untilCopied(this.#cluster);
-    }
+    await this.#useFsync('always');
     return this.#losePower(this.#cluster.live, () => {
       machines.fsync = this.#random.pick(['second', 'always'] as const);
     });
+  }
+
+  /** The power of all nodes fails while their disks are some seconds behind. */
+  async #loseTails(): Promise<string> {
+    await this.#useFsync('second');
+    const nodes = this.#cluster.live;
+    const endOutage = this.#users.onOutage(
+      'down',
+      nodes.map(({ name }) => name),
+    );
+    const from = performance.now();
+    await pause(SYNCED_MS);
+    for (const node of nodes) this.#diskOf(node).setDelays({ ...USUAL_DELAYS, syncMs: HANG_MS.long });
+    // the nodes take a moment to see that
+    await pause(1_000);
+    const to = performance.now();
+    await pause(this.#random.between(500, 2_000));
+    await this.#killAndRestart(nodes, () => {
+      for (const node of nodes) {
+        this.#lostBytes += this.#diskOf(node).losePower(0);
+        this.#diskOf(node).setDelays(USUAL_DELAYS);
+      }
+      this.#users.onRollback({ from, to });
+    });
+    await endOutage();
+    return `lost tails of all journals, ${namesOf(nodes)}`;
+  }
+
+  async #useFsync(fsync: Machines['fsync']): Promise<void> {
+    if (this.#machines.fsync === fsync) return;
+    const nodes = this.#cluster.live;
+    await this.#killAndRestart(nodes, () => {
+      for (const node of nodes) this.#diskOf(node).syncAll();
+      this.#machines.fsync = fsync;
+    });
+    await untilCopied(this.#cluster);
+  }
+
+  /** The clocks of one node or of all step, and later step back. A node only follows its clock at a start, so it restarts each time. */
+  async #stepClocks(): Promise<string> {
+    const names = this.#random.pick([[this.#anyNode()], this.#cluster.live]).map(({ name }) => name);
+    const stepMs = this.#random.pick(CLOCK_STEPS_MS);
+    for (const aheadMs of [stepMs, 0]) {
+      for (const name of names) this.#machines.setClock(name, aheadMs);
+      await untilCopied(this.#cluster);
+      await this.#killAndRestart(
+        names.map((name) => this.#cluster.node(name)),
+        () => undefined,
+      );
+    }
+    return `the clocks of ${names.join(' ')} stepped by ${seconds(stepMs)}, and back`;
   }
 
   /** The backup is some seconds old, so it has much that was deleted or replaced since. */

@@ -8,7 +8,8 @@ import type { ResultCallback } from '../../../lib/core/runtime/result.js';
 import { wireMessageOf } from '../../../lib/wire/client/codec-json.js';
 import type { PatternItem } from '../../../lib/wire/peer/pattern-items.js';
 import { formatPlace } from '../../../lib/wire/position/pattern-position.js';
-import { eventsOf, gapOf, LEASE_MS, type PatternApi, type SeenItem, WAIT_MS } from '../model/many-readers.js';
+import { LEASE_MS, type PatternApi, WAIT_MS } from '../model/many-readers.js';
+import { eventsOf, gapOf, type SeenItem } from '../model/seen-items.js';
 import { NodeApi } from './node-api.js';
 
 const GROUP = 'work';

@@ -54,7 +54,9 @@ export class UserProgram extends ConnectedProgram implements Program, ClientApi 
         if (room !== undefined) room.reading.endedAt = this.#time;
         this.#rooms.delete(channel);
       },
-      onState: () => undefined,
+      onState: () => {
+        for (const { reading } of this.#rooms.values()) reading.movedAt?.push(this.#time);
+      },
       onMembers: () => undefined,
       onProblem: ({ code }) => void errors.push({ user: options.user, at: this.#time, code }),
     });

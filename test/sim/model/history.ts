@@ -65,9 +65,9 @@ export type ReaderEvent = { readonly at: number; readonly currentAt?: number; re
 );
 export type GapEvent = Extract<ReaderEvent, { type: 'gap' }>;
 
-/** One subscription of a client of the library, over all its connections, or what a pattern or a group gets of one channel. */
+/** One subscription of a client, over all its connections, or what a pattern or a group gets of one channel. */
 export interface ReaderRecord {
-  readonly by?: 'pattern' | 'group';
+  readonly by?: 'pattern' | 'group' | 'centrifugo';
   readonly user: string;
   readonly channel: string;
   readonly calledAt: number;
@@ -78,7 +78,7 @@ export interface ReaderRecord {
   /** When the first worker of a group began. */
   beganAt?: number;
   /** The reader itself was not reading: it restarted, or a worker was busy or has crashed. */
-  readonly pauses?: readonly Period[];
+  readonly pauses?: Period[];
   /** When it changed nodes. */
   readonly movedAt?: number[];
   readonly events: ReaderEvent[];
@@ -155,6 +155,8 @@ export class UserHistory {
   readonly rollbacks: Rollback[] = [];
   readonly errors: ClientError[] = [];
   readonly memory: MemorySample[] = [];
+  /** When the app was first told that the message with this text has reached nobody; undefined if no app listens. */
+  unreached: ReadonlyMap<string, number> | undefined;
 
   /** `doubtedFrom`: what was acknowledged since may be gone too, because a backup takes time. */
   addRollback(rollback: Rollback, doubtedFrom = rollback.lostFrom): void {

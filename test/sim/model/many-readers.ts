@@ -2,18 +2,10 @@
  * Readers of a pattern and the workers of a group, as apps with plain HTTP are: they keep nothing but a position or a receipt, ask
  * any node, and ask another if they get no answer. What they get is recorded for each channel, like a subscription's events.
  */
-import type { WireMessage } from '../../../lib/wire/messages.js';
+
 import type { SeededRandom } from '../world-random.js';
-import { NEVER, type Period, type ReaderEvent, type ReaderRecord, textsIn, type UserHistory } from './history.js';
-
-type WithoutTime<E> = E extends unknown ? Omit<E, 'at'> : never;
-
-/** A message or a gap. The `channel` of a gap for all channels is ''. */
-export interface SeenItem {
-  readonly channel: string;
-  readonly position: string;
-  readonly events: readonly WithoutTime<ReaderEvent>[];
-}
+import { NEVER, type Period, type ReaderEvent, type ReaderRecord, type UserHistory } from './history.js';
+import { record, type SeenItem } from './seen-items.js';
 
 /** The calls to one node. `done` gets undefined after an error, and may never be called. */
 export interface PatternApi {
@@ -183,11 +175,7 @@ export class ManyReaders {
 
   #record({ readings }: App, items: readonly SeenItem[], more: Pick<ReaderEvent, 'currentAt' | 'lease'>): void {
     const at = this.#ports.now();
-    for (const { channel, events } of items) {
-      for (const reading of readings)
-        if (channel === '' || channel === reading.channel)
-          reading.events.push(...events.map((e) => ({ ...e, ...more, at })));
-    }
+    for (const { channel, events } of items) record(readings, channel, events, { ...more, at });
   }
 
   /** Asks one node after the other until one answers. */
@@ -205,15 +193,4 @@ export class ManyReaders {
     this.#ports.after(ATTEMPT_MS, done);
     call(this.#ports.api(app.node), done);
   }
-}
-
-export const gapOf = (channel: string, reason: string): SeenItem['events'] => [
-  { type: 'gap', reason, isOfAll: channel === '' },
-];
-
-/** What a reader makes of a message. As in the library, a value that a node publishes again only changes the state. */
-export function eventsOf(message: WireMessage): SeenItem['events'] {
-  if (message.delete) return [{ type: 'deleted', id: message.data as string | null }];
-  const texts = message.repeats === undefined ? textsIn(message.data) : [];
-  return texts.map((text) => ({ type: 'message', text, id: message.id }));
 }

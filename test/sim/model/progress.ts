@@ -1,11 +1,13 @@
 /** The rules of progress: whenever enough nodes can be reached, callers and readers are served soon, or get an error that says why. */
 import type { ChannelModel } from './channel-model.js';
 import { describeReading, describeWrite, NEVER, type ReaderRecord, seconds, type UserHistory } from './history.js';
-import type { Timeline } from './timeline.js';
+import { SOON_MS, type Timeline } from './timeline.js';
 import type { Violation } from './violation.js';
 
 /** Readers get at least this long after the acknowledgement of a message, however long its publisher had to wait. */
 const DELIVERY_MS = 2_000;
+/** docs/hooks.md: a message is reported after five seconds. The request takes some time too. */
+const UNREACHED_MS = 6_000;
 
 export class Progress {
   readonly #history: UserHistory;
@@ -23,6 +25,20 @@ export class Progress {
       const time = this.#dueAt(user, calledAt, (from) => this.#timeline.answerDueAt(from));
       const what = `in ${write.channel}, ${describeWrite(write)} had no answer by ${seconds(time)}`;
       if (returnedAt > time) yield { rule: 'answered-soon', time, what };
+    }
+  }
+
+  /** The own channels of users get messages only if those users are never connected. */
+  *ofUnreached(): Generator<Violation> {
+    const { unreached, writes, outages } = this.#history;
+    for (const write of unreached === undefined ? [] : writes) {
+      if (!write.channel.startsWith('@') || write.outcome !== 'stored') continue;
+      const reportAt = write.returnedAt + UNREACHED_MS;
+      // docs/hooks.md: a node that crashes does not report the messages of its last seconds
+      if (outages.some(({ kind, from, to }) => kind === 'down' && from <= reportAt && to >= write.calledAt)) continue;
+      const time = this.#timeline.afterCalm(reportAt, SOON_MS);
+      const what = `in ${write.channel}, ${describeWrite(write)} was not reported by ${seconds(time)}`;
+      if ((unreached!.get(write.text) ?? NEVER) > time) yield { rule: 'unreached-is-reported', time, what };
     }
   }
 

@@ -84,6 +84,11 @@ class Story {
     return this;
   }
 
+  reports(...texts: string[]): this {
+    this.history.unreached = new Map(texts.map((text) => [text, 6_000]));
+    return this;
+  }
+
   isToldWhy(...times: number[]): this {
     this.history.errors.push(...times.map((at) => ({ user: 'ann', at: at * 1_000, code: 'unavailable' })));
     return this;
@@ -378,7 +383,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'a reader gets a message again after a gap, unless both sides of a split may have stored it',
     'delivered-once',
     two().keeps({ messages: 0 }).reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'a'),
-    one().reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'ab'),
+    two().reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'ab'),
   ],
   ['a reader gets a message twice in a split', 'delivered-once', one().reader(NEVER, 'x', 'x').away(0, 5, 'ab')],
   [
@@ -432,6 +437,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'available',
     story().away(0, 99, 'a', 'down').write(10, 'publish', 'x', { outcome: 'order' }),
     story().away(9, 99, 'a', 'down').write(10, 'publish', 'x', { outcome: 'unknown' }),
+  ],
+  [
+    'a message to an absent user is not reported after a cut',
+    'unreached-is-reported',
+    story().write(1, 'publish', 'x', { channel: '@bob' }).away(2, 9, 'a').reports(),
+    story().write(1, 'publish', 'x', { channel: '@bob' }).away(2, 9, 'a').reports('x'),
   ],
   ['a node exceeds its memory', 'within-memory', story().holds(1, 2 * MEMORY_BYTES), story().holds(1, 1_000)],
   ['cleared keys keep their memory', 'memory-returns', large().holds(5_000, 300_000), large().holds(200, 300_000)],

@@ -66,7 +66,7 @@ class Judge {
     }
     const progress = new Progress(history, this.#timeline);
     const gaps = new Gaps([...this.#channels.values()], rollbacks, this.#timeline, mayEvict);
-    this.violations.push(...progress.ofWrites());
+    this.violations.push(...progress.ofWrites(), ...progress.ofUnreached());
     for (const channel of this.#channels.values()) {
       for (const write of channel.all) this.#checkAnswer(channel, write);
       for (const reading of channel.readings) {

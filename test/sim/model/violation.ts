@@ -24,6 +24,7 @@ export const RULES = [
   'available',
   'answered-soon',
   'served-soon',
+  'unreached-is-reported',
   'within-memory',
   'memory-returns',
 ] as const;
