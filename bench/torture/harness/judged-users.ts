@@ -232,7 +232,7 @@ export class JudgedUsers {
     const random = new SeededRandom(this.#random.below(2 ** 30), 11);
     const many = new ManyReaders(ports, this.#callers.history, random, `*:${round}:*`, channels);
     many.addReader(random.pick(['now', 'start'] as const));
-    many.addGroup();
+    many.addGroup({ renews: random.chance(0.7), idleMs: random.pick([0, 0, SETTLE_MS / 2]), whenFull: 'drop' });
     return many;
   }
 

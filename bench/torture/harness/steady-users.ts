@@ -3,11 +3,14 @@
  * transport, `consume`, and Centrifugo's client. So each fault meets a reader that has something to wait for.
  */
 
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Centrifuge } from 'centrifuge';
 import { publisher } from '../../../lib/client/index.js';
+import type { ConsumeOptions } from '../../../lib/wire/client/groups.js';
+import type { WireMessage } from '../../../lib/wire/messages.js';
 import type { Callers } from '../../../test/sim/model/callers.js';
 import { NEVER, type ReaderRecord, textsIn } from '../../../test/sim/model/history.js';
-import { eventsOf, gapOf, record } from '../../../test/sim/model/seen-items.js';
+import { activate, eventsOf, gapOf, newReadings, record } from '../../../test/sim/model/seen-items.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
 import { Addresses } from '../clients/addresses.js';
 import { balancedCentrifuge, RESUBSCRIBE_DELAYS } from '../clients/centrifugo-reader.js';
@@ -21,6 +24,8 @@ const ABSENT = { share: 0.2, users: 8 } as const;
 /** No other write has such a number. */
 const NUMBERS_FROM = 6_000_000;
 const WORKERS = 2;
+/** Longer than two leases, so it runs once only if they are renewed. */
+const LONG_JOB = { share: 0.03, ms: 18_000 } as const;
 
 export class SteadyUsers {
   /** By user. */
@@ -29,6 +34,7 @@ export class SteadyUsers {
   readonly #callers: Callers;
   readonly #random: SeededRandom;
   readonly #closers: (() => unknown)[] = [];
+  readonly #calm = new AbortController();
   #timer: NodeJS.Timeout | undefined;
   #number = NUMBERS_FROM;
 
@@ -52,6 +58,7 @@ export class SteadyUsers {
 
   calmDown(): void {
     clearInterval(this.#timer);
+    this.#calm.abort();
   }
 
   async close(): Promise<void> {
@@ -76,8 +83,7 @@ export class SteadyUsers {
   }
 
   #begin(user: string, by: NonNullable<ReaderRecord['by']>): ReaderRecord[] {
-    const times = { calledAt: performance.now(), subscribedAt: NEVER, endedAt: NEVER };
-    const readings = STEADY_CHANNELS.map((channel) => ({ user, by, channel, ...times, pauses: [], events: [] }));
+    const readings = newReadings({ user, by }, STEADY_CHANNELS, performance.now());
     this.#callers.history.readings.push(...readings);
     return readings;
   }
@@ -88,7 +94,7 @@ export class SteadyUsers {
     const readings = this.#begin(user, 'pattern');
     this.#connect(user, transport)
       .client.subscribe({ match: MATCH })
-      .on('subscribed', () => activate(readings))
+      .on('subscribed', () => activate(readings, performance.now()))
       .on('message', (message) => record(readings, message.channel, eventsOf(message), { at: performance.now() }))
       .on('gap', ({ channel, reason }) => record(readings, channel, gapOf(channel, reason), { at: performance.now() }));
   }
@@ -107,29 +113,38 @@ export class SteadyUsers {
   #consume(): void {
     const user = 'consume';
     const readings = this.#begin(user, 'group');
-    const { history } = this.#callers;
+    const options: ConsumeOptions = {
+      onGap: ({ channel, reason }) =>
+        record(readings, channel ?? '', gapOf(channel ?? '', reason), { at: performance.now() }),
+      onError: ({ message }) => this.#callers.history.errors.push({ user, at: performance.now(), code: message }),
+    };
     for (let i = 0; i < WORKERS; i++) {
       const app = publisher(this.#urls);
       this.#closers.push(() => app.close());
       const worker = app.consume(
         'steady',
         { match: MATCH },
-        async (message) => {
-          record(readings, message.channel, eventsOf(message), { at: performance.now() });
-        },
-        {
-          onGap: ({ channel, reason }) =>
-            record(readings, channel ?? '', gapOf(channel ?? '', reason), { at: performance.now() }),
-          onError: (error) => history.errors.push({ user, at: performance.now(), code: error.message }),
-        },
+        (m, { signal }) => this.#handle(readings, m, signal),
+        options,
       );
-      void worker.ready().then(() => activate(readings));
+      void worker.ready().then(() => activate(readings, performance.now()));
     }
   }
-}
 
-function activate(readings: readonly ReaderRecord[]): void {
-  for (const reading of readings) reading.subscribedAt = Math.min(reading.subscribedAt, performance.now());
+  /** These workers never die, so a message may only come again if its handler was aborted. */
+  async #handle(readings: readonly ReaderRecord[], message: WireMessage, signal: AbortSignal): Promise<void> {
+    const { channel } = message;
+    const [from, lease] = [performance.now(), { endsAt: NEVER }];
+    record(readings, channel, eventsOf(message), { at: from, lease });
+    if (this.#random.chance(LONG_JOB.share)) {
+      const ends = AbortSignal.any([signal, this.#calm.signal]);
+      await pause(LONG_JOB.ms, undefined, { signal: ends }).catch(() => undefined);
+      readings.find((reading) => reading.channel === channel)!.pauses!.push({ from, to: performance.now() });
+    }
+    const to = performance.now();
+    if (signal.aborted) lease.endsAt = to;
+    this.#callers.history.jobs.push({ channel, from, to, lostAt: signal.aborted ? to : undefined });
+  }
 }
 
 function subscribe(client: Centrifuge, reading: ReaderRecord): void {
@@ -137,7 +152,7 @@ function subscribe(client: Centrifuge, reading: ReaderRecord): void {
   client
     .newSubscription(channel, RESUBSCRIBE_DELAYS)
     .on('subscribed', ({ wasRecovering, recovered }) => {
-      activate([reading]);
+      activate([reading], performance.now());
       if (wasRecovering && !recovered) events.push({ at: performance.now(), type: 'gap', reason: 'recovered: false' });
     })
     .on('publication', ({ data }) => {

@@ -8,7 +8,15 @@ import type { ResultCallback } from '../../../lib/core/runtime/result.js';
 import { wireMessageOf } from '../../../lib/wire/client/codec-json.js';
 import type { PatternItem } from '../../../lib/wire/peer/pattern-items.js';
 import { formatPlace } from '../../../lib/wire/position/pattern-position.js';
-import { LEASE_MS, type PatternApi, WAIT_MS } from '../model/many-readers.js';
+import {
+  type Answered,
+  type GroupPlan,
+  type PatternApi,
+  type RenewalTerms,
+  type SeenBatch,
+  type SeenPage,
+  WAIT_MS,
+} from '../model/http-app.js';
 import { eventsOf, gapOf, type SeenItem } from '../model/seen-items.js';
 import { NodeApi } from './node-api.js';
 
@@ -23,44 +31,63 @@ function seen(item: PatternItem): SeenItem {
 }
 
 export class SimulatedPatternApi extends NodeApi implements PatternApi {
-  readPattern(match: string, after: string, done: Parameters<PatternApi['readPattern']>[2]): void {
+  /** The process that has got the call. */
+  #core: Core | undefined;
+  #withdraw: (() => void) | undefined;
+
+  readPattern(match: string, after: string, done: Answered<SeenPage>): void {
     const query = { choice: matching(match), after, limit: PAGE_ITEMS, waitMs: WAIT_MS };
     const convert = ({ items, position }: PatternPage) => ({ items: items.map(seen), position });
     this.#ask((core, answer, now) => core.readPattern(query, answer, now), convert, done);
   }
 
-  putGroup(match: string, done: (isStored?: true) => void): void {
-    const settings = { choice: matching(match), leaseMs: LEASE_MS };
+  putGroup({ match, ...plan }: GroupPlan, done: Answered<true>): void {
+    const settings = { choice: matching(match), ...plan };
     this.#ask<void, true>(
-      (core, answer, now) => core.putGroup(GROUP, settings, answer, now),
+      (core, answer, now) => void core.putGroup(GROUP, settings, answer, now),
       () => true,
       done,
     );
   }
 
-  next(limit: number, done: Parameters<PatternApi['next']>[1]): void {
+  next(limit: number, terms: RenewalTerms | undefined, done: Answered<SeenBatch>): void {
     const convert = ({ items, receipt }: WorkBatch) => ({ items: items.map(seen), receipt });
-    this.#ask((core, answer, now) => core.nextBatch(GROUP, limit, WAIT_MS, answer, now), convert, done);
+    this.#ask((core, answer, now) => core.nextBatch(GROUP, limit, WAIT_MS, answer, now, terms), convert, done);
   }
 
-  acknowledge(receipt: string, done: (isStored?: true) => void): void {
+  renew({ receipt, items }: SeenBatch, done: Answered<'renewed' | 'lost'>): void {
+    if (!this.isRunning) return this.later(done);
+    const answer: ResultCallback<number> = (result) =>
+      this.later(() => done(result.ok ? 'renewed' : result.error.code === 'lease-lost' ? 'lost' : undefined));
+    this.call((core, now) => core.renewLease(GROUP, { receipt, keep: [...items.keys()] }, answer, now));
+  }
+
+  acknowledge(receipt: string, done: Answered<true>): void {
     this.#ask<void, true>(
-      (core, answer, now) => core.acknowledgeBatch(GROUP, { receipt }, answer, now),
+      (core, answer, now) => void core.acknowledgeBatch(GROUP, { receipt }, answer, now),
       () => true,
       done,
     );
   }
 
+  hangUp(): void {
+    this.call((core) => core === this.#core && this.#withdraw?.());
+  }
+
+  /** `start` may return a function that withdraws the call. */
   #ask<T, A>(
-    start: (core: Core, answer: ResultCallback<T>, now: number) => void,
+    start: (core: Core, answer: ResultCallback<T>, now: number) => (() => void) | undefined,
     convert: (value: T) => A,
-    done: (answer?: A) => void,
+    done: Answered<A>,
   ): void {
     if (!this.isRunning) return this.later(done);
     const answer: ResultCallback<T> = (result) => {
       const converted = result.ok ? convert(result.value) : undefined;
       this.later(() => done(converted));
     };
-    this.call((core, now) => start(core, answer, now));
+    this.call((core, now) => {
+      this.#core = core;
+      this.#withdraw = start(core, answer, now);
+    });
   }
 }

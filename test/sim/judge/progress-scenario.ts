@@ -26,6 +26,8 @@ const PULSE_MS = 500;
 const QUICK_PULSE = { everyMs: 20, forMs: 800 } as const;
 /** No other write has such a number. */
 const PULSES_FROM = 6_000_000;
+/** The work of an idle group fills this memory at about the time of the first fault. */
+const FULL = { memoryBytes: 512 * 1024, messageBytes: 24_000 } as const;
 const USUAL = CHANNELS_DEFAULTS.history;
 
 export function makeProgressScenario(seed: number): JudgeScenario {
@@ -39,16 +41,20 @@ export function makeProgressScenario(seed: number): JudgeScenario {
     history: { ...USUAL, messages: lengths[i]! },
     hasPresence: true,
   }));
+  const whenFull = seed % 7 === 0 ? random.pick(['refuse', 'refuse', 'drop'] as const) : undefined;
+  const bytes = whenFull === undefined ? 16 : FULL.messageBytes;
   const steps: Step[] = USERS.flatMap((user) =>
     channels.map((channel) => ({ at: USERS_START_MS, kind: 'join', user, channel, after: 'now' }) as const),
   );
   const pulse = (from: number, to: number, everyMs: number, among: readonly string[]): void => {
     for (let at = from; at < to; at += everyMs) {
       const number = PULSES_FROM + steps.length;
-      const caller = random.chance(0.5)
-        ? { user: random.pick(USERS) }
-        : { user: '', node: random.below(60), id: `${number}` };
-      steps.push({ at, kind: 'publish', number, channel: random.pick(among), bytes: 16, ...caller });
+      // the library would repeat a refused message until there is room
+      const caller =
+        whenFull === undefined && random.chance(0.5)
+          ? { user: random.pick(USERS) }
+          : { user: '', node: random.below(60), id: `${number}` };
+      steps.push({ at, kind: 'publish', number, channel: random.pick(among), bytes, ...caller });
     }
   };
   const mix = new OperationMix(new SeededRandom(seed, 6), channels.slice(0, 1), 100);
@@ -63,7 +69,7 @@ export function makeProgressScenario(seed: number): JudgeScenario {
     if (random.chance(kind === 'restart-all' ? 0.7 : 0.1)) continue;
     pulse(at - random.below(3), endsAt, PULSE_MS, channels);
     if (kind === 'drain' || kind === 'grow') pulse(at, at + QUICK_PULSE.forMs, QUICK_PULSE.everyMs, channels.slice(-1));
-    for (let left = random.pick([0, 10]); left > 0; left--) {
+    for (let left = whenFull === undefined ? random.pick([0, 10]) : 0; left > 0; left--) {
       const mixedAt = Math.round(random.between(at, endsAt));
       steps.push(...mix.next().map((operation) => ({ at: mixedAt, ...operation })));
     }
@@ -73,7 +79,8 @@ export function makeProgressScenario(seed: number): JudgeScenario {
     profile: 'progress',
     nodes,
     timing,
-    options: { ...CHANNELS_DEFAULTS, slots: 16, rules },
+    options: { ...CHANNELS_DEFAULTS, slots: 16, rules, ...(whenFull && { historyBytesPerNode: FULL.memoryBytes }) },
+    ...(whenFull && { whenFull }),
     channels,
     relay: random.chance(0.3),
     hasMany: true,

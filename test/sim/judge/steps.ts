@@ -1,5 +1,6 @@
 /** A run of the judge as data: a cluster, and the faults and operations that it meets. */
 import type { ChannelsOptions } from '../../../lib/core/log/options.js';
+import type { WhenFull } from '../../../lib/wire/client/groups.js';
 import type { Operation } from '../model/workload.js';
 
 /** `reset`: the links break. `silent`: they stay open. `in`, `out`: only this direction fails. */
@@ -38,6 +39,8 @@ export interface JudgeScenario {
   readonly relay: boolean;
   /** A pattern and a group read the channels too. */
   readonly hasMany: boolean;
+  /** Set if the group's workers stay away until its work has filled the memory. */
+  readonly whenFull?: WhenFull;
   /** Two more users write through an outbox. */
   readonly hasOutbox: boolean;
   /** Faults and operations, so that a failing run is reduced to those that it needs. */

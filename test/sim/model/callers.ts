@@ -125,6 +125,9 @@ export class Callers {
     const onAnswer = (answer: WriteAnswer): void => {
       if (isOver) return;
       isOver = true;
+      // an app that a full group refuses sheds its load
+      if ('code' in answer && answer.code === 'overloaded')
+        return this.#end(write, write.wasRepeated ? UNKNOWN : answer);
       // only `exists` also speaks for earlier attempts
       if ('id' in answer || (!answer.retry && (!write.wasRepeated || answer.code === 'exists')))
         return this.#end(write, answer);

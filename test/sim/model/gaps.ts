@@ -10,74 +10,77 @@ import {
 } from './history.js';
 import { SOON_MS, type Timeline } from './timeline.js';
 import type { Violation } from './violation.js';
+import type { GroupWork } from './work.js';
 
 /** A reader that has begun or resumed is up to date after this time. */
 const CONNECT_MS = 1_000;
 
-export class Gaps {
-  readonly #channels: readonly ChannelModel[];
-  readonly #rollbacks: readonly Rollback[];
-  readonly #timeline: Timeline;
-  readonly #mayEvict: boolean;
+interface Facts {
+  readonly channels: readonly ChannelModel[];
+  readonly rollbacks: readonly Rollback[];
+  readonly timeline: Timeline;
+  readonly work: GroupWork;
+  /** All writes together may fill the memory of a node. */
+  readonly mayEvict: boolean;
+}
 
-  constructor(
-    channels: readonly ChannelModel[],
-    rollbacks: readonly Rollback[],
-    timeline: Timeline,
-    mayEvict: boolean,
-  ) {
-    this.#channels = channels;
-    this.#rollbacks = rollbacks;
-    this.#timeline = timeline;
-    this.#mayEvict = mayEvict;
+export class Gaps {
+  readonly #facts: Facts;
+
+  constructor(facts: Facts) {
+    this.#facts = facts;
   }
 
   *ofReading(channel: ChannelModel, reading: ReaderRecord): Generator<Violation> {
+    const { rollbacks, timeline } = this.#facts;
     const gaps = reading.events.filter((event) => event.type === 'gap');
     for (const gap of gaps) {
       const what = `${describeReading(reading)} got the gap ${gap.reason}${gap.isOfAll ? ' for all channels' : ''}`;
-      if (!this.#hasCause(channel, reading, gap)) yield { rule: 'gap-has-cause', time: gap.at, what };
+      const rule = reading.by === 'group' && !gap.isOfAll ? 'work-is-kept' : 'gap-has-cause';
+      if (!this.#hasCause(channel, reading, gap)) yield { rule, time: gap.at, what };
     }
     // the position of a group goes back with the messages
-    for (const { lostFrom, at } of reading.by === 'group' ? [] : this.#rollbacks) {
+    for (const { lostFrom, at } of reading.by === 'group' ? [] : rollbacks) {
       const texts = textsOf(reading.events.filter((event) => event.at < at));
       const lost = channel.all.find((w) => w.calledAt > lostFrom && w.returnedAt < at && texts.has(w.text));
-      const time = this.#timeline.deliveryDueAt(at, reading.pauses);
+      const time = timeline.deliveryDueAt(at, reading.pauses);
       if (lost !== undefined && reading.endedAt > time && !gaps.some((gap) => gap.at > at))
         yield { rule: 'rollback-is-noticed', time, what: `${describeReading(reading)} keeps ${describeWrite(lost)}` };
     }
   }
 
   #hasCause(channel: ChannelModel, reading: ReaderRecord, gap: GapEvent): boolean {
-    const timeline = this.#timeline;
+    const { channels, rollbacks, timeline, work, mayEvict } = this.#facts;
     const since = this.#wasCurrentAt(reading, gap.at);
-    if (this.#mayEvict || this.#rollbacks.some(({ at }) => at >= since && at <= gap.at)) return true;
+    const isGroup = reading.by === 'group';
+    if (mayEvict && (!isGroup || (!reading.refuses && work.mayBeFull(since, gap.at)))) return true;
+    if (rollbacks.some(({ at }) => at >= since && at <= gap.at)) return true;
     if (timeline.wentOnDivided(since, gap.at) || timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at)) return true;
     const isRecent = (of: ChannelModel, write: Write) => write.calledAt <= gap.at && of.placedBy(write) >= since;
     // nodes that were away may have stored such a write alone
     const isStray = ({ calledAt, returnedAt }: Write) => timeline.isDivided(calledAt, returnedAt);
-    if (gap.isOfAll) return this.#channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w)));
+    if (gap.isOfAll) return channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w)));
     const got = textsOf(reading.events.slice(0, reading.events.indexOf(gap)));
     if (gap.reason === 'reset')
       return channel.writes.some((w) => (w.kind === 'clear' || w.kind === 'delete') && isRecent(channel, w));
     // a reader that keeps up gets even the messages that are not kept
     const keepsUpWith = ({ calledAt }: Write): boolean =>
       calledAt > reading.subscribedAt + CONNECT_MS &&
-      reading.by !== 'group' &&
       timeline.spares(reading.channel, calledAt - SOON_MS, gap.at) &&
       !reading.movedAt?.some((at) => at <= gap.at && at + CONNECT_MS >= calledAt) &&
       !reading.pauses?.some(({ from, to }) => from <= gap.at && to + CONNECT_MS >= calledAt);
     return channel.writes.some((write) => {
       const mayBeMissed = isRecent(channel, write) && (!got.has(write.text) || channel.mayBeStoredTwice(write));
       if (!(mayBeMissed || channel.mayBeRewritten(write, gap.at)) || keepsUpWith(write)) return false;
-      return isStray(write) || !channel.isRetained(write, gap.at) || channel.mayBeCleared(write, gap.at);
+      return isStray(write) || (!isGroup && !channel.isRetained(write, gap.at)) || channel.mayBeCleared(write, gap.at);
     });
   }
 
   /** By `served-soon`, the reader has had all that was written before the returned time, or the gap for it, at the time `at`. */
-  #wasCurrentAt({ subscribedAt, pauses }: ReaderRecord, at: number): number {
-    const since = this.#timeline.lastCalm(at, SOON_MS, pauses);
-    return since > subscribedAt ? since : Number.NEGATIVE_INFINITY;
+  #wasCurrentAt(reading: ReaderRecord, at: number): number {
+    const { timeline } = this.#facts;
+    const since = timeline.lastCalm(at, SOON_MS, timeline.pausesOf(reading));
+    return since > reading.subscribedAt ? since : Number.NEGATIVE_INFINITY;
   }
 }
 

@@ -77,8 +77,12 @@ export interface ReaderRecord {
   endedAt: number;
   /** When the first worker of a group began. */
   beganAt?: number;
-  /** The reader itself was not reading: it restarted, or a worker was busy or has crashed. */
+  /** The reader itself was not reading: it restarted, or a worker had a long job. */
   readonly pauses?: Period[];
+  /** When a worker died with a batch. */
+  readonly crashedAt?: number[];
+  /** A group with `whenFull: 'refuse'`. */
+  readonly refuses?: boolean;
   /** When it changed nodes. */
   readonly movedAt?: number[];
   readonly events: ReaderEvent[];
@@ -112,10 +116,10 @@ export interface ClientError {
 }
 
 /** A worker had messages of this channel, within its lease. */
-export interface Job {
+export interface Job extends Period {
   readonly channel: string;
-  readonly from: number;
-  readonly to: number;
+  /** When the worker learned that its lease was lost, although it had tried to renew it. */
+  readonly lostAt?: number | undefined;
 }
 
 /** The bytes of history that a node reports. */

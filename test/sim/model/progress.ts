@@ -44,7 +44,8 @@ export class Progress {
 
   /** Only the first delay is reported, because the later messages wait behind it. */
   *ofReading(channel: ChannelModel, reading: ReaderRecord): Generator<Violation> {
-    const { user, events, subscribedAt, endedAt, pauses } = reading;
+    const { user, events, subscribedAt, endedAt } = reading;
+    const pauses = this.#timeline.pausesOf(reading);
     const dueAfter = (at: number) => this.#dueAt(user, at, (from) => this.#timeline.deliveryDueAt(from, pauses));
     const late = (time: number, what: string): Violation => ({
       rule: 'served-soon',

@@ -57,8 +57,13 @@ class Story {
     return this;
   }
 
-  job(from: number, to: number): this {
-    this.history.jobs.push({ channel: 'room', from: from * 1_000, to: to * 1_000 });
+  job(from: number, to: number, isLost = false): this {
+    this.history.jobs.push({
+      channel: 'room',
+      from: from * 1_000,
+      to: to * 1_000,
+      ...(isLost && { lostAt: to * 1_000 }),
+    });
     return this;
   }
 
@@ -158,6 +163,8 @@ const servedAt = (at: number) =>
     .away(0, 60, 'a')
     .reader(100, 'x')
     .gets({ at: at * 1_000 });
+const backlog = (bytes: number, got: string) =>
+  story().write(1, 'publish', 'x', { bytes }).reader(100, got).by('group');
 const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
@@ -382,7 +389,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
   [
     'a reader gets a message again after a gap, unless both sides of a split may have stored it',
     'delivered-once',
-    two().keeps({ messages: 0 }).reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'a'),
+    two().keeps({ messages: 1 }).reader(NEVER, 'gap', 'y', 'gap', 'y').away(0, 5, 'a'),
     two().reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'ab'),
   ],
   ['a reader gets a message twice in a split', 'delivered-once', one().reader(NEVER, 'x', 'x').away(0, 5, 'ab')],
@@ -443,6 +450,42 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'unreached-is-reported',
     story().write(1, 'publish', 'x', { channel: '@bob' }).away(2, 9, 'a').reports(),
     story().write(1, 'publish', 'x', { channel: '@bob' }).away(2, 9, 'a').reports('x'),
+  ],
+  [
+    'one fault costs a worker the lease that it renews',
+    'lease-is-kept',
+    story().job(1, 20, true).away(5, 30, 'a'),
+    story().job(1, 20, true).away(5, 30, 'ab'),
+  ],
+  [
+    'the job of a dead worker waits for over 10 s',
+    'served-soon',
+    one()
+      .reader(100, 'x')
+      .reads({ by: 'group', crashedAt: [3_000] })
+      .gets({ at: 14_000 }),
+    one()
+      .reader(100, 'x')
+      .reads({ by: 'group', crashedAt: [3_000] })
+      .gets({ at: 12_000 }),
+  ],
+  [
+    'the limits of a channel remove waiting work',
+    'work-is-kept',
+    two().keeps({ messages: 1 }).reader(100, 'gap', 'y').by('group'),
+    two().keeps({ messages: 1 }).reader(100, 'gap', 'y').by('pattern'),
+  ],
+  [
+    'a full node drops the work of a group that has asked to refuse instead',
+    'work-is-kept',
+    backlog(900_000, 'gap').reads({ refuses: true }),
+    backlog(900_000, 'gap'),
+  ],
+  [
+    'a publisher is refused although the group has little work',
+    'refusal-has-cause',
+    backlog(10, 'x').reads({ refuses: true }).write(2, 'publish', 'y', { outcome: 'overloaded' }),
+    backlog(900_000, 'x').reads({ refuses: true }).write(2, 'publish', 'y', { outcome: 'overloaded' }),
   ],
   ['a node exceeds its memory', 'within-memory', story().holds(1, 2 * MEMORY_BYTES), story().holds(1, 1_000)],
   ['cleared keys keep their memory', 'memory-returns', large().holds(5_000, 300_000), large().holds(200, 300_000)],

@@ -24,6 +24,7 @@ import {
 import { Progress } from './progress.js';
 import { Timeline } from './timeline.js';
 import type { Rule, Violation } from './violation.js';
+import { GroupWork } from './work.js';
 
 /** A call has its answer, and readers have its message, within this time, unless the cluster is changing. */
 const ANSWER_MS = 8_000;
@@ -43,15 +44,19 @@ class Judge {
   readonly violations: Violation[] = [];
   readonly #settings: Settings;
   readonly #timeline: Timeline;
+  readonly #work: GroupWork;
+  readonly #hasRefusingGroup: boolean;
   readonly #writes: ReadonlyMap<string, Write>;
   readonly #channels = new Map<string, ChannelModel>();
   /** The newest read of each channel's state. */
   readonly #states = new Map<ChannelModel, Read>();
 
   constructor(history: UserHistory, settings: Settings) {
-    const { writes: recorded, reads, readings, jobs, outages, rollbacks, memory } = history;
+    const { writes: recorded, reads, readings, outages, rollbacks, memory } = history;
     this.#settings = settings;
     this.#timeline = new Timeline(outages, settings);
+    this.#work = new GroupWork(history, settings, this.#timeline);
+    this.#hasRefusingGroup = readings.some(({ refuses }) => refuses);
     // a refusal says nothing of what the other side of a split has done with an earlier attempt, of the caller or of a node
     const writes = recorded.map((write) =>
       write.outcome !== 'stored' && this.#isDivided(write) ? { ...write, outcome: 'unknown' } : write,
@@ -65,8 +70,14 @@ class Judge {
       this.#channels.set(name, new ChannelModel(own, readingsOf.get(name) ?? [], limits, this.#timeline));
     }
     const progress = new Progress(history, this.#timeline);
-    const gaps = new Gaps([...this.#channels.values()], rollbacks, this.#timeline, mayEvict);
-    this.violations.push(...progress.ofWrites(), ...progress.ofUnreached());
+    const gaps = new Gaps({
+      channels: [...this.#channels.values()],
+      rollbacks,
+      timeline: this.#timeline,
+      work: this.#work,
+      mayEvict,
+    });
+    this.violations.push(...progress.ofWrites(), ...progress.ofUnreached(), ...this.#work.ofJobs());
     for (const channel of this.#channels.values()) {
       for (const write of channel.all) this.#checkAnswer(channel, write);
       for (const reading of channel.readings) {
@@ -75,13 +86,6 @@ class Judge {
       }
     }
     for (const read of reads) this.#checkRead(read);
-    for (const [channel, own] of byChannel(jobs)) {
-      for (const [i, { from }] of own.entries()) {
-        const isShared = channel !== '' && own.slice(0, i).some(({ to }) => to > from);
-        if (isShared && !this.#timeline.isDivided(from, from))
-          this.#report('one-worker', from, `two workers have ${channel}`);
-      }
-    }
     for (const { node, at, bytes } of memory) {
       const what = `${node} holds ${bytes} bytes`;
       if (bytes > settings.memoryBytes + MEMORY_SLACK_BYTES)
@@ -151,6 +155,8 @@ class Judge {
         );
       case 'bad-request':
         return earlier.some(({ key, id }) => key !== undefined && id === write.target);
+      case 'overloaded':
+        return this.#hasRefusingGroup && this.#work.mayBeFull(calledAt, returnedAt);
       case 'keys-full':
         // keys get half of the memory, and a user may be refused at three quarters of that
         return (

@@ -1,6 +1,6 @@
 /** Turns what a pattern or a group gets into events of each channel, like those of a subscription. */
 import type { WireMessage } from '../../../lib/wire/messages.js';
-import { type ReaderEvent, type ReaderRecord, textsIn } from './history.js';
+import { NEVER, type ReaderEvent, type ReaderRecord, textsIn } from './history.js';
 
 type WithoutTime<E> = E extends unknown ? Omit<E, 'at'> : never;
 
@@ -20,6 +20,27 @@ export function eventsOf(message: WireMessage): SeenItem['events'] {
   if (message.delete) return [{ type: 'deleted', id: message.data as string | null }];
   const texts = message.repeats === undefined ? textsIn(message.data) : [];
   return texts.map((text) => ({ type: 'message', text, id: message.id }));
+}
+
+export function newReadings(
+  reader: Pick<ReaderRecord, 'user' | 'by' | 'refuses'>,
+  channels: readonly string[],
+  calledAt: number,
+): ReaderRecord[] {
+  const times = { calledAt, subscribedAt: NEVER, endedAt: NEVER };
+  return channels.map((channel) => ({
+    ...reader,
+    channel,
+    ...times,
+    pauses: [],
+    movedAt: [],
+    crashedAt: [],
+    events: [],
+  }));
+}
+
+export function activate(readings: readonly ReaderRecord[], at: number): void {
+  for (const reading of readings) reading.subscribedAt = Math.min(reading.subscribedAt, at);
 }
 
 export function record(

@@ -1,5 +1,5 @@
 /** Says in which condition the cluster was at a time, because some promises are suspended while nodes are away. */
-import { NEVER, type Outage, type Period, type Settings } from './history.js';
+import { NEVER, type Outage, type Period, type ReaderRecord, type Settings } from './history.js';
 
 /** docs/guarantees.md: callers and readers are served within this time after a fault. */
 export const SOON_MS = 10_000;
@@ -68,6 +68,20 @@ export class Timeline {
   /** The nodes that went on cannot know what the absent ones have stored. */
   wentOnDivided(from: number, to: number): boolean {
     return this.#continued.some((period) => overlaps(period, from, to));
+  }
+
+  hasOneFaultAtMost(from: number, to: number): boolean {
+    const faults = this.#outages.filter((outage) => overlaps(outage, from, to));
+    return faults.length <= 1 && faults[0]?.kind !== 'suspended' && !this.isDivided(from, to);
+  }
+
+  /** The times in which a reader gets nothing by its own fault. After a fault of a node, a dead worker's lease may begin again. */
+  pausesOf({ pauses = [], crashedAt = [] }: ReaderRecord): Period[] {
+    const crashes = crashedAt.map((at) => ({
+      from: at,
+      to: this.isCalm(at, at + SOON_MS) ? at : this.deliveryDueAt(at),
+    }));
+    return [...pauses, ...crashes];
   }
 
   /** Nothing has happened but joins and drains that left the channel with its owner. */

@@ -18,6 +18,8 @@ export const RULES = [
   'no-silent-hole',
   'deletion-reaches-readers',
   'one-worker',
+  'lease-is-kept',
+  'work-is-kept',
   'refusal-has-cause',
   'gap-has-cause',
   'rollback-is-noticed',

@@ -1,0 +1,89 @@
+/** A worker with plain HTTP that crashes now and then. One that renews its leases also has long jobs, and loses answers. */
+import type { SeededRandom } from '../world-random.js';
+import { type Job, NEVER, type WorkerLease } from './history.js';
+import { type HttpApp, type ManyPorts, type SeenBatch, WAIT_MS } from './http-app.js';
+import { record } from './seen-items.js';
+
+/** The lease of a worker that does not renew, and the default of `consume`. */
+export const LEASE_MS = { fixed: 4_000, renewed: 8_000 } as const;
+const RENEW_MS = 2_000;
+const LONG_JOB_MS = 18_000;
+const RESTART_MS = 200;
+/** docs/workers.md: a message may be handed out for this long after its deletion. */
+const GROUP_STALE_MS = 1_000;
+
+export interface WorkerSetup {
+  readonly ports: ManyPorts;
+  readonly random: SeededRandom;
+  readonly jobs: Job[];
+  readonly renews: boolean;
+  /** The worker no longer crashes, and ends its long job. */
+  isCalm(): boolean;
+}
+
+export class HttpWorker {
+  readonly #app: HttpApp;
+  readonly #setup: WorkerSetup;
+  readonly #leaseMs: number;
+
+  constructor(app: HttpApp, setup: WorkerSetup) {
+    this.#app = app;
+    this.#setup = setup;
+    this.#leaseMs = LEASE_MS[setup.renews ? 'renewed' : 'fixed'];
+  }
+
+  /** As in `consume`, an id stays until it has brought a batch. */
+  work(id = this.#setup.random.name(12)): void {
+    const { ports, random, renews } = this.#setup;
+    const terms = renews ? { id, leaseMs: this.#leaseMs } : undefined;
+    const onBatch = (batch: SeenBatch, askedAt: number): void => {
+      if (batch.items.length === 0) this.work(id);
+      else if (renews && this.#happens(0.05)) {
+        // the answer is lost on its way
+        this.#app.moveOn();
+        this.work(id);
+      } else if (this.#happens(0.02)) {
+        for (const reading of this.#app.readings) reading.crashedAt?.push(ports.now());
+        ports.after(RESTART_MS, () => this.work());
+      } else this.#handle(batch, askedAt);
+    };
+    this.#app.ask((api, done) => api.next(random.pick([1, 3, 100]), terms, done), onBatch, WAIT_MS);
+  }
+
+  #handle(batch: SeenBatch, askedAt: number): void {
+    const { ports, jobs, renews } = this.#setup;
+    const [from, lease] = [ports.now(), { endsAt: askedAt + this.#leaseMs }];
+    for (const { channel, events } of batch.items)
+      record(this.#app.readings, channel, events, { at: from, currentAt: askedAt - GROUP_STALE_MS, lease });
+    const onAcknowledged = (): void => {
+      if (ports.now() < lease.endsAt) lease.endsAt = NEVER;
+      this.work();
+    };
+    const finish = (lostAt?: number): void => {
+      for (const channel of new Set(batch.items.map((item) => item.channel)))
+        jobs.push({ channel, from, to: Math.min(ports.now(), lease.endsAt), lostAt });
+      this.#app.ask<true>((api, done) => api.acknowledge(batch.receipt, done), onAcknowledged);
+    };
+    if (!renews || !this.#happens(0.03)) return ports.after(this.#happens(0.3) ? 50 : 1, finish);
+    const endPause = this.#app.beginPause();
+    this.#renewUntil(from + LONG_JOB_MS, batch, lease, (lostAt) => {
+      endPause();
+      finish(lostAt);
+    });
+  }
+
+  #renewUntil(doneAt: number, batch: SeenBatch, lease: WorkerLease, then: (lostAt?: number) => void): void {
+    const { ports, isCalm } = this.#setup;
+    const onAnswer = (answer: 'renewed' | 'lost', askedAt: number): void => {
+      if (answer === 'lost') return then(ports.now());
+      lease.endsAt = askedAt + this.#leaseMs;
+      if (ports.now() >= doneAt || isCalm()) then();
+      else this.#renewUntil(doneAt, batch, lease, then);
+    };
+    ports.after(RENEW_MS, () => this.#app.ask((api, done) => api.renew(batch, done), onAnswer));
+  }
+
+  #happens(chance: number): boolean {
+    return !this.#setup.isCalm() && this.#setup.random.chance(chance);
+  }
+}
