@@ -96,6 +96,8 @@ export class TestCluster {
   busyShare: (() => number) | undefined;
   /** Answers the questions of `Core.inspect`. */
   onInspect: ((core: Core, question: string) => Generator<number, string>) | undefined;
+  /** Nodes that are started from now on share this watcher. */
+  commits: NodePorts['commits'];
   #events: Event[] = [];
 
   constructor(seed = 1) {
@@ -332,6 +334,7 @@ export class TestCluster {
       openSockets: () => self().sockets,
       ...(this.onInspect && { inspect: (question: string) => this.onInspect!(self().core, question) }),
       ...(this.busyShare && { busyShare: this.busyShare }),
+      ...(this.commits && { commits: this.commits }),
       ...(journal && { journal }),
       sendFrame: (peer, url, bytes) => {
         this.onOutput?.(self(), bytes);

@@ -71,7 +71,10 @@ export interface ChannelsPorts extends PeerFacts {
   warn?(text: string): void;
 }
 
-/** Learns of the entries that this node has appended to some channels, once they are committed. It must not call the core. */
+/**
+ * Learns of each entry that this node has appended to some channels, when it is committed or when its commit is left to the next
+ * owner. It must not call the core.
+ */
 export interface CommitWatcher {
   watches(channel: string): boolean;
   onCommitted(entry: Entry): void;

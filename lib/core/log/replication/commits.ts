@@ -192,8 +192,7 @@ export class Delivery {
       this.#committed++;
       this.#toAnswer.push(next);
       const { channel, s, stamp } = next;
-      const { commits } = this.#ports;
-      if (commits?.watches(channel.name)) commits.onCommitted(next.toEntry());
+      this.#passToWatcher(next);
       // A publish that has already got an error may be committed only after a very long partition. By then its entry may have
       // expired, and so may a deletion of it. So the entry goes through `#catchUp`, like an entry from a peer.
       if (next.isAnswered && stamp < this.#store.stampAt(now - channel.limits.ageMs)) this.onEntryReceived(channel);
@@ -205,6 +204,13 @@ export class Delivery {
       } else if (channel.setDelivered(part, s, stamp)) this.#deliver(channel, next.toEntry(), now);
     }
     if (pending.length === 0) this.#deleteQueue(log);
+  }
+
+  #passToWatcher(publish: WaitingPublish): void {
+    const { commits } = this.#ports;
+    if (publish.isWatched || !commits?.watches(publish.channel.name)) return;
+    publish.isWatched = true;
+    commits.onCommitted(publish.toEntry());
   }
 
   /** Delivers everything that is committed and not blocked, in the channel's order. */
@@ -355,7 +361,7 @@ export class Delivery {
   /** Other nodes may take over this node's slots soon, so publishers must retry to learn the outcome. */
   onLeaseLapsed(): void {
     for (const [, pending] of this.#uncommitted)
-      for (let i = pending.first; i < pending.end; i++) this.#answer(pending.at(i)!, SLOT_MOVED);
+      for (let i = pending.first; i < pending.end; i++) this.#leaveToNextOwner(pending.at(i)!);
     this.#answerWaiting(() => true, SLOT_MOVED);
   }
 
@@ -369,10 +375,16 @@ export class Delivery {
     for (const [, pending] of this.#uncommitted) {
       const { log } = pending.peek()!;
       if (!isLost(log.slot)) continue;
-      while (pending.length > 0) this.#answer(pending.shift()!, SLOT_MOVED);
+      while (pending.length > 0) this.#leaveToNextOwner(pending.shift()!);
       this.#deleteQueue(log);
     }
     this.#answerWaiting(({ channel }) => isLost(channel.slot), SLOT_MOVED);
+  }
+
+  /** The next owner may commit the entry, but its watcher only gets entries of its own. */
+  #leaveToNextOwner(publish: WaitingPublish): void {
+    this.#passToWatcher(publish);
+    this.#answer(publish, SLOT_MOVED);
   }
 
   #answerWaiting(isDue: (publish: WaitingPublish) => boolean, result: AppendResult): void {

@@ -25,6 +25,8 @@ export class WaitingPublish {
   readonly since: number;
   /** The publisher has got its answer, which may be an error such as `timeout`. */
   isAnswered = false;
+  /** The `CommitWatcher` has got the entry. */
+  isWatched = false;
   /** Where the bytes of the stored entry are. */
   readonly #buffer: Buffer;
   readonly #start: number;
