@@ -93,6 +93,8 @@ export const WIRE_VERSIONS = { wire: 4, oldestWire: 2 } as const;
 export const WIRE_WITH_SUMMARY = 3;
 /** Nodes of this version or a later one read `slackMs` in a push. */
 export const WIRE_WITH_SLACK = 3;
+/** Nodes of an earlier version give their readers a hidden value as a plain one. */
+export const WIRE_WITH_HIDDEN_VALUES = 3;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {

@@ -28,12 +28,13 @@ for (const [fault, nodes] of [
   ['a split', 5],
 ] as const) {
   test(`a bound key is hidden during ${fault} and returns after it, unless it was replaced`, (t) => {
-    const { cluster, owner, home, neighbour } = holding(nodes);
+    const { cluster, owner, home, neighbour, session } = holding(nodes);
     cluster.isolate(home, ...(nodes > 3 ? [neighbour] : []));
     cluster.run(20_000);
     t.deepEqual(cluster.state(owner), {});
     t.is(codeOf(cluster.set('b', 'bob', { ifAbsent: true }, owner)), 'ok');
     cluster.rejoin();
+    if (session.state === 'closed') join(cluster, home);
     cluster.run(8_000);
     t.deepEqual(cluster.state(), { a: 'ann', b: 'bob' });
     cluster.send('a', { kind: 'deletion' });
@@ -168,6 +169,8 @@ test('a user whose connection ends while the owner cannot reach a node gets her 
   cluster.cut(owner, neighbour);
   cluster.run(8_000);
   cluster.rejoin();
+  // her node has sent her away meanwhile
+  join(cluster, neighbour);
   cluster.run(5_000);
   t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
 });
@@ -184,4 +187,12 @@ test('a node warns if it has to evict tombstones, but only while nodes are down 
   cluster.isolate(a!, b!);
   cluster.run(10_000);
   t.true(warns());
+});
+
+test('a bound key is removed instead of hidden while a node runs a release that would show it', (t) => {
+  const { cluster, owner, home, neighbour } = holding(3);
+  owner.core.onLinkUp(neighbour.core.id, neighbour.core.generation, cluster.now, undefined, 2);
+  cluster.isolate(home);
+  cluster.run(20_000);
+  t.like(neighbour.core.channels.store.keys.of('room')!.newestOf('a'), { isHidden: false, length: 0 });
 });

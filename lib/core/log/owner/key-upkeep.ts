@@ -7,6 +7,7 @@
 import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { laterVersion, stampOfVersion, versionAfter } from '../../../wire/entry/entry-head.js';
+import { WIRE_WITH_HIDDEN_VALUES } from '../../../wire/peer/handshake.js';
 import { COST } from '../../runtime/slices.js';
 import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
@@ -155,7 +156,8 @@ export class KeyUpkeep {
     const { health } = this.#ports;
     const isWhole = health.isWholeFor(RECONNECT_MS, this.#now) && !health.hadFaultWithin(RECONNECT_MS, this.#now);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
-    if (presence === 'left' || isWhole || isOverdue) return 'remove';
+    const canHide = this.#copies.livePeers().every(({ wire }) => wire >= WIRE_WITH_HIDDEN_VALUES);
+    if (presence === 'left' || isWhole || isOverdue || !canHide) return 'remove';
     return isHidden ? null : 'hide';
   }
 
