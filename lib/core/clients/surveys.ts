@@ -57,7 +57,7 @@ export class Surveys {
 
   /** A survey only succeeds if each node has answered, failed or left. */
   ask(question: Question, answer: ResultCallback<SurveyResult>): void {
-    const { self, directory, requests } = this.#parts;
+    const { self, directory, network, requests } = this.#parts;
     const peers = directory.livePeers();
     const refusal = this.#refusal(peers);
     if (refusal !== null) return answer(failure(refusal));
@@ -65,6 +65,8 @@ export class Surveys {
       send: (to, req) => this.#send(to, { ...question, req }),
       answerTypes: ['survey-answer'],
       timeoutMs: TIMEOUTS.readMs,
+      // A new link shows that the peer runs, and that its answer is lost. But a question to a peer without a link waits for one.
+      endsOn: peers.every((peer) => network.linked.has(peer)) ? ['link-up'] : [],
     };
     requests.askAll([...peers, self], request, (answers, missing) =>
       this.#parts.slices.start(addUp(answers.values(), findSilent(missing), answer)),

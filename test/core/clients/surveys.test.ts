@@ -84,3 +84,11 @@ test('a node of an earlier release is not asked', (t) => {
   nodes[0].core.onLinkUp(nodes[1].core.id, nodes[1].core.generation, cluster.now, undefined, 2);
   t.is(ask({ type: 'list-channels', match: '*' }), 'not-upgraded');
 });
+
+test('a survey fails as soon as a link that has lost its question is replaced', (t) => {
+  const { cluster, nodes, ask } = threeNodes();
+  const askedAt = cluster.now;
+  cluster.breakLink(nodes[0], nodes[2]);
+  t.is(ask({ type: 'list-channels', match: '*' }), 'unavailable');
+  t.true(cluster.now - askedAt < 1_000);
+});
