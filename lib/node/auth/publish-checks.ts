@@ -163,7 +163,7 @@ export class PublishChecks {
     this.#remembered.set(key, verdict);
     this.#rememberedBytes.add(account, bytes);
     setTimeout(() => {
-      this.#remembered.delete(key);
+      if (this.#remembered.get(key) === verdict) this.#remembered.delete(key);
       this.#rememberedBytes.add(account, -bytes);
     }, TIMEOUTS.publishDeadlineMs).unref();
   }
