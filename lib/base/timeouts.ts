@@ -18,6 +18,8 @@ export const TIMEOUTS = {
   routeMs: 10_000,
   /** A client sends a publish again if it has no answer after this time. */
   answerMs: 13_000,
+  /** If the owner lacks a publisher's acknowledged messages for this long, the nodes that hold them count as lost. */
+  missingEarlierMs: 4_000,
   /** A client or an app retries a publish for this long. */
   publishDeadlineMs: 30_000,
   /** After a longer stall a node closes all connections, because a publish that is buffered in one may be past its deadline. */

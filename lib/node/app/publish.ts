@@ -8,6 +8,7 @@ import { warnOfMisspellings } from '../../base/misspelling.js';
 import { ceilingMs } from '../../base/retry.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { AppendRequest } from '../../core/log/append.js';
+import { NEVER } from '../../core/runtime/timers.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/client/key-fields.js';
 import type { NodeId } from '../../wire/ids.js';
 import { kindOf } from '../../wire/message-kind.js';
@@ -66,10 +67,15 @@ export function draftOf(channel: string, data: unknown, options: AppPublishOptio
   return Object.assign(draft, keyFieldsOf(options, kind));
 }
 
-/** A message without an id gets a random one, or `<publisher>.<seq>` if it is numbered. @throws HalodError */
+/** A message without an id gets a random one. @throws HalodError */
 export function publish(context: NodeContext, draft: Draft): Promise<PublishedResult> {
-  const hasId = draft.explicitId !== '' || draft.publisher !== '';
+  const hasId = draft.explicitId !== '';
   return store(context, hasId ? draft : { ...draft, explicitId: context.random.name(ID_BYTES) });
+}
+
+/** Publishes a numbered message. `isOldest`: whether no earlier message of its publisher is being retried. @throws HalodError */
+export function publishNumbered(context: NodeContext, draft: Draft, isOldest: () => boolean): Promise<PublishedResult> {
+  return store(context, draft, { isOldest });
 }
 
 /**
@@ -86,19 +92,32 @@ export function deleteMessages(
 ): Promise<PublishedResult> {
   if (id !== ALL_MESSAGES) checkId(id);
   const explicitId = context.random.name(ID_BYTES);
-  return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, connection);
+  return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, { connection });
 }
 
-async function store(context: NodeContext, message: Draft, connection?: Duplex): Promise<PublishedResult> {
+interface Caller {
+  readonly connection?: Duplex | undefined;
+  readonly isOldest?: () => boolean;
+}
+
+async function store(
+  context: NodeContext,
+  message: Draft,
+  { connection, isOldest }: Caller = {},
+): Promise<PublishedResult> {
   const { channel } = message;
   const firstTriedAt = context.now();
   let mayBeStored = false;
+  /** Since when the owner has lacked an earlier message that was acknowledged. */
+  let stuckSince = NEVER;
   for (let tries = 0; ; tries++) {
     const result = await append(context, message, firstTriedAt);
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
-    if (!error.retry) throw error;
+    if (!error.retry) throw mayBeStored ? afterTimeout(error) : error;
+    stuckSince = error.code === 'order' && isOldest?.() ? Math.min(stuckSince, context.now()) : NEVER;
+    if (context.now() - stuckSince >= TIMEOUTS.missingEarlierMs) throw mayBeStored ? afterTimeout(error) : error;
     const isTooLate = context.now() + waitMs > firstTriedAt + TIMEOUTS.publishDeadlineMs;
     const failsFast = connection !== undefined && error.code === 'copies';
     if (isTooLate || failsFast || context.core.state === 'left') throw mayBeStored ? plainError('timeout') : error;
@@ -106,4 +125,10 @@ async function store(context: NodeContext, message: Draft, connection?: Duplex):
     await delay(waitMs);
     if (connection?.destroyed) throw plainError('timeout');
   }
+}
+
+/** A refusal promises that no attempt was stored. After a timeout, only `exists` and `deleted` still hold for all attempts. */
+function afterTimeout(refusal: HalodError): HalodError {
+  if (['exists', 'deleted', 'unknown'].includes(refusal.code)) return refusal;
+  return new HalodError('unknown', `it is now refused with ${refusal.code}, but an earlier attempt may be stored`);
 }

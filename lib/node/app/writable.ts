@@ -7,7 +7,7 @@ import type { WritableStreamDefaultController } from 'node:stream/web';
 import { LIMITS } from '../../base/limits.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { NodeContext } from '../node-context.js';
-import { type AppPublishOptions, type Draft, draftOf, publish } from './publish.js';
+import { type AppPublishOptions, type Draft, draftOf, publish, publishNumbered } from './publish.js';
 
 export type WritableOptions = Pick<AppPublishOptions, 'as'>;
 
@@ -27,6 +27,7 @@ export class ChannelWriter {
   #controller!: WritableStreamDefaultController;
   #publisher = '';
   #seq = 0;
+  #storedUpTo = 0;
   #writtenAt: number | undefined;
   #hasFailed = false;
 
@@ -49,11 +50,16 @@ export class ChannelWriter {
     if (this.#writtenAt === undefined || now - this.#writtenAt > TIMEOUTS.publisherIdleMs) {
       await Promise.all(this.#chunks);
       this.#publisher = this.#context.random.name(PUBLISHER_NAME_BYTES);
-      this.#seq = 0;
+      this.#seq = this.#storedUpTo = 0;
     }
     this.#writtenAt = now;
-    const stored = publish(this.#context, { ...draft, publisher: this.#publisher, seq: ++this.#seq });
-    stored.catch((error: unknown) => this.#fail(error));
+    const seq = ++this.#seq;
+    const isOldest = (): boolean => this.#hasFailed || this.#storedUpTo >= seq - 1;
+    const stored = publishNumbered(this.#context, { ...draft, publisher: this.#publisher, seq }, isOldest);
+    const onStored = (): void => {
+      this.#storedUpTo = Math.max(this.#storedUpTo, seq);
+    };
+    stored.then(onStored, (error: unknown) => this.#fail(error));
     this.#chunks.push(stored);
     if (this.#chunks.length > IN_FLIGHT_MAX) await this.#chunks.shift();
   }
