@@ -149,7 +149,9 @@ test('a publish on a lost connection is sent again on the next one, with the sam
 });
 
 test('a publish that is refused temporarily is sent again with the same number, after growing delays', (t) => {
-  const { s, connection } = connected();
+  // with a second address, the client would move there
+  const s = new ScriptedClient({ urls: ['http://a'] }).start();
+  const connection = s.accept();
   const result = s.publish('a', '1');
   const attemptsMs: number[] = [];
   const start = s.now;
@@ -470,4 +472,38 @@ test('a refused publish does not delay the next one', (t) => {
     answer(s, connection, takeFrames(s)[0]!, () => refused('forbidden'));
     t.deepEqual(result.outcome, refused('forbidden'));
   }
+});
+
+for (const [firstError, outcome] of [
+  ['order', 'a new session begins'],
+  ['overloaded', 'the session continues'],
+] as const) {
+  test(`if the oldest message keeps getting \`${firstError}\` and the next one \`order\`, ${outcome}`, (t) => {
+    const { s, connection } = connected();
+    s.publish('a', 'acknowledged');
+    const [first] = takeFrames(s);
+    answer(s, connection, first!, stored);
+    const results = [s.publish('a', '2'), s.publish('a', '3')];
+    const judge = (item: PublishItem): PublishOutcome =>
+      item.publisher === first!.messages[0]!.publisher ? refused(item.seq === 2 ? firstError : 'order') : stored(item);
+    for (let ms = 0; ms < 6_000; ms += 100) {
+      for (const frame of takeFrames(s)) answer(s, connection, frame, judge);
+      s.advance(100);
+    }
+    const expected = firstError === 'order' ? true : undefined;
+    t.deepEqual(
+      results.map((result) => result.outcome && 'copies' in result.outcome),
+      [expected, expected],
+    );
+  });
+}
+
+test('a message with `keep: false` is sent even if a callback publishes it during a flush', (t) => {
+  const { s } = connected();
+  // these messages fail as soon as their frame is full, because the node does not support keys
+  s.core.manager.main!.knowsKeys = false;
+  const keyed = { channel: 'a', kind: 'ephemeral', key: 'k', data: '1'.repeat(60_000) } as const;
+  s.core.publish(keyed, () => s.core.publish({ channel: 'a', kind: 'ephemeral', data: '2' }, () => {}, s.now), s.now);
+  for (let i = 0; i < 5; i++) s.core.publish(keyed, () => {}, s.now);
+  t.like(takeFrames(s), [{ messages: [{ data: '2' }] }]);
 });

@@ -27,6 +27,8 @@ export class PendingPublish {
   firstSentAt = 0;
   /** True while no earlier attempt can have stored it. The attempt in flight, if any, is not considered. */
   isNotStored = true;
+  /** Since when every attempt has got `order`, although all earlier messages are acknowledged. */
+  stuckSince = NEVER;
   lastError: ErrorBody | undefined = undefined;
 
   constructor(item: PublishItem, done: PublishDone, deadlineAt: number, ownId: string | undefined) {
@@ -159,6 +161,7 @@ export class PublishQueue {
       if (publish.firstSentAt !== 0) publish.id ??= `${this.publisher}.${publish.seq}`;
       publish.seq = 0;
       publish.firstSentAt = 0;
+      publish.stuckSince = NEVER;
     }
     this.#queued = this.takeAll();
     this.#lastSeq = 0;

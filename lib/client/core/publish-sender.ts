@@ -46,7 +46,7 @@ export class PublishSender {
   /** The latest frames whose publishes were resent for lack of an answer. The answer may still come, if a slow app delayed it. */
   readonly #overdueFrames = new Map<number, SentFrame>();
   /** Publishes with `keep: false` that are not sent yet. */
-  #ephemerals: PendingPublish[] = [];
+  readonly #ephemerals: PendingPublish[] = [];
   #lastRef = 0;
   #flushRequested = false;
   /** Publishes in the windows of all queues. */
@@ -102,12 +102,13 @@ export class PublishSender {
     this.#flushRequested = false;
     // ephemeral messages have frames of their own, whose answers need not wait until others are stored
     const ephemerals = new Map<ConnectionId, FrameDraft>();
-    // those without a connection stay in the list
-    this.#ephemerals = this.#ephemerals.filter((publish) => {
+    // the list is emptied first, because a frame may fail at once, and a callback may then publish again
+    const withoutConnection = this.#ephemerals.splice(0).filter((publish) => {
       const conn = route(publish.item.channel);
       if (conn) this.#addToFrame(ephemerals, conn, publish, now);
       return !conn;
     });
+    this.#ephemerals.unshift(...withoutConnection);
     const drafts = new Map<ConnectionId, FrameDraft>();
     for (const queue of this.#dueQueues) {
       if (queue.retryAt > now) {
@@ -238,7 +239,9 @@ export class PublishSender {
     }
     const { error } = outcome;
     publish.lastError = error;
-    if (error.code === 'publisher-unknown') {
+    const isStuck = error.code === 'order' && publish === queue.window[0];
+    publish.stuckSince = isStuck ? Math.min(publish.stuckSince, now) : NEVER;
+    if (error.code === 'publisher-unknown' || now - publish.stuckSince >= TIMEOUTS.missingEarlierMs) {
       publish.state = 'waiting';
       // while the session's first message is unanswered, a later one may only have overtaken it
       if (publish.seq > 1 && queue.window[0]!.seq === 1) this.#backOff(queue, now);
@@ -290,7 +293,7 @@ export class PublishSender {
     if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
     const refused = queue.firstRefused;
     for (const publish of queue.window.filter((publish) => !publish.isNotStored))
-      this.#removeAndEnd(queue, publish, failureOf(publish, 'an earlier publish to the channel failed'));
+      this.#removeAndEnd(queue, publish, failureOf(publish, 'an earlier publish to the channel failed or was lost'));
     this.#windowCount -= queue.window.length;
     this.#queuedCount += queue.window.length;
     queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
@@ -324,6 +327,7 @@ export class PublishSender {
       if (publish.state !== 'sent') continue;
       publish.state = 'waiting';
       publish.isNotStored = false;
+      publish.stuckSince = NEVER;
       if (publish.item.kind === 'ephemeral') publish.drop();
     }
     this.#continueQueues(frame, now);
