@@ -1,6 +1,7 @@
 /** `halod channels`, `halod users` and `halod why`: what goes on inside the whole cluster. */
 
 import { formatAge, formatSize } from '../base/units.js';
+import { exactJson } from '../client/long-numbers.js';
 import {
   CHANNEL_SORTS,
   type ChannelInfo,
@@ -15,7 +16,6 @@ import {
 import type { WireMessage } from '../wire/messages.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
-import { exactJson } from './long-numbers.js';
 import {
   type ColumnTitle,
   colour,

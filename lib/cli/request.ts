@@ -1,9 +1,10 @@
 /** Calls to a node's HTTP interface. Each failed call throws a CommandError. */
+
+import { parseWithLongNumbers } from '../client/long-numbers.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import type { ClusterInfo, NodeInfo } from '../core/cluster/cluster-info.js';
 import { targetOf } from '../wire/queries.js';
 import { CommandError, UsageError } from './failure.js';
-import { parseWithLongNumbers } from './long-numbers.js';
 
 export interface NodeTarget {
   /** The value of --node: a URL, host:port or host. */

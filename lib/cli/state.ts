@@ -1,7 +1,8 @@
 /** `halod state`: prints the value of each key of a channel, or of all channels that match a pattern. */
+
+import { exactJson } from '../client/long-numbers.js';
 import { checkArgument } from './arguments.js';
 import { UsageError } from './failure.js';
-import { exactJson } from './long-numbers.js';
 import { colour, escaped, note, printLine } from './output.js';
 import { type CommonOptions, getExact, pathOf } from './request.js';
 

@@ -2,6 +2,7 @@
 
 import { HalodError } from '../base/errors.js';
 import { Client } from '../client/client.js';
+import { exactJson, exactText, parseWithLongNumbers } from '../client/long-numbers.js';
 import { NODE } from '../client/node-platform.js';
 import type { MissedMessages } from '../reader/backlog.js';
 import { encodeBase64 } from '../wire/base64.js';
@@ -11,7 +12,6 @@ import { parsePlace } from '../wire/position/pattern-position.js';
 import { parsePosition } from '../wire/position/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
-import { exactJson, exactText, parseWithLongNumbers } from './long-numbers.js';
 import { colour, escaped, note, noteColour, printJson, printLine } from './output.js';
 import { type CommonOptions, nodeUrl } from './request.js';
 

@@ -1,7 +1,11 @@
 /** Calls to the node that serves the page. The API key is kept until the tab is closed, and only sent to this node. */
+import type { ErrorBody } from '../base/errors.js';
+import { parseWithLongNumbers } from '../client/long-numbers.js';
 
-const STORAGE_KEY = 'halod-api-key';
-const TIMEOUT_MS = 8_000;
+/** The node may be below a path of an app or a proxy. This script is at `/console/assets/` below that. */
+export const NODE_URL = location.origin + new URL('../../', import.meta.url).pathname.slice(0, -1);
+const STORAGE_KEY = `halod-api-key ${NODE_URL}`;
+export const TIMEOUT_MS = 8_000;
 
 /** An error response of the node. */
 export class RefusedCall extends Error {
@@ -12,6 +16,9 @@ export class RefusedCall extends Error {
     this.status = status;
   }
 }
+
+/** A response that is not the node's: that of a proxy, or of the app that embeds the node. */
+export class ForeignResponse extends Error {}
 
 export function apiKey(): string | null {
   return sessionStorage.getItem(STORAGE_KEY);
@@ -31,12 +38,30 @@ export function get<T>(name: string, query: Readonly<Record<string, string>> = {
   return call<T>('GET', withQuery(name, query));
 }
 
-/** `body` is JSON. @throws RefusedCall, or another error if the node does not answer */
-export async function call<T>(method: string, name: string, body: string | null = null): Promise<T> {
+/** For users' data, whose numbers keep all their digits. Show it with `dataElement`. */
+export function getExact<T>(name: string, query: Readonly<Record<string, string>>): Promise<T> {
+  return call<T>('GET', withQuery(name, query), null, parseWithLongNumbers);
+}
+
+/** `body` is JSON. @throws RefusedCall, ForeignResponse, or another error if the node does not answer */
+export async function call<T>(
+  method: string,
+  name: string,
+  body: string | null = null,
+  parse: (text: string) => unknown = JSON.parse,
+): Promise<T> {
   const key = apiKey();
   const headers = { 'content-type': 'application/json', ...(key !== null && { authorization: `Bearer ${key}` }) };
-  const response = await fetch(`/v1/${name}`, { method, headers, body, signal: AbortSignal.timeout(TIMEOUT_MS) });
-  if (response.ok) return (await response.json()) as T;
-  const refusal = (await response.json().catch(() => null)) as { error?: { message: string } } | null;
-  throw new RefusedCall(response.status, refusal?.error?.message ?? `status ${response.status}`);
+  const response = await fetch(`${NODE_URL}/v1/${name}`, {
+    method,
+    headers,
+    body,
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  });
+  const { ok, status } = response;
+  if (ok && response.headers.get('content-type')?.includes('json')) return parse(await response.text()) as T;
+  const refusal = (await response.json().catch(() => null)) as { error?: Partial<ErrorBody> } | null;
+  const { message, retry } = refusal?.error ?? {};
+  if (message !== undefined && retry !== undefined) throw new RefusedCall(status, message);
+  throw new ForeignResponse(`HTTP status ${status}, not from a node`);
 }

@@ -1,17 +1,21 @@
 /** The list of channels, and the view of one. */
 
 import { formatAge, formatSize } from '../base/units.js';
+import type { Client } from '../client/client.js';
+import { parseWithLongNumbers } from '../client/long-numbers.js';
+import { decodeData } from '../client/transports/json.js';
+import { decodeBase64 } from '../wire/base64.js';
 import type { ChannelInfo, ChannelList } from '../wire/client/inspection.js';
 import type { WireMessage } from '../wire/messages.js';
-import { apiKey, call, get, withQuery } from './api.js';
+import { apiKey, call, get, getExact, NODE_URL, withQuery } from './api.js';
 import { countOf } from './cluster.js';
 import {
   byId,
   type Content,
+  dataElement,
   element,
   formatClock,
   formatNumber,
-  jsonElement,
   link,
   numeric,
   show,
@@ -19,11 +23,16 @@ import {
 } from './text.js';
 import { ago, bindAction, bindList, channelLink, joined, type OpenView, showMissingNodes, userLink } from './view.js';
 
-type ClientModule = typeof import('../client/index.js');
-type ShownMessage = Pick<WireMessage, 'time' | 'user' | 'data' | 'key' | 'id'>;
+type ShownMessage = Pick<WireMessage, 'time' | 'user' | 'data' | 'key' | 'id' | 'repeats'> & { readonly isEdit?: true };
 
-/** Where every node serves halod/client. */
-const CLIENT_MODULE = '/console/client/index.js';
+interface StateAnswer {
+  readonly state: object;
+  /** The keys whose values are bytes. */
+  readonly base64?: readonly string[];
+}
+
+/** Where every node serves the modules of halod/client. */
+const CLIENT_MODULES = `${NODE_URL}/console/client`;
 const MESSAGES_SHOWN = 30;
 const KEYS_SHOWN = 100;
 
@@ -55,17 +64,20 @@ export const openChannel: OpenView = (query, signal) => {
     if (!signal.aborted) showFacts(info);
     // the section appears closed if there are many keys, which are then only read if the user opens it
     if (stateDetails.hidden) stateDetails.open = info.keys <= KEYS_SHOWN;
-    const [history, { state }] = await Promise.all([
-      live.checked ? null : get<{ messages: WireMessage[] }>('history', { channel, last: String(MESSAGES_SHOWN) }),
-      info.keys > 0 && stateDetails.open ? get<{ state: object }>('state', { channel }) : { state: {} },
+    const [history, keys] = await Promise.all([
+      live.checked ? null : getExact<{ messages: WireMessage[] }>('history', { channel, last: String(MESSAGES_SHOWN) }),
+      info.keys > 0 && stateDetails.open ? getExact<StateAnswer>('state', { channel }) : null,
     ]);
-    const values = Object.entries(state).slice(0, KEYS_SHOWN);
+    const values = Object.entries(keys?.state ?? {}).slice(0, KEYS_SHOWN);
     return () => {
-      if (history !== null && !live.checked) showMessages(history.messages, 'No message is stored.');
+      if (history !== null && !live.checked) showMessages(history.messages.map(decodeData), 'No message is stored.');
       stateDetails.hidden = info.keys === 0;
       const limitNote = info.keys > KEYS_SHOWN ? `, of which ${KEYS_SHOWN} are shown` : '';
       show('key-count', `State: ${countOf(info.keys, 'key')}${limitNote}`);
-      const rows = values.map(([key, value]) => [element('bdi', key), jsonElement(value)]);
+      const rows = values.map(([key, value]) => [
+        element('bdi', key),
+        dataElement(keys?.base64?.includes(key) ? decodeBase64(value) : value),
+      ]);
       show('values', table(['key', 'value'], rows));
     };
   };
@@ -97,44 +109,48 @@ function showFacts(info: ChannelInfo): void {
 function showMessages(messages: readonly ShownMessage[], whenEmpty: string): void {
   const rows = messages
     .toReversed()
-    .map(({ time, user, data, key, id }) => [
+    .map(({ time, user, data, key, id, isEdit }) => [
       element('span.quiet.short', formatClock(time)),
       element('span.short', user ? userLink(user) : element('span.quiet', '–')),
-      jsonElement(data),
-      element('small.quiet', key === undefined ? id : `key ${key}`),
+      dataElement(data),
+      element('small.quiet', isEdit ? 'edit of ' : '', key === undefined ? id : `key ${key}`),
     ]);
   show('messages', table(['time', 'sender', 'data', 'id or key'], rows, whenEmpty));
 }
 
 /** The live view subscribes, so it also shows messages that are not stored. It is opt-in, because it counts as a reader. */
 function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal): void {
-  let client: ReturnType<ClientModule['connect']> | undefined;
+  let client: Client | undefined;
   signal.addEventListener('abort', () => void client?.close());
   live.addEventListener('change', async () => {
-    const { connect } = (await import(CLIENT_MODULE)) as ClientModule;
+    const { Client }: typeof import('../client/client.js') = await import(`${CLIENT_MODULES}/client.js`);
+    const { WEB }: typeof import('../client/platform.js') = await import(`${CLIENT_MODULES}/platform.js`);
     void client?.close();
     if (!live.checked || signal.aborted) return;
     const key = apiKey();
     // Browsers cannot send the key's header with a WebSocket. With `relay` the client is not redirected, so no other node gets the key.
-    client = connect([location.origin], {
+    client = new Client({ ...WEB, parseJson: parseWithLongNumbers }, [NODE_URL], {
       relay: true,
       transports: ['sse', 'poll'],
       ...(key !== null && { apiKey: key }),
     });
-    const messages: ShownMessage[] = [];
+    let messages: readonly ShownMessage[] = [];
     let frame = 0;
-    const add = (message: ShownMessage): void => {
-      messages.push(message);
-      if (messages.length > MESSAGES_SHOWN) messages.shift();
+    const update = (latest: readonly ShownMessage[]): void => {
+      messages = latest.slice(-MESSAGES_SHOWN);
       cancelAnimationFrame(frame);
       frame = requestAnimationFrame(() => {
-        if (!signal.aborted) showMessages(messages, '');
+        if (!signal.aborted) showMessages(messages, 'Waiting for a message.');
       });
     };
+    const add = (message: ShownMessage): void => update([...messages, message]);
     const subscription = client.subscribe(channel, { last: MESSAGES_SHOWN });
-    subscription.on('subscribed', () => showMessages(messages, 'Waiting for a message.'));
+    subscription.on('subscribed', () => update(messages));
     subscription.on('message', add);
-    subscription.on('edited', (edit) => add({ ...edit, id: `edit of ${edit.id}` }));
+    subscription.on('edited', (edit) => add({ ...edit, isEdit: true }));
+    subscription.on('deleted', ({ id }) =>
+      update(id === null ? [] : messages.filter((shown) => shown.id !== id && shown.repeats !== id)),
+    );
     subscription.on('gap', ({ reason }) =>
       add({ time: Date.now(), data: 'messages are missing here', id: `gap: ${reason}` }),
     );

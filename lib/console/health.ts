@@ -61,7 +61,7 @@ function* risks({ nodes, copies, wanted }: ClusterInfo): Generator<HealthNote> {
     );
   if (live.length < copies && inState('failed').length === 0) {
     const title = live.length === 1 ? 'Running on one node, without copies' : `Only ${live.length} of ${copies} copies`;
-    yield warn(title, `For production, start ${countOf(copies - live.length, 'more node')} with this one as --seed.`);
+    yield warn(title, `For production, start ${countOf(copies - live.length, 'more node')} with this one as a seed.`);
   }
   if (wanted.load.nodes > live.length)
     yield warn(

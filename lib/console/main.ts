@@ -1,11 +1,13 @@
 /** The web console of a node: chooses the view by the address, and refreshes it and the cluster's health. It only uses public calls. */
+
 import type { ClusterInfo } from '../core/cluster/cluster-info.js';
 import type { SourceStatus } from '../node/sources/status.js';
-import { apiKey, get, RefusedCall, setApiKey } from './api.js';
+import { apiKey, ForeignResponse, get, NODE_URL, RefusedCall, setApiKey } from './api.js';
 import { openChannel, openChannels } from './channels.js';
 import { openGroups } from './groups.js';
 import { type HealthNote, healthOf } from './health.js';
 import { openOverview, openSources } from './overview.js';
+import { adaptToProxyLogin } from './proxy-login.js';
 import { byId, element, show } from './text.js';
 import { openUser, openUsers } from './users.js';
 import type { ClusterState, OpenView } from './view.js';
@@ -68,23 +70,31 @@ async function readCluster(signal: AbortSignal): Promise<ClusterState | 'needs-k
   byId('key').hidden = !needsKey;
   byId('view').hidden = needsKey;
   document.body.classList.toggle('stale', cluster instanceof Error);
-  if (needsKey) {
-    const title = apiKey() === null ? 'This cluster needs its API key' : 'This is not the API key of the cluster';
-    showHealth([
-      { level: 'warn', title, advice: 'Enter the value of --api-key. It is kept until you close this tab.' },
-    ]);
+  if (cluster instanceof Error) {
+    showHealth([needsKey ? askForKey(cluster) : explainFailure(cluster)]);
+    if (!needsKey) return undefined;
     byId('key-value').focus();
     return 'needs-key';
-  }
-  if (cluster instanceof Error) {
-    const advice = `Check that it runs, or open the console of another node. (${cluster.message})`;
-    showHealth([{ level: 'bad', title: 'This node does not answer', advice }]);
-    return undefined;
   }
   const { sources } = await get<{ sources: SourceStatus[] }>('sources').catch(() => ({ sources: [] }));
   show('cluster-name', cluster.cluster);
   showHealth(healthOf(cluster, sources));
   return { cluster, sources };
+}
+
+function askForKey({ message }: Error): HealthNote {
+  const title = apiKey() === null ? 'This cluster needs its API key' : 'This is not the API key of the cluster';
+  const advice = 'Enter the value of --api-key (in createNode: apiKey). It is kept until you close this tab.';
+  return { level: 'warn', title, advice: `${advice} The node says: ${message}.` };
+}
+
+function explainFailure(error: Error): HealthNote {
+  if (error instanceof ForeignResponse) {
+    const advice = `Reload the page to log in there. Check that it passes on ${NODE_URL}/v1/, and that the node runs.`;
+    return { level: 'bad', title: 'A proxy answers instead of the node', advice: `${advice} (${error.message})` };
+  }
+  const advice = `Check that it runs, or open the console of another node. (${error.message})`;
+  return { level: 'bad', title: 'This node does not answer', advice };
 }
 
 function showHealth(notes: readonly HealthNote[]): void {
@@ -99,5 +109,6 @@ byId('key').addEventListener('submit', (event) => {
   input.value = '';
   openView();
 });
+await adaptToProxyLogin();
 addEventListener('hashchange', openView);
 openView();

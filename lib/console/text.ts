@@ -1,8 +1,12 @@
 /** Builds DOM elements from untrusted text, which must neither become HTML nor reorder the text around it. */
+
 import { escapeControls } from '../base/control-characters.js';
+import { exactJson } from '../client/long-numbers.js';
+import { countOf } from './cluster.js';
 
 const JSON_STRING = /("(?:[^"\\]|\\.)*")/;
 const JSON_LENGTH_MAX = 2_000;
+const BYTES_SHOWN = 64;
 
 export type Content = Node | string;
 
@@ -23,9 +27,17 @@ export function link(href: string, text: string): HTMLElement {
   return Object.assign(element('a', element('bdi', text)), { href });
 }
 
+/** The data of a message, or the value of a key. */
+export function dataElement(data: unknown): HTMLElement {
+  if (!(data instanceof Uint8Array)) return jsonElement(data);
+  const hex = Array.from(data.subarray(0, BYTES_SHOWN), (byte) => byte.toString(16).padStart(2, '0')).join(' ');
+  const size = element('span.quiet', `${countOf(data.length, 'byte')}: `);
+  return element('span', size, element('code', data.length > BYTES_SHOWN ? `${hex} …` : hex));
+}
+
 /** Each string is isolated, because Hebrew or Arabic in one would otherwise reorder the fields after it. */
-export function jsonElement(data: unknown): HTMLElement {
-  const json = String(JSON.stringify(data));
+function jsonElement(data: unknown): HTMLElement {
+  const json = exactJson(data ?? null);
   const parts = (json.length > JSON_LENGTH_MAX ? `${json.slice(0, JSON_LENGTH_MAX)}…` : json).split(JSON_STRING);
   return element('code', ...parts.map((part) => element(part.startsWith('"') ? 'bdi' : 'span', part)));
 }

@@ -103,8 +103,9 @@ const LOWER_U = 0x75;
 const OPEN_MAP = 0x7b;
 const CLOSE_MAP = 0x7d;
 const WORDS = ['true', 'false', 'null'];
-const ESCAPED = new Set(Buffer.from('"\\/bfnrt'));
-const HEX = new Set(Buffer.from('0123456789abcdefABCDEF'));
+// not `Buffer`, because the console loads this file too
+const ESCAPED = new Set(new TextEncoder().encode('"\\/bfnrt'));
+const HEX = new Set(new TextEncoder().encode('0123456789abcdefABCDEF'));
 const SAFE_INTEGER_DIGITS = 15;
 
 /** The keys in nearly every publish, by their first byte. A new string takes several times as long to create and to use as a key. */

@@ -19,7 +19,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   index: ['base', 'wire', 'reader', 'core', 'config', 'node', 'client'],
   // If an adapter needs something that the public API lacks, add it to that API.
   adapters: ['index'],
-  // The console imports only types, except from base and wire. Its page loads the client's code from the node.
+  // From core and node, the console imports only types. Its page loads most of the client's code from the node.
   console: ['base', 'client', 'core', 'wire', 'node'],
   cli: ['base', 'wire', 'reader', 'config', 'client', 'core', 'index', 'node'],
 };

@@ -1,9 +1,12 @@
 /** The console in a real browser. */
+import { once } from 'node:events';
+import { createServer, request as forward, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
-import { createToken } from '../../lib/index.js';
+import { createNode, createToken } from '../../lib/index.js';
 import { testWithChromium } from '../needs.js';
-import { startCluster, startNode, TestSocket } from '../node/running.js';
+import { call, startCluster, startNode, TestSocket } from '../node/running.js';
 import { launch, offScreen, openPage, PHONE, readsLeftToRight } from './chromium.js';
 
 const HTML = '<img src=x onerror=alert(1)>';
@@ -125,3 +128,70 @@ testWithChromium('the console asks for the API key, and asks again before it cha
   await page.locator('#verdict', { hasText: '"ann" was kicked from "room".' }).waitFor();
   t.false((await page.content()).includes(token) || page.url().includes('sesame'));
 });
+
+async function listen(t: ExecutionContext, server: Server): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => server.close().closeAllConnections());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+testWithChromium("below an app's path, the console shows all digits, marks bytes, and follows deletions", async (t) => {
+  const server = createServer((_, response) => response.writeHead(404).end());
+  await listen(t, server);
+  const node = await createNode({ server, path: '/app/live', console: true, insecure: true });
+  t.teardown(() => node.close());
+  const body = '{"channel":"room","key":"order","data":[1234567890123456789]}';
+  await call(node, '/v1/publish', { method: 'POST', body });
+  await node.publish('room', Uint8Array.of(0, 255), { key: 'photo' });
+  const { page, errors } = await open(t, `${node.url}/console`);
+  for (const path of ['', '/', '/console/', '/console/assets/']) {
+    await page.goto(`${node.url}${path}#/channel?name=room`);
+    await page.locator('#values td').first().waitFor();
+  }
+  const shown = ['2 bytes: 00 ff', '[1234567890123456789]'];
+  const column = (id: string, n: number) => page.locator(`${id} td:nth-child(${n})`).allTextContents();
+  t.deepEqual(await column('#messages', 3), shown);
+  t.deepEqual((await column('#values', 2)).sort(), shown);
+
+  await page.check('#live');
+  await node.publish('room', 'rude', { id: 'm1' });
+  await page.getByText('"rude"').waitFor();
+  await node.publish('room', 'ruder', { replaces: 'm1' });
+  await page.getByText('edit of m1').waitFor();
+  await node.deleteMessage('room', 'm1');
+  await page.getByText('"rude"').waitFor({ state: 'detached' });
+  t.deepEqual(await column('#messages', 3), shown);
+  await node.deleteHistory('room');
+  await page.getByText('Waiting for a message.').waitFor();
+  t.deepEqual(errors, []);
+});
+
+testWithChromium(
+  "the console works behind a proxy with a prefix and a password, and names the proxy's refusal",
+  async (t) => {
+    const node = await startNode(t, { apiKey: 'open sesame', console: true });
+    let isLocked = false;
+    const proxy = createServer((request, response) => {
+      const { method, headers, url = '' } = request;
+      if (isLocked || !url.startsWith('/ops/')) return void response.writeHead(403).end();
+      if (headers.authorization !== `Basic ${btoa('ann:secret')}`)
+        return void response.writeHead(401, { 'www-authenticate': 'Basic realm="ops"' }).end();
+      const onward = forward(node.url + url.slice('/ops'.length), { method, headers }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+      );
+      request.pipe(onward.on('error', () => response.destroy()));
+    });
+    const { page } = await open(t, `http://ann:secret@${await listen(t, proxy)}/ops/console#/channel?name=room`);
+    await page.getByText('This cluster needs its API key').waitFor();
+    await page.keyboard.type('open sesame\n');
+    await page.check('#live');
+    await page.getByText('Waiting for a message.').waitFor();
+    await page.fill('#publish input', 'through the proxy');
+    await page.click('#publish button');
+    await page.click('#confirmed');
+    await page.locator('#messages', { hasText: 'through the proxy' }).waitFor();
+    isLocked = true;
+    await page.getByText('A proxy answers instead of the node').waitFor();
+    t.true(await page.isHidden('#key'));
+  },
+);

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { extname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -103,7 +103,7 @@ export class StaticFiles {
       // links in a directory's page need the slash; the location is relative, because the node may be below a path
       if (files.has(`${name}/index.html`)) return redirect(response, `./${path.split('/').at(-1)}/${search}`);
       // if the app has no start page, `/` leads to the console
-      return path === '/' && this.#hasConsolePage && redirect(response, '/console');
+      return path === '/' && this.#hasConsolePage && redirect(response, consoleFromRoot(response.req));
     }
     response.setHeader('etag', file.etag);
     response.setHeader('cache-control', 'no-cache');
@@ -143,7 +143,17 @@ async function loadConsolePage(): Promise<ReadonlyMap<string, StaticFile>> {
   const files = new Map<string, StaticFile>();
   await addDirectory(files, compiledPath('console/assets'), '/console/assets');
   const page = files.get('/console/assets/index.html');
-  return page === undefined ? files : files.set('/console', page).set('/console/', page);
+  if (page === undefined) return files;
+  // the page's links are relative, because the node may be below a path, so each of its addresses needs its own
+  for (const [path, assets] of Object.entries({ '/console': './console/assets/', '/console/': './assets/' }))
+    files.set(path, { ...page, bytes: Buffer.from(page.bytes.toString().replaceAll('="./', `="${assets}`)) });
+  return files;
+}
+
+/** A relative link. In an app's server, the root may also be requested without a slash at its end, as in `/halod`. */
+function consoleFromRoot({ originalUrl = '/' }: IncomingMessage & { readonly originalUrl?: string }): string {
+  const lastSegment = originalUrl.split('?')[0]!.split('/').at(-1);
+  return lastSegment === '' ? './console' : `./${lastSegment}/console`;
 }
 
 /**

@@ -90,7 +90,8 @@ export function channelsFrom(query: URLSearchParams): string[] {
 const RESUMED_AGE_MS = 5_000;
 
 export function credentialsFrom(request: Pick<IncomingMessage, 'headers'>, query: URLSearchParams): Credentials {
-  const bearer = bearerOf(request.headers.authorization ?? '');
+  // the console sends the first of these behind a proxy that needs the second for its own login
+  const bearer = bearerOf(String(request.headers['halod-authorization'] ?? request.headers.authorization ?? ''));
   const after = String(request.headers['last-event-id'] ?? query.get('after') ?? '');
   const isResuming = after !== '' && !isStartWord(after);
   const clientAgeMs = wholeNumber(query, 'age', AGE_MS_MAX) ?? (isResuming ? RESUMED_AGE_MS : 0);

@@ -109,9 +109,7 @@ export class Router {
       throw new HalodError('method-not-allowed', `${target.path} takes ${allowed}`);
     }
     const { method, operator, path, query = [] }: CallSpec = CALLS[name];
-    if (operator && this.#scope === 'public') {
-      throw new HalodError('not-found', `${path} is only served at the admin port of this node (--admin-port)`);
-    }
+    if (operator && this.#scope === 'public') throw onlyAtAdminPort(path);
     // a DELETE refuses every unknown parameter, because ignoring one could delete too much
     const check = method === 'DELETE' ? checkNames : this.#context.mistakes.checkNames;
     // monitoring tools may add parameters of their own to other paths, such as /metrics
@@ -141,7 +139,14 @@ export class Router {
     }
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     if (isRead && (await this.files.send(target, response))) return;
-    throw new HalodError('not-found', `there is nothing at ${target.path.slice(0, 200)}`);
+    const nothing = `there is nothing at ${target.path.slice(0, 200)}`;
+    if (/^\/console(?:\/|$)/.test(target.path) && !this.#context.options.console)
+      throw new HalodError(
+        'not-found',
+        `${nothing}, because the console is off; give createNode console: true, or start halod without --no-console`,
+      );
+    if (/^\/console\/?$/.test(target.path) && this.#scope === 'public') throw onlyAtAdminPort('/console');
+    throw new HalodError('not-found', nothing);
   }
 
   /** Identifies the caller, and charges the request to its quotas. @throws HalodError unless it is one of `callers` */
@@ -171,4 +176,11 @@ function routeOf(name: CallName, { request, response, target }: UnidentifiedCall
   const route = hello === null ? ROUTES[name] : HELLO_ROUTES.get(hello);
   if (route === undefined) throw new HalodError('bad-request', 'hello must be node or user');
   return route;
+}
+
+function onlyAtAdminPort(path: string): HalodError {
+  return new HalodError(
+    'not-found',
+    `${path} is only served at the admin port of this node (--admin-port) (in createNode: adminPort)`,
+  );
 }

@@ -74,6 +74,7 @@ test('every module that the client imports is served', async (t) => {
 test('a node with `console: false` serves no console', async (t) => {
   const node = await startNode(t, { console: false });
   for (const path of ['/console', '/console/client/index.js', '/']) t.is((await call(node, path)).status, 404);
+  t.regex((await call(node, '/console')).body.error.message, /the console is off; give createNode console: true/);
 });
 
 test('a directory of assets is served, and no other files', async (t) => {

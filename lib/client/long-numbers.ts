@@ -1,11 +1,11 @@
 /**
- * Keeps all digits of the numbers in messages that a command prints. JSON.parse rounds long
+ * Keeps all digits of the numbers in messages that a command or the console shows. JSON.parse rounds long
  * numbers, so these pass through it as marked strings.
  */
-import { randomUUID } from 'node:crypto';
 import { replaceTokens } from '../wire/json.js';
 
-const MARK = randomUUID();
+/** Not `randomUUID`, which pages without TLS lack. */
+const MARK = `${crypto.getRandomValues(new Uint32Array(4)).join('-')}:`;
 const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');
 /** Matches every number that a double may not represent exactly. No field of the protocol itself has such a value. */
 const LONG = /[\d.]{16}|[eE][+-]?\d{3}/;
