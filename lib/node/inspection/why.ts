@@ -62,10 +62,12 @@ function whyAbsent(facts: Facts): Verdict {
 function whyNotSubscribed(facts: Facts): Verdict {
   const { user, connections, events, channel, now } = facts;
   const currentRefusal = connections.find(({ refusal }) => refusal !== null)?.refusal;
-  if (currentRefusal) return refused(facts, currentRefusal, '');
   const connectedAt = now - Math.max(...connections.map(({ ageMs }) => ageMs));
   // the clocks of nodes differ, and a stream may be refused just before another one opens
   const logged = events.find((event) => isRefusalOf(channel, event) && event.time > connectedAt - RECENT_MS);
+  // a Centrifugo client may bring a token for the channel, and then the rights of its connection are not the cause
+  if (currentRefusal && !logged?.message.startsWith("the subscription's token"))
+    return refused(facts, currentRefusal, '');
   if (logged !== undefined) return refused(facts, logged.message, ` ${ago(facts, logged.time)}`);
   const others = [...new Set(connections.flatMap(({ channels }) => channels))].filter((name) => name !== `@${user}`);
   const more = others.length > CHANNELS_NAMED ? ` and ${others.length - CHANNELS_NAMED} more` : '';

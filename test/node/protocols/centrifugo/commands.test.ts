@@ -307,7 +307,8 @@ test("the client, the log and `why` say what is wrong with a subscription's toke
   const { error } = await client.ask({
     subscribe: { channel: 'a', token: await sign({ channel: 'a', exp: undefined }) },
   });
-  for (const text of [error!.message, await warned]) t.regex(String(text), /it has no exp/);
+  const why = await call(node, '/v1/why?user=ann&channel=a', { headers: { authorization: `Bearer ${SECRET}!` } });
+  for (const text of [error!.message, await warned, why.body.message]) t.regex(String(text), /it has no exp/);
 });
 
 test('a client that renews a subscription with an expired token is made to connect again', async (t) => {
