@@ -144,6 +144,7 @@ export class Core {
     const restored = this.channels.restore(records, now, damage);
     // history from disk shows that the cluster began before this process, at an unknown time (0)
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
+    this.#parts.patterns.onRestored();
     return restored;
   }
 

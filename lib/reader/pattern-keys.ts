@@ -44,11 +44,11 @@ export class PatternKeys {
 
   /** Applies the changes in a page, and reads again the channels whose values a gap or a deletion may have changed. */
   async follow(page: PageAnswer): Promise<void> {
+    // a gap without a channel may concern any of them, and may set the position back
+    if (page.gaps?.some(({ channel }) => channel === '')) return this.load();
     if (comparePositions(page.position, this.position) <= 0) return;
     const items = itemsOf(page).filter(({ position }) => comparePositions(position, this.position) > 0);
     const stale = [...new Set(items.filter((item) => this.#needsReload(item)).map(({ channel }) => channel))];
-    // a gap without a channel may concern any of them
-    if (stale.includes('')) return this.load();
     const loaded: WireMessage[][] = [];
     try {
       for (let i = 0; i < stale.length; i += LOADS_AT_ONCE) {

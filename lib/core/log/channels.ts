@@ -33,6 +33,7 @@ import { Eviction } from './retention/eviction.js';
 import { LimitChanges } from './retention/limit-changes.js';
 import { Retention } from './retention/retention.js';
 import { WorkRelease } from './retention/work-release.js';
+import { STAMPS_AHEAD_MS_MAX } from './storage/closed-stamps.js';
 import { SlotRound } from './storage/slot-round.js';
 import { ChannelStore } from './storage/store.js';
 
@@ -50,9 +51,6 @@ const APPENDS_PER_FLUSH = 64;
  * then history may take this many times its memory.
  */
 const RESTORE_MEMORY_FACTOR = 1.5;
-
-/** A wrong clock may have put stamps into the future, but only a faulty peer asks for one beyond ten years. */
-const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
 
 const LEASE_LOST_WARNING =
   'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
@@ -280,6 +278,11 @@ export class Channels {
     this.#takeover.prioritize(slot, now);
   }
 
+  /** Finishes a takeover in progress without rests, because a pattern needs all slots. */
+  prioritizeAll(now: number): void {
+    this.#takeover.prioritizeAll(now);
+  }
+
   /**
    * Whether this node can tell readers what the channel holds and where it ends. A new owner must first receive and deliver what
    * earlier owners stored, which may have been acknowledged. An owner without its lease may have been replaced.
@@ -307,11 +310,17 @@ export class Channels {
   /** Call it when the notes about late or lost entries (`store.closed.notes`) have changed. */
   writeNotes(): void {
     noteLossIfUnrepairable(this.store, this.copies, this.#ports.slices.now);
-    this.#journal?.onNotesChanged();
+    this.#journal?.onNotesChanged(this.store.closed.notes);
   }
 
   writeHold(hold: Hold): void {
     this.#journal?.onHoldChanged(hold);
+  }
+
+  /** Writes only these notes, and returns once they outlive this process. */
+  writeNotesNow(notes: ReadonlyMap<string, number>): void {
+    this.#journal?.onNotesChanged(notes);
+    this.#journal?.flush();
   }
 
   /** The lowest stamp of a publish that waits for its commit; infinity if none does. */

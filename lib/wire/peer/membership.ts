@@ -151,7 +151,7 @@ function partBits(value: unknown): number {
   return bits;
 }
 
-function nodeId(value: unknown): NodeId {
+export function nodeId(value: unknown): NodeId {
   if (typeof value !== 'string' || !ID.test(value)) fail('not a node id');
   return value as NodeId;
 }

@@ -3,6 +3,7 @@
  * repeats. Any request may be answered with a refusal. `iteration` is the digest of the sender's table: a node with another table refuses.
  * A stream reads the chosen channels from all their owners. A place is a (stamp, rank) in the order of its items.
  */
+
 import { ERRORS, type ErrorCode } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { bool, bytes, list, text, uint } from './fields.js';
@@ -17,13 +18,17 @@ import {
   optional,
   record,
   textUpTo,
+  type ValueOf,
 } from './layouts.js';
+import { nodeId } from './membership.js';
 import { type PatternItem, packItems, unpackItems } from './pattern-items.js';
 import { NOTE_NAME_BYTES_MAX, type Note } from './push.js';
 
 export const PATTERNS_FROM = 160;
 /** Nodes of this wire version or a later one know these messages. */
 export const WIRE_WITH_PATTERNS = 3;
+export const WIRE_WITH_RELAY = 4;
+export const WIRE_WITH_LATE_PLACES = 4;
 /** Earlier nodes ignore the optional fields of the messages about groups. */
 export const WIRE_WITH_RENEWALS = 4;
 
@@ -44,6 +49,10 @@ const whenFull = optional(indexIn(['drop', 'refuse'] as const));
 /** What a worker says about itself (`WorkerTerms`); '' and 0 where it says nothing. */
 const worker = optional(record({ id: textUpTo(36), leaseMs: uint, concurrency: uint }));
 
+/** An entry that arrived late: its `own` place, the `place` for readers that had passed that, and the stamp at which it was known. */
+const latePlace = record({ own: place, place, knownAt: uint });
+export type LatePlace = ValueOf<typeof latePlace>;
+
 const items: Field<readonly PatternItem[]> = { read: (value) => unpackItems(bytes(value)), write: packItems };
 
 const note: Field<Note> = {
@@ -62,7 +71,15 @@ const MESSAGES = {
    */
   'pattern-pull': [
     161,
-    { ...tableRequest, stream: uint, opening: nullable(record({ choice, after: uint })), closeAt: uint, limit: uint },
+    {
+      ...tableRequest,
+      stream: uint,
+      opening: nullable(record({ choice, after: uint })),
+      closeAt: uint,
+      limit: uint,
+      /** With it, an `opening` in a later round rewinds the stream of this name, to `mergedUpTo` at the earliest. */
+      progress: optional(record({ name: shortText, round: uint, mergedUpTo: uint })),
+    },
   ],
   'pattern-page': [
     162,
@@ -80,6 +97,8 @@ const MESSAGES = {
       deletions: items,
       /** The original places of entries that arrived late. Those entries are sent at later places instead. */
       supersededPlaces: listOf(place),
+      /** Replaces `supersededPlaces` if the pull had `progress`. Further places will be known after `closedUpTo`. */
+      late: optional(record({ closedUpTo: uint, places: listOf(latePlace) })),
     },
   ],
   /** The stream has a new item. */
@@ -92,8 +111,10 @@ const MESSAGES = {
   'pattern-list': [167, { ...tableRequest, choice, fromSlot: uint }],
   /** The answer to `pattern-list`: all such channels that the sender owns, up to but excluding the slot `toSlot`. */
   'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
-  /** All notes of the sender: named stamps that record late entries (core/features/patterns/notes.ts). */
-  'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax) }],
+  /** Named stamps that record late and lost entries (core/features/patterns/notes.ts). `isStarting`: see rollbacks.ts there. */
+  'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax), isStarting: flag }],
+  /** Any other of these messages, on its way round a broken link. */
+  'pattern-relay': [179, { from: nodeId, to: nodeId, message: (value: unknown) => list(value) }],
 
   /** Creates the group, which then reads what follows the place `after`. */
   'group-put': [170, { ...groupRequest, choice, leaseMs: uint, after: place, whenFull }],

@@ -9,12 +9,14 @@ export interface PatternPlace {
   readonly stamp: number;
   /** Orders the entries that have the same stamp. It is usually their slot. */
   readonly rank: number;
-  /** If the reader is still owed a gap for entries before this place: the name of the stream that will deliver the gap. */
+  /** Rarely present: the reader's horizon (`horizonOf`), the name of a stream (`streamOf`), or both in this order. */
   readonly via?: string | undefined;
 }
 
 const RANK_MAX = 0xf_ffff;
 
+/** A horizon has exactly 11 digits. The name of a stream has 13 to 21 characters, or is shorter than a horizon. */
+const HORIZON = /^[0-9a-z]{11}(?=$|.{13})/;
 const POSITION = /^m~([0-9a-z]{1,11})(?:\.([0-9a-z]{1,4}))?(?:~([\w-]{1,32}))?$/;
 
 /** The place after all entries with this stamp. */
@@ -24,6 +26,21 @@ export function placeAfter(stamp: number): PatternPlace {
 
 export function comparePlaces(a: PatternPlace, b: PatternPlace): number {
   return a.stamp - b.stamp || a.rank - b.rank;
+}
+
+/** If the reader is still owed a gap for entries before this place: the name of the stream that will deliver the gap. */
+export function streamOf({ via }: PatternPlace): string | undefined {
+  return via?.replace(HORIZON, '') || undefined;
+}
+
+/** The reader gets the late entries that were known by this stamp at their own places; 0 if there are none. */
+export function horizonOf({ via }: PatternPlace): number {
+  return via === undefined ? 0 : Number.parseInt(HORIZON.exec(via)?.[0] ?? '0', 36);
+}
+
+export function withHorizon<P extends PatternPlace>(place: P, horizon: number): P {
+  if (place.stamp > horizon) return place;
+  return { ...place, via: horizon.toString(36).padStart(11, '0') + (streamOf(place) ?? '') };
 }
 
 export function formatPlace({ stamp, rank, via }: PatternPlace): string {

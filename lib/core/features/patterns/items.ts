@@ -10,7 +10,12 @@ import type { ChannelStore } from '../../log/storage/store.js';
 const ITEM_BYTES = 400;
 const SLOTS_MAX = 0x1_0000;
 /** An entry at its own stamp has its slot as its rank. Other items add one of these, so that no two have the same place. */
-export const RANKS = { notStored: SLOTS_MAX, late: 2 * SLOTS_MAX, ofAll: 3 * SLOTS_MAX } as const;
+export const RANKS = {
+  notStored: SLOTS_MAX,
+  late: 2 * SLOTS_MAX,
+  ofAll: 3 * SLOTS_MAX,
+  rollback: 4 * SLOTS_MAX,
+} as const;
 
 /** The channel of a gap that concerns all channels of a pattern. */
 export const ALL_CHANNELS = '';
@@ -46,4 +51,9 @@ export function entryOf(item: PatternItem): Entry | undefined {
 
 export function bytesOfItem(item: PatternItem): number {
   return ITEM_BYTES + 2 * item.length;
+}
+
+/** Workers get the stored messages that users and apps have published. */
+export function isWork({ kind, isNull, isRepeat }: EntryReader): boolean {
+  return !isRepeat && (kind === undefined || (kind === 'end' && !isNull));
 }

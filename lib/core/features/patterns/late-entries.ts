@@ -1,103 +1,189 @@
 /**
  * On the owner: entries that arrive from a returning node after this node has closed their stamps, that is, has promised readers that no
- * more entries come up to there. So each entry gets a new, later place (position in the pattern's order). All owners are asked for each
- * page, so this also works for slots that this node only copies.
+ * more entries come up to there. Each gets a second, later place for the readers that have passed its own (late-places.ts). All owners are
+ * asked for each page, so this also works for slots that this node only copies. A note lets any later owner of the slot do the same.
  */
 
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import { type LatePlace, WIRE_WITH_LATE_PLACES } from '../../../wire/peer/patterns.js';
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
-import type { Copies } from '../../log/replication/copies.js';
+import { hashText } from '../../cluster/membership/hash.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
-import { ALL_CHANNELS, fieldsOf, RANKS, slotOfPlace, storedItem } from './items.js';
-import type { PatternNotes } from './notes.js';
+import { fieldsOf, RANKS, slotOfPlace, storedItem } from './items.js';
+import type { NoteParts, PatternNotes } from './notes.js';
+import type { PatternRequests } from './requests.js';
 import type { Selection } from './selection.js';
 
+/** `placed <slot> <hash of the channel> <own stamp> <later stamp>`, with the stamp at which the entry was known. */
+const PLACED = 'placed';
+/** `late <node> <generation>`: up to this stamp, that process has given places that are in no note. */
+const LATE = 'late';
+/** All owners together write about this many `placed` notes. */
+const NOTES_MAX = 400;
 /** Beyond this number, the oldest become one gap for all channels. */
 const RECORDS_MAX = 10_000;
 
-interface LateRecord {
-  /** The place at which readers get the entry. */
-  readonly place: PatternPlace;
-  readonly channel: string;
-  /** The place that the entry's own stamp gives it; null if entries are missing, so that readers get a gap. */
-  readonly supersededPlace: PatternPlace | null;
+interface LateRecord extends Omit<LatePlace, 'own'> {
+  /** Null if entries are missing, so that all readers get a gap. */
+  readonly own: PatternPlace | null;
+  /** A record from a note has the hash of the name, until this node has found the channel. */
+  channel: string | number;
+  /** `private`: only this process knows it. `shared`: it has written a note. `adopted`: another process has. */
+  readonly origin: 'private' | 'shared' | 'adopted';
 }
 
+const hashOf = (channel: string): number => hashText(channel, 0) >>> 0;
+
 export class LateEntries {
+  readonly #parts: NoteParts;
   readonly #store: ChannelStore;
-  readonly #copies: Copies;
+  readonly #requests: PatternRequests;
   readonly #notes: PatternNotes;
   #records: LateRecord[] = [];
+  /** The records that have a note, by its name without the kind. */
+  readonly #noted = new Map<string, LateRecord>();
+  #sharedCount = 0;
+  /** Entries that have arrived before this process knew which slots the previous one had closed. */
+  readonly #undecided: { readonly channel: Channel; readonly stamp: number }[] = [];
 
-  constructor(store: ChannelStore, copies: Copies, notes: PatternNotes) {
+  constructor(parts: NoteParts, requests: PatternRequests, notes: PatternNotes) {
+    this.#parts = parts;
+    this.#store = parts.channels.store;
+    this.#requests = requests;
     this.#notes = notes;
-    this.#store = store;
-    this.#copies = copies;
   }
 
   /** `address` is that of the late entry. It is undefined if retention had removed the late entries before they could arrive. */
-  add(channel: Channel, address: number | undefined, now: number): void {
+  add(channel: Channel, address: number | undefined): void {
     const { entries, closed } = this.#store;
     const rank = channel.slot.number;
-    const supersededPlace = address === undefined ? null : { stamp: entries.stampOf(address), rank };
+    const own = address === undefined ? null : { stamp: entries.stampOf(address), rank };
+    if (closed.isAssumed) return this.#decideLater(channel, own?.stamp ?? 0);
     // readers have the original of a duplicate, unless they changed sides during a partition, and then they get a gap
     if (address !== undefined && entries.at(address).isDuplicate) return;
     // if the publisher has retried the message at this node, readers have already received it at the retry's place
     const others = address === undefined ? [] : channel.otherEntriesOf(address);
-    const retry = others.find((other) => entries.stampOf(other) > supersededPlace!.stamp);
-    const isInTime = supersededPlace !== null && supersededPlace.stamp > closed.of(rank);
+    const retry = others.find((other) => entries.stampOf(other) > own!.stamp);
+    const isInTime = own !== null && own.stamp > closed.of(rank);
     if (isInTime && retry === undefined) return;
+    const knownAt = this.#notes.takeStamp();
     const place =
-      retry === undefined
-        ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + RANKS.late }
-        : { stamp: entries.stampOf(retry), rank };
-    this.#records.push({ place, channel: channel.name, supersededPlace });
-    this.#notes.onLate(place.stamp);
+      retry === undefined ? { stamp: knownAt, rank: rank + RANKS.late } : { stamp: entries.stampOf(retry), rank };
+    const record = { own, place, knownAt, channel: channel.name };
+    if (own === null || !this.#canShare(place)) return this.#addPrivate({ ...record, origin: 'private' });
+    const name = `${rank} ${hashOf(channel.name)} ${own.stamp} ${place.stamp}`;
+    this.#noted.set(name, { ...record, origin: 'shared' });
+    this.#sharedCount++;
+    this.#notes.raise(`${PLACED} ${name}`, knownAt);
+  }
+
+  #decideLater(channel: Channel, stamp: number): void {
+    if (this.#undecided.length < RECORDS_MAX) this.#undecided.push({ channel, stamp });
+    else this.#notes.addGap();
+  }
+
+  placeUndecided(): void {
+    const { entries, closed } = this.#store;
+    for (const { channel, stamp } of this.#undecided.splice(0))
+      if (closed.of(channel.slot.number) > 0) this.add(channel, [...entries.between(channel, stamp, stamp)][0]);
+  }
+
+  /** Until the note has reached the slot's owner, readers must get the entry from this node. */
+  #canShare(place: PatternPlace): boolean {
+    const { self, network, health, slices } = this.#parts;
+    const owners = this.#requests.owners();
+    if (this.#noted.size >= NOTES_MAX || this.#sharedCount >= NOTES_MAX / owners.length) return false;
+    const areUpgraded = owners.every((id) => id === self || (network.wireOf(id) ?? 0) >= WIRE_WITH_LATE_PLACES);
+    return areUpgraded && owners.includes(self) && health.lease.isValid(slices.now) && this.#isHolderOf(place);
+  }
+
+  #addPrivate(record: LateRecord): void {
+    this.#records.push(record);
+    this.#notes.raise(`${LATE} ${this.#notes.processOf(this.#parts.self)}`, record.place.stamp);
     if (this.#records.length < RECORDS_MAX) return;
-    const dropped = this.#records.splice(0, RECORDS_MAX / 2);
-    const stamp = Math.max(...dropped.map((record) => record.place.stamp));
-    this.#records.unshift({ place: { stamp, rank: RANKS.ofAll }, channel: ALL_CHANNELS, supersededPlace: null });
+    this.#notes.addGap(Math.max(...this.#records.splice(0, RECORDS_MAX / 2).map(({ place }) => place.stamp)));
   }
 
-  /** The items with stamps above `after` and up to `upTo`, and the superseded places of all that follow `after`. */
-  between(
-    selection: Selection,
-    after: number,
-    upTo: number,
-  ): { items: PatternItem[]; supersededPlaces: PatternPlace[] } {
-    const records = this.#records
-      .filter(({ place, channel }) => place.stamp > after && (channel === ALL_CHANNELS || selection.includes(channel)))
-      // a node that no longer holds the slot receives no deletions, so it can only report a gap
-      .map((record) => (this.#isHolderOf(record) ? record : { ...record, supersededPlace: null }));
-    return {
-      items: records.filter(({ place }) => place.stamp <= upTo).flatMap((record) => this.#itemsOf(record)),
-      supersededPlaces: records.flatMap(({ supersededPlace }) => supersededPlace ?? []),
-    };
+  /** Call it when notes have come from a peer or from the journal. */
+  adoptNotes(): void {
+    for (const [name, knownAt] of this.#notes.ofKind(PLACED)) {
+      if (this.#noted.has(name) || !/^\d+ \d+ \d+ \d+$/.test(name)) continue;
+      const [rank, channel, ownStamp, stamp] = name.split(' ').map(Number) as [number, number, number, number];
+      if (rank >= this.#store.options.slots || ownStamp >= stamp || stamp > knownAt) continue;
+      const place = { stamp, rank: stamp === knownAt ? rank + RANKS.late : rank };
+      this.#noted.set(name, { own: { stamp: ownStamp, rank }, place, knownAt, channel, origin: 'adopted' });
+    }
   }
 
-  #isHolderOf({ place }: LateRecord): boolean {
-    return this.#copies.isHolder(this.#copies.self.id, slotOfPlace(place));
+  /** Only owners are asked for pages, so a reader would miss the private records of any other process. */
+  onRead(): void {
+    const notes = this.#notes;
+    const isOwner = (process: string): boolean => this.#requests.owners().some((id) => notes.processOf(id) === process);
+    for (const [process, upTo] of notes.ofKind(LATE))
+      if (upTo > notes.missedUpTo && !isOwner(process)) notes.addGap(upTo);
   }
 
-  #itemsOf({ place, channel: name, supersededPlace }: LateRecord): PatternItem[] {
+  /** The items with stamps above `after` and up to `upTo`, and the places of all entries that were not known by `after`. */
+  between(selection: Selection, after: number, upTo: number): { items: PatternItem[]; places: LatePlace[] } {
+    const items: PatternItem[] = [];
+    const places: LatePlace[] = [];
+    const isInPage = ({ stamp }: PatternPlace): boolean => stamp > after && stamp <= upTo;
+    for (const records of [this.#records, this.#noted.values()]) {
+      for (const record of records) {
+        const { place, knownAt } = record;
+        const name = knownAt > after ? this.#channelIfServed(record) : undefined;
+        if (name === undefined || !selection.includes(name)) continue;
+        // a node that no longer holds the slot receives no deletions, so it can only report a gap
+        const own = this.#isHolderOf(place) ? record.own : null;
+        if (own !== null) places.push({ own, place, knownAt });
+        if (own !== null && isInPage(own)) items.push(...this.#itemsAt(own, name, own));
+        if (isInPage(place)) items.push(...this.#itemsAt(place, name, own));
+      }
+    }
+    return { items, places };
+  }
+
+  /** The name of the record's channel; undefined if this node leaves the record to the slot's owner. */
+  #channelIfServed(record: LateRecord): string | undefined {
+    const { channel, place, origin } = record;
+    const slot = slotOfPlace(place);
+    if (origin === 'shared' && !this.#isHolderOf(place)) return undefined;
+    if (origin === 'adopted' && !this.#parts.channels.serves(slot)) return undefined;
+    if (typeof channel === 'string') return channel;
+    const found = [...(this.#store.findSlot(slot)?.channels ?? [])].find(({ name }) => hashOf(name) === channel);
+    if (found !== undefined) record.channel = found.name;
+    return found?.name;
+  }
+
+  #isHolderOf(place: PatternPlace): boolean {
+    return this.#parts.channels.copies.isHolder(this.#parts.self, slotOfPlace(place));
+  }
+
+  #itemsAt(place: PatternPlace, name: string, own: PatternPlace | null): PatternItem[] {
     const store = this.#store;
     const channel = store.channel(name);
-    const isRetry = place.rank < RANKS.late;
-    const [address] =
-      channel && supersededPlace ? store.entries.between(channel, supersededPlace.stamp, supersededPlace.stamp) : [];
-    // if a retry has been removed, the channel's owner reports the gap
-    if (address === undefined)
-      return isRetry ? [] : [gapItem(place.stamp, place.rank, name, channel?.removalReason ?? 'size')];
+    const isInHistory = place.rank < RANKS.late;
+    const [address] = channel && own ? store.entries.between(channel, own.stamp, own.stamp) : [];
+    if (address === undefined) {
+      // a gap at a place in the history is reported by the channel's owner
+      if (isInHistory) return [];
+      const isRemoved = channel !== undefined && channel.removedStamp >= (own?.stamp ?? 1);
+      return [gapItem(place.stamp, place.rank, name, isRemoved ? channel.removalReason : 'unknown')];
+    }
     const item = storedItem(store, channel!, address, place);
     if (item === null) return [];
-    if (isRetry || !fieldsOf(item)!.isDeletion) return [item];
+    if (isInHistory || !fieldsOf(item)!.isDeletion) return [item];
     // a reader would apply a late deletion to the newer messages that it has, so it gets a gap first
     return [gapItem(place.stamp, slotOfPlace(place) + RANKS.notStored, name, 'reset'), item];
   }
 
   trimBefore(oldest: number): void {
-    if (this.#records.length > 0 && this.#records[0]!.place.stamp < oldest)
-      this.#records = this.#records.filter(({ place }) => place.stamp >= oldest);
+    this.#records = this.#records.filter(({ knownAt }) => knownAt >= oldest);
+    for (const [name, { origin }] of this.#noted) {
+      if (this.#notes.stampOf(`${PLACED} ${name}`) > 0) continue;
+      this.#noted.delete(name);
+      if (origin === 'shared') this.#sharedCount--;
+    }
   }
 }

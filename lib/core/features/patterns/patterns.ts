@@ -5,14 +5,15 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage } from '../../../wire/peer/patterns.js';
-import { type NoteParts, PatternNotes } from './notes.js';
+import { answerQuestion } from './answers.js';
+import { StampCloser } from './closer.js';
+import type { NoteParts } from './notes.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
 import { PatternReads, type ReadParts } from './reads.js';
 import { type PatternReply, PatternRequests } from './requests.js';
-import { PatternScans, type ScanParts } from './scans.js';
+import { PatternScans } from './scans.js';
 
 type PatternParts = NoteParts &
-  ScanParts &
   ReadParts &
   QuestionParts & {
     /** Requests about groups belong to the same family of messages. */
@@ -27,19 +28,29 @@ export class Patterns {
   readonly questions: PatternQuestions;
   readonly requests: PatternRequests;
   readonly #parts: PatternParts;
-  readonly #notes: PatternNotes;
+  readonly #closer: StampCloser;
 
   constructor(parts: PatternParts) {
     this.#parts = parts;
     const requests = new PatternRequests(parts, (message) => this.onMessage(parts.self, message));
     this.requests = requests;
-    this.#notes = new PatternNotes(parts, requests);
-    this.scans = new PatternScans(parts, requests, this.#notes);
+    this.#closer = new StampCloser(parts, requests);
+    this.scans = new PatternScans(parts, requests, this.#closer);
     this.reads = new PatternReads(parts, requests, this.scans);
     this.questions = new PatternQuestions(parts, requests);
   }
 
   onMessage(from: NodeId, m: PatternMessage): void {
+    const { relay } = this.requests;
+    if (m.type !== 'pattern-relay') {
+      relay.onDirectMessage(from);
+      return this.#dispatch(from, m);
+    }
+    const enclosed = relay.open(from, m);
+    if (enclosed !== null && enclosed.type !== 'pattern-relay') this.#dispatch(m.from, enclosed);
+  }
+
+  #dispatch(from: NodeId, m: Exclude<PatternMessage, { type: 'pattern-relay' }>): void {
     switch (m.type) {
       case 'pattern-pull':
         return this.scans.onPull(from, m);
@@ -47,9 +58,9 @@ export class Patterns {
         return this.scans.onClose(from, m.stream);
       case 'pattern-count':
       case 'pattern-list':
-        return this.scans.onQuestion(from, m);
+        return this.#parts.slices.start(answerQuestion(this.#parts, m, this.requests.replyTo(from, m.req)));
       case 'pattern-notes':
-        return this.#notes.onNotes(m.notes);
+        return this.#closer.onNotes(m);
       case 'pattern-wake':
         return this.reads.onWake(m.stream);
       case 'group-put':
@@ -57,6 +68,7 @@ export class Patterns {
       case 'group-next':
       case 'group-ack':
       case 'group-status':
+        this.#parts.channels.prioritizeAll(this.#parts.slices.now);
         return this.#parts.groups.onRequest(m, this.requests.replyTo(from, m.req));
       case 'pattern-refusal':
       case 'pattern-page':
@@ -69,16 +81,21 @@ export class Patterns {
     }
   }
 
+  /** The journal has been read. */
+  onRestored(): void {
+    this.#closer.onRestored();
+  }
+
   onTable(): void {
-    this.#notes.sendAgain();
-    this.scans.endStreams();
-    this.reads.closeStreams();
+    this.#closer.onTable();
+    this.scans.onTable();
+    this.reads.onTable();
   }
 
   /** Frames to and from the peer may be lost, or it has failed. */
   onPeerReset(peer: NodeId): void {
-    this.#notes.sendAgain();
-    this.scans.endStreams(peer);
-    if (this.requests.owners().includes(peer)) this.reads.closeStreams();
+    this.#closer.notes.sendAgain([peer]);
+    this.scans.onPeerReset(peer);
+    if (this.requests.owners().includes(peer)) this.reads.wakeAll();
   }
 }

@@ -9,7 +9,7 @@ import { type ErrorBody, HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
-import type { PatternItem } from '../../../wire/peer/pattern-items.js';
+import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import {
   comparePlaces,
@@ -17,8 +17,10 @@ import {
   type PatternPlace,
   parsePlace,
   placeAfter,
+  streamOf,
 } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
+import type { Channels } from '../../log/channels.js';
 import { assert } from '../../runtime/errors.js';
 import { FairShares } from '../../runtime/memory/fair-shares.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
@@ -40,8 +42,13 @@ const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
 /** A round costs a frame to and from every node. So once `readers` reads have waited for a stream together, it gets one round per `everyMs`, after a `burst`. */
 const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
-/** A position further in the future than this cannot come from this cluster. */
-const CLOCKS_DIFFER_MS = 60_000;
+/** A position that is further ahead of all closed stamps was given out before the cluster lost its history and its clock went back. */
+const CLOCKS_DIFFER = 1_000 * STAMPS_PER_MS;
+/** A position that is a year ahead cannot come from this cluster. */
+const AHEAD_MAX = 365 * 86_400_000 * STAMPS_PER_MS;
+const HEALTH_CHECK_MS = 500;
+/** The reads of a pattern fail if its streams have finished no round for this long. That is longer than it takes to replace a silent owner. */
+const STALLED_MS = 7_000;
 /** The lowest stamp after which a stream can begin, because 0 is `FROM_NOW`. */
 const START = placeAfter(1);
 const APP_USER = '';
@@ -60,6 +67,8 @@ export interface PatternQuery {
   readonly waitMs: number;
   /** Other readers are not likely to want the same items, so none are kept for them. */
   readonly isSoleReader?: boolean;
+  /** For a reader that looks for items which it has had: the position that it had reached. Late entries up to it come at both their places. */
+  readonly rereadUpTo?: PatternPlace | undefined;
   /** A stream that is opened for this read counts for this user. Absent for the app. */
   readonly user?: string;
 }
@@ -74,6 +83,7 @@ export interface PatternPage {
 
 export interface ReadParts extends RequestParts {
   readonly clock: ClusterClock;
+  readonly channels: Pick<Channels, 'store'>;
 }
 
 interface Read {
@@ -82,6 +92,9 @@ interface Read {
   readonly isNow: boolean;
   readonly isStart: boolean;
   readonly isSoleReader: boolean;
+  /** The reader follows new messages, rather than asking once for what is stored. */
+  readonly isFollowing: boolean;
+  readonly rereadUpTo: PatternPlace | undefined;
   readonly user: string;
   /** The id of the last stream that was opened before this read began to wait for a stream. */
   lastStreamId: number;
@@ -115,6 +128,8 @@ interface SelectionReads {
   readonly parked: Set<Read>;
   /** Checks the deadlines of the reads and streams. Invariant: it is set for as long as these readers are in `#readers`. */
   readonly check: Timer;
+  /** When the first round since the last successful one began; null if none has. */
+  pullingSince: number | null;
 }
 
 export class PatternReads {
@@ -137,16 +152,22 @@ export class PatternReads {
     this.#parts = parts;
     this.#requests = requests;
     this.#serveDue = parts.slices.job(() => this.#serveAll());
+    parts.timers.every(
+      HEALTH_CHECK_MS,
+      (now) => this.#checkHealth(now),
+      () => this.#readers.size > 0,
+    );
   }
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   read(
-    { choice, after, limit, waitMs, isSoleReader = false, user = APP_USER }: PatternQuery,
+    { choice, after, limit, waitMs, rereadUpTo, isSoleReader = false, user = APP_USER }: PatternQuery,
     answer: ResultCallback<PatternPage>,
   ): () => void {
     const { now } = this.#parts.slices;
     const place = placeOf(after);
-    if (place !== null && place.stamp / STAMPS_PER_MS > this.#parts.clock.at(now) + CLOCKS_DIFFER_MS)
+    const { store } = this.#parts.channels;
+    if (place !== null && place.stamp > Math.max(store.stampAt(now), store.closed.floor) + AHEAD_MAX)
       throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
     const readers = this.#readersOf(new Selection(choice));
     const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
@@ -157,6 +178,8 @@ export class PatternReads {
       isNow: place === null,
       isStart: place === START,
       isSoleReader,
+      isFollowing: isSoleReader || waitMs > 0,
+      rereadUpTo,
       user,
       lastStreamId: this.#lastStreamId,
       limit,
@@ -179,6 +202,7 @@ export class PatternReads {
       selection,
       served: new Set(),
       parked: new Set(),
+      pullingSince: null,
       check: this.#parts.timers.create((now) => this.#endExpired(readers, now)),
     };
     this.#readers.set(selection.key, readers);
@@ -192,20 +216,52 @@ export class PatternReads {
     this.#schedule(served.readers);
   }
 
-  /** A table or a link has changed, so the owners have ended the streams. Their reads get new ones. */
-  closeStreams(): void {
+  /** A `pattern-wake` may have been lost. */
+  wakeAll(): void {
+    for (const id of this.#served.keys()) this.onWake(id);
+  }
+
+  onTable(): void {
     for (const served of this.#served.values()) {
-      this.#close(served);
+      this.#rewind(served);
       this.#schedule(served.readers);
     }
   }
 
+  #rewind(served: ServedStream): void {
+    if (served.stream.roundsDone === 0) this.#close(served);
+    else served.stream.rewind();
+  }
+
   #onRoundEnded(served: ServedStream, error: ErrorBody | null): void {
-    const { readers } = served;
-    if (error === null) return this.#schedule(readers);
-    if (error.code !== ASK_AGAIN.code) failAll(served.reads, error);
-    this.#close(served);
-    this.#parts.timers.after(RETRY_MS, () => this.#schedule(readers));
+    const { readers, stream } = served;
+    const mustPause = error !== null && stream.isOpening;
+    if (error === null) readers.pullingSince = null;
+    else if (error.code === ASK_AGAIN.code) this.#rewind(served);
+    else {
+      failAll(served.reads, error);
+      this.#close(served);
+    }
+    if (mustPause) this.#parts.timers.after(RETRY_MS, () => this.#schedule(readers));
+    else this.#schedule(readers);
+  }
+
+  /** Waiting reads must learn of an outage, and must not depend on a relayed `pattern-wake`. */
+  #checkHealth(now: number): void {
+    if (this.#readers.size === 0) return;
+    const { health, network } = this.#parts;
+    if (health.outage !== null || this.#requests.owners().some((id) => network.isUnreachable(id))) this.wakeAll();
+    for (const readers of this.#readers.values()) {
+      if (readers.pullingSince === null || now - readers.pullingSince < STALLED_MS) continue;
+      readers.pullingSince = now;
+      for (const reads of readsOf(readers)) failAll(reads, this.#silenceError());
+    }
+  }
+
+  /** Why the owners have not answered in time. */
+  #silenceError(): ErrorBody {
+    const errors = this.#requests.owners().flatMap((id) => this.#parts.health.whyCannotReach(id) ?? []);
+    return errors[0]?.toBody() ?? NO_ANSWER;
   }
 
   /** The work waits for the end of the turn, so that readers which come together begin one stream. */
@@ -219,6 +275,7 @@ export class PatternReads {
       this.#due.delete(readers);
       const refusal = this.#isStopped ? STOPPED : this.#requests.refusal();
       if (refusal !== null) failAll(readers.parked, refusal);
+      this.#refuseFollowersInOutage(readers);
       this.#assignParked(readers);
       if (readers.parked.size > 0) this.#checkLater(readers, this.#parts.slices.now + CHECK_MS);
       for (const served of [...readers.served]) {
@@ -227,6 +284,14 @@ export class PatternReads {
       }
       yield COST.channel;
     }
+  }
+
+  /** No message can come while too few nodes are up, and a round would pass entries that the absent nodes may bring back. */
+  #refuseFollowersInOutage(readers: SelectionReads): void {
+    const error = this.#parts.health.outage?.toBody();
+    if (error === undefined) return;
+    for (const reads of readsOf(readers))
+      for (const read of [...reads]) if (read.isFollowing && reads.delete(read)) read.answer({ ok: false, error });
   }
 
   #assignParked(readers: SelectionReads): void {
@@ -269,11 +334,10 @@ export class PatternReads {
 
   #open(readers: SelectionReads, after: number, openedBy: string): ServedStream {
     assert(readers.served.size < STREAMS_PER_PATTERN, 'a pattern has a limited number of streams');
-    const { placement, clock, slices } = this.#parts;
+    const { clock, slices } = this.#parts;
     const stream = new PatternStream(this.#requests, {
       id: ++this.#lastStreamId,
       name: this.#parts.core.newId(),
-      iteration: placement.table.iteration,
       choice: readers.selection.choice,
       after,
       clusterBeganAt: clock.beganAt * STAMPS_PER_MS,
@@ -304,12 +368,14 @@ export class PatternReads {
     stream.close();
     readers.served.delete(served);
     if (this.#served.delete(stream.id)) this.#shares.add(served.openedBy, -1);
-    for (const read of reads) {
-      if (read.isNow) read.after = null;
-      read.lastStreamId = this.#lastStreamId;
-      readers.parked.add(read);
-    }
-    reads.clear();
+    for (const read of reads) this.#park(read, served);
+  }
+
+  #park(read: Read, { reads, readers }: ServedStream): void {
+    if (read.isNow) read.after = null;
+    read.lastStreamId = this.#lastStreamId;
+    reads.delete(read);
+    readers.parked.add(read);
   }
 
   /** Answers the reads that can be answered, and begins a round if the others need one. */
@@ -317,6 +383,11 @@ export class PatternReads {
     const { stream, reads } = served;
     for (const read of [...reads]) {
       if (!reads.has(read) || stream.roundsDone < read.round) continue;
+      if (!read.isNow && !stream.reaches(read.after!)) {
+        this.#park(read, served);
+        this.#schedule(served.readers);
+        continue;
+      }
       const page = this.#pageFor(read, stream);
       if (page === null) continue;
       reads.delete(read);
@@ -324,7 +395,7 @@ export class PatternReads {
       read.answer({ ok: true, value: page });
       yield COST.send + page.items.length * COST.glance;
     }
-    if (reads.size === 0 || stream.roundsBegun > stream.roundsDone) return;
+    if (reads.size === 0 || stream.isPulling) return;
     const { window } = stream;
     const places = [...reads].flatMap(({ after }) => after ?? []);
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
@@ -336,7 +407,8 @@ export class PatternReads {
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     const slowest = places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window?.upTo ?? 0));
     window?.trim(bytesMax, slowest);
-    stream.pull(wantsItems);
+    served.readers.pullingSince ??= this.#parts.slices.now;
+    stream.pull(this.#parts.placement.table.iteration, wantsItems);
   }
 
   /** Applies the rate limit. Returns true if the next round must wait, and then schedules it. Otherwise it counts the round. */
@@ -366,10 +438,15 @@ export class PatternReads {
         ? { items: [], position: formatPlace(read.after), hasMore: false }
         : null;
     }
-    const page = window.page(read.after!, read.limit);
+    if (!stream.isCatchingUp && read.after!.stamp > stream.closedUpTo + CLOCKS_DIFFER) {
+      const present = placeAfter(stream.agreedUpTo);
+      const gap = gapItem(present.stamp, present.rank, ALL_CHANNELS, 'unknown');
+      return { items: [gap], position: formatPlace(gap), hasMore: true };
+    }
+    const page = stream.page(read.after!, read.limit, read.rereadUpTo);
     // a reader from `start` asks only for what is still stored, so it gets no gaps for all channels
     const items = read.isStart ? page.items.filter(({ channel }) => channel !== ALL_CHANNELS) : page.items;
-    const end = stream.positionAt(page.end);
+    const { end } = page;
     if (items.length === 0) read.after = end;
     const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
     const hasMore = stream.isCatchingUp || window.hasAfter(end);
@@ -383,10 +460,10 @@ export class PatternReads {
 
   #endExpired(readers: SelectionReads, now: number): void {
     let nextAt = now + IDLE_MS.always;
-    for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
+    for (const reads of readsOf(readers)) {
       for (const read of reads) {
         if (now < read.failsAt) nextAt = Math.min(nextAt, now < read.waitsUntil ? read.waitsUntil : read.failsAt);
-        else if (reads.delete(read)) read.answer({ ok: false, error: NO_ANSWER });
+        else if (reads.delete(read)) read.answer({ ok: false, error: this.#silenceError() });
       }
     }
     for (const served of readers.served) if (this.#isIdle(served, IDLE_MS.always)) this.#close(served);
@@ -411,6 +488,10 @@ function placeOf(after: string): PatternPlace | null {
   return after === 'start' ? START : parsePlace(after);
 }
 
+function readsOf({ parked, served }: SelectionReads): Set<Read>[] {
+  return [parked, ...[...served].map(({ reads }) => reads)];
+}
+
 function failAll(reads: Set<Read>, error: ErrorBody): void {
   for (const read of [...reads]) if (reads.delete(read)) read.answer({ ok: false, error });
 }
@@ -419,11 +500,11 @@ function failAll(reads: Set<Read>, error: ErrorBody): void {
 function canServe(stream: PatternStream, { after: place, lastStreamId }: Read): boolean {
   const { window, isCatchingUp, roundsDone } = stream;
   // the reader still has gaps to get, which only its own stream has, or a new stream that reads the history again
-  if (place?.via !== undefined && place.via !== stream.name && stream.id <= lastStreamId) return false;
+  if (place !== null && (streamOf(place) ?? stream.name) !== stream.name && stream.id <= lastStreamId) return false;
   if (window === null) return place === null;
   if (place === null) return !isCatchingUp;
   const isAtPresent = !isCatchingUp && roundsDone > 0;
-  return window.reaches(place) && (place.stamp <= window.upTo + 1 || isAtPresent);
+  return stream.reaches(place) && (place.stamp <= window.upTo + 1 || isAtPresent);
 }
 
 /** Null stands for `now`, which is later than any place. */

@@ -10,13 +10,13 @@ import {
   type PatternMessageOf,
   WIRE_WITH_PATTERNS,
 } from '../../../wire/peer/patterns.js';
-import type { PeerNetwork } from '../../cluster/peer-network.js';
+import type { Membership } from '../../cluster/membership/membership.js';
 import type { Placement } from '../../cluster/placement.js';
-import type { BaseParts } from '../../host/base-parts.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { ANY_LINK_EVENT, type PeerRequest, RETRY_MS } from '../../runtime/peer-requests.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import { COST, type Work } from '../../runtime/slices.js';
+import { PatternRelay, type RelayParts } from './relay.js';
 
 const ANSWER_TYPES = {
   'pattern-pull': 'pattern-page',
@@ -40,8 +40,11 @@ export const NO_ANSWER = new HalodError(
   'a node does not answer, or cannot confirm yet what it holds',
 ).toBody();
 
-export interface RequestParts extends BaseParts {
-  readonly network: PeerNetwork;
+/** A relayed request may be lost unnoticed, so it is made again after this time. */
+const RELAYED_MS = 2_000;
+
+export interface RequestParts extends RelayParts {
+  readonly membership: Pick<Membership, 'get'>;
   readonly placement: Placement;
 }
 
@@ -58,12 +61,14 @@ export interface PatternReply {
 }
 
 export class PatternRequests {
+  readonly relay: PatternRelay;
   readonly #parts: RequestParts;
   readonly #toSelf = new Deque<PatternMessage>();
   readonly #onOwnMessage: (message: PatternMessage) => void;
 
   constructor(parts: RequestParts, onOwnMessage: (message: PatternMessage) => void) {
     this.#parts = parts;
+    this.relay = new PatternRelay(parts);
     this.#onOwnMessage = onOwnMessage;
   }
 
@@ -75,6 +80,7 @@ export class PatternRequests {
   refusal(): ErrorBody | null {
     const owners = this.owners();
     if (owners.length === 0) return plainError('starting').toBody();
+    if (this.#parts.health.isCutOff) return this.#parts.health.outage!.toBody();
     // a node's wire version is unknown until it has had a link, which is no reason to refuse
     const old = owners.find((id) => (this.#parts.network.wireOf(id) ?? WIRE_WITH_PATTERNS) < WIRE_WITH_PATTERNS);
     if (old === undefined) return null;
@@ -85,13 +91,16 @@ export class PatternRequests {
   /** `done` is called once, and not before this returns. It gets `ASK_AGAIN` if the link breaks or the node fails. */
   ask<R extends PatternRequest>(to: NodeId, request: R, done: ResultCallback<AnswerTo<R>>): void {
     const { requests, timers } = this.#parts;
-    if (!this.#supportsPatterns(to)) return void timers.after(RETRY_MS, () => done({ ok: false, error: ASK_AGAIN }));
+    const hop = this.relay.hopTo(to);
+    if (hop === undefined && !this.#supportsPatterns(to))
+      return void timers.after(RETRY_MS, () => done({ ok: false, error: ASK_AGAIN }));
     const numbered: PeerRequest<AnyAnswer> = {
       send: (_, req) => this.send(to, { ...request, req } as PatternMessage),
       answerTypes: [ANSWER_TYPES[request.type], 'pattern-refusal'],
-      endsOn: ANY_LINK_EVENT,
+      ...(hop === undefined ? { endsOn: ANY_LINK_EVENT } : { endsOn: ['link-up'], timeoutMs: RELAYED_MS }),
     };
     requests.ask(to, numbered, (answer) => {
+      if (answer === 'timeout') this.relay.onSilence(to, hop!);
       if (typeof answer === 'string') done({ ok: false, error: ASK_AGAIN });
       else if (answer.type === 'pattern-refusal') done(failure(new HalodError(answer.code, answer.message)));
       else done({ ok: true, value: answer as AnswerTo<R> });
@@ -123,6 +132,8 @@ export class PatternRequests {
   }
 
   send(to: NodeId, message: PatternMessage): void {
+    const hop = this.relay.hopTo(to);
+    if (hop !== undefined) return this.relay.send(hop, to, message);
     if (!this.#supportsPatterns(to)) return;
     if (to !== this.#parts.self) return this.#parts.network.send(to, encodePattern(message));
     this.#toSelf.push(message);
@@ -135,7 +146,14 @@ export class PatternRequests {
   }
 
   replyTo(to: NodeId, req: number): PatternReply {
-    const send = this.#parts.requests.replyTo(to, (answer: WithoutReq<AnyAnswer>) => this.send(to, { ...answer, req }));
+    const { requests, membership } = this.#parts;
+    const hop = this.relay.hopFrom(to);
+    const generation = membership.get(to)?.record.generation;
+    const send = requests.replyTo(hop ?? to, (answer: WithoutReq<AnyAnswer>) => {
+      if (hop === undefined) this.send(to, { ...answer, req });
+      // the link with the relaying node outlasts a restart of the node that has asked
+      else if (membership.get(to)?.record.generation === generation) this.relay.send(hop, to, { ...answer, req });
+    });
     return { to, send, refuse: ({ code, message } = ASK_AGAIN) => send({ type: 'pattern-refusal', code, message }) };
   }
 

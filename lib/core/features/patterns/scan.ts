@@ -5,17 +5,21 @@
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
-import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { LatePlace, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { Table } from '../../cluster/table/table.js';
 import type { Channels } from '../../log/channels.js';
 import { PatternBacklog } from './backlog.js';
-import { ALL_CHANNELS, bytesOfItem, FROM_NOW, fieldsOf, RANKS } from './items.js';
+import { ALL_CHANNELS, FROM_NOW, fieldsOf, RANKS } from './items.js';
 import type { LateEntries } from './late-entries.js';
+import { ScanBuffer } from './scan-buffer.js';
 import type { Selection } from './selection.js';
 
-const RECENT_BYTES_MAX = 2 * 1024 * 1024;
 const DELETIONS_MAX = 10_000;
 
-export type ScanPage = Omit<PatternMessageOf<'pattern-page'>, 'type' | 'req' | 'missedUpTo'>;
+export interface ScanPage
+  extends Pick<PatternMessageOf<'pattern-page'>, 'upTo' | 'hasMore' | 'gapsUpTo' | 'items' | 'deletions'> {
+  readonly places: readonly LatePlace[];
+}
 
 export class PatternScan {
   readonly selection: Selection;
@@ -24,10 +28,9 @@ export class PatternScan {
   /** All items up to this stamp were sent. It may be `FROM_NOW` until the first page. */
   #sentUpTo: number;
   #backlog: PatternBacklog | null = null;
-  /** Invariant: `#recent` has all unsent items above this stamp. While it is null, nothing is buffered. */
-  #recentAfter: number | null = null;
-  #recent: PatternItem[] = [];
-  #recentBytes = 0;
+  readonly #buffer: ScanBuffer;
+  /** No page was read since `rewind`. */
+  #isRewound = false;
   #gapsUpTo = 0;
   /** The deletions since the last page. The window on the reader's node may still have the deleted messages. */
   #deletions: PatternItem[] = [];
@@ -35,6 +38,7 @@ export class PatternScan {
   constructor(channels: Channels, late: LateEntries, selection: Selection, after: number) {
     this.#channels = channels;
     this.#late = late;
+    this.#buffer = new ScanBuffer(channels);
     this.selection = selection;
     this.#sentUpTo = after;
   }
@@ -44,48 +48,77 @@ export class PatternScan {
     return this.#deletions.length > DELETIONS_MAX;
   }
 
+  get sentUpTo(): number {
+    return this.#sentUpTo;
+  }
+
+  /** The reader's node will not ask for items up to this stamp again. */
+  onMerged(stamp: number): void {
+    this.#sentUpTo = Math.max(this.#sentUpTo, stamp);
+    this.#buffer.trim(stamp);
+  }
+
+  /** The scan must be rewound before the next `read`. */
+  onTable(previous: Table): void {
+    this.#buffer.onTable(previous);
+  }
+
+  /** Sends again all that follows the stamp, because a page was lost or slots have moved. */
+  rewind(after: number): void {
+    this.#sentUpTo = after;
+    this.#backlog = null;
+    this.#isRewound = true;
+    if (this.#buffer.after === null) this.#buffer.beginInPast(after);
+  }
+
   /** This node has closed the stamp, so all later entries get higher ones. Call it before each `read`. */
   onClosed(stamp: number): void {
     if (this.#sentUpTo === FROM_NOW) this.#sentUpTo = stamp;
-    if (this.#backlog === null) this.#recentAfter = Math.min(this.#recentAfter ?? stamp, stamp);
+    if (this.#backlog === null) this.#buffer.begin(stamp);
   }
 
   /** Buffers an item that was just delivered. `isLate`: readers get it at a later position instead (late-entries.ts). */
   add(item: PatternItem, isLate: boolean): void {
     if (fieldsOf(item)?.isDeletion && !this.isOverrun) this.#deletions.push(item);
-    if (isLate || this.#recentAfter === null || item.stamp <= this.#recentAfter) return;
-    this.#recent.push(item);
-    this.#recentBytes += bytesOfItem(item);
-    if (this.#recentBytes <= RECENT_BYTES_MAX) return;
-    this.#recentAfter = null;
-    this.#recent = [];
-    this.#recentBytes = 0;
+    if (!isLate) this.#buffer.add(item);
   }
 
   /** The next page. `closed`: a closed stamp up to which all entries are delivered. With a `limit` of 0 it has no items. */
   *read(closed: number, limit: number, now: number): Generator<number, ScanPage> {
+    if (this.#isRewound) yield* this.#completeBuffer(now);
     const after = this.#sentUpTo;
     let next = { items: [] as PatternItem[], upTo: after };
-    const isAllBuffered = this.#recentAfter !== null && this.#recentAfter <= after;
+    const isAllBuffered = this.#buffer.after !== null && this.#buffer.after <= after;
     if (limit > 0 && this.#backlog === null && !isAllBuffered) {
-      this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#recentAfter ?? closed));
+      this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#buffer.after ?? closed));
       yield* this.#backlog.find(this.selection, after);
     }
-    if (limit > 0) next = this.#backlog === null ? this.#takeRecent(closed) : yield* this.#readBacklog(limit, now);
+    if (limit > 0) next = this.#backlog === null ? this.#readBuffer(closed) : yield* this.#readBacklog(limit, now);
     this.#sentUpTo = Math.max(after, next.upTo);
     // a stream may begin at a stamp that this node has not closed yet
     const upTo = Math.min(this.#sentUpTo, closed);
-    const { items: lateItems, supersededPlaces } = this.#late.between(this.selection, after, upTo);
+    const { items: lateItems, places } = this.#late.between(this.selection, after, upTo);
     const items = next.items.concat(lateItems);
     const deletions = this.#deletions.splice(0);
-    return { upTo, hasMore: upTo < closed, gapsUpTo: this.#gapsUpTo, items, deletions, supersededPlaces };
+    return { upTo, hasMore: upTo < closed, gapsUpTo: this.#gapsUpTo, items, deletions, places };
   }
 
-  #takeRecent(upTo: number): { items: PatternItem[]; upTo: number } {
-    const items = this.#recent.filter(({ stamp }) => stamp <= upTo);
-    this.#recent = this.#recent.filter(({ stamp }) => stamp > upTo);
-    this.#recentBytes = this.#recent.reduce((sum, item) => sum + bytesOfItem(item), 0);
-    return { items, upTo };
+  *#completeBuffer(now: number): Generator<number, void> {
+    const buffer = this.#buffer;
+    if (buffer.needsFill) {
+      yield* buffer.fill(this.selection);
+      // only a read of the whole history reports evicted channels
+      if (this.#evictedUpTo(now) > (buffer.after ?? 0)) buffer.clear();
+    }
+    this.#isRewound = false;
+    for (const item of buffer.items) {
+      if (item.gap !== undefined) this.#gapsUpTo = Math.max(this.#gapsUpTo, item.stamp);
+      else if (fieldsOf(item)!.isDeletion) this.#deletions.push(item);
+    }
+  }
+
+  #readBuffer(upTo: number): { items: PatternItem[]; upTo: number } {
+    return { items: this.#buffer.items.filter(({ stamp }) => stamp > this.#sentUpTo && stamp <= upTo), upTo };
   }
 
   *#readBacklog(limit: number, now: number): Generator<number, { items: PatternItem[]; upTo: number }> {
@@ -103,6 +136,8 @@ export class PatternScan {
     const { store } = this.#channels;
     const retention = store.limits.knownOf(this.selection.pattern);
     const keptMs = Math.max(store.options.emptyChannelTtlMs, retention.messages === 0 ? 0 : retention.ageMs);
-    return Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
+    const evictedUpTo = Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
+    // a group's channels are kept for it, so they are complete for longer
+    return Math.min(evictedUpTo, store.holds.completeAfter(this.selection.choice));
   }
 }

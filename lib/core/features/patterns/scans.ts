@@ -7,34 +7,36 @@ import { stampOf } from '../../../wire/entry/entry-head.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { entryItem } from '../../../wire/peer/pattern-items.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
-import type { PatternPlace } from '../../../wire/position/pattern-position.js';
-import type { Channels } from '../../log/channels.js';
+import { isLive } from '../../cluster/membership/types.js';
+import type { Table } from '../../cluster/table/table.js';
 import type { Channel } from '../../log/storage/channel.js';
 import { COST, COST_PER_SHARE, type Work } from '../../runtime/slices.js';
-import { visitChannels } from './backlog.js';
-import { RANKS } from './items.js';
-import { LateEntries } from './late-entries.js';
-import type { PatternNotes } from './notes.js';
-import type { PatternReply, PatternRequests, RequestParts } from './requests.js';
-import { PatternScan } from './scan.js';
+import type { StampCloser } from './closer.js';
+import { FROM_NOW, RANKS } from './items.js';
+import type { NoteParts } from './notes.js';
+import type { PatternReply, PatternRequests } from './requests.js';
+import { PatternScan, type ScanPage } from './scan.js';
 import { type SearchedChannel, Selection, SelectionIndex } from './selection.js';
 
 /** A stream that is not pulled for this long is dropped. Readers cause a pull more often, even if they only wait. */
 const IDLE_MS = 90_000;
-const NAMES_PER_ANSWER = 100;
 const TOO_MANY = new HalodError('too-many', `at most ${LIMITS.patternStreamsMax} patterns can be read at once`);
-
-export interface ScanParts extends RequestParts {
-  readonly channels: Channels;
-}
 
 interface Stream {
   readonly from: NodeId;
   readonly id: number;
+  /** Undefined if the reader's node runs a release that cannot rewind a stream. */
+  readonly name: string | undefined;
   readonly selection: Selection;
   readonly scan: PatternScan;
   readonly openedAt: number;
   pulledAt: number;
+  /** The number of the latest pull. Earlier ones that arrive after it are refused. */
+  round: number;
+  /** The pull that waits, or whose page is being read. */
+  pull: WaitingPull | null;
+  /** The table has changed since the scan was opened or rewound. */
+  needsRewind: boolean;
   /** The reader's node needs no further `pattern-wake` until it pulls again. */
   knowsOfNewItems: boolean;
 }
@@ -46,21 +48,23 @@ interface WaitingPull {
   closed: number | null;
 }
 
+const NO_STREAMS: readonly Stream[] = [];
+
 export class PatternScans {
-  readonly #parts: ScanParts;
+  readonly #parts: NoteParts;
   readonly #requests: PatternRequests;
-  readonly #notes: PatternNotes;
-  readonly #late: LateEntries;
+  readonly #closer: StampCloser;
   /** By the reader's node and the stream's id. Invariant: `#index` has the same streams, and `#waiting` has no others. */
   readonly #streams = new Map<string, Stream>();
   readonly #index = new SelectionIndex<Stream>();
-  readonly #waiting = new Map<Stream, WaitingPull>();
+  readonly #waiting = new Set<Stream>();
+  #table: Table;
 
-  constructor(parts: ScanParts, requests: PatternRequests, notes: PatternNotes) {
+  constructor(parts: NoteParts, requests: PatternRequests, closer: StampCloser) {
     this.#parts = parts;
     this.#requests = requests;
-    this.#notes = notes;
-    this.#late = new LateEntries(parts.channels.store, parts.channels.copies, notes);
+    this.#closer = closer;
+    this.#table = parts.placement.table;
     parts.timers.every(IDLE_MS / 3, (now) => this.#sweep(now));
   }
 
@@ -87,7 +91,7 @@ export class PatternScans {
 
   /** An entry has arrived whose stamp this node has already closed. See `LateEntries.add`. */
   onLate(channel: Channel, address: number | undefined): void {
-    this.#late.add(channel, address, this.#parts.slices.now);
+    this.#closer.late.add(channel, address);
     this.#wake(this.#index.find(channel) ?? []);
   }
 
@@ -106,25 +110,42 @@ export class PatternScans {
   }
 
   onPull(from: NodeId, request: PatternMessageOf<'pattern-pull'>): void {
-    const { req, stream: id, iteration, opening } = request;
+    const { req, stream: id, opening, progress } = request;
     const reply = this.#requests.replyTo(from, req);
-    if (iteration !== this.#parts.placement.table.iteration) return reply.refuse();
-    if (opening !== null && this.#streams.size >= LIMITS.patternStreamsMax) return reply.refuse(TOO_MANY);
-    if (opening !== null) this.#open(from, id, new Selection(opening.choice), opening.after);
-    const stream = this.#streams.get(`${from} ${id}`);
-    if (stream === undefined || this.#waiting.has(stream)) return reply.refuse();
+    let stream = this.#streams.get(`${from} ${id}`);
+    if (stream?.name !== progress?.name) stream = undefined;
+    if (stream && progress && progress.round <= stream.round) return reply.refuse();
+    if (opening === null) {
+      if (stream === undefined || stream.needsRewind || stream.pull !== null) return reply.refuse();
+    } else if (stream === undefined || progress === undefined || this.#isBroken(stream)) {
+      this.onClose(from, id);
+      if (this.#streams.size >= LIMITS.patternStreamsMax) return reply.refuse(TOO_MANY);
+      stream = this.#open({ from, id, name: progress?.name, selection: new Selection(opening.choice) }, opening.after);
+    }
+    this.#refusePull(stream);
+    stream.round = progress?.round ?? 0;
+    if (opening !== null && opening.after !== FROM_NOW && stream.round > 1) stream.scan.rewind(opening.after);
+    stream.scan.onMerged(progress?.mergedUpTo ?? stream.scan.sentUpTo);
+    stream.needsRewind = false;
     stream.pulledAt = this.#parts.slices.now;
-    this.#waiting.set(stream, { request, reply, closed: null });
+    stream.pull = { request, reply, closed: null };
+    this.#waiting.add(stream);
     this.#parts.core.requestFlush();
   }
 
-  #open(from: NodeId, id: number, selection: Selection, after: number): void {
-    this.onClose(from, id);
+  #open(identity: Pick<Stream, 'from' | 'id' | 'name' | 'selection'>, after: number): Stream {
     const { channels, slices } = this.#parts;
-    const scan = new PatternScan(channels, this.#late, selection, after);
-    const stream = { from, id, selection, scan, openedAt: slices.now, pulledAt: slices.now, knowsOfNewItems: true };
-    this.#streams.set(`${from} ${id}`, stream);
+    const scan = new PatternScan(channels, this.#closer.late, identity.selection, after);
+    const times = { openedAt: slices.now, pulledAt: slices.now };
+    const stream = { ...identity, ...times, scan, round: 0, pull: null, needsRewind: false, knowsOfNewItems: true };
+    this.#streams.set(`${stream.from} ${stream.id}`, stream);
     this.#index.add(stream);
+    return stream;
+  }
+
+  /** If the lease has lapsed, another node may have owned the slots meanwhile. */
+  #isBroken({ openedAt, scan }: Stream): boolean {
+    return this.#parts.channels.lease.lapsedAt >= openedAt || scan.isOverrun;
   }
 
   onClose(from: NodeId, id: number): void {
@@ -134,38 +155,59 @@ export class PatternScans {
 
   /** The reader's node learns that the stream has ended from the refusal of its waiting or next pull. */
   #drop(stream: Stream): void {
-    this.#waiting.get(stream)?.reply.refuse();
-    this.#waiting.delete(stream);
+    this.#refusePull(stream);
     this.#streams.delete(`${stream.from} ${stream.id}`);
     this.#index.delete(stream);
   }
 
-  /** Ends the streams of this peer, or all streams because this node has a new table. */
-  endStreams(peer?: NodeId): void {
-    const ended = [...this.#streams.values()].filter(({ from }) => peer === undefined || from === peer);
-    if (peer === undefined) this.#wake(ended);
-    for (const stream of ended) this.#drop(stream);
+  #refusePull(stream: Stream): void {
+    stream.pull?.reply.refuse();
+    stream.pull = null;
+    this.#waiting.delete(stream);
+  }
+
+  /** The scans keep their buffers, and wait until the readers' nodes rewind them under the new table. */
+  onTable(): void {
+    const { placement, channels, slices } = this.#parts;
+    for (const stream of this.#streams.values()) {
+      stream.scan.onTable(this.#table);
+      // a node that has got the table first has asked already
+      if (stream.pull?.request.opening && stream.pull.closed === null) continue;
+      stream.needsRewind = true;
+      this.#refusePull(stream);
+    }
+    this.#table = placement.table;
+    this.#wake(this.#streams.values());
+    if (this.#streams.size > 0) channels.prioritizeAll(slices.now);
+  }
+
+  /** A stream outlasts a broken link if its node can rewind it. */
+  onPeerReset(peer: NodeId): void {
+    const member = this.#parts.membership.get(peer);
+    const isGone = member === undefined || !isLive(member);
+    for (const stream of this.#streams.values())
+      if (stream.from === peer && (isGone || stream.name === undefined)) this.#drop(stream);
   }
 
   /** Answers the pulls that can be answered. Call it after the channels have delivered what is committed. */
   flush(now: number): void {
-    this.#notes.closeIfNewTable(now);
-    if (this.#waiting.size > 0 && this.#parts.channels.areAllReadable(now)) this.#answerPulls(now);
-    this.#notes.flush();
+    const closer = this.#closer;
+    const isDue = ({ pull }: Stream): boolean => pull!.request.iteration === this.#table.iteration;
+    const due = this.#waiting.size === 0 ? NO_STREAMS : [...this.#waiting].filter(isDue);
+    if (closer.prepare(due.length > 0, now)) this.#answerPulls(due, now);
+    else if (due.length > 0) this.#parts.channels.prioritizeAll(now);
+    closer.notes.flush(closer.rollbacks.isStarting);
   }
 
-  #answerPulls(now: number): void {
+  #answerPulls(streams: readonly Stream[], now: number): void {
     const { channels, slices } = this.#parts;
     const uncommittedFrom = channels.oldestUncommittedStamp;
-    for (const [stream, pull] of this.#waiting) {
-      // if the lease has lapsed, another node may have owned the slots meanwhile
-      if (channels.lease.lapsedAt >= stream.openedAt || stream.scan.isOverrun) {
-        this.#drop(stream);
-        continue;
-      }
+    for (const stream of streams) {
+      if (this.#isBroken(stream)) this.#drop(stream);
+      const { pull } = stream;
+      if (pull === null) continue;
       if (pull.closed === null) {
-        this.#notes.onRead(now);
-        pull.closed = channels.closeStamps(pull.request.closeAt, now);
+        pull.closed = this.#closer.close(pull.request.closeAt, now);
         stream.scan.onClosed(pull.closed);
         stream.knowsOfNewItems = false;
       }
@@ -176,64 +218,35 @@ export class PatternScans {
     }
   }
 
-  *#answerPull(stream: Stream, { request, reply }: WaitingPull, closed: number): Work {
-    const { from, id, scan } = stream;
-    const page = yield* scan.read(closed, Math.min(request.limit, LIMITS.patternPageMax), this.#parts.slices.now);
-    const hasEnded = this.#streams.get(`${from} ${id}`) !== stream;
-    if (hasEnded) reply.refuse();
-    else reply.send({ type: 'pattern-page', ...page, missedUpTo: this.#notes.missedUpTo });
-    yield COST.send;
+  /** Stops as soon as the pull is refused, because the scan may be rewound then. */
+  *#answerPull(stream: Stream, pull: WaitingPull, closed: number): Work {
+    const { scan } = stream;
+    const rollbacks = this.#closer.rollbacks.after(scan.sentUpTo);
+    const steps = scan.read(closed, Math.min(pull.request.limit, LIMITS.patternPageMax), this.#parts.slices.now);
+    while (stream.pull === pull) {
+      const { done, value } = steps.next();
+      if (done) this.#sendPage(stream, { ...value, places: value.places.concat(rollbacks) }, closed);
+      yield done ? COST.send : value;
+    }
+  }
+
+  #sendPage(stream: Stream, { places, ...page }: ScanPage, closedUpTo: number): void {
+    const { reply } = stream.pull!;
+    stream.pull = null;
+    const ofLate =
+      stream.name === undefined
+        ? { supersededPlaces: places.flatMap(({ own, place }) => (place.rank === RANKS.rollback ? [] : own)) }
+        : { supersededPlaces: [], late: { closedUpTo, places } };
+    reply.send({ type: 'pattern-page', ...page, ...ofLate, missedUpTo: this.#closer.notes.missedUpTo });
   }
 
   #sweep(now: number): void {
     const { store } = this.#parts.channels;
     // a reader before this stamp gets a gap for all channels anyway
-    const oldest = store.stampAt(now - Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs));
-    this.#late.trimBefore(oldest);
-    this.#notes.trimBefore(oldest);
+    const keptMs = Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs);
+    const oldest = Math.min(store.stampAt(now - keptMs), store.holds.oldestStamp);
+    this.#closer.notes.trimBefore(oldest);
+    this.#closer.late.trimBefore(oldest);
     for (const stream of this.#streams.values()) if (now - stream.pulledAt > IDLE_MS) this.#drop(stream);
-  }
-
-  // questions about the selected channels
-
-  onQuestion(from: NodeId, question: PatternMessageOf<'pattern-count' | 'pattern-list'>): void {
-    this.#parts.slices.start(this.#answerQuestion(question, this.#requests.replyTo(from, question.req)));
-  }
-
-  *#answerQuestion(question: PatternMessageOf<'pattern-count' | 'pattern-list'>, reply: PatternReply): Work {
-    const { channels, placement, slices } = this.#parts;
-    const { iteration } = question;
-    const canAnswer = (): boolean => iteration === placement.table.iteration && channels.areAllReadable(slices.now);
-    if (!canAnswer()) return reply.refuse();
-    const selection = new Selection(question.choice);
-    const answer =
-      question.type === 'pattern-count'
-        ? ({ type: 'pattern-number', count: yield* this.#count(selection, question.after) } as const)
-        : ({ type: 'pattern-names', ...(yield* this.#listWithKeys(selection, question.fromSlot)) } as const);
-    if (canAnswer()) reply.send(answer);
-    else reply.refuse();
-  }
-
-  *#count(selection: Selection, { stamp, rank }: PatternPlace): Generator<number, number> {
-    const { store } = this.#parts.channels;
-    let count = 0;
-    yield* visitChannels(store, selection, stamp - 1, (channel) => {
-      // equal stamps are ordered by slot
-      const firstStamp = channel.slot.number > rank ? stamp : stamp + 1;
-      count += channel.length - store.entries.indexOfStamp(channel, firstStamp);
-    });
-    return count;
-  }
-
-  *#listWithKeys(selection: Selection, fromSlot: number): Generator<number, { names: string[]; toSlot: number }> {
-    const { channels } = this.#parts;
-    const names: string[] = [];
-    let slot = fromSlot;
-    for (; slot < channels.store.options.slots && names.length < NAMES_PER_ANSWER; slot++) {
-      const ofSlot = channels.serves(slot) ? [...channels.store.keys.inSlot(slot)] : [];
-      for (const { channel, count } of ofSlot) if (count > 0 && selection.includes(channel)) names.push(channel);
-      yield COST.glance + ofSlot.length * COST.check;
-    }
-    return { names, toSlot: slot };
   }
 }

@@ -1,16 +1,23 @@
 /**
  * On the reader's node: one stream of a pattern. In each round it pulls a page from every owner's scan, and merges their items up to the
- * stamp that all owners have reached. It ends when the table or a link with an owner changes.
+ * stamp that all owners have reached. If the table changes or a round fails, it rewinds the scans to the end of its window.
  */
 
 import type { ErrorBody } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
-import type { ChannelChoice, PatternMessageOf } from '../../../wire/peer/patterns.js';
-import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import type { ChannelChoice, LatePlace, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import {
+  comparePlaces,
+  type PatternPlace,
+  placeAfter,
+  streamOf,
+  withHorizon,
+} from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
 import { ALL_CHANNELS, entryOf, FROM_NOW, RANKS } from './items.js';
+import { LatePlaces } from './late-places.js';
 import { gather, type PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
 
@@ -22,13 +29,12 @@ export interface StreamSettings {
   readonly id: number;
   /** Unique in the cluster, whereas `id` is only unique on this node. */
   readonly name: string;
-  readonly iteration: string;
   readonly choice: ChannelChoice;
   /** The stamp after which the stream begins, or `FROM_NOW`. */
   readonly after: number;
   /** The stamp at which the cluster began with an empty history. */
   readonly clusterBeganAt: number;
-  /** After an error the stream must be closed. */
+  /** After an error the stream must be rewound or closed. */
   onRoundEnded(error: ErrorBody | null): void;
 }
 
@@ -37,23 +43,32 @@ interface Owner {
   /** Items beyond the stamp that the slowest owner has reached. */
   pending: PatternItem[];
   upTo: number;
+  /** The owner has sent all late places that it knew by this stamp. */
+  knownUpTo: number;
   hasMore: boolean;
 }
+
+const newOwner = (id: NodeId): Owner => ({ id, pending: [], upTo: 0, knownUpTo: 0, hasMore: true });
 
 export class PatternStream {
   readonly #requests: PatternRequests;
   readonly #settings: StreamSettings;
-  readonly #owners: readonly Owner[];
-  /** The places (positions in the pattern's order) of entries that are left out, because they come again at a later place. */
-  readonly #supersededPlaces = new Set<string>();
+  #owners: readonly Owner[] = [];
+  readonly #late = new LatePlaces();
+  /** The stamp of the gap of each rollback that is not merged yet, by the stamp at which the rollback begins. */
+  readonly #rollbacks = new Map<number, number>();
+  /** The window cannot serve readers before this place, because it may lack a late entry or a deletion there. */
+  #validFrom: PatternPlace = { stamp: 0, rank: 0 };
   /** Null for a stream that begins now, until its first round has found out when that is. */
   #window: ItemWindow | null;
   #lastGapStamp = 0;
   /** Readers get a gap for all channels at this stamp. */
   #missedUpTo: number;
   #isWoken = false;
-  #isClosed = false;
-  /** Invariant: it equals `#roundsDone`, or is one higher while a round is under way or after a round has failed. */
+  #isPulling = false;
+  /** The next round opens or rewinds the scans. */
+  #isOpening = true;
+  /** The numbers of the last round that has begun, and of the last that has succeeded. */
   #roundsBegun = 0;
   #roundsDone = 0;
 
@@ -61,7 +76,6 @@ export class PatternStream {
     this.#requests = requests;
     this.#settings = settings;
     this.#missedUpTo = settings.clusterBeganAt;
-    this.#owners = requests.owners().map((id) => ({ id, pending: [], upTo: 0, hasMore: true }));
     this.#window = settings.after === FROM_NOW ? null : new ItemWindow(settings.after);
   }
 
@@ -77,7 +91,7 @@ export class PatternStream {
    * Turns a place into a position. Before the last gap, the position names this stream in `via`. That keeps the reader from changing to
    * an older stream, which may have only some of the removed messages and no gap.
    */
-  positionAt<P extends PatternPlace>(place: P): P {
+  #positionAt<P extends PatternPlace>(place: P): P {
     const isPastGaps = comparePlaces(place, placeAfter(this.#lastGapStamp)) >= 0;
     if (!isPastGaps) return { ...place, via: this.name };
     return place.via === undefined ? place : { ...place, via: undefined };
@@ -85,6 +99,37 @@ export class PatternStream {
 
   get window(): ItemWindow | null {
     return this.#window;
+  }
+
+  /** Whether the window has all that follows the place, as far as it goes. */
+  reaches(place: PatternPlace): boolean {
+    return this.#window?.reaches(place) === true && comparePlaces(this.#validFrom, place) <= 0;
+  }
+
+  /** Up to `limit` items for a reader at this position, and the position after them. `rereadUpTo`: see `PatternQuery`. */
+  page(after: PatternPlace, limit: number, rereadUpTo?: PatternPlace): { items: PatternItem[]; end: PatternPlace } {
+    const isReread = (place: PatternPlace): boolean =>
+      rereadUpTo !== undefined && comparePlaces(place, rereadUpTo) <= 0;
+    const knownUpTo = Math.min(...this.#owners.map((owner) => owner.knownUpTo));
+    let horizon = this.#late.horizonAt(isReread(after) ? rereadUpTo! : after, knownUpTo);
+    const horizonFor = (place: PatternPlace): number => {
+      while (horizon.lastOwed !== null && comparePlaces(place, horizon.lastOwed) > 0)
+        horizon = this.#late.horizonAt(withHorizon(horizon.lastOwed, horizon.stamp), knownUpTo);
+      return horizon.stamp;
+    };
+    const { items, end } = this.#window!.page(after, limit, (item) => {
+      const isElsewhere = this.#late.hides(item, horizonFor(item)) && (!isReread(item) || item.rank === RANKS.rollback);
+      return isElsewhere || isGapOfReadEntry(item, after) ? null : withHorizon(item, horizon.stamp);
+    });
+    return { items, end: withHorizon(this.#positionAt(end), horizonFor(end)) };
+  }
+
+  get isPulling(): boolean {
+    return this.#isPulling;
+  }
+
+  get isOpening(): boolean {
+    return this.#isOpening;
   }
 
   get roundsBegun(): number {
@@ -97,7 +142,7 @@ export class PatternStream {
 
   /** The highest stamp that any owner has closed, which means that its new entries get higher stamps. */
   get closedUpTo(): number {
-    return Math.max(...this.#owners.map(({ upTo }) => upTo));
+    return Math.max(0, ...this.#owners.map(({ upTo, knownUpTo }) => Math.max(upTo, knownUpTo)));
   }
 
   /** The highest stamp that all owners have closed, and up to which they have sent their items. */
@@ -107,63 +152,99 @@ export class PatternStream {
 
   /** An owner has not yet sent all that it had at the last round. */
   get isCatchingUp(): boolean {
-    return this.#owners.some(({ hasMore }) => hasMore);
+    return this.#roundsDone === 0 || this.#owners.some(({ hasMore }) => hasMore);
   }
 
   /** The window has all that the owners had at the last round. */
   get isComplete(): boolean {
-    return this.#owners.every(({ hasMore, pending }) => !hasMore && pending.length === 0);
+    return (
+      !this.isCatchingUp && this.#rollbacks.size === 0 && this.#owners.every(({ pending }) => pending.length === 0)
+    );
   }
 
   get hasNews(): boolean {
-    return this.#isWoken || !this.isComplete;
+    return this.#isWoken || this.#isOpening || !this.isComplete;
   }
 
   onWake(): void {
     this.#isWoken = true;
   }
 
-  /** Begins a round, unless one is under way. Without `wantsItems` it only learns of deletions. */
-  pull(wantsItems: boolean): void {
-    if (this.#roundsBegun > this.#roundsDone || this.#isClosed) return;
-    const { id: stream, iteration, choice, after, onRoundEnded } = this.#settings;
-    const opening = this.#roundsBegun === 0 ? { choice, after } : null;
-    this.#roundsBegun++;
-    const evenShare = Math.ceil(ROUND_ITEMS / this.#owners.length);
-    const share = Math.min(LIMITS.patternPageMax, Math.max(OWNER_ITEMS_MIN, evenShare));
-    const closeAt = this.closedUpTo;
+  /** Abandons the round under way. The next one asks the owners of that time for all that follows the window. */
+  rewind(): void {
+    this.#isPulling = false;
+    this.#isOpening = true;
+  }
+
+  /** Begins a round under the table with this iteration. Without `wantsItems` it only learns of deletions. */
+  pull(iteration: string, wantsItems: boolean): void {
+    assert(!this.#isPulling, 'a stream has one round under way at a time');
+    const { id: stream, name, choice, onRoundEnded } = this.#settings;
+    const progress = { name, round: ++this.#roundsBegun, mergedUpTo: this.#window?.upTo ?? FROM_NOW };
+    const opening = this.#isOpening ? { choice, after: progress.mergedUpTo } : null;
+    const owners = opening === null ? this.#owners : this.#requests.owners().map(newOwner);
+    const share = Math.min(LIMITS.patternPageMax, Math.max(OWNER_ITEMS_MIN, Math.ceil(ROUND_ITEMS / owners.length)));
+    const request = { type: 'pattern-pull', stream, iteration, opening, closeAt: this.closedUpTo, progress } as const;
     this.#isWoken = false;
-    const callbackFor = gather<PatternMessageOf<'pattern-page'>>(this.#owners.length, (result) => {
-      if (this.#isClosed) return;
-      if (result.ok) this.#onPages(result.value);
+    this.#isPulling = true;
+    const callbackFor = gather<PatternMessageOf<'pattern-page'>>(owners.length, (result) => {
+      if (!this.#isPulling || progress.round !== this.#roundsBegun) return;
+      this.#isPulling = false;
+      if (result.ok) this.#onPages(owners, result.value);
       onRoundEnded(result.ok ? null : result.error);
     });
-    for (const [i, { id, pending }] of this.#owners.entries()) {
-      const limit = wantsItems && pending.length < share ? share : 0;
-      this.#requests.ask(id, { type: 'pattern-pull', stream, iteration, opening, closeAt, limit }, callbackFor(i));
+    for (const [i, { id, pending }] of owners.entries()) {
+      const limit = opening !== null || (wantsItems && pending.length < share) ? share : 0;
+      this.#requests.ask(id, { ...request, limit }, callbackFor(i));
     }
   }
 
   close(): void {
-    this.#isClosed = true;
-    for (const owner of this.#owners) this.#requests.send(owner.id, { type: 'pattern-close', stream: this.id });
+    this.#isPulling = false;
+    for (const owner of this.#requests.owners()) this.#requests.send(owner, { type: 'pattern-close', stream: this.id });
   }
 
-  #onPages(pages: readonly PatternMessageOf<'pattern-page'>[]): void {
-    this.#roundsDone++;
-    assert(this.#roundsDone === this.#roundsBegun, 'a stream has one round under way at a time');
+  #onPages(owners: readonly Owner[], pages: readonly PatternMessageOf<'pattern-page'>[]): void {
+    this.#owners = owners;
     this.#window ??= new ItemWindow(Math.max(...pages.map(({ upTo }) => upTo)));
-    for (const [i, owner] of this.#owners.entries()) {
+    this.#late.trimBefore(this.#window.from.stamp);
+    for (const [i, owner] of owners.entries()) {
       const page = pages[i]!;
       owner.pending = owner.pending.concat(page.items);
       owner.upTo = page.upTo;
+      owner.knownUpTo = page.late?.closedUpTo ?? page.upTo;
       owner.hasMore = page.hasMore;
       this.#lastGapStamp = Math.max(this.#lastGapStamp, page.gapsUpTo);
       this.#missedUpTo = Math.max(this.#missedUpTo, page.missedUpTo);
+      if (this.#isOpening && this.#roundsDone > 0) this.#recoverDeletions(this.#window, page);
       for (const deletion of page.deletions) this.#window.addDeletion(deletion);
-      for (const supersededPlace of page.supersededPlaces) this.#supersededPlaces.add(formatPlace(supersededPlace));
+      for (const own of page.supersededPlaces) this.#late.addSuperseded(own);
+      for (const late of page.late?.places ?? []) this.#addLate(late);
     }
+    this.#roundsDone = this.#roundsBegun;
+    this.#isOpening = false;
+    // a reader whose horizon cannot cover a rollback yet would get its gap needlessly, so the next round closes that stamp first
+    const lastRollback = Math.max(0, ...this.#rollbacks.values());
+    if (pages.some(({ late }) => late !== undefined && late.closedUpTo < lastRollback)) return;
     if (this.agreedUpTo > this.#window.upTo) this.#merge(this.#window, this.agreedUpTo);
+  }
+
+  /** No scan may have seen the deletions just before a rewind. They are among the first page's items, unless that lacks some. */
+  #recoverDeletions(window: ItemWindow, { items, hasMore }: PatternMessageOf<'pattern-page'>): void {
+    for (const item of items) window.addDeletion(item);
+    if (hasMore || items.some(({ gap }) => gap !== undefined)) this.#invalidateUpTo(placeAfter(window.upTo));
+  }
+
+  #addLate(late: LatePlace): void {
+    const { own, place } = late;
+    if (this.#late.add(late) && this.#roundsDone > 0) this.#invalidateUpTo(own);
+    // several nodes may have noted the same rollback
+    if (place.rank === RANKS.rollback && place.stamp > this.#window!.upTo)
+      this.#rollbacks.set(own.stamp, Math.max(place.stamp, this.#rollbacks.get(own.stamp) ?? 0));
+  }
+
+  #invalidateUpTo(place: PatternPlace): void {
+    if (comparePlaces(place, this.#validFrom) > 0) this.#validFrom = place;
   }
 
   #merge(window: ItemWindow, upTo: number): void {
@@ -175,13 +256,20 @@ export class PatternStream {
     }
     const stamp = this.#missedUpTo;
     if (stamp > after && stamp <= upTo) items.push(gapItem(stamp, RANKS.ofAll, ALL_CHANNELS, 'unknown'));
+    for (const [from, at] of this.#rollbacks)
+      if (at <= upTo && this.#rollbacks.delete(from)) items.push(gapItem(at, RANKS.rollback, ALL_CHANNELS, 'lost'));
     items.sort(compareItems);
-    // several nodes may report the same gap, or the same retry of a late entry
+    // several nodes may report the same gap, or the same late entry
     const isDuplicate = (item: PatternItem, i: number): boolean =>
       i > 0 && compareItems(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
-    const isSuperseded = (item: PatternItem): boolean =>
-      this.#supersededPlaces.size > 0 && this.#supersededPlaces.has(formatPlace(item));
-    const merged = items.filter((item, i) => !isDuplicate(item, i) && !isSuperseded(item));
-    window.append(this.#lastGapStamp < after ? merged : merged.map((item) => this.positionAt(item)), upTo);
+    const merged = items.filter((item, i) => !isDuplicate(item, i));
+    window.append(this.#lastGapStamp < after ? merged : merged.map((item) => this.#positionAt(item)), upTo);
   }
+}
+
+/** A gap comes just after the last entry that it stands for, so it may follow the position of a reader that has had that entry. */
+function isGapOfReadEntry({ gap, stamp, rank }: PatternItem, position: PatternPlace): boolean {
+  if (gap === undefined || stamp !== position.stamp || position.rank >= RANKS.notStored) return false;
+  const slot = rank - RANKS.notStored;
+  return slot === position.rank || (slot < position.rank && streamOf(position) === undefined);
 }

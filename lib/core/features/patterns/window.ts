@@ -26,6 +26,10 @@ export class ItemWindow {
     this.#upTo = after;
   }
 
+  get from(): PatternPlace {
+    return this.#from;
+  }
+
   get upTo(): number {
     return this.#upTo;
   }
@@ -71,18 +75,24 @@ export class ItemWindow {
     const id = entry && idToDelete(entry);
     if (id === undefined) return;
     const name = `${channel}\n${id ?? ALL_IDS}`;
+    if (stamp <= (this.#deletions.get(name) ?? 0)) return;
     this.#deletions.delete(name);
     this.#deletions.set(name, stamp);
   }
 
-  /** Up to `limit` items that follow the place, and the place after them. */
-  page(after: PatternPlace, limit: number): { readonly items: PatternItem[]; readonly end: PatternPlace } {
+  /** Up to `limit` items that follow the place, and the place after them. `present` adapts each to the reader, or leaves it out. */
+  page(
+    after: PatternPlace,
+    limit: number,
+    present: (item: PatternItem) => PatternItem | null,
+  ): { readonly items: PatternItem[]; readonly end: PatternPlace } {
     const items: PatternItem[] = [];
     const bytesMax = Math.max(PAGE_BYTES.min, limit * PAGE_BYTES.perItem);
     let bytes = 0;
     for (let i = this.#indexAfter(after); i < this.#items.end; i++) {
       if (items.length >= limit || bytes >= bytesMax) return { items, end: items.at(-1)! };
-      const item = this.#deletions.size === 0 ? this.#items.at(i)! : this.#withoutDeleted(this.#items.at(i)!);
+      const kept = this.#deletions.size === 0 ? this.#items.at(i)! : this.#withoutDeleted(this.#items.at(i)!);
+      const item = kept && present(kept);
       if (item === null) continue;
       items.push(item);
       bytes += bytesOfItem(item);

@@ -43,8 +43,8 @@ export class Journal {
     this.#pieces.addEntry(this.#store.entries, address);
   }
 
-  onNotesChanged(): void {
-    if (this.#port.freeBytes >= NOTES_ROOM_BYTES) this.#pieces.addNotes(this.#store.closed.notes);
+  onNotesChanged(notes: ReadonlyMap<string, number>): void {
+    if (this.#port.freeBytes >= NOTES_ROOM_BYTES) this.#pieces.addNotes(notes);
   }
 
   onHoldChanged(hold: Hold): void {

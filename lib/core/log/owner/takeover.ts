@@ -48,6 +48,8 @@ interface TimedOutRound {
 const SERVE_AT_ONCE_BUDGET = 100;
 /** An answer about thousands of slots would block the peer for tens of milliseconds. */
 const SLOTS_PER_ROUND = 64;
+/** While a pattern waits for all slots, each flush begins a round of this size. */
+const SLOTS_PER_URGENT_ROUND = 1_024;
 /** After a round, this node rests for this many times as long as the round took. */
 const REST_FACTOR = 2;
 const ROUND_INTERVAL_MS_MAX = 40;
@@ -71,6 +73,7 @@ export class Takeover {
   /** Rounds grow beyond `SLOTS_PER_ROUND` if that is necessary to ask about all slots by this time. */
   #lastRoundDueAt = 0;
   readonly #prioritized = new Set<Slot>();
+  #areAllPrioritized = false;
   /** The latest scheduled round, if more must follow. The time that it takes determines when the next begins. */
   #pacingRound: Round | null = null;
   readonly #nextRound: Timer;
@@ -109,14 +112,22 @@ export class Takeover {
     if (now >= this.#scheduledRoundAt && this.#unasked.has(slot)) this.#prioritized.add(slot);
   }
 
+  /** Like `prioritize`, for all slots that this node has gained so far. */
+  prioritizeAll(now: number): void {
+    if (now >= this.#scheduledRoundAt && this.#unasked.size > 0) this.#areAllPrioritized = true;
+  }
+
   get hasWork(): boolean {
-    return this.#prioritized.size > 0;
+    return this.#prioritized.size > 0 || this.#areAllPrioritized;
   }
 
   flush(now: number): void {
     if (!this.hasWork) return;
+    for (const slot of this.#areAllPrioritized ? this.#unasked : [])
+      if (this.#prioritized.add(slot).size >= SLOTS_PER_URGENT_ROUND) break;
     const slots = this.#takeUnasked(this.#prioritized);
     this.#prioritized.clear();
+    this.#areAllPrioritized &&= this.#unasked.size > 0;
     if (slots.length > 0) this.#beginRound(slots, now);
   }
 

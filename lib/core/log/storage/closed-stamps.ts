@@ -7,6 +7,9 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Slot } from '../../../wire/ids.js';
 import type { Note } from '../../../wire/peer/push.js';
 
+/** A wrong clock may have put stamps into the future, but only a faulty peer names one beyond ten years. */
+export const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
+
 export class ClosedStamps {
   /** Notes are named stamps that tell all owners of late or lost entries (features/patterns/notes.ts, journal/damage.ts). */
   readonly notes = new Map<string, number>();
@@ -18,6 +21,8 @@ export class ClosedStamps {
   #latest: { stamp: number; readonly iteration: string; readonly owned: Set<Slot> } | null = null;
   /** By slot, the last stamp that was closed under an earlier table. Null until a stamp is closed. */
   #earlier: Float64Array | null = null;
+  /** See `assumeClosed`; 0 once it is confirmed. */
+  #assumed = 0;
 
   constructor(slotCount: number) {
     this.#slotCount = slotCount;
@@ -56,8 +61,24 @@ export class ClosedStamps {
 
   /** The last stamp that this node has closed while it owned the slot; 0 if it never has. */
   of(slot: Slot): number {
-    if (this.#latest === null) return 0;
+    if (this.#latest === null) return this.#earlier?.[slot] ?? this.#assumed;
     return this.#latest.owned.has(slot) ? this.#latest.stamp : (this.#earlier![slot] ?? 0);
+  }
+
+  /** The previous process has closed this stamp. It counts for all slots, until a table shows which of them that process owned. */
+  assumeClosed(stamp: number): void {
+    this.#assumed = stamp;
+  }
+
+  get isAssumed(): boolean {
+    return this.#assumed > 0;
+  }
+
+  /** Call it before the first `close`. */
+  confirmAssumed(slotsOwnedAt: (stamp: number) => readonly Slot[]): void {
+    this.#earlier = new Float64Array(this.#slotCount);
+    for (const slot of slotsOwnedAt(this.#assumed)) this.#earlier[slot] = this.#assumed;
+    this.#assumed = 0;
   }
 
   /** Returns whether a note was added or raised. */

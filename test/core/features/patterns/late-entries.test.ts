@@ -27,31 +27,32 @@ test('an entry that only a cut-off owner had is delivered once, although the rea
   }
 });
 
-test('if the node that has seen it arrive is gone, only readers that do not have it yet get a gap', (t) => {
+test('if the node that has seen it arrive is gone, the next owner delivers it to the readers that do not have it yet', (t) => {
   const { cluster, heir, during } = passLateEntry(3);
   cluster.rejoin();
   const { position } = cluster.readAll('order:*', during.position);
   cluster.kill(heir);
   cluster.add();
-  t.deepEqual(shown(cluster.readAll('order:*', during.position).items), [GAP_OF_ALL]);
+  t.deepEqual(shown(cluster.readAll('order:*', during.position).items), ['late']);
   t.deepEqual(shown(cluster.readAll('order:*', position).items), []);
 });
 
-test('that gap outlasts a restart of all nodes', (t) => {
+test('its later place outlasts a restart of all nodes', (t) => {
   const { cluster, owner, during } = passLateEntry(3);
   cluster.rejoin();
   const records = cluster.backupOf(owner);
   for (const node of cluster.live) cluster.kill(node);
   cluster.add(records);
-  t.deepEqual(shown(cluster.readAll('order:*', during.position).items), [GAP_OF_ALL]);
+  t.deepEqual(shown(cluster.readAll('order:*', during.position).items), ['late']);
 });
 
-test('if the node that would see it arrive dies as the owner returns, the reader gets a gap', (t) => {
+test('if the node that would see it arrive dies as the owner returns, the reader gets the entry once, or a gap', (t) => {
   for (const retry of [true, false]) {
     const { cluster, heir, during } = passLateEntry(4, retry);
     cluster.kill(heir);
     cluster.rejoin();
-    t.true(shown(cluster.readAll('order:*', during.position).items).includes(GAP_OF_ALL));
+    const got = shown([...during.items, ...cluster.readAll('order:*', during.position).items]);
+    t.true(got.includes(GAP_OF_ALL) || got.join() === 'late', got.join());
   }
 });
 
@@ -90,14 +91,12 @@ test('a cluster in which no pattern is read keeps no notes', (t) => {
   for (const { core } of cluster.live) t.is(core.channels.store.closed.notes.size, 0);
 });
 
-test('a reader that has passed late entries while their node was cut off still gets its gap when that node is back', (t) => {
+test('a reader gets it also while the node that has seen it arrive is cut off', (t) => {
   const { cluster, owner, heir, during } = passLateEntry(3);
   cluster.rejoin();
   cluster.isolate(heir);
   cluster.run(8_000);
-  cluster.read('order:*', 'now', owner);
-  cluster.rejoin();
-  t.true(shown(cluster.readAll('order:*', during.position).items).includes(GAP_OF_ALL));
+  t.deepEqual(shown(cluster.readAll('order:*', during.position, owner).items), ['late']);
 });
 
 test('two nodes that fail together cause one gap, also if another joins, and two that fail minutes apart none', (t) => {

@@ -1,0 +1,184 @@
+/**
+ * On the owner: decides whether the failure or the return of nodes may hide entries from readers, who then get a gap for all channels.
+ * One failure hides nothing: the copies have all acknowledged entries, and the witnesses, which are the nodes that close stamps
+ * meanwhile, recognise the others when they arrive (late-entries.ts).
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { NodeId, Slot } from '../../../wire/ids.js';
+import { hashText } from '../../cluster/membership/hash.js';
+import type { Member } from '../../cluster/membership/types.js';
+import type { SlotLog } from '../../log/storage/log.js';
+import type { NoteParts, PatternNotes } from './notes.js';
+import { FORGOT } from './rollbacks.js';
+
+/** `away <node> <generation> <incarnation>`: an owner has already decided whether this absence needs a gap. */
+const AWAY = 'away';
+/** `copied <node>`: after the absences up to this stamp, `acks` nodes again held all that this owner had committed. */
+const COPIED = 'copied';
+/** `repaired <node> <generation> <incarnation>`: all owners have said so, and this absence no longer adds to the next. */
+const REPAIRED = 'repaired';
+/** `failed <node> <hash of witnesses>`. One such note names the witnesses by their processes, and one by their ids. */
+const FAILED = 'failed';
+/** `back <node>`: the node has checked its `failed` notes up to this stamp. */
+const BACK = 'back';
+/** After this time an absence counts as repaired, even without a note. */
+const TOGETHER_MS = 60_000;
+
+const hashOf = (names: readonly string[]): number => hashText(names.join(), 0);
+const absenceOf = ({ id, record }: Member): string => `${id} ${record.generation} ${record.incarnation}`;
+
+export class Absences {
+  readonly #parts: NoteParts;
+  readonly #notes: PatternNotes;
+  /** Members whose return causes a gap: while they were cut off, they may have stored messages, or have had all copies of a slot. */
+  readonly #partitioned = new Set<NodeId>();
+  /** Members that were down while too few were left to store anything, and since which stamp. */
+  readonly #downInOutage = new Map<NodeId, number>();
+
+  constructor(parts: NoteParts, notes: PatternNotes) {
+    this.#parts = parts;
+    this.#notes = notes;
+  }
+
+  get #absent(): Member[] {
+    return this.#parts.channels.copies.failedMembers.flatMap((id) => this.#parts.membership.get(id) ?? []);
+  }
+
+  /** This node is about to close a stamp for a reader. */
+  onRead(): void {
+    const { copies, store, health } = this.#parts.channels;
+    const absent = copies.failedMembers;
+    if (absent.length === 0) return;
+    this.#checkAbsences({ isRead: true });
+    if (!health.mayBeSplit && absent.length < store.options.copies) return;
+    for (const id of absent) this.#partitioned.add(id);
+    for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
+  }
+
+  /** Too few nodes are up to store messages. Readers wait, so they need no gap if the others return with their data. */
+  onOutage(): void {
+    for (const member of this.#absent)
+      if (!this.#isRepaired(member) && !this.#downInOutage.has(member.id))
+        this.#downInOutage.set(member.id, this.#notes.takeStamp());
+  }
+
+  /** This node has closed its first stamp under a table with these owners. */
+  onNewOwners(owners: readonly NodeId[], stamp: number): void {
+    const notes = this.#notes;
+    const returned = owners.filter((id) => this.#partitioned.delete(id));
+    const isGone = ([id, since]: [NodeId, number]): boolean =>
+      this.#parts.membership.get(id) === undefined || notes.stampOf(`${FORGOT} ${id}`) > since;
+    const gone = [...this.#downInOutage].filter(isGone);
+    this.#downInOutage.clear();
+    if (returned.length > 0 || gone.length > 0) notes.addGap();
+    this.#checkAbsences({ isRead: false });
+    const failed = this.#absent.filter(({ state }) => state === 'failed');
+    for (const { id } of [...failed, ...this.#partitionedJoiners()])
+      for (const names of [owners, owners.map((owner) => notes.processOf(owner))])
+        notes.raise(`${FAILED} ${id} ${hashOf(names)}`, stamp);
+  }
+
+  /** Joining nodes are in no table, but if enough of them are unreachable together, they may have begun to serve on their own. */
+  #partitionedJoiners(): Member[] {
+    const { channels, membership } = this.#parts;
+    const silent = membership
+      .members()
+      .filter(({ state, record }) => record.state === 'joining' && (state === 'suspect' || state === 'failed'));
+    return silent.length < Math.max(2, channels.store.options.acks) ? [] : silent;
+  }
+
+  // have the absent nodes had all copies of an entry?
+
+  /** Each absence causes at most one gap. */
+  #checkAbsences({ isRead }: { readonly isRead: boolean }): void {
+    const { acks, copies } = this.#parts.channels.store.options;
+    const absent = this.#absent;
+    for (const member of absent) {
+      const name = `${AWAY} ${absenceOf(member)}`;
+      if (this.#notes.stampOf(name) > 0) continue;
+      const together = absent.filter(({ stateSince }) => Math.abs(stateSince - member.stateSince) < TOGETHER_MS);
+      if (together.filter((other) => !this.#isRepaired(other)).length >= acks) {
+        // they may return with their entries before any reader has passed those
+        if (!isRead && together.length < copies) continue;
+        this.#notes.addGap();
+      }
+      this.#notes.raise(name, this.#notes.takeStamp());
+    }
+  }
+
+  #isRepaired(member: Member): boolean {
+    return this.#notes.stampOf(`${REPAIRED} ${absenceOf(member)}`) > 0;
+  }
+
+  /** Call it while all channels are readable. Returns whether this node still waits for copies of its slots. */
+  checkRepairs(owners: readonly NodeId[], now: number): boolean {
+    const notes = this.#notes;
+    const ownNote = `${COPIED} ${this.#parts.self}`;
+    for (const member of this.#absent) {
+      const awayAt = notes.stampOf(`${AWAY} ${absenceOf(member)}`);
+      if (awayAt === 0 || this.#isRepaired(member) || now - member.stateSince >= TOGETHER_MS) continue;
+      if (notes.stampOf(ownNote) < awayAt && !this.#hasEnoughCopies(owners)) return true;
+      notes.raise(ownNote, awayAt);
+      if (owners.every((id) => notes.stampOf(`${COPIED} ${id}`) >= awayAt))
+        notes.raise(`${REPAIRED} ${absenceOf(member)}`, awayAt);
+    }
+    return false;
+  }
+
+  #hasEnoughCopies(owners: readonly NodeId[]): boolean {
+    const { slots, options } = this.#parts.channels.store;
+    const isCopied = (log: SlotLog): boolean => log.committed === 0 || log.copiesOf(log.committed) >= options.acks;
+    return owners.length >= options.acks && slots.every((slot) => !slot.isServed || slot.logs.every(isCopied));
+  }
+
+  // will the late entries of a returning node be recognised?
+
+  /** Adds a gap if this node has failed, and a witness of that is gone, has forgotten it, or need not get this node's entries. */
+  checkOwnReturn(owners: readonly NodeId[]): void {
+    const { self, channels } = this.#parts;
+    const notes = this.#notes;
+    const failedAt = this.#lastFailureOf(self);
+    if (failedAt <= notes.stampOf(`${BACK} ${self}`)) return;
+    notes.raise(`${BACK} ${self}`, failedAt);
+    const failedToo = this.#failedAt(failedAt);
+    const witnesses = owners.filter((id) => !failedToo.includes(id));
+    const isNamedBy = (names: readonly string[]): boolean =>
+      notes.stampOf(`${FAILED} ${self} ${hashOf(names)}`) === failedAt;
+    const haveJournals = isNamedBy(witnesses) && witnesses.every((id) => notes.stampOf(`${FORGOT} ${id}`) < failedAt);
+    const remember = haveJournals || isNamedBy(witnesses.map((id) => notes.processOf(id)));
+    // the returning nodes may push a witness out of the holders of a slot
+    const areHolders = owners.length - witnesses.length < Math.max(2, channels.store.options.copies);
+    if (!remember || !areHolders) notes.addGap();
+  }
+
+  /** The nodes that were down when the latest `failed` notes were written, and have not returned. */
+  get lastFailed(): NodeId[] {
+    const at = Math.max(0, ...this.#failures().map(({ stamp }) => stamp));
+    return this.#failedAt(at).filter((id) => at > this.#notes.stampOf(`${BACK} ${id}`));
+  }
+
+  /** The slots that this node owned in place of the `failed` nodes at a stamp. None if the members have changed, or others took over. */
+  slotsInheritedFrom(failed: readonly NodeId[], stamp: number): Slot[] {
+    const { self, placement } = this.#parts;
+    if (this.#lastFailureOf(self) > stamp) return [];
+    const { table } = placement;
+    const hash = hashOf(table.members.map(({ id }) => id).filter((id) => !failed.includes(id)));
+    if (!failed.some((id) => this.#notes.stampOf(`${FAILED} ${id} ${hash}`) > 0)) return [];
+    const isInherited = (order: readonly NodeId[]): boolean =>
+      order[0] !== self && order.find((id) => !failed.includes(id)) === self;
+    return [...table.owners.keys()].filter((slot) => isInherited(table.orderOf(slot)));
+  }
+
+  #failures(): { readonly id: NodeId; readonly stamp: number }[] {
+    return this.#notes.ofKind(FAILED).map(([name, stamp]) => ({ id: name.split(' ')[0] as NodeId, stamp }));
+  }
+
+  #lastFailureOf(node: NodeId): number {
+    return Math.max(0, ...this.#failures().map(({ id, stamp }) => (id === node ? stamp : 0)));
+  }
+
+  #failedAt(at: number): NodeId[] {
+    return this.#failures().flatMap(({ id, stamp }) => (stamp === at ? id : []));
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * On the owner: closes stamps, that is, promises readers that no more entries come up to them. Before that it records whatever could
+ * break the promise: a rollback (rollbacks.ts), absent nodes (absences.ts) and late entries (late-entries.ts).
+ */
+
+import type { NodeId } from '../../../wire/ids.js';
+import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { RETRY_MS } from '../../runtime/peer-requests.js';
+import type { Timer } from '../../runtime/timer-queue.js';
+import { Absences } from './absences.js';
+import { LateEntries } from './late-entries.js';
+import { type NoteParts, PatternNotes } from './notes.js';
+import type { PatternRequests } from './requests.js';
+import { Rollbacks } from './rollbacks.js';
+
+export class StampCloser {
+  readonly notes: PatternNotes;
+  readonly late: LateEntries;
+  readonly rollbacks: Rollbacks;
+  readonly #parts: NoteParts;
+  readonly #requests: PatternRequests;
+  readonly #absences: Absences;
+  readonly #recheck: Timer;
+  /** The table or the notes have changed since the last `#check`. */
+  #needsCheck = true;
+  #hasClosedUnderTable = false;
+  /** The nodes that were down when this node's previous process ended. */
+  #failedBeforeRestart: readonly NodeId[] = [];
+
+  constructor(parts: NoteParts, requests: PatternRequests) {
+    this.#parts = parts;
+    this.#requests = requests;
+    this.notes = new PatternNotes(parts, requests);
+    this.late = new LateEntries(parts, requests, this.notes);
+    this.rollbacks = new Rollbacks(parts, this.notes);
+    this.#absences = new Absences(parts, this.notes);
+    this.#recheck = parts.timers.create(() => {
+      this.#needsCheck = true;
+    });
+  }
+
+  /** The journal has been read. */
+  onRestored(): void {
+    const closedUpTo = this.rollbacks.onRestored();
+    this.late.adoptNotes();
+    this.#failedBeforeRestart = this.#absences.lastFailed;
+    if (this.#failedBeforeRestart.length > 0) this.#parts.channels.store.closed.assumeClosed(closedUpTo);
+  }
+
+  onNotes({ notes, isStarting = false }: PatternMessageOf<'pattern-notes'>): void {
+    const merged = this.notes.merge(notes);
+    this.rollbacks.onNewNotes(merged, isStarting);
+    if (merged.length > 0) this.late.adoptNotes();
+    this.#needsCheck = true;
+  }
+
+  /** The notes go out at once, so that a new owner has this node's closed stamp before it takes this node's slots over. */
+  onTable(): void {
+    this.#needsCheck = true;
+    this.#hasClosedUnderTable = false;
+    this.notes.sendAgain(this.#requests.owners());
+    this.notes.flush(this.rollbacks.isStarting);
+  }
+
+  /** Call it in each flush. `isRead`: a reader waits. Returns whether a stamp may be closed for that reader now. */
+  prepare(isRead: boolean, now: number): boolean {
+    if (!isRead && (!this.#needsCheck || this.notes.isEmpty)) return false;
+    if (!this.#parts.channels.areAllReadable(now)) return false;
+    if (this.#needsCheck || !this.#hasClosedUnderTable) this.#check(isRead, now);
+    return isRead && this.#hasClosedUnderTable;
+  }
+
+  /** Closes `stamp` or a higher one, and returns it. */
+  close(stamp: number, now: number): number {
+    this.#absences.onRead();
+    this.late.onRead();
+    const closed = this.#parts.channels.closeStamps(stamp, now);
+    this.rollbacks.onClosed(closed);
+    return closed;
+  }
+
+  #check(isRead: boolean, now: number): void {
+    const { channels, self } = this.#parts;
+    const owners = this.#requests.owners();
+    this.#needsCheck = false;
+    if (!owners.includes(self)) return;
+    if (channels.copies.refusesPublishes && !isRead) return this.#absences.onOutage();
+    if (this.rollbacks.isStarting) this.rollbacks.check(owners, now);
+    if (this.rollbacks.isStarting) return void this.#recheck.setAt(now + RETRY_MS);
+    this.#absences.checkOwnReturn(owners);
+    if (!this.#hasClosedUnderTable) this.#closeFirstStamp(owners, now);
+    if (this.#absences.checkRepairs(owners, now)) this.#recheck.setAt(now + 2 * RETRY_MS);
+  }
+
+  /** Earlier owners may have closed stamps for a reader that is not here now, so each new table begins with a closed stamp. */
+  #closeFirstStamp(owners: readonly NodeId[], now: number): void {
+    const { channels } = this.#parts;
+    this.#hasClosedUnderTable = true;
+    if (channels.store.closed.isAssumed) {
+      channels.store.closed.confirmAssumed((stamp) =>
+        this.#absences.slotsInheritedFrom(this.#failedBeforeRestart, stamp),
+      );
+      this.late.placeUndecided();
+    }
+    const stamp = channels.closeStamps(0, now);
+    this.rollbacks.onNewOwners(owners, stamp);
+    this.#absences.onNewOwners(owners, stamp);
+  }
+}

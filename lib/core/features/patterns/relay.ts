@@ -1,0 +1,84 @@
+/**
+ * Carries messages about patterns and groups round a broken link, through a third node. A client could move to another node instead,
+ * but the owner of a group and a reader in an app cannot. Relayed messages may be lost or overtaken without any event of a link.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import { remember } from '../../../base/remember.js';
+import type { NodeId } from '../../../wire/ids.js';
+import {
+  decodePattern,
+  encodePattern,
+  type PatternMessage,
+  type PatternMessageOf,
+  WIRE_WITH_RELAY,
+} from '../../../wire/peer/patterns.js';
+import type { PeerNetwork } from '../../cluster/peer-network.js';
+import type { BaseParts } from '../../host/base-parts.js';
+import type { ClusterHealth } from '../../log/health.js';
+
+export interface RelayParts extends BaseParts {
+  readonly network: PeerNetwork;
+  readonly health: ClusterHealth;
+}
+
+export class PatternRelay {
+  readonly #parts: RelayParts;
+  /** For each node whose last message was relayed, the node that relayed it. Answers take the same way back. */
+  readonly #hops = new Map<NodeId, NodeId>();
+  #turn = 0;
+
+  constructor(parts: RelayParts) {
+    this.#parts = parts;
+  }
+
+  /** The node through which messages to `to` go; undefined if they go directly. */
+  hopTo(to: NodeId): NodeId | undefined {
+    const { network } = this.#parts;
+    if (!network.isUnreachable(to)) return undefined;
+    const proven = this.#hops.get(to);
+    if (proven !== undefined && network.linked.has(proven)) return proven;
+    if ((network.wireOf(to) ?? WIRE_WITH_RELAY) < WIRE_WITH_RELAY) return undefined;
+    const candidates = [...network.linked].filter((id) => id !== to && this.#knowsRelay(id));
+    return candidates[this.#turn % candidates.length];
+  }
+
+  /** The node that has relayed the last message of `from`; undefined if that came directly. */
+  hopFrom(from: NodeId): NodeId | undefined {
+    return this.#hops.get(from);
+  }
+
+  onDirectMessage(from: NodeId): void {
+    this.#hops.delete(from);
+  }
+
+  /** A request has got no answer through `hop`, so the next one tries another node. */
+  onSilence(to: NodeId, hop: NodeId): void {
+    if (this.hopTo(to) === hop && !this.#hops.delete(to)) this.#turn++;
+  }
+
+  send(hop: NodeId, to: NodeId, message: PatternMessage): void {
+    const { network, self } = this.#parts;
+    network.send(hop, encodePattern({ type: 'pattern-relay', from: self, to, message: encodePattern(message) }));
+  }
+
+  /** Returns the enclosed message if it is for this node, and otherwise passes it on, at most once. */
+  open(peer: NodeId, envelope: PatternMessageOf<'pattern-relay'>): PatternMessage | null {
+    const { network, health, slices, self } = this.#parts;
+    const { from, to } = envelope;
+    const message = decodePattern(envelope.message);
+    // a change may have waited in either link during a partition; if its caller still waits, it is sent again
+    const isChange = message.type === 'group-put' || message.type === 'group-delete';
+    if (from === self || (isChange && health.mayBeOutdatedFrom(peer, slices.now))) return null;
+    if (to === self) {
+      remember(this.#hops, from, peer, LIMITS.membersMax);
+      return message;
+    }
+    if (from === peer && network.linked.has(to) && this.#knowsRelay(to)) network.send(to, encodePattern(envelope));
+    return null;
+  }
+
+  #knowsRelay(node: NodeId): boolean {
+    return (this.#parts.network.wireOf(node) ?? 0) >= WIRE_WITH_RELAY;
+  }
+}
