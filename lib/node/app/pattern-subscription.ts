@@ -1,6 +1,7 @@
 /** What `node.subscribe({ match })` returns: a subscription to all channels that match a pattern. */
 
 import { EventEmitter } from 'node:events';
+import type { HalodError } from '../../base/errors.js';
 import { APP_GRANTS } from '../../core/delivery/grants.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
 import { PatternReader } from '../../reader/pattern-reader.js';
@@ -10,13 +11,16 @@ import type { WireMessage } from '../../wire/messages.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
 import { readHistory } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
-import { PendingReads, readPageOrState } from '../patterns/pages.js';
+import { PendingReads, readPageOrState, UNSERVED } from '../patterns/pages.js';
 import { emitIsolated } from './subscription.js';
 
 /** The least time between two requests for a page. */
 const PACE_MS = 2;
 
-type Events<T, Value> = { [Name in keyof PatternEvents<T, Value>]: [event: PatternEvents<T, Value>[Name]] };
+type Events<T, Value> = { [Name in keyof PatternEvents<T, Value>]: [event: PatternEvents<T, Value>[Name]] } & {
+  /** The node cannot serve the pattern for now. The subscription stays open, and continues where it was once the fault is over. */
+  unavailable: [error: HalodError];
+};
 
 /** `T` is the type of the data in these channels, and `Value` that of their keys. Neither is checked. */
 export class AppPatternSubscription<T = unknown, Value = unknown>
@@ -31,6 +35,7 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
   closed = false;
   readonly #reader: PatternReader;
   readonly #pendingReads = new PendingReads();
+  #isUnserved = false;
 
   constructor(match: string, options: PatternOptions, whenServing: () => Promise<NodeContext>) {
     super();
@@ -61,7 +66,12 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
     const client = { user: '', grants: APP_GRANTS, firstConnectedAt: Date.now() };
     const reading = { context, client, match, pendingReads: this.#pendingReads };
-    const page = await readPageOrState(reading, after, wait * 1_000);
+    const page = await readPageOrState(reading, after, wait * 1_000).catch((error: HalodError) => {
+      if (UNSERVED.has(error.code) && !this.#isUnserved) emitIsolated(this, 'unavailable', error);
+      this.#isUnserved = UNSERVED.has(error.code);
+      throw error;
+    });
+    this.#isUnserved = false;
     return { ...page, messages: page.messages.map(({ entry, position }) => ({ ...wireMessageOf(entry), position })) };
   }
 }

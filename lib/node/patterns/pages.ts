@@ -1,6 +1,6 @@
 /** Reads a page of a pattern, or of its state (the values of its keys), and leaves out what the reader may not see. */
 
-import { HalodError } from '../../base/errors.js';
+import { type ErrorCode, HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import type { ClientAccess } from '../../core/clients/access/revocations.js';
 import { accountOf } from '../../core/delivery/grants.js';
@@ -17,6 +17,9 @@ import { contentOf } from './page-content.js';
 const STATE = /^state(?:$|-)/;
 /** A cursor of the core has up to three parts. The third is the channel at which the next page begins. */
 const CURSOR_CHANNEL = /^\S+ \S+ (.+)$/s;
+
+/** The errors of a read which say that this node cannot serve the pattern for now. */
+export const UNSERVED: ReadonlySet<ErrorCode> = new Set(['unavailable', 'copies', 'timeout']);
 
 /** Withdraws the reads of a reader that has gone. It is cheaper than an AbortSignal, whose listeners would change for each page. */
 export class PendingReads extends Set<() => void> {

@@ -8,7 +8,7 @@ import type { ServerMessage } from '../../wire/messages.js';
 import type { Allowance } from '../limits/quotas.js';
 import { sseBlock, streamFrame } from '../transports/frames.js';
 import { StreamConnection, type StreamRequest } from '../transports/stream.js';
-import { bytesPublishedBefore, type PatternReading, type ReadPage, readPage } from './pages.js';
+import { bytesPublishedBefore, type PatternReading, type ReadPage, readPage, UNSERVED } from './pages.js';
 
 const RETRY_MS = 250;
 
@@ -51,7 +51,8 @@ export class PatternEventStream extends StreamConnection {
         writtenUpTo = this.#writePage(await readPage(this.#reading, writtenUpTo, PATTERN_WAIT_S * 1_000), writtenUpTo);
       } catch (error) {
         const refusal = this.context.boundary.handleError(error);
-        if (refusal.retry) await setTimeout(RETRY_MS, undefined, { ref: false });
+        // the client should try another node if this one cannot serve it
+        if (refusal.retry && !UNSERVED.has(refusal.code)) await setTimeout(RETRY_MS, undefined, { ref: false });
         else this.closeWith(refusal);
       }
     }
