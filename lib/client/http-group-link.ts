@@ -1,5 +1,4 @@
 /** A worker's calls over HTTP. It chooses the node, and leaves out what a node of 1.0.0-rc.3 would refuse. */
-import { AsyncLocalStorage } from 'node:async_hooks';
 import type { RequestOptions } from 'node:http';
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { ceilingMs } from '../base/retry.js';
@@ -7,15 +6,14 @@ import { TIMEOUTS } from '../base/timeouts.js';
 import type { GroupLink, NextFields } from '../reader/group-link.js';
 import type { GroupBatch, GroupInfo, WhenFull } from '../wire/client/groups.js';
 import type { WireMessage } from '../wire/messages.js';
-import { standBy } from './standby-thread.js';
 import { decodeData } from './transports/json.js';
 
 const SILENT = 'timeout';
 
-const handlerScope: GroupLink['handlerScope'] = new AsyncLocalStorage();
+/** Loaded by the first `put`, because pages that import this entry without a bundler cannot load Node's modules. */
+let runtime: typeof import('./worker-runtime.js');
 
 export class HttpGroupLink implements GroupLink {
-  readonly handlerScope = handlerScope;
   readonly #path: string;
   readonly #urls: readonly string[];
   readonly #owner: () => string | undefined;
@@ -38,7 +36,12 @@ export class HttpGroupLink implements GroupLink {
     this.#headers = headers;
   }
 
-  put(settings: { whenFull?: WhenFull }): Promise<GroupInfo> {
+  get handlerScope(): GroupLink['handlerScope'] {
+    return runtime.handlerScope;
+  }
+
+  async put(settings: { whenFull?: WhenFull }): Promise<GroupInfo> {
+    runtime ??= await import('./worker-runtime.js');
     return this.#call<GroupInfo>('', settings).catch((error: HalodError) => {
       if (!isUnknownField(error, 'whenFull')) throw error;
       if (settings.whenFull === 'drop') return this.#call('', { ...settings, whenFull: undefined });
@@ -65,7 +68,7 @@ export class HttpGroupLink implements GroupLink {
 
   standBy(receipt: string, everyMs: number, forMs: number): void {
     const urls = this.#nodes().map((url) => `${url}${this.#path}/renew`);
-    standBy({ receipt, urls, headers: this.#headers, everyMs, forMs });
+    runtime.standBy({ receipt, urls, headers: this.#headers, everyMs, forMs });
   }
 
   /** The node that has failed most recently comes last. */

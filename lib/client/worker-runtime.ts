@@ -1,5 +1,11 @@
-/** Renews leases while a handler blocks the event loop, so that a job which computes for a long time is not taken for a dead worker's. */
+/**
+ * What a worker needs from Node's own modules. Above all, that is a thread which renews leases while a handler blocks the event loop,
+ * so that a job which computes for a long time is not taken for a dead worker's.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { Worker } from 'node:worker_threads';
+
+export const handlerScope = new AsyncLocalStorage<object>();
 
 /** Replaces the last order for the same receipt. */
 export interface StandbyOrder {
