@@ -18,8 +18,10 @@ import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
+import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
+import { DeepChannels } from './deep-channels.js';
 import { GroupLedger, OPEN_TASKS_MAX, type Task } from './ledger.js';
 import { deadLetterChannelOf } from './names.js';
 import type { GroupSettings, GroupStorage, SavedGroup, StorageParts } from './storage.js';
@@ -33,6 +35,9 @@ const STALE_MS = 1_000;
 /** If the cluster's time moves further than this between two ticks, the node has stalled or the clock was set. */
 const JUMP_MS = 1_000;
 
+/** Once the ledger has been too full to read on for this long, its deep channels are deferred. */
+const FULL_MS = 250;
+
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
@@ -40,13 +45,14 @@ export interface GroupParts extends StorageParts {
   readonly clock: ClusterClock;
   readonly publishRouter: PublishRouter;
   readonly health: ClusterHealth;
+  readonly patterns: Patterns;
 }
 
 export type WorkerRequest = PatternMessageOf<'group-next' | 'group-ack' | 'group-status'>;
 
 type NextRequest = PatternMessageOf<'group-next'>;
 
-interface Call<Request = WorkerRequest> {
+interface Call<Request = PatternMessageOf<'group-next' | 'group-ack'>> {
   readonly reply: PatternReply;
   readonly request: Request;
   readonly arrivedAt: number;
@@ -61,6 +67,8 @@ export class Group {
   readonly #storage: GroupStorage;
   #settings: GroupSettings;
   readonly #ledger: GroupLedger;
+  readonly #deepChannels: DeepChannels;
+  #lastPageAt = 0;
   /** Calls that wait for messages or for the ledger to load. Invariant: a call is in only one of `#waiting`, `#unsaved` and `#saving`. */
   #waiting: Call[] = [];
   /** Calls whose answers wait for the next write, and for the write that is under way. */
@@ -71,7 +79,7 @@ export class Group {
   #storageVersion: string;
   #currentRead: { readonly waits: boolean; readonly cancel: () => void } | null = null;
   #readsBegun = 0;
-  /** The last read that has reached the present or filled the ledger. */
+  /** The last read that has reached the present, or has found the group too far behind for that. */
   #lastCatchUp = { readNumber: 0, beganAt: Number.NEGATIVE_INFINITY };
   /** Since when messages that have had their last try have been waiting for a fresh read; null if none are. */
   #exhaustedAt: number | null = null;
@@ -88,7 +96,10 @@ export class Group {
     this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
     this.#settings = saved.settings;
-    this.#ledger = new GroupLedger(saved.ledger, saved.settings.leaseMs);
+    this.#ledger = new GroupLedger(saved.ledger, saved.settings.leaseMs, (item) => this.#isWork(item));
+    this.#deepChannels = new DeepChannels(parts.patterns, this.#ledger, (result) =>
+      result.ok ? this.#schedule() : this.#onReadFailed(result.error),
+    );
     this.#savedStamp = saved.ledger.upTo.stamp;
     this.#storageVersion = storage.version;
     this.#usedAt = this.#now;
@@ -117,15 +128,14 @@ export class Group {
   }
 
   onRequest(request: WorkerRequest, reply: PatternReply): void {
-    const call = { reply, request, arrivedAt: this.#now, readsBefore: this.#readsBegun };
-    if (request.type === 'group-status') return this.#answer(call);
+    if (request.type === 'group-status') return this.#answerStatus(reply);
     this.#usedAt = this.#now;
     // a node that asks again no longer waits for the first answer
     if (request.type === 'group-next')
       this.#waiting = this.#waiting.filter(
         ({ request: old }) => old.type !== 'group-next' || old.receipt !== request.receipt,
       );
-    this.#waiting.push(call);
+    this.#waiting.push({ reply, request, arrivedAt: this.#now, readsBefore: this.#readsBegun });
     this.#schedule();
   }
 
@@ -157,6 +167,7 @@ export class Group {
   /** Refuses all calls. By default their nodes ask again. */
   end(error: ErrorBody = ASK_AGAIN): void {
     this.#hasEnded = true;
+    this.#deepChannels.end();
     this.#currentRead?.cancel();
     for (const calls of [this.#waiting, this.#unsaved, this.#saving ?? []])
       for (const { reply } of calls.splice(0)) reply.refuse(error);
@@ -177,6 +188,7 @@ export class Group {
       this.#save();
     }
     try {
+      this.#readDeepChannels();
       this.#read();
     } catch (error) {
       // a wrong clock may have put the ledger's position into the future
@@ -193,8 +205,7 @@ export class Group {
       const { request } = call;
       if (request.type === 'group-ack') this.#settle({ ...call, request }, time);
       else if (this.#isStaleAt(call.arrivedAt)) this.#waiting.push(call);
-      else if (request.type === 'group-next' && !this.#repeat({ ...call, request }, time))
-        workers.push({ ...call, request });
+      else if (!this.#repeat({ ...call, request }, time)) workers.push({ ...call, request });
     }
     if (workers.length > 0) this.#handOut(workers, time);
   }
@@ -233,7 +244,7 @@ export class Group {
       if (this.#unsaved.length > unsavedBefore && this.#repeat(call, time)) continue;
       // once a worker has got nothing, the later ones need not try
       gotLease &&= this.#lease(call.request, workers.length - i, time);
-      const isWaitOver = this.#now >= call.arrivedAt + call.request.waitMs;
+      const isWaitOver = this.#now >= call.arrivedAt + call.request.waitMs && !this.#deepChannels.isReading;
       if (gotLease) this.#unsaved.push(call);
       else if (isWaitOver && (this.#hasCaughtUpWith(call) || !this.#ledger.hasRoom)) this.#answer(call);
       else this.#waiting.push(call);
@@ -257,10 +268,16 @@ export class Group {
     return this.#lastCatchUp.readNumber > readsBefore;
   }
 
+  #answerStatus(reply: PatternReply): void {
+    const status = this.#ledger.statusAt(this.#clusterTime);
+    this.#deepChannels.count(status.upTo, (skipped) => {
+      if (!skipped.ok) return reply.refuse(skipped.error);
+      reply.send({ type: 'group-answer', ...this.#settings, ...status, open: status.open + skipped.value, items: [] });
+    });
+  }
+
   #answer({ reply, request }: Call): void {
-    const status = request.type === 'group-status' ? this.#ledger.statusAt(this.#clusterTime) : NO_STATUS;
-    const answer = { type: 'group-answer', ...this.#settings, ...status, items: [] } as const;
-    if (request.type === 'group-status') return reply.send(answer);
+    const answer = { type: 'group-answer', ...this.#settings, ...NO_STATUS, items: [] } as const;
     const lease = this.#ledger.leaseOf(request.receipt);
     if (lease === undefined) return reply.send(answer);
     const tasks = request.type === 'group-next' ? lease.tasks : [];
@@ -289,6 +306,15 @@ export class Group {
     this.#storageVersion = this.#storage.version;
   }
 
+  #readDeepChannels(): void {
+    if (this.#hasEnded || !this.isBusy || !this.#ledger.isLoaded) return;
+    const { isLiteral, names } = this.#settings.choice;
+    const hasOtherChannels = !isLiteral || names.length > 1;
+    if (hasOtherChannels && !this.#ledger.hasRoom && this.#now - this.#lastPageAt > FULL_MS)
+      this.#ledger.deferDeepChannels();
+    this.#deepChannels.refill();
+  }
+
   #read(): void {
     const mustCatchUp = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
     const isWanted = this.#exhaustedAt !== null || this.isBusy;
@@ -305,7 +331,8 @@ export class Group {
       this.#currentRead = null;
       if (!result.ok) return this.#onReadFailed(result.error);
       this.#onPage(result.value);
-      if (!result.value.hasMore || !this.#ledger.hasRoom) this.#lastCatchUp = thisRead;
+      const isFarBehind = !this.#ledger.hasRoom || (this.#ledger.isLoaded && this.#ledger.deferred.size > 0);
+      if (!result.value.hasMore || isFarBehind) this.#lastCatchUp = thisRead;
     });
     this.#currentRead = { waits: !mustNotWait, cancel };
   }
@@ -322,7 +349,9 @@ export class Group {
   #onPage({ items, position }: PatternPage): void {
     const end = parsePlace(position);
     const wasLoaded = this.#ledger.isLoaded;
-    this.#ledger.add(items, end, (item) => this.#isWork(item));
+    this.#ledger.add(items, end);
+    this.#deepChannels.onItems(items);
+    this.#lastPageAt = this.#now;
     if (!wasLoaded && this.#ledger.isLoaded) for (const lease of this.#ledger.leases) lease.onLoaded(this.#readClock());
     const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
     if (hasMoved && this.#ledger.isEmpty) this.#needsSave = true;

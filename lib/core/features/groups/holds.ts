@@ -5,7 +5,8 @@
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { EARLIER_SLOTS_MAX, type Hold } from '../../../wire/peer/holds.js';
-import { placeAfter } from '../../../wire/position/pattern-position.js';
+import { comparePlaces, placeAfter } from '../../../wire/position/pattern-position.js';
+import { slotOf } from '../../../wire/slot.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
 import { slotOfPlace } from '../patterns/items.js';
@@ -131,14 +132,23 @@ export class GroupHolds {
     // without a hold, the group's empty channels were forgotten like any others
     const wasKept = known?.mode === 'drop' || known?.mode === 'refuse';
     const lostUpTo = wasKept ? 0 : Math.max(0, stampNow - store.options.emptyChannelTtlMs * STAMPS_PER_MS);
-    return { group, version, mode: isAbandoned ? 'abandoned' : whenFull, choice, ...neededBy(saved), lostUpTo };
+    return {
+      group,
+      version,
+      mode: isAbandoned ? 'abandoned' : whenFull,
+      choice,
+      ...neededBy(saved, this.#parts.options.table.slots),
+      lostUpTo,
+    };
   }
 }
 
-function neededBy({ ledger: { upTo, open } }: SavedGroup): Pick<Hold, 'from' | 'earlier'> {
+function neededBy({ ledger }: SavedGroup, slots: number): Pick<Hold, 'from' | 'earlier'> {
+  const { upTo, open } = ledger.ahead ?? ledger;
+  const skipped = ledger.ahead?.skipped.map(([channel, { stamp }]) => ({ stamp, rank: slotOf(channel, slots) }));
   let from = upTo.rank === placeAfter(upTo.stamp).rank ? upTo.stamp + 1 : upTo.stamp;
   const earlier = new Map<number, Hold['earlier'][number]>();
-  for (const place of readRecords(open)) {
+  for (const place of skipped ? [...readRecords(open), ...skipped].sort(comparePlaces) : readRecords(open)) {
     const slot = slotOfPlace(place);
     if (earlier.has(slot)) continue;
     if (earlier.size === EARLIER_SLOTS_MAX) {

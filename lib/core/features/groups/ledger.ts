@@ -7,12 +7,13 @@
 import { LIMITS } from '../../../base/limits.js';
 import { idToDelete } from '../../../wire/entry/entry.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
-import { comparePlaces, type PatternPlace } from '../../../wire/position/pattern-position.js';
+import { comparePlaces, type PatternPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
 import { ALL_CHANNELS, bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
+import type { PatternPage } from '../patterns/reads.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
 import { RecordsWriter, readRecords } from './open-records.js';
-import { acknowledgedUpTo, type SavedLedger } from './saved-ledger.js';
+import { acknowledgedUpTo, type ChannelCursor, type SavedLedger, withSkipped } from './saved-ledger.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
 export const OPEN_TASKS_MAX = 4_000;
@@ -22,6 +23,8 @@ const ANSWER_BYTES = 2 * 1024 * 1024;
 const ALONE_FROM_TRIES = 2;
 /** The wait after a worker has reported a failure. It doubles with each try. */
 const BACKOFF_MS = 1_000;
+/** Up to `channels` channels with more than `from` tasks can be deferred (deep-channels.ts). Each then has room for `tasks`. */
+const DEFERRED = { channels: 16, from: 200, tasks: 100 } as const;
 
 export interface Task {
   readonly item: PatternItem;
@@ -89,9 +92,16 @@ export class GroupLedger {
   /** Open messages of the saved ledger that have not been read again yet. */
   #toFind: (PatternPlace & Attempts)[] = [];
   #deadLetters: number;
+  /** The cursor of each deferred channel. Invariant: no task of the channel is after it, and it is not after `#readUpTo` once loaded. */
+  readonly #deferred: Map<string, PatternPlace>;
+  readonly #isWork: (item: PatternItem) => boolean;
 
-  constructor(saved: SavedLedger, leaseMs: number) {
+  /** `isWork` says which items workers get. */
+  constructor(stored: SavedLedger, leaseMs: number, isWork: (item: PatternItem) => boolean) {
+    const saved = stored.ahead ?? stored;
     const { upTo, open, leases, setAside } = saved;
+    this.#deferred = new Map(stored.ahead?.skipped);
+    this.#isWork = isWork;
     this.#handedOutUpTo = upTo;
     this.#deadLetters = setAside;
     for (const lease of leases.map((each) => GroupLease.fromSaved<Task>(each, leaseMs)))
@@ -141,26 +151,26 @@ export class GroupLedger {
     for (const { item, tries, lease } of this.#handedOut())
       recordsWriter.add(item, tries, lease === null ? 0 : indexes.get(lease)!);
     const open = recordsWriter.take();
-    const { stamp, rank, via } = this.#handedOutUpTo;
-    return {
-      upTo: { stamp, rank, via },
-      open,
-      leases: leases.map((lease) => lease.toSaved()),
-      setAside: this.#deadLetters,
-    };
+    const savedLeases = leases.map((lease) => lease.toSaved());
+    return withSkipped(
+      { upTo: placeOf(this.#handedOutUpTo), open, leases: savedLeases, setAside: this.#deadLetters },
+      this.skipped,
+    );
   }
 
   // reading
 
-  /** `items`: all items after `readUpTo`, up to the place `end`. `isWork` says which of them workers get. */
-  add(items: readonly PatternItem[], end: PatternPlace, isWork: (item: PatternItem) => boolean): void {
+  /** `items`: all items after `readUpTo`, up to the place `end`. */
+  add(items: readonly PatternItem[], end: PatternPlace): void {
     const { isLoaded } = this;
     for (const item of items) {
       if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
+      const cursor = this.#deferred.size === 0 ? undefined : this.#deferred.get(item.channel);
+      if (cursor !== undefined && comparePlaces(item, cursor) > 0) continue;
       const isNew = isLoaded || comparePlaces(item, this.#handedOutUpTo) > 0;
       const record = isNew ? UNTRIED : this.#takeRecordOf(item);
       if (record === undefined) continue;
-      if (isWork(item)) this.#addTask(item, record);
+      if (this.#isWork(item)) this.#addTask(item, record);
       // a leased value that was deleted meanwhile is read again as the removal of its key, which is not work
       else if (record.lease !== null) this.#addPlaceholder(item, item.channel, record);
     }
@@ -213,7 +223,7 @@ export class GroupLedger {
   #dropDeleted(deletion: PatternItem): void {
     const id = idToDelete(fieldsOf(deletion)!);
     const isDeleted = ({ item }: Task): boolean =>
-      item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
+      item.gap === undefined && compareItems(item, deletion) <= 0 && (id === null || id === fieldsOf(item)!.deletedAs);
     const deleted = this.#queues.get(deletion.channel)?.tasks.filter(isDeleted) ?? [];
     for (const task of deleted) task.isGone = true;
     this.#remove(deleted.filter(({ lease }) => lease === null));
@@ -229,7 +239,7 @@ export class GroupLedger {
       if (task.tries > 0) this.#exhausted.delete(task);
       if (task.isGone) this.#placeholders.delete(task);
       if (queue.tasks[0] === task) queue.tasks.shift();
-      else queue.tasks.splice(queue.tasks.indexOf(task), 1);
+      else queue.tasks.splice(queue.tasks.lastIndexOf(task), 1);
       if (queue.tasks.length === 0) this.#queues.delete(item.channel);
     }
     this.#tasks = this.#tasks.filter(({ isRemoved }) => !isRemoved);
@@ -238,6 +248,69 @@ export class GroupLedger {
 
   #advanceIfEmpty(): void {
     if (this.isEmpty && this.isLoaded) this.#handedOutUpTo = this.#readUpTo;
+  }
+
+  // deferred channels
+
+  get deferred(): ReadonlyMap<string, PatternPlace> {
+    return this.#deferred;
+  }
+
+  /** The deferred channels that may have open messages before the last one that was handed out. */
+  get skipped(): ChannelCursor[] {
+    return [...this.#deferred].filter(([, cursor]) => comparePlaces(cursor, this.#handedOutUpTo) < 0);
+  }
+
+  /** Makes room by dropping the newer tasks of deep channels, which `refill` adds again. */
+  deferDeepChannels(): void {
+    for (const { channel, tasks } of this.#queues.values()) {
+      if (tasks.length <= DEFERRED.from || channel === ALL_CHANNELS) continue;
+      if (this.#deferred.size >= DEFERRED.channels && !this.#deferred.has(channel)) continue;
+      const kept = Math.max(DEFERRED.tasks, 1 + tasks.findLastIndex(({ lease, tries }) => lease !== null || tries > 0));
+      if (kept === tasks.length) continue;
+      this.#deferred.set(channel, placeOf(tasks[kept - 1]!.item));
+      this.#remove(tasks.slice(kept).reverse());
+    }
+  }
+
+  #unusedRoomOf(channel: string): number {
+    return Math.max(0, DEFERRED.tasks - (this.#queues.get(channel)?.tasks.length ?? 0));
+  }
+
+  /** How many items `refill` would take now. */
+  refillSizeOf(channel: string): number {
+    const room = this.#unusedRoomOf(channel);
+    const isLow = room >= (this.#bytes < BYTES_MAX ? DEFERRED.tasks / 2 : DEFERRED.tasks);
+    return isLow ? Math.max(0, Math.min(room, OPEN_TASKS_MAX - this.#handedOut().length)) : 0;
+  }
+
+  /**
+   * `page`: the channel's items after `cursor`. `deletions`: those that `add` has had since it was asked for.
+   * Once they reach `readUpTo`, the channel is no longer deferred.
+   */
+  refill(
+    channel: string,
+    cursor: PatternPlace,
+    { items, position, hasMore }: PatternPage,
+    deletions: readonly PatternItem[],
+  ): void {
+    if (this.#deferred.get(channel) !== cursor) return;
+    const isSkipped = (place: PatternPlace): boolean => comparePlaces(place, this.#readUpTo) <= 0;
+    const taken = items.filter(isSkipped).slice(0, this.refillSizeOf(channel));
+    for (const item of taken) {
+      if (item.gap !== undefined) this.#addTask(gapItem(item.stamp, item.rank, channel, item.gap), UNTRIED);
+      else if (this.#isWork(item)) this.#addTask(item, UNTRIED);
+    }
+    this.#tasks.sort(byPlace);
+    for (const deletion of deletions) this.#dropDeleted(deletion);
+    const [next, end] = [items[taken.length], parsePlace(position)];
+    // a gap has the place of the last missing message, so one that follows may stand for skipped messages too
+    const hasCaughtUp =
+      next === undefined
+        ? !hasMore && comparePlaces(end, this.#readUpTo) >= 0
+        : !isSkipped(next) && next.gap === undefined;
+    if (hasCaughtUp) this.#deferred.delete(channel);
+    else this.#deferred.set(channel, next === undefined && isSkipped(end) ? end : placeOf(taken.at(-1) ?? cursor));
   }
 
   // handing out
@@ -253,7 +326,8 @@ export class GroupLedger {
   lease(terms: LeaseTerms, { messages, channels, workers }: BatchSize, time: number): boolean {
     assert(!this.#leases.has(terms.receipt), 'a receipt has one lease');
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
-    const firstBeyond = this.#tasks[OPEN_TASKS_MAX];
+    const reserved = [...this.#deferred.keys()].reduce((sum, channel) => sum + this.#unusedRoomOf(channel), 0);
+    const firstBeyond = this.#tasks[OPEN_TASKS_MAX - reserved];
     const isDue = (task: Task): boolean =>
       task.dueAt <= time &&
       task.tries < LIMITS.groupTriesMax &&
@@ -347,6 +421,11 @@ export class GroupLedger {
     this.#deadLetters++;
     this.#remove([task]);
   }
+}
+
+/** Without the other fields of an item. */
+function placeOf({ stamp, rank, via }: PatternPlace): PatternPlace {
+  return { stamp, rank, via };
 }
 
 function assign(task: Task, lease: BatchLease): void {

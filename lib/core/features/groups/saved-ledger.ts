@@ -1,5 +1,5 @@
 /** The ledger as it is stored, in JSON. Nodes of 1.0.0-rc.3 read it too, and ignore what they do not know. */
-import { type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
+import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { readRecords } from './open-records.js';
 
 /** What only a renewable lease has. `GroupLease` describes the fields. */
@@ -19,6 +19,20 @@ export interface SavedLedger {
   readonly leases: readonly SavedLease[];
   /** The number of dead letters. */
   readonly setAside: number;
+  /**
+   * The real ledger, while it has skipped messages of deferred channels. The fields above then describe one that is before them all,
+   * so that an older owner repeats messages and loses none.
+   */
+  readonly ahead?: SavedLedger & { readonly skipped: readonly ChannelCursor[] };
+}
+
+/** The ledger has taken no message of the channel after this place. */
+export type ChannelCursor = readonly [channel: string, after: PatternPlace];
+
+export function withSkipped(ledger: SavedLedger, skipped: readonly ChannelCursor[]): SavedLedger {
+  if (skipped.length === 0) return ledger;
+  const [upTo] = [acknowledgedUpTo(ledger), ...skipped.map(([, after]) => after)].sort(comparePlaces);
+  return { upTo: upTo!, open: '', leases: [], setAside: ledger.setAside, ahead: { ...ledger, skipped } };
 }
 
 /** The group needs no message up to this place. */

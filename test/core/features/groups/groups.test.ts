@@ -170,6 +170,8 @@ test('a group gets a gap for messages that the history no longer has', (t) => {
   cluster.putGroup('order:*');
   cluster.run(20_000);
   for (const text of ['a1', 'a2']) cluster.send(text, { channel: 'order:a' });
+  const { store } = cluster.ownerOf('order:a').core.channels;
+  store.removeFirst(store.channel('order:a')!, 'size', 0);
   t.deepEqual(shown(cluster.next().items), ['gap in order:a', 'a2']);
 });
 

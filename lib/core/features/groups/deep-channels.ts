@@ -1,0 +1,81 @@
+/**
+ * A channel with a deep backlog would fill the ledger, and so hide the newer messages of all others. The ledger therefore *defers* it:
+ * the group's read skips the channel, and this class reads it apart, as its workers get on, until it has caught up with that read.
+ */
+
+import type { PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { ChannelChoice } from '../../../wire/peer/patterns.js';
+import { formatPlace, type PatternPlace } from '../../../wire/position/pattern-position.js';
+import type { ResultCallback } from '../../runtime/result.js';
+import { fieldsOf } from '../patterns/items.js';
+import type { Patterns } from '../patterns/patterns.js';
+import { gather, mapResult } from '../patterns/requests.js';
+import type { GroupLedger } from './ledger.js';
+
+export class DeepChannels {
+  readonly #patterns: Pick<Patterns, 'reads' | 'questions'>;
+  readonly #ledger: GroupLedger;
+  readonly #onRead: ResultCallback<void>;
+  /** By channel: its read, and the deletions that the page may not know of. */
+  readonly #reads = new Map<string, { readonly cancel: () => void; readonly deletions: PatternItem[] }>();
+
+  constructor(patterns: Pick<Patterns, 'reads' | 'questions'>, ledger: GroupLedger, onRead: ResultCallback<void>) {
+    this.#patterns = patterns;
+    this.#ledger = ledger;
+    this.#onRead = onRead;
+  }
+
+  get isReading(): boolean {
+    return this.#reads.size > 0;
+  }
+
+  /** Reads the deferred channels that are running low. @throws HalodError `bad-position` */
+  refill(): void {
+    for (const [channel, cursor] of this.#ledger.deferred) {
+      const limit = this.#reads.has(channel) ? 0 : this.#ledger.refillSizeOf(channel);
+      if (limit === 0) continue;
+      const query = { choice: only(channel), after: formatPlace(cursor), limit, waitMs: 0, isSoleReader: true };
+      const deletions: PatternItem[] = [];
+      const cancel = this.#patterns.reads.read(query, (result) => {
+        this.#reads.delete(channel);
+        if (result.ok) this.#ledger.refill(channel, cursor, result.value, deletions);
+        this.#onRead(result.ok ? { ok: true, value: undefined } : result);
+      });
+      this.#reads.set(channel, { cancel, deletions });
+    }
+  }
+
+  /** Takes the items of the group's own read. */
+  onItems(items: readonly PatternItem[]): void {
+    if (!this.isReading) return;
+    for (const item of items) if (fieldsOf(item)?.isDeletion) this.#reads.get(item.channel)?.deletions.push(item);
+  }
+
+  /** Counts the messages up to `upTo` that the ledger has skipped. */
+  count(upTo: PatternPlace, answer: ResultCallback<number>): void {
+    const skipped = this.#ledger.skipped;
+    if (skipped.length === 0) return answer({ ok: true, value: 0 });
+    const total = (counts: number[]): number =>
+      Math.max(
+        0,
+        counts.reduce((sum, count) => sum + count),
+      );
+    const callbackFor = gather<number>(2 * skipped.length, mapResult(answer, total));
+    for (const [i, [channel, cursor]] of skipped.entries()) {
+      this.#patterns.questions.count(only(channel), cursor, callbackFor(2 * i));
+      this.#patterns.questions.count(
+        only(channel),
+        upTo,
+        mapResult(callbackFor(2 * i + 1), (later: number) => -later),
+      );
+    }
+  }
+
+  end(): void {
+    for (const { cancel } of this.#reads.values()) cancel();
+  }
+}
+
+function only(channel: string): ChannelChoice {
+  return { names: [channel], isLiteral: true };
+}
