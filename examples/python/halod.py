@@ -8,22 +8,28 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextvars
+import dataclasses
+import inspect
 import json
 import logging
+import math
 import random
 import socket
 import threading
 import time
 import uuid
-from collections import OrderedDict
+from collections import OrderedDict, deque
+from concurrent.futures import Future
 from contextlib import closing, suppress
 from http.client import HTTPException, HTTPResponse
-from typing import Any, Callable, Generator, Iterable, Iterator, Literal, TypedDict, cast
+from typing import Any, Awaitable, Callable, Generator, Iterable, Iterator, Literal, TypedDict, cast
 from urllib.error import HTTPError
 from urllib.parse import parse_qsl, quote, urlencode
 from urllib.request import Request, urlopen
 
-__all__ = ["Halod", "HalodError", "Message", "Published"]
+__all__ = ["Halod", "HalodError", "Message", "Published", "WorkContext"]
 
 # A reader asks its node for a sign of life after this many silent seconds, and waits as long for it.
 _SUSPECT_S = 5
@@ -36,10 +42,23 @@ _ID_TAKEN_MS = 120_000
 _IDS_MAX = 1_000
 # A worker waits this long for messages, and so notices within this time that it should stop.
 _WORK_WAIT_S = 2
-# Handlers begin only in this first share of a lease, so that what is done is acknowledged in time.
-_BEGIN_SHARE = 0.1
-# Fewer failures in a row are not reported, because they are normal when a node leaves.
+# A worker leaves a node that is this late with an answer. The time doubles with each silence in a row.
+_WORK_ANSWER_S = 2
+_LEASE_S = 8
+_TIMEOUT_S = 600
+# A worker checks its leases and handlers this often.
+_TICK_S = 0.02
+# A channel's messages wait this long for a handler, and then they go back to the group.
+_SLOT_WAIT_S = 0.05
+# A handler begins messages of one channel for this long, and then it is another channel's turn.
+_TURN_S = 0.5
+# A handler that ignores its timeout counts towards the concurrency for this much longer.
+_ABANDON_S = 10
+# While a group's owner is silent, its leases do not run out. Another node takes over within this time.
+_FAILOVER_S = 10
+# A call is reported once it has failed this often or for this long. Less is normal when a node leaves.
 _FAILURES_TO_REPORT = 5
+_REPORT_AFTER_S = 8
 # The position before a channel's first message.
 _BEGINNING = "1~"
 # What the network, or a proxy that answers in place of a node, may raise.
@@ -87,6 +106,26 @@ class HalodError(Exception):
         self.code = code
         self.retry = retry
         self.position = position
+        self._message = message
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.code, self._message), self.__dict__
+
+
+class WorkContext:
+    """The second argument of a handler that takes one. `attempt` counts from 1."""
+
+    def __init__(self, attempt: int) -> None:
+        self.attempt = attempt
+        self._signal = threading.Event()
+        self._can_stop = False
+        self._cancel: Callable[[], object] = lambda: None
+
+    @property
+    def signal(self) -> threading.Event:
+        """Is set when the message is no longer this handler's. An `async` handler is also cancelled then."""
+        self._can_stop = True
+        return self._signal
 
 
 class Halod:
@@ -165,8 +204,11 @@ class Halod:
     def consume(
         self,
         name: str,
-        handler: Callable[[Message], object],
+        handler: Callable[[Message], object] | Callable[[Message, WorkContext], object],
         *,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        when_full: Literal["drop", "refuse"] | None = None,
         limit: int = 100,
         on_gap: Callable[[str | None, str], object] | None = None,
         on_error: Callable[[Exception, Message | None], object] | None = None,
@@ -177,7 +219,22 @@ class Halod:
 
         A message is acknowledged when `handler` returns. Without `on_error` and `on_gap`, errors and gaps are logged.
         """
-        _Worker(self, name, handler, on_gap, on_error, stop or threading.Event()).run(settings, limit)
+        options = _WorkOptions(concurrency, timeout, when_full, limit, on_gap, on_error, stop)
+        _Worker(self, name, handler, options, settings).run()
+
+    async def consume_async(
+        self, name: str, handler: Callable[[Message], object] | Callable[[Message, WorkContext], object], **arguments: Any
+    ) -> None:
+        """Like `consume`, but `async` handlers run in the caller's event loop. Cancelling it has the effect of `stop`."""
+        options = {key: arguments.pop(key) for key in _WorkOptions.__annotations__ if key in arguments}
+        worker = _Worker(self, name, handler, _WorkOptions(**options), arguments, asyncio.get_running_loop())
+        ended = asyncio.wrap_future(_in_thread(worker.run))
+        try:
+            await asyncio.shield(ended)
+        except asyncio.CancelledError:
+            worker.close()
+            await asyncio.shield(ended)
+            raise
 
     def _events(self, url: str, reader: _Reader) -> Generator[_Event, None, None]:
         """The events of one stream. They end if another attempt may succeed."""
@@ -240,99 +297,493 @@ class Halod:
         self._urls = sorted(self._urls, key=lambda url: url == failed)
 
 
+@dataclasses.dataclass
+class _WorkOptions:
+    concurrency: int | None = None
+    timeout: float | None = None
+    when_full: str | None = None
+    limit: int = 100
+    on_gap: Callable[[str | None, str], object] | None = None
+    on_error: Callable[[Exception, Message | None], object] | None = None
+    stop: threading.Event | None = None
+
+
+class _GroupLink:
+    """A worker's HTTP calls. It leaves out what a node of 1.0.0-rc.3 would refuse."""
+
+    def __init__(self, halod: Halod, name: str, report: Callable[[Exception], object]) -> None:
+        self._halod, self._path, self._report = halod, f"/v1/groups/{quote(name, safe='')}", report
+        self._silences: dict[str, int] = {}
+
+    def call(self, action: str, body: dict[str, Any]) -> Any:
+        url, silences = self._halod._urls[0], self._silences.get(action, 0)
+        timeout = body.get("wait", 0) + min(_WORK_ANSWER_S * 2**silences, _FAILOVER_S)
+        try:
+            with self._halod._open(url + self._path + action, timeout, body, "POST" if action else "PUT") as answer:
+                self._silences[action] = 0
+                return json.load(answer)
+        except _BROKEN as error:
+            if isinstance(getattr(error, "reason", error), socket.timeout):
+                self._silences[action] = silences + 1
+            failure = HalodError("unreachable", f"no node answers at {url}: {error}", retry=True)
+        except HalodError as error:
+            self._silences[action], failure = 0, error
+        if action == "/next" and str(failure).startswith('unknown field "id"'):
+            return self.call(action, {"limit": min(body["limit"], body["concurrency"]), "wait": body["wait"]})
+        if str(failure).startswith('unknown field "whenFull"'):
+            if body["whenFull"] == "drop":
+                return self.call(action, {key: value for key, value in body.items() if key != "whenFull"})
+            failure = HalodError("not-upgraded", "a node runs a release without when_full; upgrade it")
+        if action == "/renew" and failure.code == "not-found" and not str(failure).startswith("there is no group"):
+            failure = HalodError("unavailable", f"the node at {url} is too old to renew", retry=True)
+        if failure.retry:
+            self._halod._move_on(url)
+        raise failure
+
+    def retry(self, action: str, body: dict[str, Any], gives_up: Callable[[], bool]) -> Any:
+        """Returns None if it has given up."""
+        report_at, delays, failures = time.monotonic() + _REPORT_AFTER_S, _delays(), 0
+        has_ended, must_report = threading.Event(), threading.Event()
+
+        def report() -> None:
+            must_report.wait(report_at - time.monotonic())
+            if not has_ended.is_set():
+                self._report(failure)
+
+        try:
+            while True:
+                try:
+                    return self.call(action, body)
+                except HalodError as error:
+                    if not error.retry:
+                        raise
+                    failure, failures = error, failures + 1
+                if failures == 1:
+                    _in_thread(report)
+                if failures == _FAILURES_TO_REPORT:
+                    must_report.set()
+                time.sleep(min(next(delays), 1))
+                if gives_up():
+                    return None
+        finally:
+            has_ended.set()
+            must_report.set()
+
+
+class _Batch:
+    """One lease. It is renewed, and its messages are reported as they are settled. The worker's lock guards `outcomes`."""
+
+    def __init__(self, link: _GroupLink, content: Any) -> None:
+        self._link, self._lease = link, content["lease"]
+        self.receipt, self.messages, self.gaps = content["receipt"], content["messages"], content.get("gaps", [])
+        # older nodes neither count attempts nor renew
+        self._is_renewable = "attempts" in content
+        self.attempts = content.get("attempts", [1] * len(self.messages))
+        self.outcomes: dict[str, list[int]] = {"done": [], "failed": [], "returned": []}
+        self.loss: HalodError | None = None
+        self._renewed_at = time.monotonic()
+        self.held_until = self._renewed_at + self._lease
+        # both times are infinite while their call is under way
+        self._renew_at, self._report_at = self._renewed_at + self._lease / 4, 0.0
+        self._reported = 0
+
+    @property
+    def settled(self) -> int:
+        return sum(map(len, self.outcomes.values()))
+
+    def tick(self, now: float, was_blocked: bool) -> None:
+        if was_blocked:
+            self.held_until = max(self.held_until, now + self._lease / 4)
+        if not self._is_renewable and now > self._renewed_at + 0.9 * self._lease:
+            self.loss = HalodError("timeout", "the handler is too slow for its lease, and the nodes are too old to renew it")
+        if self.loss or not self._is_renewable:
+            return
+        if self._reported < self.settled < len(self.messages) and now >= self._report_at:
+            self._report_at = math.inf
+            _in_thread(self._report, self.settled, {name: list(indexes) for name, indexes in self.outcomes.items()})
+        if now >= self._renew_at:
+            self._renew_at = math.inf
+            _in_thread(self._renew, now)
+
+    def _renew(self, asked_at: float) -> None:
+        try:
+            self._link.call("/renew", {"receipt": self.receipt})
+            self._renewed_at, self.held_until = asked_at, asked_at + self._lease
+        except HalodError as error:
+            if error.code in ("lease-lost", "not-found"):
+                self.loss = HalodError("lease-lost", error._message)
+            if error.code == "timeout":
+                self.held_until = self._renewed_at + self._lease + _FAILOVER_S
+        finally:
+            self._renew_at = max(self._renewed_at + self._lease / 4, time.monotonic() + 0.2)
+
+    def _report(self, settled: int, outcomes: dict[str, list[int]]) -> None:
+        """A report has all indexes so far, so that it may be lost."""
+        try:
+            self._link.call("/renew", {"receipt": self.receipt, **outcomes})
+            self._reported, self._report_at = settled, 0
+        except HalodError:
+            self._report_at = time.monotonic() + 0.2
+
+
+@dataclasses.dataclass(eq=False)
+class _Lane:
+    """The messages of one channel in one batch, which one thread runs in order. A lane without messages stands for the batch's gaps."""
+
+    batch: _Batch
+    # the indexes of the messages that have not begun
+    rest: list[int]
+    # the message whose handler is running, until its outcome is settled
+    job: tuple[int, WorkContext] | None = None
+    arrived_at: float = dataclasses.field(default_factory=time.monotonic)
+    began_at: float = dataclasses.field(default_factory=time.monotonic)
+
+
 class _Worker:
-    """Fetches the messages of a group in batches, handles one at a time, and acknowledges them."""
+    """One thread fetches a batch whenever a handler is free, one watches leases and timeouts, and the runners call the handler."""
 
     def __init__(
         self,
         halod: Halod,
         name: str,
-        handler: Callable[[Message], object],
-        on_gap: Callable[[str | None, str], object] | None,
-        on_error: Callable[[Exception, Message | None], object] | None,
-        stop: threading.Event,
+        handler: Callable[..., object],
+        options: _WorkOptions,
+        settings: dict[str, Any],
+        loop: asyncio.AbstractEventLoop | None = None,
     ) -> None:
-        self._halod, self._name, self._handler = halod, name, handler
-        self._on_gap, self._on_error, self._stop = on_gap, on_error, stop
+        default = options.limit if inspect.iscoroutinefunction(handler) else 1
+        self._concurrency = default if options.concurrency is None else options.concurrency
+        if not all(isinstance(count, int) and count > 0 for count in (options.limit, self._concurrency)):
+            raise HalodError("bad-request", "limit and concurrency must be whole numbers above 0")
+        if options.timeout is not None and not options.timeout > 0:
+            raise HalodError("bad-request", "timeout must be a number of seconds above 0")
+        self._name, self._options, self._loop = name, options, loop
+        self._handler: Callable[..., object] = handler if _takes_context(handler) else lambda message, _: handler(message)
+        self._settings = {**settings, **({"whenFull": options.when_full} if options.when_full else {})}
+        self._link = _GroupLink(halod, name, lambda error: self._guarded(self._report, error))
+        # the lock guards all below; it is never held during a call to a node or to the app
+        self._lock = threading.RLock()
+        self._changed, self._has_work = threading.Condition(self._lock), threading.Condition(self._lock)
+        self._batches: set[_Batch] = set()
+        self._waiting: deque[_Lane] = deque()
+        self._running: set[_Lane] = set()
+        self._runners = 0
+        # grows with each lane that ends quickly, so that quick handlers get many channels for one round trip
+        self._prefetch = 0
+        self._is_closed = False
+        self._ended: Future[None] = Future()
+        self._fatal: BaseException | None = None
 
-    def run(self, settings: dict[str, Any], limit: int) -> None:
-        self._call("PUT", "", settings)
-        while not self._stop.is_set():
-            try:
-                batch = self._call("POST", "/next", {"limit": limit, "wait": _WORK_WAIT_S})
-            except HalodError as error:
-                if error.code != "not-found":
-                    raise
-                # the group was deleted, or a cluster without a disk has started again
-                self._call("PUT", "", settings)
-                self._report_gap(None, "reset")
-                continue
-            if batch and (batch["messages"] or "gaps" in batch):
-                self._work(batch)
+    def run(self) -> None:
+        group = self._link.retry("", self._settings, self._is_closing)
+        if group is None:
+            return
+        # a plain handler may use what belongs to the caller's thread, such as a connection to SQLite
+        runs_here = self._concurrency == 1 and self._options.timeout is None
+        self._runners = int(runs_here)
+        fetching = _in_thread(self._guarded, self._fetch, group)
+        _in_thread(self._watch, fetching, self._options.timeout or max(_TIMEOUT_S, group["lease"]))
+        self._guarded(self._serve if runs_here else self._ended.result)
+        self._ended.result()
+        if self._fatal:
+            raise self._fatal
 
-    def _work(self, batch: Any) -> None:
-        began = time.monotonic()
-        done: list[int] = []
-        # by channel, because the messages after a failed one must wait for it
-        failed: dict[str, int] = {}
-        for gap in batch.get("gaps", []):
-            self._report_gap(gap["channel"], gap["reason"])
+    def close(self) -> None:
+        self._is_closed = True
+
+    def _is_closing(self) -> bool:
+        if self._options.stop and self._options.stop.is_set():
+            self.close()
+        return self._is_closed
+
+    def _guarded(self, call: Callable[..., object], *arguments: Any) -> None:
+        """What is not a handler's ordinary failure, such as Ctrl-C or a refusal, ends the worker, and `run` raises it."""
         try:
-            for i, message in enumerate(batch["messages"]):
-                if self._stop.is_set() or (i > 0 and time.monotonic() - began > _BEGIN_SHARE * batch["lease"]):
-                    break
-                if message["channel"] in failed:
-                    continue
-                try:
-                    self._handler(message)
-                    done.append(i)
-                except Exception as error:
-                    failed[message["channel"]] = i
-                    self._report(error, message)
-        finally:
-            # also after Ctrl-C
-            body = {"receipt": batch["receipt"], "done": done, "failed": list(failed.values())}
-            is_acknowledged = False
-            with suppress(HalodError):
-                is_acknowledged = self._call("POST", "/ack", body, began + batch["lease"]) is not None
-            if not is_acknowledged or time.monotonic() > began + batch["lease"]:
-                self._report(HalodError("timeout", "messages were not acknowledged within the lease, and may come again"))
+            call(*arguments)
+        except BaseException as error:
+            self._fatal = self._fatal or error
+            self.close()
 
-    def _call(self, method: str, path: str, body: dict[str, Any], until: float | None = None) -> Any:
-        """Tries until the time `until`, or without it until the worker should stop, and then returns None."""
-        halod, delays, failures = self._halod, _delays(), 0
+    # fetching
+
+    def _fetch(self, group: Any) -> None:
+        reads = {key: group[key] for key in ("match", "channels") if key in group}
+        lease = self._settings.get("lease") or min(_LEASE_S, group["lease"])
+        # an id stays until it has brought a batch, because an earlier call with it may still be waiting at a stalled node
+        body = {"id": uuid.uuid4().hex, "limit": self._options.limit, "wait": _WORK_WAIT_S, "lease": lease, **reads}
+        while demand := self._wait_for_demand():
+            content = self._next({**body, "concurrency": demand})
+            if content and (content["messages"] or "gaps" in content):
+                body["id"] = uuid.uuid4().hex
+                batch = _Batch(self._link, content)
+                with self._lock:
+                    self._batches.add(batch)
+                    self._add([_Lane(batch, [])] if batch.gaps else _lanes_of(batch))
+
+    def _wait_for_demand(self) -> int:
+        """How many channels the next batch should have; 0 once the worker is closing."""
+        with self._lock:
+            while not self._is_closing():
+                free = self._concurrency - len(self._running) - len(self._waiting)
+                if free > 0:
+                    return free + self._prefetch
+                self._changed.wait()
+            return 0
+
+    def _next(self, body: dict[str, Any]) -> Any:
+        fresh_until = time.monotonic() + body["wait"] + body["lease"] / 2
+        try:
+            content = self._link.retry("/next", body, self._is_closing)
+            # if the process was paused while its batch arrived, another worker may have that by now
+            is_stale = content and "attempts" in content and time.monotonic() > fresh_until
+            return self._link.retry("/next", body, self._is_closing) if is_stale else content
+        except HalodError as error:
+            if error.code != "not-found":
+                raise
+        # the group was deleted, or a cluster without a disk has started again; its handlers should not run beside the new group's
+        with self._lock:
+            self._changed.wait_for(lambda: not self._running, _SUSPECT_S)
+        if self._is_closing() or not self._link.retry("", self._settings, self._is_closing):
+            return None
+        # as a batch that no node knows, the gap reaches `on_gap` in the same thread as others
+        return {"messages": [], "gaps": [{"channel": None, "reason": "reset"}], "receipt": "reset.0", "lease": _LEASE_S}
+
+    def _add(self, lanes: list[_Lane]) -> None:
+        self._waiting.extend(lanes)
+        self._prefetch = min(self._prefetch, len(lanes))
+        while self._runners < min(self._concurrency, len(self._running) + len(self._waiting)):
+            self._runners += 1
+            _in_thread(self._serve)
+        self._has_work.notify(len(lanes))
+
+    # running
+
+    def _serve(self) -> None:
         while True:
-            url = halod._urls[0]
-            try:
-                target = f"{url}/v1/groups/{quote(self._name, safe='')}{path}"
-                with halod._open(target, body.get("wait", 0) + _SUSPECT_S, body, method) as answer:
-                    return json.load(answer)
-            except _BROKEN as error:
-                failure = HalodError("unreachable", f"no node answers at {url}: {error}", retry=True)
-            except HalodError as error:
-                if not error.retry:
-                    raise
-                failure = error
-            halod._move_on(url)
-            failures += 1
-            if failures == _FAILURES_TO_REPORT:
-                self._report(failure)
-            time.sleep(min(next(delays), _WORK_WAIT_S))
-            if self._stop.is_set() if until is None else time.monotonic() > until:
-                return None
+            with self._lock:
+                while not (self._waiting and len(self._running) < self._concurrency):
+                    if self._ended.done():
+                        return
+                    self._has_work.wait()
+                lane = self._waiting.popleft()
+                self._running.add(lane)
+            self._guarded(self._run_lane if lane.rest else self._run_gaps, lane)
+            with self._lock:
+                self._return_rest(lane)
+                # a runner that was abandoned counts again
+                self._runners += lane not in self._running
+                self._running.discard(lane)
+                is_quick = time.monotonic() - lane.arrived_at < _SLOT_WAIT_S / 2
+                self._prefetch = self._prefetch + 1 if is_quick else self._prefetch // 2
+                self._changed.notify_all()
 
-    def _report_gap(self, channel: str | None, reason: str) -> None:
-        if self._on_gap:
-            self._on_gap(channel, reason)
-        else:
-            self._report(HalodError("gap", f"messages of {channel or 'its channels'} are missing, for the reason {reason!r}"))
+    def _run_gaps(self, lane: _Lane) -> None:
+        batch, on_gap = lane.batch, self._options.on_gap
+        try:
+            for gap in batch.gaps:
+                text = f"messages of {gap['channel'] or 'its channels'} are missing, for the reason {gap['reason']!r}"
+                if on_gap:
+                    self._finish(on_gap(gap["channel"], gap["reason"]))
+                else:
+                    self._report(HalodError("gap", text))
+        except BaseException:
+            self._forget(batch)
+            raise
+        with self._lock:
+            self._add(_lanes_of(batch))
+            self._settle(batch, "done", [])
+
+    def _run_lane(self, lane: _Lane) -> None:
+        while True:
+            with self._lock:
+                if not (lane.rest and self._may_begin(lane, _TURN_S)):
+                    return
+                index = lane.rest.pop(0)
+                message, context = lane.batch.messages[index], WorkContext(lane.batch.attempts[index])
+                lane.job, lane.began_at = (index, context), time.monotonic()
+            try:
+                self._finish(self._handler(message, context), context)
+                self._end_job(lane, "done")
+            except Exception as error:
+                if self._end_job(lane, "failed"):
+                    self._report(error, message)
+            except BaseException as error:
+                # a message that makes each worker exit must use up its tries, but Ctrl-C is not its fault
+                self._end_job(lane, "returned" if isinstance(error, KeyboardInterrupt) else "failed")
+                raise
+
+    def _finish(self, result: object, context: WorkContext | None = None) -> None:
+        """Waits for the work that a callback has only described by returning `result`."""
+        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+            raise TypeError("a handler must not be a generator, because nothing would run it")
+        if not inspect.isawaitable(result):
+            return
+        with self._lock:
+            self._loop = self._loop or _start_loop(self._ended)
+        error = asyncio.run_coroutine_threadsafe(_outcome_of(result, context), self._loop).result()
+        if error:
+            raise error
+
+    def _may_begin(self, lane: _Lane, within: float) -> bool:
+        return not self._is_closing() and not lane.batch.loss and time.monotonic() - lane.arrived_at <= within
+
+    # settling
+
+    def _end_job(self, lane: _Lane, outcome: str) -> bool:
+        """Returns False if the job was aborted before."""
+        with self._lock:
+            job, lane.job = lane.job, None
+            if outcome != "done":
+                self._return_rest(lane)
+            if job:
+                self._settle(lane.batch, outcome, [job[0]])
+            return job is not None
+
+    def _return_rest(self, lane: _Lane) -> None:
+        rest, lane.rest = lane.rest, []
+        if rest:
+            self._settle(lane.batch, "returned", rest)
+
+    def _settle(self, batch: _Batch, outcome: str, indexes: list[int]) -> None:
+        batch.outcomes[outcome] += indexes
+        if batch.settled == len(batch.messages):
+            _in_thread(self._guarded, self._acknowledge, batch)
+
+    def _acknowledge(self, batch: _Batch) -> None:
+        body = {"receipt": batch.receipt, "done": batch.outcomes["done"], "failed": batch.outcomes["failed"]}
+        answer, until = None, batch.held_until + _FAILOVER_S
+        try:
+            with suppress(HalodError):
+                answer = self._link.retry("/ack", body, lambda: self._is_closing() and time.monotonic() > until)
+            if answer is None and not batch.loss:
+                self._report(HalodError("timeout", "messages are not acknowledged, and may come again"))
+        finally:
+            self._forget(batch)
+
+    def _forget(self, batch: _Batch) -> None:
+        """Unless it is acknowledged, its lease runs out."""
+        with self._lock:
+            self._batches.discard(batch)
+
+    # watching
+
+    def _watch(self, fetching: Future[object], timeout: float) -> None:
+        now = time.monotonic()
+        while not self._ended.done():
+            time.sleep(_TICK_S)
+            with self._lock:
+                before, now = now, time.monotonic()
+                for batch in self._batches:
+                    batch.tick(now, was_blocked=now - before > _TURN_S)
+                for lane in list(self._running):
+                    self._check(lane, now, timeout)
+                if self._is_closing() or len(self._running) == self._concurrency:
+                    self._return_waiting()
+                if fetching.done() and not (self._batches or self._running):
+                    self._ended.set_result(None)
+                    self._has_work.notify_all()
+                self._changed.notify_all()
+
+    def _return_waiting(self) -> None:
+        for lane in list(self._waiting):
+            if lane.rest and not self._may_begin(lane, _SLOT_WAIT_S):
+                self._waiting.remove(lane)
+                self._return_rest(lane)
+            elif self._fatal:
+                self._waiting.remove(lane)
+                self._forget(lane.batch)
+
+    def _check(self, lane: _Lane, now: float, timeout: float) -> None:
+        batch = lane.batch
+        if not lane.job:
+            if now > lane.began_at + timeout + _ABANDON_S:
+                self._running.remove(lane)
+                self._runners -= 1
+                self._add([])
+            return
+        if not self._may_begin(lane, _TURN_S):
+            self._return_rest(lane)
+        (index, context), error = lane.job, batch.loss
+        if now > lane.began_at + timeout:
+            error = HalodError("timeout", f"the handler has taken longer than its timeout of {timeout} s")
+        # a handler that cannot be stopped would go on anyway, and its acknowledgement may still count
+        elif now > batch.held_until and context._can_stop:
+            error = error or HalodError("lease-lost", "no node has renewed the lease in time")
+        if error:
+            self._end_job(lane, "failed")
+            context._signal.set()
+            # the app may have closed its event loop
+            with suppress(RuntimeError):
+                context._cancel()
+            _in_thread(self._guarded, self._report, error, batch.messages[index])
 
     def _report(self, error: Exception, message: Message | None = None) -> None:
-        if self._on_error:
-            self._on_error(error, message)
+        if self._options.on_error:
+            self._finish(self._options.on_error(error, message))
         else:
             where = f", message {message['id']} of {message['channel']}" if message else ""
             logging.getLogger("halod").error("group %s%s: %s", self._name, where, error, exc_info=error if message else None)
+
+
+def _lanes_of(batch: _Batch) -> list[_Lane]:
+    channels: dict[str, list[int]] = {}
+    for i, message in enumerate(batch.messages):
+        channels.setdefault(message["channel"], []).append(i)
+    return [_Lane(batch, indexes) for indexes in channels.values()]
+
+
+def _takes_context(handler: Callable[..., object]) -> bool:
+    """Only a handler that needs a second argument gets one, because an optional one may mean something else."""
+    try:
+        parameters = inspect.signature(handler, follow_wrapped=False).parameters.values()
+    except ValueError:
+        return False
+    # a decorator may supply further arguments itself, so the function inside has to ask for the context by its name or type
+    if hasattr(handler, "__wrapped__") and any(p.kind == p.VAR_POSITIONAL for p in parameters):
+        inner = list(inspect.signature(handler).parameters.values())
+        return len(inner) > 1 and (inner[1].name == "context" or "WorkContext" in str(inner[1].annotation))
+    return sum(p.kind <= p.POSITIONAL_OR_KEYWORD and p.default is p.empty for p in parameters) == 2
+
+
+async def _outcome_of(work: Awaitable[object], context: WorkContext | None) -> BaseException | None:
+    """Returns what the work raises, because SystemExit would otherwise end the event loop."""
+    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+    if context and task:
+        context._cancel = lambda: loop.call_soon_threadsafe(task.cancel)
+        if context.signal.is_set():
+            task.cancel()
+    try:
+        await work
+    except asyncio.CancelledError:
+        return HalodError("aborted", "the handler was cancelled")
+    except BaseException as error:
+        return error
+    return None
+
+
+def _start_loop(until: Future[None]) -> asyncio.AbstractEventLoop:
+    started: Future[asyncio.AbstractEventLoop] = Future()
+
+    async def serve() -> None:
+        started.set_result(asyncio.get_running_loop())
+        await asyncio.wrap_future(until)
+
+    _in_thread(asyncio.run, serve())
+    return started.result()
+
+
+def _in_thread(call: Callable[..., object], *arguments: Any) -> Future[object]:
+    """Unlike those of an executor, the thread does not keep the process from ending."""
+    future: Future[object] = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(call(*arguments))
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=contextvars.copy_context().run, args=[run], daemon=True).start()
+    return future
 
 
 class _Event(TypedDict):

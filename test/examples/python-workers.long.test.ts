@@ -1,7 +1,7 @@
 /** `consume` in the Python client. */
 import { testWithPython } from '../needs.js';
 import { startWithGap } from '../node/groups/group-with-gap.js';
-import { call, startCluster, until } from '../node/running.js';
+import { call, startCluster, startNode, until } from '../node/running.js';
 import { python } from './python.js';
 
 testWithPython('gaps and failures are reported, and a worker that stops acknowledges what it has done', async (t) => {
@@ -43,4 +43,47 @@ testWithPython('a worker goes on at another node when its node is killed', async
   await nodes[1]!.publish('order:1', 2);
   await until(() => said.includes(2));
   t.deepEqual([...new Set(said)], [1, 2]);
+});
+
+testWithPython('handlers follow the conventions of the language', async (t) => {
+  const code = `
+import asyncio, pickle, threading
+def work(name, handler, **options):
+    stop = threading.Event()
+    halod._open(f"{urls[0]}/v1/groups/{name}", 10, {"match": name}, "PUT").close()
+    halod.publish(name, 1, id="once")
+    halod.consume(name, lambda m, context: stop.set() or handler(context), match=name, stop=stop, **options)
+
+work("thread", lambda _: say(threading.current_thread() is threading.main_thread()))
+async def later(_): say(await asyncio.sleep(0, "awaited"))
+work("async", later)
+work("generator", lambda _: (yield), on_error=lambda error, _: say(type(error).__name__))
+for kind in (KeyboardInterrupt, SystemExit, SystemExit):
+    def leave(context): raise kind(context.attempt)
+    try: work("exit", leave)
+    except kind as error: say(error.args[0])
+
+async def cancelled():
+    async def handle(_):
+        task.cancel()
+        say(await asyncio.sleep(0.1, asyncio.get_running_loop() is task.get_loop()))
+    halod.publish("async", 2)
+    task = asyncio.create_task(halod.consume_async("async", handle, match="async", concurrency=1, when_full="refuse"))
+    await asyncio.wait([task])
+asyncio.run(cancelled())
+
+error = pickle.loads(pickle.dumps(HalodError("timeout", "late", retry=True)))
+say([str(error), error.retry])`;
+  const node = await startNode(t);
+  t.deepEqual(await python(t, [node.url], code).ended(), [
+    true,
+    'awaited',
+    'TypeError',
+    1,
+    1,
+    2,
+    true,
+    ['late (timeout)', true],
+  ]);
+  t.like((await call(node, '/v1/groups/async')).body, { lag: 0, whenFull: 'refuse' });
 });
