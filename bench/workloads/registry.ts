@@ -9,6 +9,7 @@ import { history } from './history.js';
 import { idle } from './idle.js';
 import { latency } from './latency.js';
 import { requests } from './requests.js';
+import { slowJobs } from './slow-jobs.js';
 import { stored } from './stored.js';
 import { unicast } from './unicast.js';
 import { workers } from './workers.js';
@@ -28,4 +29,5 @@ export const WORKLOADS: readonly Workload[] = [
   growth,
   flat,
   workers,
+  slowJobs,
 ];
