@@ -4,6 +4,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
+import { escapeControls } from '../base/control-characters.js';
 import { HalodError } from '../base/errors.js';
 import { warnOfMisspellings } from '../base/misspelling.js';
 import { ceilingMs } from '../base/retry.js';
@@ -17,7 +18,7 @@ import type {
 } from '../wire/client/groups.js';
 import { hintAtPatterns } from '../wire/client/pattern-pages.js';
 import type { WireMessage } from '../wire/messages.js';
-import type { GroupLink } from './group-link.js';
+import type { GroupLink, NextFields } from './group-link.js';
 import { HandlerPool } from './handler-pool.js';
 import { LeasedBatch, type LeasedBatchPorts } from './leased-batch.js';
 
@@ -140,11 +141,7 @@ export class Consumer {
     const expected = 'match' in group ? { match: group.match } : { channels: group.channels };
     // an id stays until it has brought a batch, because an earlier call with it may still be waiting at a stalled node
     let id = crypto.randomUUID();
-    const next = () =>
-      this.#link.next(
-        { id, limit, concurrency: pool.demand, lease, wait: BATCH_WAIT_S, ...expected },
-        this.#abort.signal,
-      );
+    const next = () => this.#next({ id, limit, concurrency: pool.demand, lease, wait: BATCH_WAIT_S, ...expected });
     while (!this.#isClosing) {
       const content = await this.#retry(next).catch((error: HalodError) => this.#createAgain(reads, error));
       if (content === null || (content.messages.length === 0 && !content.gaps)) continue;
@@ -152,6 +149,13 @@ export class Consumer {
       await this.#take(content, pool, ports);
       await this.#until(() => pool.demand > 0 || this.#isClosing);
     }
+  }
+
+  /** If the process was paused while its batch arrived, another worker may have that by now. Asking again settles it. */
+  async #next(fields: NextFields): Promise<GroupBatch> {
+    const freshUntil = performance.now() + 1_000 * (fields.wait + fields.lease / 2);
+    const batch = await this.#link.next(fields, this.#abort.signal);
+    return batch.attempts && performance.now() > freshUntil ? this.#link.next(fields, this.#abort.signal) : batch;
   }
 
   /** The group was deleted, or a cluster without a disk has started again. */
@@ -244,7 +248,11 @@ export class Consumer {
     // in a task of its own, so that a callback which throws cannot end the worker
     if (onError) return queueMicrotask(() => onError(error, message));
     const where = message ? `, message ${message.id} of ${message.channel}` : '';
-    console.warn('halod: group %s:', this.#name + where, error instanceof HalodError ? error.message : error);
+    console.warn(
+      'halod: group %s:',
+      escapeControls(this.#name + where),
+      error instanceof HalodError ? escapeControls(error.message) : error,
+    );
   }
 }
 

@@ -132,7 +132,9 @@ export class GroupService {
       put: (settings) => untilNodeServes().then(() => this.put(name, settings)),
       handlerScope,
       renew: (request) => this.renew(name, request),
-      ack: (request) => this.ack(name, request),
+      // unlike a worker over HTTP, this one has no other node to try
+      ack: (request) =>
+        this.#hasStopped ? Promise.reject(new HalodError('aborted', 'the node was closed')) : this.ack(name, request),
       next: async (request, signal) => {
         const batch = await this.next(name, request, signal);
         return { ...batch, messages: batch.messages.map((item) => wireMessageOf(entryOf(item)!)) };
@@ -155,7 +157,7 @@ export class GroupService {
   }
 
   #ask<T>(call: CoreCall<T>): Promise<T> {
-    if (this.#hasStopped) return Promise.reject(new HalodError('aborted', 'the node was closed'));
+    if (this.#hasStopped) return Promise.reject(new HalodError('draining', 'the node was closed'));
     return query(this.#context(), call);
   }
 }

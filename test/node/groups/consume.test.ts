@@ -1,5 +1,7 @@
 /** `consume` of the publisher and of the node, at real nodes. */
+import { execFile } from 'node:child_process';
 import { setImmediate } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import type { HalodError } from '../../../lib/base/errors.js';
 import { publisher } from '../../../lib/client/index.js';
@@ -90,6 +92,51 @@ test.serial('a batch that takes longer than the lease is handled once, also with
   for (const host of [node, appAt(t, [node])]) host.consume('work', ORDERS, slowly, { lease: 3 });
   await until(() => got.includes('a34'));
   t.deepEqual(got, texts);
+});
+
+test('a handler may wait for the close of its own worker', async (t) => {
+  const node = await withWork(t, ['a1', 'a2']);
+  const { opened, open } = latch();
+  const worker = node.consume('work', ORDERS, async (): Promise<void> => {
+    await setImmediate();
+    await worker.close();
+    open();
+  });
+  await opened;
+  await worker.close();
+  t.like(await infoOf(node), { lag: 1, leased: 0 });
+});
+
+test('a handler that ignores its timeout still counts towards the concurrency', async (t) => {
+  const node = await withWork(t, ['a1', 'b1']);
+  const [got, timedOut, { opened, open }] = [[] as unknown[], latch(), latch()];
+  node.consume('work', ORDERS, ({ data }) => got.push(data) && opened, {
+    concurrency: 1,
+    timeout: 0.1,
+    onError: timedOut.open,
+  });
+  await timedOut.opened;
+  const others: unknown[] = [];
+  node.consume('work', ORDERS, ({ data }) => others.push(data));
+  await until(() => others.length === 2);
+  t.deepEqual(got, ['a1']);
+  open();
+});
+
+test.serial('a handler that blocks the event loop keeps its lease', async (t) => {
+  const node = await withWork(t, ['a1']);
+  const program = `
+    import { publisher } from '${new URL('../../../lib/client/index.js', import.meta.url)}';
+    const app = publisher('${node.url}', { apiKey: '${apiKey}' });
+    app.consume('work', { match: 'order:*' }, () => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6_000);
+      app.close();
+    }, { lease: 5 });`;
+  const ended = promisify(execFile)(process.execPath, ['--input-type=module', '-e', program]);
+  while (ended.child.exitCode === null && (await infoOf(node)).leased === 0);
+  node.consume('work', ORDERS, () => t.fail('the message came again'));
+  await ended;
+  t.like(await infoOf(node), { lag: 0 });
 });
 
 test('gaps are reported, also that of a group which was gone', async (t) => {
