@@ -242,8 +242,7 @@ export class GroupCalls {
       owner = this.#ownerOf(request.group);
       if (owner === undefined) return done({ ok: false, error: ASK_AGAIN });
       const isOld = (network.wireOf(owner) ?? WIRE_WITH_RENEWALS) < WIRE_WITH_RENEWALS;
-      const error = isOld && needsNewOwner(request) ? OLD_OWNER : health.whyCannotReach(owner);
-      if (error !== null) done(failure(error));
+      if (isOld && needsNewOwner(request)) done(failure(OLD_OWNER));
       else this.#patterns.requests.ask(owner, request, done);
     };
     const explain: ResultCallback<GroupAnswer> = (result) => {

@@ -105,12 +105,12 @@ export class GroupLease<Task> {
 
   /** A new owner does not know the last renewal, so it assumes one at `time`. That also gives the worker time to find this owner. */
   onLoaded(time: number): void {
-    if (this.#isRenewable) this.#expiresAt = Math.min(this.#expiresAt, time + this.durationMs);
+    this.#expiresAt = Math.min(this.#expiresAt, time + this.durationMs);
   }
 
-  /** Time in which the worker could not renew does not count. */
-  postpone(ms: number): void {
-    if (this.#isRenewable) this.#expiresAt += ms;
+  /** Time in which the worker could not renew does not count, and a clock that goes back extends no lease. */
+  onClockJump(ms: number): void {
+    if (this.#isRenewable || ms < 0) this.#expiresAt += ms;
   }
 
   toSaved(): SavedLease {

@@ -17,7 +17,7 @@ import type { ClusterClock } from '../../cluster/clock.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
-import { entryOf, fieldsOf } from '../patterns/items.js';
+import { entryOf, fieldsOf, isWork } from '../patterns/items.js';
 import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
@@ -155,7 +155,7 @@ export class Group {
     const time = this.#clusterTime;
     const passedMs = time - this.#lastTime;
     this.#lastTime = time;
-    if (Math.abs(passedMs) > JUMP_MS) for (const lease of this.#ledger.leases) lease.postpone(passedMs);
+    if (Math.abs(passedMs) > JUMP_MS) this.#ledger.onClockJump(passedMs);
     return time;
   }
 
@@ -327,7 +327,7 @@ export class Group {
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
     const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
-    const cancel = this.#reads.read(query, (result) => {
+    const cancel = this.#reads.read({ ...query, rereadUpTo: this.#ledger.handedOutUpTo }, (result) => {
       this.#currentRead = null;
       if (!result.ok) return this.#onReadFailed(result.error);
       this.#onPage(result.value);
@@ -362,10 +362,7 @@ export class Group {
   #isWork(item: PatternItem): boolean {
     if (item.channel === this.#deadLetterChannel) return false;
     const entry = fieldsOf(item);
-    if (entry === undefined) return true;
-    const isEndWithData = entry.kind === 'end' && !entry.isNull;
-    const isPlainMessage = entry.kind === undefined;
-    return !entry.isRepeat && (isPlainMessage || isEndWithData);
+    return entry === undefined || isWork(entry);
   }
 
   #publishDeadLetters(): void {

@@ -112,6 +112,10 @@ export class GroupLedger {
     this.#readUpTo = { ...acknowledgedUpTo(saved), via: 'saved' };
   }
 
+  get handedOutUpTo(): PatternPlace {
+    return this.#handedOutUpTo;
+  }
+
   get readUpTo(): PatternPlace {
     return this.#readUpTo;
   }
@@ -298,7 +302,7 @@ export class GroupLedger {
     const isSkipped = (place: PatternPlace): boolean => comparePlaces(place, this.#readUpTo) <= 0;
     const taken = items.filter(isSkipped).slice(0, this.refillSizeOf(channel));
     for (const item of taken) {
-      if (item.gap !== undefined) this.#addTask(gapItem(item.stamp, item.rank, channel, item.gap), UNTRIED);
+      if (item.gap !== undefined) this.#addTask({ ...item, channel }, UNTRIED);
       else if (this.#isWork(item)) this.#addTask(item, UNTRIED);
     }
     this.#tasks.sort(byPlace);
@@ -390,6 +394,12 @@ export class GroupLedger {
     // a channel that was served goes to the end of the line
     for (const queue of served)
       if (queue.tasks.length > 0 && this.#queues.delete(queue.channel)) this.#queues.set(queue.channel, queue);
+  }
+
+  /** The cluster's time has jumped by `ms`, forwards or backwards. */
+  onClockJump(ms: number): void {
+    for (const lease of this.#leases.values()) lease.onClockJump(ms);
+    if (ms < 0) for (const task of this.#tasks) task.dueAt += ms;
   }
 
   /** Ends the leases whose time is over. Each of their messages has had one more try. */
