@@ -37,7 +37,6 @@ test.serial('every call that needs the API key itself leaves one line, and an in
   t.deepEqual(Object.keys(ACTS).sort(), guarded.map(([name]) => name).sort());
   const command = startCommand(t, '--json');
   const node = JSON.parse(await command.line(() => true));
-  await call(node, '/v1/groups/billing', { method: 'PUT', body: '{"match":"order:*"}' });
   t.is((await post(node, '/v1/kick', { user })).status, 400);
   for (const [request, action, target] of Object.values(ACTS)) {
     const [method, path] = request.split(' ') as [string, string];

@@ -141,7 +141,7 @@ testWithChromium("below an app's path, the console shows all digits, marks bytes
   const node = await createNode({ server, path: '/app/live', console: true, insecure: true });
   t.teardown(() => node.close());
   const body = '{"channel":"room","key":"order","data":[1234567890123456789]}';
-  await call(node, '/v1/publish', { method: 'POST', body });
+  await call(node, '/v1/publish', { method: 'POST', headers: { 'content-type': 'application/json' }, body });
   await node.publish('room', Uint8Array.of(0, 255), { key: 'photo' });
   const { page, errors } = await open(t, `${node.url}/console`);
   for (const path of ['', '/', '/console/', '/console/assets/']) {
