@@ -281,3 +281,22 @@ test('trends have the samples of each node, and mark a join and a drain', async 
     [{ change: 'joined' }, { change: 'draining' }],
   );
 });
+
+test('why names a reader that came after the last message, however old its connection is', async (t) => {
+  const [a, b] = (await startCluster(t, 2)) as [Node, Node];
+  const [ann, bob] = [await read(t, b, 'user=ann'), await read(t, b, 'user=bob')];
+  await a.publish('room', 1);
+  ann.send({ type: 'subscribe', channel: 'room' });
+  bob.send({ type: 'subscribe', channel: 'room', after: 'last-5' });
+  await Promise.all([ann.waitFor('subscribed', 2), bob.waitFor('message')]);
+  t.regex(
+    sentence(await a.why('ann', 'room')),
+    /^nothing-published: "ann" subscribed to "room" after its last message, .* the option last or after\.$/,
+  );
+  t.like(await a.why('bob', 'room'), { reason: 'receiving' });
+  await a.publish('room', 2);
+  await ann.waitFor('message');
+  t.like(await a.why('ann', 'room'), { reason: 'receiving' });
+  await read(t, a, 'user=ann', 'room');
+  t.regex((await a.why('ann', 'room')).message, /on 1 of 2 connections after its last message/);
+});

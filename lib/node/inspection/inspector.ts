@@ -92,7 +92,9 @@ export class Inspector {
       events.filter((event) => event.type === type).slice(0, EVENTS_PER_USER);
     return {
       user,
-      connections: connections.map(({ isSubscribed, pattern, isCatchingUp, refusal, ...connection }) => connection),
+      connections: connections.map(
+        ({ isSubscribed, pattern, isCatchingUp, refusal, subscription, ...connection }) => connection,
+      ),
       refusals: latest('refusal'),
       gaps: latest('gap'),
       disconnects: latest('disconnect'),

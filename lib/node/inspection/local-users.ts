@@ -21,6 +21,8 @@ export interface InspectedConnection extends ConnectionInfo {
   readonly pattern?: string | undefined;
   readonly isCatchingUp: boolean;
   readonly refusal: string | null;
+  /** `beganAt` is in the cluster's time. Absent for polls and patterns, which begin again with each request, and from older nodes. */
+  readonly subscription?: { readonly beganAt: number; readonly hasGotEntry: boolean };
 }
 
 export class LocalUsers {
@@ -57,7 +59,7 @@ export class LocalUsers {
 
   /** Also reports each connection's relation to `channel`, which is '' if the question is only about the user. */
   *describe(user: string, channel: string): Scan<{ connections: InspectedConnection[]; events: UserIncident[] }> {
-    const { id: node, sessions, slices } = this.#core;
+    const { id: node, clock, sessions, slices } = this.#core;
     const connections: InspectedConnection[] = [];
     let channelsLeft = CHANNELS_MAX;
     for (const session of sessions.ofUser(user).filter(isClient).slice(0, CONNECTIONS_MAX)) {
@@ -78,6 +80,10 @@ export class LocalUsers {
         pattern: matchingPatterns.includes(channel) ? channel : matchingPatterns[0],
         isCatchingUp: reader?.state === 'catching',
         refusal: this.#refusalOf(session, channel),
+        ...(reader &&
+          session.sink instanceof ClientConnection && {
+            subscription: { beganAt: clock.at(reader.attachedAt), hasGotEntry: reader.hasGotEntry },
+          }),
       });
       channelsLeft -= names.length;
       yield COST.update + readers.length * COST.glance;

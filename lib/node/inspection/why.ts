@@ -26,6 +26,9 @@ const RECENT_MS = 60_000;
 /** A client counts as slow once its backlog makes it miss messages that are published with `keep: false`. */
 const SLOW_BACKLOG_BYTES = LIMITS.ephemeralQueueBytesMax;
 const CHANNELS_NAMED = 5;
+/** How far the cluster's time may differ between the owner of a channel and the node of its reader. */
+const CLOCK_TOLERANCE_MS = 100;
+const EARLIER_MESSAGES = 'a subscription gets earlier messages only with the option last or after';
 
 const quoted = (name: string): string => JSON.stringify(name);
 
@@ -40,7 +43,7 @@ function verdictOf(facts: Facts): Verdict {
   if (facts.connections.length === 0) return whyAbsent(facts);
   const subscribed = facts.connections.filter(({ isSubscribed }) => isSubscribed);
   if (subscribed.length === 0) return whyNotSubscribed(facts);
-  return whyBehind(facts, subscribed) ?? whichPattern(facts) ?? whatWasPublished(facts);
+  return whyBehind(facts, subscribed) ?? whichPattern(facts) ?? whyLate(facts, subscribed) ?? whatWasPublished(facts);
 }
 
 function whyAbsent(facts: Facts): Verdict {
@@ -104,6 +107,25 @@ function whichPattern({ channel: { channel }, connections }: Facts): Verdict | n
   return ['receiving', `reads the pattern ${pattern}; to learn what was published, ask about one of its channels`];
 }
 
+/** One late connection is enough, because that may be the page which stays empty. */
+function whyLate(facts: Facts, subscribed: readonly InspectedConnection[]): Verdict | null {
+  const { channel, lastPublished } = facts.channel;
+  if (lastPublished === null) return null;
+  const late = subscribed.filter(
+    ({ subscription, pattern }) =>
+      subscription?.hasGotEntry === false &&
+      pattern === undefined &&
+      subscription.beganAt > lastPublished - CLOCK_TOLERANCE_MS,
+  );
+  if (late.length === 0) return null;
+  const where = late.length < subscribed.length ? ` on ${late.length} of ${subscribed.length} connections` : '';
+  const when = `after its last message, which was published ${ago(facts, lastPublished)}`;
+  return [
+    'nothing-published',
+    `subscribed to ${quoted(channel)}${where} ${when}, and has been sent nothing since; ${EARLIER_MESSAGES}`,
+  ];
+}
+
 function whatWasPublished(facts: Facts): Verdict {
   const { channel, similar, connections } = facts;
   const { lastPublished, rate, retention } = channel;
@@ -115,14 +137,18 @@ function whatWasPublished(facts: Facts): Verdict {
     const hint = similar === undefined ? pattern : `; ${quoted(similar)} has messages`;
     return ['nothing-published', `${subscribed}, but nothing was published to it${hint}`];
   }
-  if (rate > 0) return ['receiving', `${subscribed} and is sent its messages, ${rate} a second`];
+  const hasGotEntry = connections.some(({ subscription }) => subscription?.hasGotEntry);
+  if (rate > 0 && hasGotEntry) return ['receiving', `${subscribed} and is sent its messages, ${rate} a second`];
+  const caveat = hasGotEntry ? '' : `; ${EARLIER_MESSAGES}`;
+  if (rate > 0) return ['receiving', `${subscribed}, which has lately had ${rate} messages a second${caveat}`];
   const last = `the last message was published ${ago(facts, lastPublished!)}`;
   // the age of a poll does not say since when its client has been polling
   const predatesConnections = connections.every(
     ({ ageMs, transport }) => transport !== 'poll' && facts.now - ageMs > lastPublished!,
   );
-  if (predatesConnections) return ['nothing-published', `${subscribed}, but ${last}, before the user connected`];
-  return ['receiving', `${subscribed} and is up to date; ${last}`];
+  if (predatesConnections)
+    return ['nothing-published', `${subscribed}, but ${last}, before the user connected${caveat}`];
+  return ['receiving', `${subscribed} and is up to date; ${last}${caveat}`];
 }
 
 function isRefusalOf({ channel }: ChannelInfo, event: UserIncident): boolean {

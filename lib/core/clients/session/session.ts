@@ -56,6 +56,7 @@ export interface SessionHost {
 /** One subscription of a session. */
 export class SessionReader extends FeedReader {
   readonly session: Session;
+  #hasGotEntry = false;
 
   constructor(session: Session, channel: string, after: StartWord | Position, now: number) {
     super(channel, after, now);
@@ -66,12 +67,17 @@ export class SessionReader extends FeedReader {
     return !this.session.isHidden;
   }
 
+  get hasGotEntry(): boolean {
+    return this.#hasGotEntry;
+  }
+
   onStart(position: string, recovered: boolean, hasEnded: boolean): void {
     const ended = hasEnded ? { ended: true } : {};
     this.session.send({ type: 'subscribed', channel: this.channel, position, recovered, ...ended });
   }
 
   onEntry(entry: Entry): void {
+    this.#hasGotEntry = true;
     this.session.sink.entry(entry, this.state !== 'live');
   }
 
@@ -305,7 +311,7 @@ export class Session {
       this.#readers ??= new Map();
       const channelsMax = this.#parts.options.channelsPerSession ?? LIMITS.channelsPerSession;
       if (this.#readers.size >= channelsMax) {
-        const why = `a connection may read at most ${channelsMax} channels (--client-channels), so not ${JSON.stringify(channel)}`;
+        const why = `a connection may read at most ${channelsMax} channels (--client-channels), so not ${JSON.stringify(channel)} (in createNode: clientChannels)`;
         throw this.#parts.permissions.refuseReading(this, channel, new HalodError('too-many', why));
       }
       this.#readers.set(channel, reader);
