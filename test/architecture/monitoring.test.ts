@@ -1,7 +1,7 @@
 /** The dashboard and the alert rules in `examples` agree with the table of metrics in docs/metrics.md. */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
-import { alertRules, dashboard, readMetrics } from '../../examples/deploy/monitoring/generate.js';
+import { dashboard, readMetrics } from '../../examples/deploy/monitoring/generate.js';
 import { METRIC_NAMES } from '../../lib/node/http/metrics.js';
 
 const HINT = 'generate the file again: npm run docs';
@@ -12,6 +12,8 @@ test('the table describes every metric, and the dashboard has a panel for each',
   t.is(await readFile('examples/deploy/monitoring/dashboard.json', 'utf8'), dashboard(metrics), HINT);
 });
 
-test('the alert rules use existing metrics and repeat their descriptions from the table', async (t) => {
-  t.is(await readFile('examples/deploy/monitoring/alerts.yaml', 'utf8'), alertRules(metrics), HINT);
+test('the alert rules use existing metrics, and each says what to do', async (t) => {
+  const rules = await readFile('examples/deploy/monitoring/alerts.yaml', 'utf8');
+  for (const name of rules.match(/halod_\w+/g)!) t.true(METRIC_NAMES.includes(name), name);
+  for (const rule of rules.split('- alert: ').slice(1)) t.regex(rule, /summary: .+\n +description: /);
 });

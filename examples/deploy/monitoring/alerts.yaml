@@ -1,68 +1,240 @@
+# Alert rules for Prometheus. Scrape each node, and give each cluster a job of its own, with any name.
 groups:
   - name: halod
     rules:
+      # The first half notices one cluster among several, and the second half needs no earlier scrape.
+      - alert: HalodDown
+        expr: max by (job) (max_over_time(halod_ready[1d])) unless on (job) halod_ready or on () absent(halod_ready)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of the cluster answers Prometheus"
+          description: >-
+            If the nodes run, check the network, and the key that Prometheus sends. If not, read the end of their logs,
+            and start them all with their --data. If only one can come back, start it with --bootstrap.
+
+      - alert: HalodNodeDown
+        expr: up == 0 and on (job) halod_ready
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus"
+          description: >-
+            If halod status lists the node as alive, check the network, and the key that Prometheus sends. Otherwise
+            restart the node, or remove it from the targets.
+
+      - alert: HalodUnavailable
+        expr: max by (job) (halod_ready) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Nodes run, but none of them can serve"
+          description: >-
+            Fewer than --acks nodes reach each other, or all are still starting. Their logs say which. Start the missing
+            nodes or new ones, or repair the network.
+
       - alert: HalodNotReady
-        expr: "halod_ready == 0"
+        expr: halod_ready == 0
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "halod_ready: 1 while this node serves clients. Investigate when it is 0 for longer than a start or a drain takes"}
-      - alert: HalodMemberFailed
-        expr: "max(halod_members{state=\"failed\"}) > 0"
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve"
+          description: >-
+            The node is cut off, has too few peers, or is stuck in its start or drain. Its log says which. Check its
+            seeds, and that it reaches the --advertise URLs of the others.
+
+      - alert: HalodLinkBroken
+        expr: halod_unreachable_members > 0
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "halod_members: Nodes of the cluster as this node sees them, by state. Investigate when any are failed, or nodes disagree for longer than a minute"}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a node that is not declared failed"
+          description: >-
+            Its log names the other node. Check the network and firewalls between the two, and --advertise on both.
+            Until then, some of their clients have to move.
+
+      - alert: HalodMemberFailed
+        expr: max by (job) (halod_members{state="failed"} or halod_members_lost) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node has failed"
+          description: >-
+            The logs of the other nodes name it. Restart it with its --data, or start a new node at its URL. If you have
+            replaced it at another URL, silence this alert, which ends after three days.
+
+      - alert: HalodTooFewCopies
+        expr: min by (job) (halod_copies_missing) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has fewer nodes than --copies"
+          description: >-
+            Messages survive fewer failures than you have asked for. Add nodes, and stop no other node until then. If
+            the cluster is meant to be this small, lower --copies.
+
+      # A busy node always has messages on their way to the copies.
       - alert: HalodUnderReplicated
-        expr: "min_over_time(halod_under_replicated[2m]) > 0"
-        for: 3m
+        expr: halod_under_replicated > halod_publishes_in_flight
+        for: 5m
         labels: {severity: critical}
-        annotations: {summary: "halod_under_replicated: Messages that fewer nodes than --acks have confirmed, in slots of this node. Investigate when above 0 for minutes: a crash now could lose them"}
+        annotations:
+          summary: "{{ $labels.instance }} has messages that fewer than --acks nodes hold"
+          description: >-
+            A crash of this node could lose them, so do not restart it. Bring back failed nodes, or add one. If all are
+            up, look for one that is overloaded, with halod top.
+
       - alert: HalodTwoOwners
-        expr: "increase(halod_two_owners_total[1m]) > 0"
+        expr: increase(halod_two_owners_total[1m]) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "halod_two_owners_total: Batches from another node that believed it owned a slot of this node. Investigate when it grows for minutes: nodes disagree about the members"}
+        annotations:
+          summary: "Nodes disagree about the members"
+          description: >-
+            Compare halod status at each node. Check the network and the load of the nodes that the logs show as suspect
+            or failed.
+
+      - alert: HalodEvicting
+        expr: increase(halod_evicted_early_total[10m]) > 0
+        for: 0m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} evicts messages because its --history-memory is full"
+          description: >-
+            Channels keep less than their limits allow, so returning readers may get gaps. halod channels --sort bytes
+            shows what fills the memory. Raise --history-memory, add nodes, or keep less history.
+
       - alert: HalodGaps
-        expr: "sum(increase(halod_gaps_total[10m])) > 0"
+        expr: sum by (job) (increase(halod_gaps_total[10m])) > 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "halod_gaps_total: Gaps reported to readers and workers. Investigate when it grows: readers are away, or a group lags, for longer than history is kept"}
-      - alert: HalodInternalError
-        expr: "increase(halod_internal_errors_total[10m]) > 0"
-        for: 0m
-        labels: {severity: warning}
-        annotations: {summary: "halod_internal_errors_total: Unexpected errors, each of which closed a connection. Investigate when it is above 0: please report the stack"}
+        annotations:
+          summary: "Readers keep missing messages"
+          description: >-
+            halod users lists the latest gaps with their reasons. For size or age, keep more history. For lost or
+            unknown, use --data, and restart one node at a time.
+
       - alert: HalodKeysNearlyFull
-        expr: "halod_keys_memory_ratio > 0.75"
+        expr: halod_keys_memory_ratio > 0.75
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "halod_keys_memory_ratio: Share of the memory for keys that their values take; from 0.75 the heaviest users are refused, and at 1 all new keys. Investigate when above 0.7: remove keys, give them a keyAge, or raise --history-memory"}
+        annotations:
+          summary: "{{ $labels.instance }} is running out of memory for keys"
+          description: >-
+            New keys of the heaviest users are refused. halod channels --sort keys shows where the keys are. Remove
+            some, give them a keyAge, or raise --history-memory.
+
+      - alert: HalodGroupLostWork
+        expr: sum by (job, group) (increase(halod_group_lost_total[10m])) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "The group {{ $labels.group }} has lost messages that it had not acknowledged"
+          description: >-
+            Add workers or memory, then publish the missing jobs again from your own records. To refuse publishers
+            instead of losing jobs, set whenFull to refuse. If the group is no longer used, delete it.
+
+      - alert: HalodGroupNearlyFull
+        expr: max by (job, group) (halod_group_memory_ratio) > 0.7
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The waiting work of the group {{ $labels.group }} nearly fills its memory"
+          description: >-
+            Soon jobs may be lost, or publishers refused. Add workers, slow the publishers, or raise --history-memory.
+
       - alert: HalodGroupBehind
-        expr: "max by (group) (halod_group_lag) > 500"
+        expr: max by (job, group) (halod_group_lag) > 500
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "halod_group_lag: Messages of the group that are not acknowledged. Investigate when it stays high: add workers, before the history drops messages that the group has not got"}
+        annotations:
+          summary: "The group {{ $labels.group }} is behind"
+          description: >-
+            Add workers, or raise their concurrency. If such a backlog is normal for this group, raise the threshold of
+            this rule.
+
       - alert: HalodGroupWithoutWorkers
-        expr: "halod_group_leased == 0 and halod_group_lag > 0"
+        expr: halod_group_leased == 0 and halod_group_lag > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "halod_group_leased: Messages of the group that workers have now. Investigate when it stays 0 although the group has lag: no worker runs"}
+        annotations:
+          summary: "The group {{ $labels.group }} has work, but no worker takes it"
+          description: >-
+            Start its workers, or read their errors. If the group is no longer used, delete it.
+
       - alert: HalodGroupSetAside
-        expr: "increase(halod_group_set_aside_total[10m]) > 0"
+        expr: increase(halod_group_set_aside_total[10m]) > 0
         for: 0m
         labels: {severity: warning}
-        annotations: {summary: "halod_group_set_aside_total: Messages of the group that kept failing, and were set aside. Investigate when it grows: read them in the channel #failed:NAME"}
+        annotations:
+          summary: "The group {{ $labels.group }} has set aside messages that kept failing"
+          description: >-
+            Read them in the channel #failed:{{ $labels.group }}. Fix the handler, and publish them again.
+
+      - alert: HalodDiskHung
+        expr: halod_disk_sync_seconds > 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} hangs"
+          description: >-
+            What the node writes would not survive a power failure. Check the volume and the kernel's log. If the disk
+            does not recover, drain the node, and replace it.
+
+      - alert: HalodDiskSlow
+        expr: halod_disk_sync_seconds > 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow"
+          description: >-
+            A power failure would lose more than a second of this node's writes. Look for other users of the disk, or a
+            limit on its operations, or move --data to a faster one.
+
       - alert: HalodDiskMayFill
-        expr: "halod_disk_free_bytes < halod_disk_budget_bytes - halod_disk_bytes"
+        expr: halod_disk_free_bytes < halod_disk_budget_bytes - halod_disk_bytes
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "halod_disk_free_bytes: Free space on the disk of --data; NaN if it is not known. Investigate when it is below the budget minus halod_disk_bytes: the disk may fill, and a node that cannot write stops"}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is too small for its history"
+          description: >-
+            A node that cannot write stops. Make room, enlarge the volume, or lower --history-memory.
+
+      - alert: HalodCertificateExpiring
+        expr: halod_certificate_valid_seconds < 7 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within a week"
+          description: >-
+            Renew the files of --tls-cert and --tls-key, or of --tls-ca. The node loads them without a restart. If you
+            have done so, its log says why it keeps the old ones.
+
+      - alert: HalodCertificateExpired
+        expr: halod_certificate_valid_seconds <= 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} has expired"
+          description: >-
+            New connections of clients and nodes fail. Replace the files of --tls-cert and --tls-key, or of --tls-ca. Do
+            not restart the node, because its open connections still work.
+
+      # Settings also differ during a rolling restart that changes them.
       - alert: HalodSettingsDiffer
-        expr: "max by (setting) (halod_settings_differ) > 0"
+        expr: max by (job, setting) (halod_settings_differ) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "halod_settings_differ: Live members that differ from this node in a setting. Investigate when above 0 for longer than a rolling restart takes: the log names the node"}
-      - alert: HalodDiskSlow
-        expr: "halod_disk_sync_seconds > 1"
-        for: 2m
+        annotations:
+          summary: "Nodes differ in {{ $labels.setting }}"
+          description: >-
+            The logs name the node. Finish the rolling restart, or correct that node's options and restart it.
+
+      - alert: HalodInternalError
+        expr: increase(halod_internal_errors_total[10m]) > 0
+        for: 0m
         labels: {severity: warning}
-        annotations: {summary: "halod_disk_sync_seconds: Duration of the last fsync, or of one that has taken longer by now. Investigate when above 1: the disk is too slow, and a power failure loses more than a second"}
+        annotations:
+          summary: "{{ $labels.instance }} has closed a connection after an unexpected error"
+          description: >-
+            The node keeps running. Its log has the stack after "internal error"; please report it.

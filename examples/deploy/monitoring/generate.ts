@@ -1,7 +1,4 @@
-/**
- * Generates the Grafana dashboard and the alert rules from the table of metrics in docs/metrics.md. Each metric gets a panel,
- * and each alert repeats the description of its metric. `npm run docs` runs this.
- */
+/** Generates the Grafana dashboard from the table in docs/metrics.md, with a panel for each metric. `npm run docs` runs this. */
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
@@ -12,54 +9,6 @@ interface Metric {
   /** Completes the sentence "Investigate when …"; empty if there is nothing to investigate. */
   readonly investigateWhen: string;
 }
-
-const ALERTS: readonly (readonly [
-  name: string,
-  metric: string,
-  expression: string,
-  duration: string,
-  severity: string,
-])[] = [
-  ['HalodNotReady', 'halod_ready', 'halod_ready == 0', '5m', 'critical'],
-  ['HalodMemberFailed', 'halod_members', 'max(halod_members{state="failed"}) > 0', '2m', 'warning'],
-  ['HalodUnderReplicated', 'halod_under_replicated', 'min_over_time(halod_under_replicated[2m]) > 0', '3m', 'critical'],
-  ['HalodTwoOwners', 'halod_two_owners_total', 'increase(halod_two_owners_total[1m]) > 0', '5m', 'warning'],
-  ['HalodGaps', 'halod_gaps_total', 'sum(increase(halod_gaps_total[10m])) > 0', '10m', 'warning'],
-  [
-    'HalodInternalError',
-    'halod_internal_errors_total',
-    'increase(halod_internal_errors_total[10m]) > 0',
-    '0m',
-    'warning',
-  ],
-  ['HalodKeysNearlyFull', 'halod_keys_memory_ratio', 'halod_keys_memory_ratio > 0.75', '5m', 'warning'],
-  // half of what a channel keeps by default, because the lag counts only messages that are still kept
-  ['HalodGroupBehind', 'halod_group_lag', 'max by (group) (halod_group_lag) > 500', '10m', 'warning'],
-  [
-    'HalodGroupWithoutWorkers',
-    'halod_group_leased',
-    'halod_group_leased == 0 and halod_group_lag > 0',
-    '5m',
-    'warning',
-  ],
-  [
-    'HalodGroupSetAside',
-    'halod_group_set_aside_total',
-    'increase(halod_group_set_aside_total[10m]) > 0',
-    '0m',
-    'warning',
-  ],
-  [
-    'HalodDiskMayFill',
-    'halod_disk_free_bytes',
-    'halod_disk_free_bytes < halod_disk_budget_bytes - halod_disk_bytes',
-    '5m',
-    'warning',
-  ],
-  // settings also differ during a rolling restart that changes them
-  ['HalodSettingsDiffer', 'halod_settings_differ', 'max by (setting) (halod_settings_differ) > 0', '15m', 'warning'],
-  ['HalodDiskSlow', 'halod_disk_sync_seconds', 'halod_disk_sync_seconds > 1', '2m', 'warning'],
-];
 
 /** In cells of Grafana's grid, which has 24 columns. */
 const PANEL = { width: 8, height: 7, perRow: 3 };
@@ -145,25 +94,8 @@ function unitOf(name: string): string {
   return name.endsWith('_total') ? 'cps' : 'short';
 }
 
-/** Returns YAML. JSON strings are valid YAML, so they need no other quoting. */
-export function alertRules(metrics: readonly Metric[]): string {
-  const rules = ALERTS.map(([alert, metric, expression, duration, severity]) => {
-    const found = metrics.find(({ name }) => name === metric);
-    if (found === undefined) throw new Error(`${alert} is about ${metric}, which the table does not have`);
-    return [
-      `      - alert: ${alert}`,
-      `        expr: ${JSON.stringify(expression)}`,
-      `        for: ${duration}`,
-      `        labels: {severity: ${severity}}`,
-      `        annotations: {summary: ${JSON.stringify(`${metric}: ${found.help}. Investigate when ${found.investigateWhen}`)}}`,
-    ];
-  });
-  return ['groups:', '  - name: halod', '    rules:', ...rules.flat(), ''].join('\n');
-}
-
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const folder = fileURLToPath(new URL('../../../../examples/deploy/monitoring/', import.meta.url));
   const metrics = readMetrics(await readFile(`${folder}../../../docs/metrics.md`, 'utf8'));
   await writeFile(`${folder}dashboard.json`, dashboard(metrics));
-  await writeFile(`${folder}alerts.yaml`, alertRules(metrics));
 }
