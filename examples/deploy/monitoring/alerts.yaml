@@ -101,7 +101,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} evicts messages because its --history-memory is full"
           description: >-
-            Channels keep less than their limits allow, so returning readers may get gaps. halod channels --sort bytes
+            Channels keep less than their limits allow, so returning readers may get gaps. The list of channels by bytes
             shows what fills the memory. Raise --history-memory, add nodes, or keep less history.
 
       - alert: HalodGaps
@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of memory for keys"
           description: >-
-            New keys of the heaviest users are refused. halod channels --sort keys shows where the keys are. Remove
+            New keys of the heaviest users are refused. The list of channels by keys shows where the keys are. Remove
             some, give them a keyAge, or raise --history-memory.
 
       - alert: HalodGroupLostWork
