@@ -3,6 +3,8 @@ import type { Node } from '../index.js';
 
 /** After this many different warnings, each may be repeated. */
 const REMEMBERED_MAX = 100;
+/** As in base/control-characters.ts, which is not public. A warning may quote a name that a user has chosen. */
+const CONTROLS = /[\p{Control}\p{Bidi_Control}\p{Line_Separator}\p{Paragraph_Separator}]/gu;
 
 const reported = new WeakMap<Node, Set<string>>();
 
@@ -13,7 +15,8 @@ export function warn(node: Node, text: string): void {
   if (texts.has(text)) return;
   if (texts.size >= REMEMBERED_MAX) texts.clear();
   texts.add(text);
+  const shown = text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
   const isAlarm = false;
-  const hasListeners = node.emit('warning', text, isAlarm);
-  if (!hasListeners) process.emitWarning(text, 'HalodWarning');
+  const hasListeners = node.emit('warning', shown, isAlarm);
+  if (!hasListeners) process.emitWarning(shown, 'HalodWarning');
 }

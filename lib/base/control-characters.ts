@@ -1,5 +1,7 @@
 /** Makes users' text safe to show: a control character could move a terminal's cursor, begin a line, or reverse what follows. */
-const CONTROLS = /[\p{Control}\p{Bidi_Control}\p{Line_Separator}\p{Paragraph_Separator}]/gu;
+
+/** The controls of ASCII and Latin-1, those of text direction, and the separators of lines. Not every client's engine knows `\p{…}`. */
+const CONTROLS = /[^ -~\u00a0-\uffff]|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
 export function escapeControls(text: string): string {
   return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);

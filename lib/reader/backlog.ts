@@ -1,5 +1,6 @@
 /** The iterator of one `for await` loop over a subscription, with a queue of what it has not returned yet. */
 
+import { escapeControls } from '../base/control-characters.js';
 import { HalodError } from '../base/errors.js';
 import type { After, GapReason, WireMessage } from '../wire/messages.js';
 import { withEdit } from './edits.js';
@@ -149,5 +150,5 @@ export function gapError({ channel, reason }: MissedMessages): HalodError {
 
 /** Logs an error or a gap for which the application has no listener. */
 export function warnUnheard(error: Error, channel?: string): void {
-  console.warn('halod: %s', channel === undefined ? error.message : `${channel}: ${error.message}`);
+  console.warn('halod: %s', escapeControls(channel === undefined ? error.message : `${channel}: ${error.message}`));
 }

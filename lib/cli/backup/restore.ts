@@ -49,7 +49,7 @@ export async function runRestore(
   const notes = [...notesOn(backup, data), ...kept.reasons];
   if (options.json) return printJson({ data, cluster, slots, command, notes });
   printLine(escaped(`restored ${file} to ${data}`));
-  for (const text of notes) printLine(`note: ${text}`);
+  for (const text of notes) printLine(`note: ${escaped(text)}`);
   printLine(`now start the node with these options, and add your addresses and secrets: ${command}`);
 }
 

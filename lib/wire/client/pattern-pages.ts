@@ -1,5 +1,6 @@
 /** What a reader of a pattern asks its node, and what it gets: the same over WebSocket, over HTTP and in the app's process. */
 
+import { escapeControls } from '../../base/control-characters.js';
 import { PUBLIC_LIMITS } from '../../base/public-limits.js';
 import type { ClientMessageOf, PatternGap } from '../messages.js';
 import { checkName } from '../names.js';
@@ -47,7 +48,7 @@ export function itemsOf({ messages, gaps }: PageAnswer): readonly (PageAnswer['m
 }
 
 export function starHint(channel: string): string {
-  const name = JSON.stringify(channel);
+  const name = escapeControls(JSON.stringify(channel));
   return `${name} is read as the name of one channel; for a pattern use { match: ${name} }, ?match= or --match`;
 }
 
