@@ -81,10 +81,13 @@ export async function call<T>(
   try {
     answer = parse(text);
   } catch {
-    throw new CommandError('bad-answer', `${url}${path} answered ${response.status} without JSON; is it a halod node?`);
+    throw new CommandError(
+      'bad-answer',
+      `${url}${path} answered ${response.status} without JSON; ${wrongAddressHint(url)}`,
+    );
   }
   if (response.ok) return answer as T;
-  throw refusalOf(answer, `${url}${path} answered ${response.status}`);
+  throw refusalOf(answer, `${url}${path} answered ${response.status}; ${wrongAddressHint(url)}`);
 }
 
 /** A GET whose answer keeps all digits of long numbers. Print the answer with `exactJson`. */
@@ -104,11 +107,19 @@ export async function openStream(
     throw unreachableError(url, error);
   });
   if (response.ok && response.body !== null) return response.body;
-  throw refusalOf(await response.json().catch(() => ({})), `${url}${path} answered ${response.status}`);
+  throw refusalOf(
+    await response.json().catch(() => ({})),
+    `${url}${path} answered ${response.status}; ${wrongAddressHint(url)}`,
+  );
 }
 
 export function authorization(bearer: string | undefined): Record<string, string> {
   return bearer ? { authorization: `Bearer ${bearer}` } : {};
+}
+
+/** For an answer that is not a node's. */
+export function wrongAddressHint(url: string): string {
+  return `is it a halod node? One in an app's server needs its path, such as --node ${new URL(url).origin}/halod`;
 }
 
 function refusalOf(answer: unknown, fallback: string): CommandError {

@@ -13,7 +13,7 @@ import { parsePosition } from '../wire/position/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
 import { colour, escaped, note, noteColour, printJson, printLine } from './output.js';
-import { type CommonOptions, nodeUrl } from './request.js';
+import { type CommonOptions, nodeUrl, wrongAddressHint } from './request.js';
 
 interface SubscribeOptions extends CommonOptions {
   /** `now`, `start` or a position. */
@@ -73,7 +73,8 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
       if (state.state === 'closed' && state.error)
         return reject(new CommandError(state.error.code, state.error.message, { retry: state.error.retry }));
       // printed even with --json, because otherwise there would be no output while no node answers
-      note(noteColour('dim', `${state.state}${'url' in state ? ` ${state.url}` : ''}: ${state.reason}`));
+      note(noteColour('dim', `${state.state}${'url' in state ? ` ${state.url}` : ''}: ${escaped(state.reason)}`));
+      if (state.reason.includes('404, not from a node')) note(wrongAddressHint(nodeUrl(options.node)));
     });
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve());
     // programs such as `head` close the pipe when they have read enough

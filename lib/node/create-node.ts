@@ -44,9 +44,13 @@ export async function createNode(options: CreateNodeOptions = {}): Promise<Node>
   try {
     return await startNode(options);
   } catch (error) {
-    if (error instanceof OptionError) error.message += optionNamesFor(error.message);
+    addOptionNames(error);
     throw error;
   }
+}
+
+function addOptionNames(error: unknown): void {
+  if (error instanceof OptionError) error.message += optionNamesFor(error.message);
 }
 
 async function startNode(options: CreateNodeOptions): Promise<Node> {
@@ -84,6 +88,7 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
     await started;
   } else {
     started.catch(async (error: Error) => {
+      addOptionNames(error);
       // the app needs a moment to add its listener
       await setImmediate();
       // without a listener the error becomes an unhandled rejection, which by default ends the process

@@ -22,16 +22,25 @@ export function bareAddress(host: string): string {
 
 /** An address at which other machines reach this one, preferably IPv4; 127.0.0.1 if there is none. */
 function outsideAddress(allowsV6: boolean): string {
-  const outside = ownAddresses().filter(({ internal, address }) => !internal && !address.startsWith(IPV6_LINK_LOCAL));
+  const outside = listInterfaces().addresses.filter(
+    ({ internal, address }) => !internal && !address.startsWith(IPV6_LINK_LOCAL),
+  );
   const found = outside.find(({ family }) => family === 'IPv4') ?? (allowsV6 ? outside[0] : undefined);
   return found?.address ?? '127.0.0.1';
 }
 
-/** Empty in a sandbox that forbids listing the interfaces, so that such a node can still run with `--advertise`. */
-function ownAddresses(): NetworkInterfaceInfo[] {
+/** A warning if `listenUrl` falls back to 127.0.0.1 for this host because the interfaces cannot be listed. */
+export function fallbackWarning(host: string): string | undefined {
+  const error = isWildcard(host) ? listInterfaces().error : undefined;
+  if (error === undefined) return undefined;
+  return `could not list the network interfaces (${error.message}), so this node gives 127.0.0.1 as its address; if other machines must reach it, set --advertise`;
+}
+
+/** A sandbox may forbid this, and a node must still run there. */
+function listInterfaces(): { readonly addresses: NetworkInterfaceInfo[]; readonly error?: Error } {
   try {
-    return Object.values(networkInterfaces()).flatMap((ofInterface) => ofInterface ?? []);
-  } catch {
-    return [];
+    return { addresses: Object.values(networkInterfaces()).flatMap((ofInterface) => ofInterface ?? []) };
+  } catch (error) {
+    return { addresses: [], error: error as Error };
   }
 }

@@ -67,7 +67,8 @@ export class Warnings {
 
 /** Replaces the flags in a message with the options of `createNode`: `--trust-proxy` becomes `trustProxy`. */
 export function withOptionNames(text: string): string {
-  return text.replace(FLAG, (flag) => {
+  // a warning may quote an error that names both
+  return text.replace(/ \(in createNode: [\w, ]+\)/g, '').replace(FLAG, (flag) => {
     const key = optionOf(flag);
     return key === undefined ? flag : `\`${key}\``;
   });

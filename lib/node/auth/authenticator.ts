@@ -194,7 +194,7 @@ export class Authenticator {
     if (access.grants.isApp) return checkRights(access, callers);
     if (callers.includes('client') || (callers.includes('token') && this.requiresTokens)) return;
     this.#ports.stats.refusedKeys++;
-    const hint = this.#keys.isEmpty ? ', and this node has none: start it with --api-key' : '';
+    const hint = this.#keys.isEmpty ? ', and this node has none: start it with --api-key (in createNode: apiKey)' : '';
     throw new HalodError('unauthorized', `this call needs the API key${hint}`);
   }
 

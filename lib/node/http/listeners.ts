@@ -7,7 +7,7 @@ import type { ConnectionOptions } from 'node:tls';
 import { type NodeOptions, OptionError } from '../../config/options.js';
 import { checkSameMachine, DEFAULT_PATH, type Embedding } from '../embedding.js';
 import type { PeerLinks } from '../links/peer-links.js';
-import { isWildcard } from '../listen-url.js';
+import { fallbackWarning, isWildcard } from '../listen-url.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import type { Stats } from '../stats.js';
@@ -58,7 +58,10 @@ export class Listeners {
     if (this.#admin !== null) this.#adminUrl = await this.#admin.listen(adminHost, adminPort!, tls);
     if (url === '' && advertise === '')
       throw new OptionError('advertise', 'advertise: the server has no port, so you must set the URL of the node');
-    return advertise === '' ? url : advertise.replace(/\/+$/, '');
+    if (advertise !== '') return advertise.replace(/\/+$/, '');
+    const warning = fallbackWarning(this.#public instanceof ServerMount ? this.#public.host : host);
+    if (warning !== undefined) this.#warn(warning);
+    return url;
   }
 
   /** @throws Error if files that are to be served cannot be read */

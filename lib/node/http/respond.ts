@@ -73,7 +73,10 @@ export function connectionLimitError(): HalodError {
 
 export function noSuchSocket(name: string): HalodError {
   const shown = JSON.stringify(name.slice(0, 64));
-  return new HalodError('not-found', `this node has no socket ${shown}; add it with --socket NAME=HOST:PORT`);
+  return new HalodError(
+    'not-found',
+    `this node has no socket ${shown}; add it with --socket NAME=HOST:PORT (in createNode: sockets)`,
+  );
 }
 
 /** Handles the errors of a socket until ws or `node:http` takes it over. */

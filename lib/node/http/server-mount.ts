@@ -118,6 +118,12 @@ export class ServerMount {
   /** Does nothing, because the app decides when its server stops. */
   stopAccepting(): void {}
 
+  /** The address at which the app's server listens; '' if it has no port. */
+  get host(): string {
+    const address = this.#server.address();
+    return address === null || typeof address === 'string' ? '' : address.address;
+  }
+
   /** The server stays open, because it belongs to the app. */
   async close(): Promise<void> {
     this.#stopIntercepting();

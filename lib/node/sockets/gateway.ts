@@ -205,8 +205,8 @@ export class SocketGateway {
     const timer = setTimeout(() => service.destroy(new Error('it does not answer')), CONNECT_TIMEOUT_MS);
     try {
       await once(service, readyEvent);
-      const hint = `--socket ${name}: the service broke off at the first bytes; if it expects TLS, write tls://${host}:${port}`;
-      if (!isTls) watchForTls(service, () => this.#ports.warn(hint));
+      const warning = `--socket ${name}: the service broke off at the first bytes; if it expects TLS, write tls://${host}:${port}`;
+      if (!isTls) watchForTls(service, () => this.#ports.warn(warning));
       return service;
     } catch (error) {
       stats.tunnelFailures++;

@@ -34,7 +34,10 @@ export class TlsTerminator {
   /** @throws HalodError `forbidden` if nodes must have a certificate, and the other side has shown no valid one */
   checkNodeCertificate(socket: Socket): void {
     if (this.#certificate.serverOptions.requestCert !== true || (socket as TLSSocket).authorized) return;
-    throw new HalodError('forbidden', 'other nodes must show a certificate signed by --tls-ca (--mutual-tls)');
+    throw new HalodError(
+      'forbidden',
+      'other nodes must show a certificate signed by --tls-ca (--mutual-tls) (in createNode: tlsCa, mutualTls)',
+    );
   }
 
   destroyHandshakes(): void {

@@ -82,7 +82,7 @@ export class ClientBacklogs {
       if (this.#bytes <= this.#bytesMax * TARGET_SHARE) break;
       this.#set(client, 0);
       this.#stats.closedSlow++;
-      client.logEnd?.('slow', 'slow clients have used up --client-memory');
+      client.logEnd?.('slow', 'slow clients have used up --client-memory (in createNode: clientMemory)');
       client.terminate();
     }
   }

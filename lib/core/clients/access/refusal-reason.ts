@@ -38,5 +38,7 @@ export function whyRefused({ user, grants }: Client, action: Action, channel: st
   }
   if (isForApps(channel)) return 'it is for apps';
   if (isOfOtherUser && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";
-  return isGranted ? 'the application does not allow it' : 'that needs a token or the API key';
+  if (!isGranted) return 'that needs a token or the API key';
+  const hint = user === '' ? ' for an anonymous client; check that its cookie or token is sent' : '';
+  return `the application does not allow it${hint}`;
 }

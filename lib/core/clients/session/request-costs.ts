@@ -9,7 +9,8 @@ import type { PresenceResult } from '../../features/presence/types.js';
 export const ABANDONED_READ_COST = 50;
 
 export function rateError(): HalodError {
-  const limits = '--user-message-rate, --user-byte-rate, or those of the address';
+  const limits =
+    '--user-message-rate, --user-byte-rate, or those of the address (in createNode: userMessageRate, userByteRate)';
   return new HalodError('too-many', `too many messages or bytes a second; the limits are ${limits}`);
 }
 

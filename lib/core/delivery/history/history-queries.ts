@@ -35,7 +35,7 @@ const TOO_FEW_NODES = failure(
   new HalodError(
     'copies',
     'fewer than `acks` nodes are up, so this node cannot confirm what the channel holds; ' +
-      'start another node, or restart this one with --when-short accept',
+      'start another node, or restart this one with --when-short accept (in createNode: whenShort)',
   ),
 );
 

@@ -151,7 +151,11 @@ export class ChannelPresence {
   /** Finds out who reads the channel now, on all nodes. */
   ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
     if (ruleOf(this.#parts.options.channels, channel).hasPresence) return this.#queries.ask(channel, answer, now);
-    answer(failure(new HalodError('forbidden', 'presence is off for this channel, see --channels')));
+    answer(
+      failure(
+        new HalodError('forbidden', 'presence is off for this channel, see --channels (in createNode: channels)'),
+      ),
+    );
   }
 
   // the channels and feeds of this node

@@ -12,10 +12,13 @@ import type { ChannelStore } from '../storage/store.js';
 
 export const KEY_EXISTS = refusal('exists');
 const MAY_HAVE_LOST = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
-const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
+const MEMORY_FULL = refusal(
+  'keys-full',
+  'keys take half of --history-memory on the owner; remove some, or raise it (in createNode: historyMemory)',
+);
 const SHARE_USED = refusal(
   'keys-full',
-  'the memory for keys is nearly full, and this user may take no more of it; remove or shrink some, or raise --history-memory',
+  'the memory for keys is nearly full, and this user may take no more of it; remove or shrink some, or raise --history-memory (in createNode: historyMemory)',
 );
 const NEEDS_USER = refusal(
   'bad-request',
@@ -38,7 +41,10 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   if (isRemoval || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
   const limit = keys.limitsOf(entry.channel).keys;
   if (!hasValue && (channelKeys?.count ?? 0) >= limit)
-    return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
+    return refusal(
+      'keys-full',
+      `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it (in createNode: keys)`,
+    );
   const growth = growthOf(channelKeys, key, lengthOf(entry));
   if (growth <= 0 || keys.budget.admits(entry.user, growth)) return null;
   return isFromApp ? MEMORY_FULL : SHARE_USED;

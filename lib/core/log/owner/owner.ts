@@ -240,7 +240,7 @@ export class Owner {
     if (entry.kind === 'deletion' || isFromUpkeep(entry)) return null;
     const group = this.#store.work.fullGroupOf(entry.channel, (peer) => this.#copies.isHolder(peer, slot));
     if (group === undefined) return null;
-    const cause = `the group ${group} is full: its unacknowledged messages take its whole share of --history-memory`;
+    const cause = `the group ${group} is full: its unacknowledged messages take its whole share of --history-memory (in createNode: historyMemory)`;
     return refusal('overloaded', `${cause}; try again when its workers have caught up`);
   }
 
