@@ -51,6 +51,7 @@ export class PublishSender {
   #flushRequested = false;
   /** Publishes in the windows of all queues. */
   #windowCount = 0;
+  #windowChars = 0;
   /** Publishes behind the windows. */
   #queuedCount = 0;
   /** When the next queue may continue after a delay. */
@@ -178,7 +179,7 @@ export class PublishSender {
       for (const publish of queue.takeAll()) publish.end(failureOf(publish, 'the client is closed', error));
     }
     this.#queues.clear();
-    this.#windowCount = this.#queuedCount = 0;
+    this.#windowCount = this.#windowChars = this.#queuedCount = 0;
     this.#checkDeadlinesAt = this.#retryAt = NEVER;
   }
 
@@ -194,7 +195,10 @@ export class PublishSender {
   }
 
   #fillWindow(queue: PublishQueue): void {
-    while (this.#windowCount < this.#limits.windowMax && queue.takeNext()) {
+    while (this.#windowCount < this.#limits.windowMax && this.#windowChars < CLIENT_LIMITS.windowCharsMax) {
+      const publish = queue.takeNext();
+      if (!publish) break;
+      this.#windowChars += publish.chars;
       this.#windowCount++;
       this.#queuedCount--;
     }
@@ -295,6 +299,7 @@ export class PublishSender {
     for (const publish of queue.window.filter((publish) => !publish.isNotStored))
       this.#removeAndEnd(queue, publish, failureOf(publish, 'an earlier publish to the channel failed or was lost'));
     this.#windowCount -= queue.window.length;
+    for (const { chars } of queue.window) this.#windowChars -= chars;
     this.#queuedCount += queue.window.length;
     queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
     // once the channel has ended, queued publishes fail, except those with an explicit id, which may already be stored;
@@ -369,6 +374,7 @@ export class PublishSender {
   #removeAndEnd(queue: PublishQueue, publish: PendingPublish, outcome: PublishOutcome): void {
     queue.remove(publish);
     this.#windowCount--;
+    this.#windowChars -= publish.chars;
     publish.end(outcome);
   }
 }
