@@ -142,6 +142,14 @@ export const LIMITS = {
 
   // delivery
   publishesInFlightMax: 65_536,
+  /** Of the unanswered publishes that a node has taken from publishers. Below `peerQueueBytesMax`, because all may have one owner. */
+  publishBytesInFlightMax: 48 * MiB,
+  /** Large HTTP bodies in memory: this much for apps, and as much for clients. */
+  bodiesBytesMax: 16 * MiB,
+  /** Calls of `node.publish` that wait for their turn. */
+  ownPublishesBytesMax: 256 * MiB,
+  /** An HTTP request that has waited this long for its turn is refused with `overloaded`. */
+  overloadWaitMs: 2_000,
   /** Entries that a reader gets in one batch while it catches up. */
   catchUpEntriesMax: 10_000,
   /** Entries in one read of a channel. */
@@ -164,7 +172,7 @@ export const LIMITS = {
    * replace a slow copy.
    */
   extraCopiesMax: 8,
-  /** Bytes of entries sent to one peer for its copies, and not confirmed yet. */
+  /** Bytes of entries sent to one peer for its copies, and not confirmed yet. A slow peer gets less (send-window.ts). */
   pushWindowBytes: 8 * MiB,
   /** Bytes of entries in one replication message. A longer one would block the event loop for too long. */
   pushBytes: 256 * KiB,

@@ -308,6 +308,11 @@ export class Core {
     this.#requestFlush();
   }
 
+  /** Whether the cluster keeps up with this node's publishes. If not, further ones should wait. */
+  hasRoomForPublishes(now: number): boolean {
+    return this.#isStopped || this.#parts.publishRouter.hasRoom(now);
+  }
+
   /** A node that has not found its cluster knows no owners. It soon refuses publishes, so that they go elsewhere. */
   #hasSearchTimedOut(now: number): boolean {
     const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;

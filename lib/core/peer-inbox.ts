@@ -90,7 +90,7 @@ export class PeerInbox {
   /** Frames to and from the peer may be lost, because its link has changed, or because it has failed or left (`gone`). */
   onPeerEvent(peer: NodeId, event: LinkEvent | 'gone', now: number): void {
     if (event === 'gone') this.#parts.publishRouter.onPeerGone(peer);
-    else this.#parts.publishRouter.onPeerReset(peer);
+    else this.#parts.publishRouter.onPeerReset(peer, event === 'link-up');
     this.#parts.feeds.onPeerReset(peer);
     this.#parts.earlyInterests.onPeerReset(peer);
     this.#parts.peerReaders.onPeerReset(peer);

@@ -13,7 +13,7 @@ import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
 import { newEntry, withTime } from '../../../wire/entry/entry-bytes.js';
-import type { EntryBytes } from '../../../wire/entry/entry-head.js';
+import { type EntryBytes, lengthOf } from '../../../wire/entry/entry-head.js';
 import { readAgain, readForwarded } from '../../../wire/entry/entry-reader.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { AnswersReader } from '../../../wire/peer/answers.js';
@@ -36,12 +36,13 @@ import type { Channels } from '../../log/channels.js';
 import type { ClusterHealth } from '../../log/health.js';
 import type { Lease } from '../../log/replication/lease.js';
 import { assert } from '../../runtime/errors.js';
-import { QueueShares } from '../../runtime/memory/fair-shares.js';
+import { FairShares, QueueShares } from '../../runtime/memory/fair-shares.js';
 import { NumberedList } from '../../runtime/memory/numbered-list.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { NEVER } from '../../runtime/timers.js';
 import type { EarlyInterests } from '../feed/early-interests.js';
 import type { Feeds } from '../feed/feeds.js';
+import { type OwnerLoad, PublishWindows } from './publish-windows.js';
 
 export const ROUTING_LIMITS = {
   /**
@@ -65,8 +66,9 @@ const INVALID_DATA = refusal(
 );
 
 export interface RouterParts extends Pick<BaseParts, 'self' | 'slices' | 'timers'> {
+  readonly ports: Pick<BaseParts['ports'], 'onPublishAnswered'>;
   readonly clock: Pick<ClusterClock, 'at'>;
-  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo'>;
+  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'linked'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
   readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'>;
   readonly health: Pick<ClusterHealth, 'mayBeOutdatedFrom'> & { readonly lease: Pick<Lease, 'isLost'> };
@@ -88,6 +90,14 @@ interface PeerOrigin {
   readonly linkNumber: number;
 }
 
+/** What a publish from this node takes of the limits until it is answered. */
+interface PublishCharge {
+  readonly user: string;
+  readonly bytes: number;
+  readonly load: OwnerLoad;
+  readonly addedAt: number;
+}
+
 /** A publish from a client of this node, or from a peer, until it is answered. */
 class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   readonly id: string;
@@ -104,6 +114,11 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   /** The owner of its slot when it was last sent. Differs from `sentTo` if another node relays it. */
   owner: NodeId | null = null;
   attempts = 0;
+  charge: PublishCharge | null = null;
+  /** The link to `sentTo` was open when it was last sent. */
+  wasLinked = false;
+  /** An attempt may have reached an owner whose answer was lost. */
+  hasLostAnswer = false;
   /** It was sent to a node that may not own the slot. Later publishes to its channel wait for its answer. */
   isOwnerUncertain = false;
   readonly #router: PublishRouter;
@@ -176,7 +191,8 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     const isByOwner = !isRetryable;
     this.#router.onAttemptEnded(this, isByOwner);
     if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
-    this.finish(result);
+    // `copies` would tell the publisher that no node has stored the message
+    this.finish(this.hasLostAnswer && !result.ok && result.code === 'copies' ? TIMED_OUT : result);
   }
 
   /** Gives the final result to the publisher, or to the node that forwarded the publish. */
@@ -187,6 +203,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
       return;
     }
     this.#isAnswered = true;
+    if (this.charge !== null) this.#router.release(this.charge);
     const origin = this.#origin;
     if (typeof origin === 'function') origin(result);
     else this.#router.answer(origin, result);
@@ -216,6 +233,8 @@ export class PublishRouter {
   readonly #linkNumbers = new Map<NodeId, number>();
   #lastLinkNumber = 0;
   readonly #userShares = new QueueShares(LIMITS.publishesInFlightMax);
+  readonly #byteShares = new FairShares(LIMITS.publishBytesInFlightMax);
+  readonly #windows = new PublishWindows();
 
   constructor(parts: RouterParts) {
     this.#parts = parts;
@@ -230,6 +249,11 @@ export class PublishRouter {
     return this.#forwarded.size + this.#waiting.length;
   }
 
+  /** Whether the owners keep up. If not, publishers should wait. `publish` itself only refuses them at far higher limits. */
+  hasRoom(now: number): boolean {
+    return this.#windows.hasRoom(now);
+  }
+
   /** A publish from a client or app of this node. */
   publish(request: AppendRequest, now: number): void {
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
@@ -237,8 +261,21 @@ export class PublishRouter {
     if (!this.#userShares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
     const slot = this.#parts.placement.slotOf(request.channel);
     const publish = new RoutedPublish(this, newEntry(request), request.done, slot, request.firstTriedAt, now);
+    const { user } = request;
+    const bytes = lengthOf(publish);
+    if (!this.#byteShares.admits(user, bytes)) return request.done(OVERLOADED);
+    this.#byteShares.add(user, bytes);
+    const addedAt = this.#parts.slices.now;
+    const load = this.#windows.add(this.#parts.placement.ownerOf(slot), bytes, addedAt);
+    publish.charge = { user, bytes, load, addedAt };
     if (this.#blockerCounts.size > 0 && this.#blockerCounts.has(request.channel)) this.retryLater(publish);
     else this.#route(publish, now);
+  }
+
+  release({ user, bytes, load, addedAt }: PublishCharge): void {
+    this.#byteShares.add(user, -bytes);
+    this.#windows.onAnswered(load, bytes, addedAt, this.#parts.slices.now);
+    this.#parts.ports.onPublishAnswered?.(this.#parts.slices.now - addedAt);
   }
 
   /** An ephemeral publish is answered at once and never retried, so it is lost if a link breaks or the slot moves. */
@@ -301,6 +338,7 @@ export class PublishRouter {
   /** The table changed, so waiting publishes are sent now. */
   onTable(now: number): void {
     this.#tableChangedAt = now;
+    this.#windows.deleteIdle();
     if (this.#waiting.length > 0) this.#retryTimer.setAtLatest(now);
     for (const [slot, owner] of this.#confirmedOwners)
       if (this.#parts.placement.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
@@ -334,20 +372,22 @@ export class PublishRouter {
   }
 
   /** The link broke, or a new one opened. The peer has given up the publishes that it sent over the old one. */
-  onPeerReset(peer: NodeId): void {
+  onPeerReset(peer: NodeId, hasOpened = false): void {
     // the peer moves to the end of the map, so that the one with the oldest link is evicted
     this.#linkNumbers.delete(peer);
     this.#linkNumbers.set(peer, ++this.#lastLinkNumber);
     if (this.#linkNumbers.size > LIMITS.membersMax) this.#linkNumbers.delete(this.#linkNumbers.keys().next().value!);
-    this.onPeerGone(peer);
+    this.onPeerGone(peer, hasOpened);
   }
 
   /** The peer will not answer. Publishes in flight to it may or may not be stored, and are retried with the same id. */
-  onPeerGone(peer: NodeId): void {
+  onPeerGone(peer: NodeId, hasLinkOpened = false): void {
     for (const [slot, owner] of this.#confirmedOwners) if (owner === peer) this.#confirmedOwners.delete(slot);
     for (const [req, publish] of this.#forwarded) {
       if (publish.sentTo === peer) {
         this.#forwarded.delete(req);
+        // a link that has just opened sends the frames that waited for it
+        publish.hasLostAnswer ||= publish.wasLinked || hasLinkOpened;
         publish.done(SLOT_MOVED);
       } else if (publish.owner === peer) {
         // this one is being relayed, and later ones could overtake it by going straight to the owner
@@ -441,6 +481,7 @@ export class PublishRouter {
     // a direct send counts as both hops, so that a former owner answers `moved` instead of forwarding the publish
     const hops = publish.isFromHere && to === owner ? ROUTING_LIMITS.hopsMax : publish.hops + 1;
     publish.onForwarded(to, owner);
+    publish.wasLinked = this.#parts.network.linked.has(to);
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
     const req = this.#forwarded.add(publish);
     // the age comes from the publisher and may be any number, but the peer closes the link unless it is a safe integer

@@ -9,6 +9,7 @@ import { WIRE_VERSIONS } from '../../../wire/peer/handshake.js';
 import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
 import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
+import { SendWindow } from '../../runtime/send-window.js';
 import { NEVER } from '../../runtime/timers.js';
 import type { Replica, ReplicaProgress, SlotLog } from '../storage/log.js';
 import type { SlotState } from '../storage/slot.js';
@@ -68,6 +69,7 @@ export class Peer implements Replica {
   /** Unconfirmed batches, oldest first. Invariant: `#bytesInFlight` and `#backlogBytesInFlight` are their sums. */
   readonly #inFlight = new Deque<Batch>();
   #bytesInFlight = 0;
+  readonly #window = new SendWindow(LIMITS.pushWindowBytes);
   /** When the peer should have sent the first confirmation that is missing. */
   #confirmationExpectedAt = NEVER;
   #delegated: WaitingPublish[] = [];
@@ -168,7 +170,11 @@ export class Peer implements Replica {
 
   /** How many more bytes may be sent before the peer confirms some. */
   get windowBytes(): number {
-    return LIMITS.pushWindowBytes - this.#bytesInFlight;
+    return this.#window.bytes - this.#bytesInFlight;
+  }
+
+  get bytesInFlight(): number {
+    return this.#bytesInFlight;
   }
 
   takeQueuedLogs(): readonly ReplicaProgress[] {
@@ -237,6 +243,7 @@ export class Peer implements Replica {
       const batch = this.#inFlight.shift()!;
       this.#bytesInFlight -= batch.bytes;
       this.#backlogBytesInFlight -= batch.backlogBytes;
+      this.#window.onAcknowledged(batch.bytes, now);
       this.#onRoundTrip(batch, now);
       batches.push(batch);
     }

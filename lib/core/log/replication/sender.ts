@@ -92,7 +92,7 @@ export class Sender {
   /** Confirmation is not urgent if the entries are committed, no node joins or leaves, and the window has room. */
   #mayConfirmLate(peer: Peer, lastEntries: readonly LastEntry[]): boolean {
     if (peer.wire < WIRE_WITH_SLACK || this.#copies.nextTable !== null) return false;
-    if (peer.windowBytes < LIMITS.pushWindowBytes - LIMITS.pushBytes) return false;
+    if (peer.bytesInFlight > LIMITS.pushBytes) return false;
     return lastEntries.every(({ progress: { log }, s }) => log.isOwn && log.slot.isServed && s <= log.committed);
   }
 
@@ -184,11 +184,13 @@ export class Sender {
 
   /** Number of entries that too few nodes or zones hold for a commit, in the slots that this node serves. */
   unconfirmed(): number {
-    const { requiredHolders, otherZones } = this.#copies;
+    const { requiredHolders, otherZones, table } = this.#copies;
+    // the survivor of two nodes commits alone, but its entries still lack their copy
+    const holders = Math.max(requiredHolders, Math.min(this.#store.options.acks, table?.members.length ?? 0));
     let entries = 0;
     for (const { isServed, logs } of this.#store.slots) {
       for (const log of isServed ? logs : []) {
-        if (log.count > 0) entries += log.end - Math.min(log.heldByAtLeast(requiredHolders), otherZones.heldUpTo(log));
+        if (log.count > 0) entries += log.end - Math.min(log.heldByAtLeast(holders), otherZones.heldUpTo(log));
       }
     }
     return entries;

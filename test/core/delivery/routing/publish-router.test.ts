@@ -39,6 +39,7 @@ class RouterHarness {
   /** This node holds the entries of the log AAAAAAAA up to here. */
   heldUpTo = 0;
   isOutOfTouch = false;
+  readonly linked = new Set<NodeId>();
   readonly appended: EntryRequest[] = [];
   readonly toAllReaders: string[] = [];
   readonly toReadersHere: string[] = [];
@@ -48,9 +49,11 @@ class RouterHarness {
     slices: this.slices,
     timers: this.timers,
     self: ME,
+    ports: {},
     clock: { at: (now) => now },
     earlyInterests: { onPublish: () => {} },
     network: {
+      linked: this.linked,
       nextHopTo: (owner) => this.nextHop ?? owner,
       forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),
       answer: (to, req, result, isDelegated) => {
@@ -435,4 +438,43 @@ test('after its owner has refused a publish, new ones do not overtake those that
   answerTo(3, OK);
   harness.tick(3 + retryMs);
   t.is(harness.forwarded.map(({ id }) => id).join(' '), 'a b c b c d');
+});
+
+test('unanswered publishes are limited by their bytes, and a heavy user leaves room for others', (t) => {
+  const { router } = new RouterHarness();
+  const message = {
+    channel: 'room',
+    explicitId: 'x',
+    publisher: '',
+    seq: 0,
+    data: new Uint8Array(65_000),
+    firstTriedAt: 0,
+  };
+  const acceptedOf = (user: string): number => {
+    const codes: string[] = [];
+    const done = (result: AppendResult) => void codes.push(result.ok ? 'ok' : result.code);
+    for (let i = 0; i < 1_000; i++) router.publish({ ...message, user, done }, 0);
+    t.deepEqual(new Set(codes), new Set(['overloaded']));
+    return 1_000 - codes.length;
+  };
+  const accepted = ['heavy', 'other', ''].map(acceptedOf);
+  t.true(accepted.every((count) => count > 0));
+  t.false(router.hasRoom(0));
+  router.expireAll();
+  t.true(router.hasRoom(0));
+  t.is(acceptedOf('heavy'), accepted[0]!);
+});
+
+test('`copies` becomes `timeout` if an earlier attempt may have reached its owner', (t) => {
+  const codes = ['broke', 'opened', 'never opened'].map((link) => {
+    const harness = new RouterHarness();
+    if (link === 'broke') harness.linked.add(B);
+    const { results } = harness.publish();
+    harness.router.onPeerReset(B, link === 'opened');
+    harness.owner = ME;
+    harness.tick(retryMs);
+    harness.appended[0]!.done({ ok: false, code: 'copies', message: '' });
+    return results[0]!.ok || results[0]!.code;
+  });
+  t.deepEqual(codes, ['timeout', 'timeout', 'copies']);
 });
