@@ -17,6 +17,9 @@ import type { DirectUrls } from './direct-urls.js';
 import type { GroupService } from './groups/group-service.js';
 import type { Trend } from './inspection/trend.js';
 import type { UserLog } from './inspection/user-log.js';
+import type { BodyBudget } from './limits/body-budget.js';
+import type { Intake } from './limits/intake.js';
+import type { OwnPublishes } from './limits/own-publishes.js';
 import type { Quotas } from './limits/quotas.js';
 import type { MemberSettings } from './settings/member-settings.js';
 import type { SourceList } from './sources/status.js';
@@ -54,6 +57,10 @@ export interface NodeContext {
   readonly writes: WriteQueue;
   readonly departures: Departures;
   readonly quotas: Quotas;
+  readonly intake: Intake;
+  readonly ownPublishes: OwnPublishes;
+  /** Apps have a budget of their own, which clients cannot use up. */
+  readonly bodies: { readonly ofApps: BodyBudget; readonly ofClients: BodyBudget };
   readonly backlog: ClientBacklogs;
   readonly pinger: Pinger;
   readonly expiry: TokenExpiry;

@@ -29,6 +29,9 @@ import { sharePort } from './http/shared-port.js';
 import { type Identity, idOfKey, loadIdentity, verifySignature } from './identity.js';
 import { answerQuestion } from './inspection/questions.js';
 import { Trend } from './inspection/trend.js';
+import { BodyBudget } from './limits/body-budget.js';
+import { Intake } from './limits/intake.js';
+import { OwnPublishes } from './limits/own-publishes.js';
 import { LinkWarnings, type SeedRefusal } from './links/link-warnings.js';
 import { PeerLinks } from './links/peer-links.js';
 import { createLog, type Log } from './log.js';
@@ -269,6 +272,7 @@ export class Node extends AppCalls {
     if (drain && state === 'serving') {
       this.#gracefulStopSince ??= performance.now();
       await Promise.all([this.groupService.leave(), this.#listeners.finishRequests()]);
+      await this.#context.ownPublishes.whenPassed();
     }
     return this.#stop();
   }
@@ -427,6 +431,11 @@ export class Node extends AppCalls {
   #createContext(): NodeContext {
     const node = this;
     const { failover } = this.#starter;
+    const now = (): number => this.#scheduler.now();
+    const hasRoom = (): boolean => this.#core.hasRoomForPublishes(now()) && this.#links.hasRoom();
+    const intake = new Intake({ stats: this.stats, hasRoom, now });
+    const backlog = new ClientBacklogs(this.options.clientMemory, this.stats);
+    const bodyPorts = { backlog, intake, now };
     return {
       get core() {
         return node.#core;
@@ -447,7 +456,10 @@ export class Node extends AppCalls {
       random: this.#random,
       writes: this.#writes,
       departures: new Departures(() => this.#core.slices),
-      backlog: new ClientBacklogs(this.options.clientMemory, this.stats),
+      intake,
+      ownPublishes: new OwnPublishes(intake, () => this.#context),
+      bodies: { ofApps: new BodyBudget(bodyPorts), ofClients: new BodyBudget(bodyPorts) },
+      backlog,
       pinger: this.#pinger,
       trend: this.#trend,
       certificate: this.#listeners.certificate,
@@ -457,7 +469,7 @@ export class Node extends AppCalls {
       }),
       groups: this.groupService,
       boundary: this.#boundary,
-      now: () => this.#scheduler.now(),
+      now,
       wasStalled: () => this.#scheduler.checkStall(),
       drainAndStop: (onFreed) => {
         if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);
@@ -500,6 +512,7 @@ export class Node extends AppCalls {
     // the app's group workers must finish first, because they can only acknowledge while the node is a member
     const workersFinished = this.groupService.leave();
     if (workersFinished !== undefined) await workersFinished;
+    if (!this.#context.ownPublishes.isEmpty) await this.#context.ownPublishes.whenPassed();
     if (this.#stopping !== null) return this.#stopping;
     const left = whenLeft(this, this.options.drainTimeoutMs + DRAIN_GRACE_MS);
     this.#listeners.closeAfterAnswers();

@@ -36,6 +36,8 @@ export class Stats {
   refusedKeys = 0;
   refusedChannels = 0;
   refusedLimits = 0;
+  /** Requests and calls of `node.publish` refused with `overloaded` before they reached the core. */
+  refusedOverload = 0;
   internalErrors = 0;
   httpRequests = 0;
   httpErrors = 0;

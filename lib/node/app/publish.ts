@@ -7,9 +7,10 @@ import { HalodError } from '../../base/errors.js';
 import { warnOfMisspellings } from '../../base/misspelling.js';
 import { ceilingMs } from '../../base/retry.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
-import type { AppendRequest } from '../../core/log/append.js';
+import { type AppendRequest, OVERLOADED } from '../../core/log/append.js';
 import { NEVER } from '../../core/runtime/timers.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/client/key-fields.js';
+import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import { kindOf } from '../../wire/message-kind.js';
 import type { PublishedResult } from '../../wire/messages.js';
@@ -106,19 +107,29 @@ async function store(
   { connection, isOldest }: Caller = {},
 ): Promise<PublishedResult> {
   const { channel } = message;
+  const { ownPublishes, intake } = context;
+  // a request over a connection has no order to keep with the app's calls, and must not become stale behind them
+  const isQueued = connection === undefined;
+  if (isQueued && ownPublishes.isFull) throw intake.refusal();
   const firstTriedAt = context.now();
+  const deadlineAt = firstTriedAt + TIMEOUTS.publishDeadlineMs;
+  const firstAttempt = (): Promise<AppendResult> =>
+    context.now() > deadlineAt ? Promise.resolve(OVERLOADED) : append(context, message, firstTriedAt);
   let mayBeStored = false;
   /** Since when the owner has lacked an earlier message that was acknowledged. */
   let stuckSince = NEVER;
   for (let tries = 0; ; tries++) {
-    const result = await append(context, message, firstTriedAt);
+    // a retry does not queue again, because all later calls would overtake it
+    const result = await (isQueued && tries === 0
+      ? ownPublishes.run(message.data.length, firstAttempt)
+      : append(context, message, firstTriedAt));
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
     if (!error.retry) throw mayBeStored ? afterTimeout(error) : error;
     stuckSince = error.code === 'order' && isOldest?.() ? Math.min(stuckSince, context.now()) : NEVER;
     if (context.now() - stuckSince >= TIMEOUTS.missingEarlierMs) throw mayBeStored ? afterTimeout(error) : error;
-    const isTooLate = context.now() + waitMs > firstTriedAt + TIMEOUTS.publishDeadlineMs;
+    const isTooLate = context.now() + waitMs > deadlineAt;
     const failsFast = connection !== undefined && error.code === 'copies';
     if (isTooLate || failsFast || context.core.state === 'left') throw mayBeStored ? plainError('timeout') : error;
     mayBeStored ||= error.code === 'timeout';

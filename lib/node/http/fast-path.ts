@@ -1,16 +1,19 @@
 /**
  * Serves the two most frequent requests (simple-http.ts) without `node:http`, whose streams and events cost more than storing a
- * message does: publishes of apps, and upgrades. Every connection starts here. With the first other request, or one that is refused
+ * message does: small publishes of apps, and upgrades. Every connection starts here. With the first other request, or one that is refused
  * as a whole, it goes to `node:http` for good, with all bytes that have not been handled.
  */
+
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { type PublishCall, readPublishBody } from '../../wire/client/codec-json.js';
 import type { Access } from '../auth/authenticator.js';
+import { SMALL_BODY_BYTES } from '../limits/body-budget.js';
 import type { NodeContext } from '../node-context.js';
-import { publishAs } from '../pipeline/requests.js';
+import { agedSince, publishAs } from '../pipeline/requests.js';
+import { mustRefuseAsStale } from '../pipeline/stale.js';
 import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom, joined } from './request.js';
 import { destroy, endWithTimeout, publishResultOf } from './respond.js';
 import { ROUTES } from './routes.js';
@@ -115,7 +118,7 @@ class FastConnection {
   /** Null unless the sender is an app to which no quota and no publish hook applies. */
   #fastPathAccessOf(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
     const { headers } = head;
-    if (headers.origin !== undefined) return null;
+    if (headers.origin !== undefined || announcedBytes(head) > SMALL_BODY_BYTES) return null;
     try {
       checkBodyHeaders(headers);
       const credentials = credentialsFrom(head, NO_QUERY);
@@ -144,12 +147,27 @@ class FastConnection {
     }
     clearTimeout(incoming.timer);
     this.state = 'storing';
-    if (!context.authenticator.trustsEveryone) return this.#store(incoming, context);
+    if (!context.authenticator.trustsEveryone) return this.#passIntake(incoming, context);
     // without API keys the sender may be any client, so it has to share the event loop fairly
-    context.quotas.turnBudget.run(ADDRESS_WITHOUT_LIMITS, () => this.#store(incoming, context));
+    context.quotas.turnBudget.run(ADDRESS_WITHOUT_LIMITS, () => this.#passIntake(incoming, context));
   }
 
-  #store({ bodyStart, access, chunks }: IncomingPublish, context: NodeContext): void {
+  #passIntake(incoming: IncomingPublish, context: NodeContext): void {
+    if (context.intake.tryPass(incoming.bytes)) return this.#store(incoming, context);
+    const arrivedAt = context.now();
+    const refuse = (error: HalodError): void => {
+      this.#incoming = null;
+      context.stats.httpRequests++;
+      context.stats.httpErrors++;
+      this.answer(error);
+    };
+    context.intake.passOrRefuse(incoming.bytes).then(() => {
+      if (mustRefuseAsStale(arrivedAt, context)) refuse(plainError('copies'));
+      else this.#store(incoming, context, arrivedAt);
+    }, refuse);
+  }
+
+  #store({ bodyStart, access, chunks }: IncomingPublish, context: NodeContext, waitedSince?: number): void {
     if (this.state === 'ended') return;
     // if the process was suspended for long, the request may be too old to handle
     if (context.wasStalled()) return void this.socket.destroy();
@@ -158,7 +176,8 @@ class FastConnection {
     this.#incoming = null;
     context.stats.httpRequests++;
     try {
-      const { single, items } = call;
+      const { single } = call;
+      const items = waitedSince === undefined ? call.items : agedSince(waitedSince, call.items, context);
       publishAs(access, items, context, (outcomes) => this.answer(publishResultOf(single, outcomes)));
     } catch (error) {
       context.stats.httpErrors++;

@@ -8,6 +8,7 @@ import { checkNames } from '../../base/nearest.js';
 import { presenceCost, rateError } from '../../core/clients/session/request-costs.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
 import { HistoryMessage, historyJson, readPublishBody } from '../../wire/client/codec-json.js';
+import type { PublishOutcome } from '../../wire/messages.js';
 import { historyPlace } from '../../wire/position/after.js';
 import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
@@ -15,7 +16,7 @@ import { readHistory, readPresence, readState } from '../core-queries.js';
 import { Inspector } from '../inspection/inspector.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
-import { allowReading, checkMayRead, publishAs } from '../pipeline/requests.js';
+import { agedSince, allowReading, checkMayRead, passIntake, publishAs } from '../pipeline/requests.js';
 import { mustRefuseAsStale } from '../pipeline/stale.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { sendBackup } from './backup.js';
@@ -84,6 +85,7 @@ export async function publish(call: Call, context: NodeContext): Promise<void> {
     throw new HalodError('unauthorized', 'publishing needs the API key');
   }
   const body = await readBody(request, quotas);
+  await passIntake(body, context);
   if (mustRefuseAsStale(call.arrivedAt, context)) throw plainError('copies');
   const { single, items, repeatedBytes = 0 } = readPublishBody(body, context.mistakes.checkNames);
   // many requests may have been admitted before the first body was read, so check again, without this request's charge
@@ -91,11 +93,11 @@ export async function publish(call: Call, context: NodeContext): Promise<void> {
   if (quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) throw new HalodError('too-many', 'too many messages');
   // the request itself already counted as one message
   for (const quota of quotas) quota.spend(items.length - 1, repeatedBytes);
-  publishAs(access, items, context, (outcomes) => {
-    const result = publishResultOf(single, outcomes);
-    if (result instanceof HalodError) sendError(response, result);
-    else sendJson(response, 200, result);
-  });
+  const aged = agedSince(call.arrivedAt, items, context);
+  const outcomes = await new Promise<readonly PublishOutcome[]>((done) => publishAs(access, aged, context, done));
+  const result = publishResultOf(single, outcomes);
+  if (result instanceof HalodError) sendError(response, result);
+  else sendJson(response, 200, result);
 }
 
 export async function stream(call: Call, context: NodeContext): Promise<void> {

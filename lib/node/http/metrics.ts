@@ -35,6 +35,7 @@ const COUNTERS: readonly CounterRow[] = [
   ['halod_refused_total', 'Requests refused', 'refusedKeys', { why: 'key' }],
   ['halod_refused_total', 'Requests refused', 'refusedChannels', { why: 'channel' }],
   ['halod_refused_total', 'Requests refused', 'refusedLimits', { why: 'limit' }],
+  ['halod_refused_total', 'Requests refused', 'refusedOverload', { why: 'overload' }],
   ['halod_internal_errors_total', 'Unexpected errors, each of which closed a connection', 'internalErrors'],
   ['halod_http_requests_total', 'HTTP requests', 'httpRequests'],
   ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesIn', { direction: 'in' }],

@@ -117,7 +117,11 @@ export class Router {
     const call = { request, response, target, rest, arrivedAt: this.#context.now(), port: this.#port };
     const route = routeOf(name, call);
     if (isOpen(route)) return route.handle(call, this.#context);
-    return route.handle(await this.#admit(call, route.allow), this.#context);
+    const admitted = await this.#admit(call, route.allow);
+    const { ofApps, ofClients } = this.#context.bodies;
+    const bodies = admitted.access.grants.isApp ? ofApps : ofClients;
+    // other calls may wait long for their answer, but do not keep their body
+    return bodies.run(request, name === 'publish' ? 'handled' : 'read', () => route.handle(admitted, this.#context));
   }
 
   #findRoutes(path: string): { methods: ReadonlyMap<string, CallName>; rest: string | null } | undefined {

@@ -61,6 +61,8 @@ export interface LinkOwner {
   onAnnouncement(link: PeerLink, announcement: Announcement): void;
   /** The link has sent something, so the owner should check later whether an answer came. */
   onAwaitingAnswer(): void;
+  /** The link has become `isCongested`. */
+  onCongested(link: PeerLink): void;
   /** Called exactly once. */
   onEnd(link: PeerLink, end: LinkEnd): void;
 }
@@ -76,6 +78,8 @@ const CLOSE_CODES: Readonly<Partial<Record<RefusalCode, number>>> = {
 
 /** Up to this length, copying a frame behind its head costs less than writing two buffers. */
 const JOINED_BYTES_MAX = 4_000;
+
+const CONGESTED_BYTES = 2 * 1024 * 1024;
 
 export class PeerLink {
   readonly role: Role;
@@ -138,6 +142,11 @@ export class PeerLink {
     return this.#handshake === null && !this.#hasReportedEnd;
   }
 
+  /** Frames are sent faster than the network or the peer takes them. */
+  get isCongested(): boolean {
+    return this.isUp && this.#socket.bufferedAmount > CONGESTED_BYTES;
+  }
+
   /** Something was sent, and nothing has been received since. */
   get awaitsAnswer(): boolean {
     return this.#awaitingSince !== null;
@@ -159,7 +168,9 @@ export class PeerLink {
       this.#awaitingSince = performance.now();
       this.#owner.onAwaitingAnswer();
     }
+    const wasCongested = this.isCongested;
     this.#write(this.#isEncrypted ? this.#cipher!.seal(frame) : frame);
+    if (!wasCongested && this.isCongested) this.#owner.onCongested(this);
     if (this.#socket.bufferedAmount > LIMITS.peerQueueBytesMax) {
       this.#end ??= localEnd('closed', `it reads too slowly: ${this.#socket.bufferedAmount} bytes are queued`);
       this.#socket.terminate();

@@ -11,6 +11,7 @@ import { WebSocket } from 'ws';
 import { LIMITS } from '../../base/limits.js';
 import { ceilingMs } from '../../base/retry.js';
 import type { DialFailure, LinkDownReason } from '../../core/cluster/membership/types.js';
+import { STUCK_AFTER_MS } from '../../core/delivery/routing/publish-windows.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import type { Announcement } from '../../wire/peer/announcement.js';
 import { PEER_SUBPROTOCOL, type Refusal } from '../../wire/peer/handshake.js';
@@ -103,6 +104,7 @@ export class PeerLinks implements LinkOwner {
   /** Links that the core has closed. `onDown` must wait until the core has returned, but precede the next `onUp`. */
   readonly #unreportedCloses = new Map<NodeId, 'closed' | 'idle'>();
   readonly #backoff = new Map<NodeId, { failures: number; retryAt: number }>();
+  readonly #congestedSince = new Map<PeerLink, number>();
   readonly #violations = new ProtocolViolations();
   readonly #seeds: SeedDials;
   readonly #keepAliveTimer: NodeJS.Timeout;
@@ -126,6 +128,18 @@ export class PeerLinks implements LinkOwner {
 
   get count(): number {
     return this.#up.size;
+  }
+
+  /** False while a link is congested, unless it is stuck. This also slows ephemeral messages, which no owner answers. */
+  hasRoom(): boolean {
+    if (this.#congestedSince.size === 0) return true;
+    for (const [link, since] of this.#congestedSince)
+      if (!link.isCongested || performance.now() - since >= STUCK_AFTER_MS) this.#congestedSince.delete(link);
+    return this.#congestedSince.size === 0;
+  }
+
+  onCongested(link: PeerLink): void {
+    this.#congestedSince.set(link, performance.now());
   }
 
   sendFrame(peer: NodeId, url: string, bytes: Uint8Array): void {
@@ -259,6 +273,7 @@ export class PeerLinks implements LinkOwner {
   }
 
   onEnd(link: PeerLink, end: LinkEnd): void {
+    this.#congestedSince.delete(link);
     if (end.code === 'secret' && this.#tryNextSecret(link)) return;
     this.#removeFromHandshakes(link);
     const id = link.peer?.id;

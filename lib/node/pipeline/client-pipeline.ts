@@ -21,6 +21,9 @@ import { WaitingMessages } from './waiting-messages.js';
 let readingFrom: ClientConnection | null = null;
 let messagesInFrame = 0;
 
+/** From a client that has not published yet, a frame up to this size does not wait at the intake. */
+const READER_FRAME_BYTES = 4_096;
+
 /** The limit while the client's first token is being checked. One read of 64 KiB holds this many of the shortest JSON messages. */
 const DEFERRED_COMMANDS_MAX = 4_096;
 
@@ -29,6 +32,8 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   #deferred: { readonly commands: Command[]; readonly pausesAtNextFrame: boolean } | null = null;
   /** Null unless the app is being asked about a message. */
   #waitingForApp: WaitingMessages | null = null;
+  /** The size of the frame that waits at the intake. */
+  #bytesAtIntake = 0;
   /** Closes the connection of a client that does not identify itself in time. */
   #identifyTimer: NodeJS.Timeout | null = null;
 
@@ -47,7 +52,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
       this.pause();
       return false;
     }
-    if (this.allowance?.pauseIfMustWait(this, this.session?.user ?? '')) return false;
+    if (this.#pauseIfMustWait(data.length)) return false;
     readingFrom = this;
     messagesInFrame = 0;
     const queuedBefore = this.queuedBytes;
@@ -64,6 +69,25 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     this.#waitingForApp?.countFrame(messagesInFrame, data.length);
     if (this.#waitingForApp?.isFull) this.pause();
     return true;
+  }
+
+  #pauseIfMustWait(frameBytes: number): boolean {
+    const { intake, backlog } = this.context;
+    // a connection that had to wait for its quotas during its turn at the intake might never have both at once
+    if (!intake.hasTurn(this) && this.allowance?.pauseIfMustWait(this, this.session?.user ?? '')) return true;
+    this.#bytesAtIntake = 0;
+    // the frame is not parsed yet, so this is a guess
+    const isPublisher = this.session !== null && (this.session.hasPublished || frameBytes > READER_FRAME_BYTES);
+    if (!isPublisher || this.isClosed || intake.tryPass(frameBytes, this)) return false;
+    this.pause();
+    intake.wait(this);
+    this.#bytesAtIntake = frameBytes;
+    backlog.update(this);
+    return true;
+  }
+
+  override get waitingBytes(): number {
+    return super.waitingBytes + this.#bytesAtIntake;
   }
 
   protected override chargeAnswer(bytes: number): void {
@@ -236,7 +260,10 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
   }
 
   #toSession(message: ClientMessage): void {
-    if (message.type === 'publish') this.context.stats.publishesWs += message.messages.length;
+    if (message.type === 'publish') {
+      this.context.stats.publishesWs += message.messages.length;
+      this.context.intake.charge(message.messages.length, 0);
+    }
     this.session?.onMessage(message, this.context.now());
   }
 
@@ -253,6 +280,8 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     clearTimeout(this.#identifyTimer ?? undefined);
     this.#deferred = null;
     this.context.quotas.turnBudget.delete(this);
+    this.context.intake.delete(this);
+    this.#bytesAtIntake = 0;
     if (this.#waitingForApp === null) this.socketClosed();
     else void this.#waitingForApp.add(() => this.socketClosed());
   }

@@ -103,7 +103,9 @@ export class NumberedPublisher {
   #send(publisher: string, messages: readonly NumberedMessage[], firstTriedAt: number): Promise<AppendResult[]> {
     return Promise.all(
       messages.map(({ channel, id, seq, json }) =>
-        append(this.#context, { channel, user: '', explicitId: id, publisher, seq, data: json }, firstTriedAt),
+        this.#context.ownPublishes.run(json.length, () =>
+          append(this.#context, { channel, user: '', explicitId: id, publisher, seq, data: json }, firstTriedAt),
+        ),
       ),
     );
   }

@@ -59,8 +59,9 @@ const CASES: Record<string, [isFast: boolean, GivenOptions, request: string]> = 
   'the API key': [true, { apiKey: KEY }, publish(MESSAGE, WITH_KEY, 'X-Forwarded-For: 192.0.2.1')],
   'several messages': [true, {}, publish(`{"messages":[${MESSAGE},{"channel":"","data":1}]}`)],
   'no messages': [true, {}, publish('{"messages":[]}')],
-  'a large body': [
-    true,
+  'a large message': [true, {}, publish(`{"channel":"a","data":"${'x'.repeat(65_500)}"}`)],
+  'a body that needs room in the budget': [
+    false,
     {},
     publish(`{"messages":[${Array(3).fill(`{"channel":"a","data":"${'x'.repeat(50_000)}"}`)}]}`),
   ],

@@ -1,4 +1,5 @@
 /** Requests that arrive slowly or never completely, at an HTTP server with short timeouts and a fake core. */
+
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -13,6 +14,8 @@ import { Authorizer } from '../../../lib/node/auth/authorizer.js';
 import { Boundary } from '../../../lib/node/boundary.js';
 import { ClientMistakes } from '../../../lib/node/client-mistakes.js';
 import { HttpListener } from '../../../lib/node/http/http-listener.js';
+import { BodyBudget } from '../../../lib/node/limits/body-budget.js';
+import { Intake } from '../../../lib/node/limits/intake.js';
 import { Quotas } from '../../../lib/node/limits/quotas.js';
 import type { NodeContext } from '../../../lib/node/node-context.js';
 import { Stats } from '../../../lib/node/stats.js';
@@ -43,6 +46,9 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
     permissions: () => permissions,
     warn: () => {},
   });
+  const backlog = new ClientBacklogs(options.clientMemory, stats);
+  const intake = new Intake({ stats, hasRoom: () => true, now: () => 0 });
+  const bodies = new BodyBudget({ backlog, intake, now: () => 0 });
   const context = {
     options,
     stats,
@@ -59,7 +65,9 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
       publish: (request: AppendRequest) => void publishes.push(request),
     },
     quotas: new Quotas(options, { stats, now: () => 0, warn: (text) => t.fail(text) }),
-    backlog: new ClientBacklogs(options.clientMemory, stats),
+    backlog,
+    intake,
+    bodies: { ofApps: bodies, ofClients: bodies },
     boundary: new Boundary(
       stats,
       () => {},

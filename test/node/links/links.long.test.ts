@@ -264,6 +264,7 @@ test('a member cannot stop a node by falsely claiming that a later process of th
     onAnnouncement: () => undefined,
     onEnd: () => undefined,
     onAwaitingAnswer: () => undefined,
+    onCongested: () => undefined,
   };
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0, maxPayload: LIMITS.handshakeBytesMax });
   t.teardown(() => server.close());

@@ -8,7 +8,8 @@ import { allowLongPipeline } from '../../http/pipelining.js';
 import { announcedBytes, credentialsFrom, readBody } from '../../http/request.js';
 import { sendJson } from '../../http/respond.js';
 import { keepWhileAnswering } from '../../http/sockets.js';
-import { admitRequest } from '../../pipeline/requests.js';
+import { admitRequest, passIntake } from '../../pipeline/requests.js';
+import { mustRefuseAsStale } from '../../pipeline/stale.js';
 import type { WebSocketProtocol } from '../../transports/websocket.js';
 import { callApi } from './api/api.js';
 import { CommandQueue } from './api/command-queue.js';
@@ -20,12 +21,13 @@ const PROTOBUF = 'centrifuge-protobuf';
 /** Older libraries post to `/api` itself, and name the method in the body. */
 const API_PATH = /^\/api(?:\/(\w{1,64}))?$/;
 
+/** The methods that may publish. Others do not wait at the intake. */
+const PUBLISHING: ReadonlySet<string> = new Set(['', 'batch', 'broadcast', 'publish']);
+
 /** The last call on each connection. As in Centrifugo, pipelined calls take effect in order. */
 const lastCalls = new WeakMap<Socket, Promise<void>>();
 /** A proxy may send the calls of several backends on one connection, so each queue serves only one key. */
 const queues = new WeakMap<Socket, { readonly bearer: string; readonly queue: CommandQueue }>();
-
-const ignore = (): void => undefined;
 
 export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
   path: '/connection/websocket',
@@ -62,20 +64,36 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
     if (hasKey) keepWhileAnswering(keeper, response);
     if (hasKey || context.authenticator.trustsEveryone) allowLongPipeline(request.socket);
     const { socket } = request;
-    const enqueue = async () => {
+    const method = route[1] ?? '';
+    const arrivedAt = context.now();
+    const earlierCall = lastCalls.get(socket);
+    // the next call waits only until this one is queued, and not for its answer
+    let onQueued!: () => void;
+    lastCalls.set(
+      socket,
+      new Promise((resolve) => {
+        onQueued = resolve;
+      }),
+    );
+    const respond = async (): Promise<void> => {
+      await earlierCall;
       const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
       context.authenticator.checkCaller(access, API_CALLERS);
-      const body = await readBody(request);
-      if (queues.get(socket)?.bearer !== bearer)
-        queues.set(socket, { bearer, queue: new CommandQueue({ access, context, socket }) });
-      // the promise is wrapped, so that the next call waits only until this one is queued, and not for its answer
-      return { answer: callApi(route[1] ?? '', body, queues.get(socket)!.queue) };
+      await context.bodies.ofApps.run(request, 'handled', async () => {
+        const body = await readBody(request);
+        if (PUBLISHING.has(method)) {
+          await passIntake(body, context);
+          if (mustRefuseAsStale(arrivedAt, context)) throw plainError('copies');
+        }
+        if (queues.get(socket)?.bearer !== bearer)
+          queues.set(socket, { bearer, queue: new CommandQueue({ access, context, socket }) });
+        const answer = callApi(method, body, queues.get(socket)!.queue);
+        onQueued();
+        sendJson(response, 200, await answer);
+      });
     };
-    const enqueued = lastCalls.get(socket)?.then(enqueue) ?? enqueue();
-    // the result is discarded, because it would keep the answer in memory
-    lastCalls.set(socket, enqueued.then(ignore, ignore));
-    return enqueued.then(async ({ answer }) => sendJson(response, 200, await answer));
+    return respond().finally(onQueued);
   },
 };
 

@@ -10,7 +10,7 @@ import type { PublishItem } from '../../../../wire/messages.js';
 import { ERROR } from '../errors.js';
 import { checkCommand, METHODS } from './methods.js';
 import type { Params } from './params.js';
-import { type Caller, messageOf, publishAll } from './publishing.js';
+import { type Caller, messageOf, publishAll, waitForNextStep } from './publishing.js';
 import { type ApiReply, failure } from './reply.js';
 
 export interface ApiCommand {
@@ -109,16 +109,16 @@ export class CommandQueue {
 
   async #runRounds(): Promise<void> {
     this.#isRunning = true;
-    while (this.#waitingRounds.size > 0) {
+    for (let isFirst = true; this.#waitingRounds.size > 0; isFirst = false) {
       const number = this.#nextToRun++;
       const { messages, onReplies, command } = this.#waitingRounds.get(number)!;
       this.#waitingRounds.delete(number);
       this.#firstOpen = Math.max(this.#firstOpen, this.#nextToRun);
       for (const { channel } of messages)
         if (this.#lastRoundByChannel.get(channel) === number) this.#lastRoundByChannel.delete(channel);
-      const replies = await publishAll(messages, this.#caller).catch((error) =>
-        messages.map(() => this.#failureOf(error)),
-      );
+      const publish = () => publishAll(messages, this.#caller);
+      const published = isFirst ? publish() : waitForNextStep(messages, this.#caller.context).then(publish);
+      const replies = await published.catch((error) => messages.map(() => this.#failureOf(error)));
       for (const [i, reply] of replies.entries()) onReplies[i]!(reply);
       await command?.();
     }

@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import type { Duplex } from 'node:stream';
+import { plainError } from '../../../../base/error-meanings.js';
 import { HalodError } from '../../../../base/errors.js';
 import { LIMITS } from '../../../../base/limits.js';
 import { decodeStrictBase64 } from '../../../../wire/base64.js';
@@ -9,6 +10,7 @@ import type { PublishItem, PublishOutcome } from '../../../../wire/messages.js';
 import type { Access } from '../../../auth/authenticator.js';
 import type { NodeContext } from '../../../node-context.js';
 import { publishAs } from '../../../pipeline/requests.js';
+import { mustRefuseAsStale } from '../../../pipeline/stale.js';
 import { dataOf } from '../codecs.js';
 import { streamPositionOf } from '../offsets.js';
 import { keepsHistory } from '../queries.js';
@@ -20,6 +22,9 @@ export interface Caller {
   readonly context: NodeContext;
   readonly socket: Duplex;
 }
+
+/** What a step of a call counts as at the intake, besides its data. */
+const STEP_BYTES = 1_024;
 
 /** Idempotency keys that can be used as message ids. Others are hashed. */
 const PLAIN_KEY = new RegExp(`^[ -~]{1,${LIMITS.messageIdBytesMax}}$`);
@@ -36,11 +41,19 @@ export function messageOf(params: Params, channel: string): PublishItem {
   return message;
 }
 
+/** Each step of a call after the first waits at the intake again, so that a long call blocks no other work. @throws HalodError `copies` */
+export async function waitForNextStep(messages: readonly PublishItem[], context: NodeContext): Promise<void> {
+  const since = context.now();
+  await context.intake.pass(messages.reduce((sum, { data }) => sum + data.length, STEP_BYTES));
+  if (mustRefuseAsStale(since, context)) throw plainError('copies');
+}
+
 /** Resolves with a reply for each message. Publishes in batches of the size that halod's own API allows. */
 export async function publishAll(messages: readonly PublishItem[], { access, context }: Caller): Promise<ApiReply[]> {
   const replies: ApiReply[] = [];
   for (let from = 0; from < messages.length; from += LIMITS.batchMessagesMax) {
     const part = messages.slice(from, from + LIMITS.batchMessagesMax);
+    if (from > 0) await waitForNextStep(part, context);
     const outcomes = await new Promise<readonly PublishOutcome[]>((done) => publishAs(access, part, context, done));
     for (const [i, outcome] of outcomes.entries()) replies.push(replyOf(outcome, part[i]!, context));
   }

@@ -1,0 +1,158 @@
+/**
+ * The one queue in front of the core for publishers of all kinds. They pass while the cluster keeps up, and only so many in one
+ * turn of the event loop, so that frames of peers and timers never wait long. The others take turns. They wait before their input is
+ * parsed, so a publisher that waits or is refused costs almost no processor time.
+ */
+import { HalodError } from '../../base/errors.js';
+import { LIMITS } from '../../base/limits.js';
+import { MESSAGE_OVERHEAD_BYTES } from '../../core/delivery/routing/publish-windows.js';
+import type { Stats } from '../stats.js';
+
+export const BYTES_PER_TURN = 1024 * 1024;
+/** A resumed publisher may pass this much before the next one, because a pause costs as much as a small message. */
+const BYTES_PER_RESUME = 64 * 1024;
+/** If the bodies of waiting requests are this large, further requests are refused at once. */
+const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
+/** While the cluster has no room, the intake looks again at this interval. */
+const RECHECK_MS = 1;
+
+export interface IntakeWaiter {
+  /** Must not throw. */
+  resume(): void;
+}
+
+interface WaitingRequest extends IntakeWaiter {
+  readonly bytes: number;
+  readonly refuseAt: number;
+  refuse(error: HalodError): void;
+}
+
+export interface IntakePorts {
+  readonly stats: Pick<Stats, 'refusedOverload'>;
+  /** Whether the owners and the links keep up with what has passed. */
+  hasRoom(): boolean;
+  now(): number;
+}
+
+export class Intake {
+  readonly #ports: IntakePorts;
+  /** In the order of arrival. */
+  readonly #waiting = new Set<IntakeWaiter>();
+  /** Those of `#waiting` that can be refused. Invariant: `#requestBytes` is their sum. */
+  readonly #requests = new Set<WaitingRequest>();
+  #requestBytes = 0;
+  #bytesInTurn = 0;
+  #bytesInSlices = 0;
+  /** The waiter whose `resume` is running. It may pass until `#bytesInTurn` reaches `#resumedUpTo`. */
+  #resumed: IntakeWaiter | null = null;
+  #resumedUpTo = 0;
+  /** Invariant: true while a publisher waits, or `#bytesInTurn` is above 0. */
+  #isScheduled = false;
+
+  constructor(ports: IntakePorts) {
+    this.#ports = ports;
+  }
+
+  /** Whether a publisher may pass with this many bytes now. If not, it must `wait`. */
+  tryPass(bytes: number, waiter?: IntakeWaiter): boolean {
+    const mayPass = this.hasTurn(waiter) || (this.#waiting.size === 0 && this.#hasRoom);
+    if (mayPass) this.charge(1, bytes);
+    return mayPass;
+  }
+
+  hasTurn(waiter: IntakeWaiter | undefined): boolean {
+    return waiter === this.#resumed && this.#bytesInTurn < this.#resumedUpTo;
+  }
+
+  /** Counts work towards this turn, such as the messages that a frame has turned out to hold. */
+  charge(messages: number, bytes: number): void {
+    this.#bytesInTurn += messages * MESSAGE_OVERHEAD_BYTES + bytes;
+    this.#schedule();
+  }
+
+  /** Counts messages that have passed, but reach the core in later slices. `bytes` is negative once they have. */
+  addInSlices(bytes: number): void {
+    this.#bytesInSlices += bytes;
+  }
+
+  wait(waiter: IntakeWaiter): void {
+    this.#waiting.add(waiter);
+    this.#schedule();
+  }
+
+  delete(waiter: IntakeWaiter): void {
+    this.#waiting.delete(waiter);
+  }
+
+  /** Resolves when the bytes may pass. It never refuses, so it is for the rest of a call that has begun. */
+  async pass(bytes: number): Promise<void> {
+    if (this.tryPass(bytes)) return;
+    await new Promise<void>((resume) => this.wait({ resume }));
+    this.charge(1, bytes);
+  }
+
+  /** Resolves when the request may pass. @throws HalodError `overloaded` if that takes too long, or too many requests wait */
+  async passOrRefuse(bytes: number): Promise<void> {
+    if (this.tryPass(bytes)) return;
+    if (this.#requestBytes + bytes > REQUEST_BYTES_MAX) throw this.refusal();
+    await new Promise<void>((resolve, refuse) => {
+      const resume = (): void => {
+        this.#deleteRequest(request);
+        resolve();
+      };
+      const request = { bytes, refuseAt: this.#ports.now() + LIMITS.overloadWaitMs, resume, refuse };
+      this.#requests.add(request);
+      this.#requestBytes += bytes;
+      this.wait(request);
+    });
+    this.charge(1, bytes);
+  }
+
+  /** Counts a refusal, and returns its error. */
+  refusal(): HalodError {
+    this.#ports.stats.refusedOverload++;
+    return new HalodError('overloaded', 'this node receives more than the cluster can store; try again later');
+  }
+
+  get #hasRoom(): boolean {
+    return this.#bytesInTurn < BYTES_PER_TURN && this.#bytesInSlices < BYTES_PER_TURN && this.#ports.hasRoom();
+  }
+
+  #deleteRequest(request: WaitingRequest): void {
+    this.#waiting.delete(request);
+    this.#requests.delete(request);
+    this.#requestBytes -= request.bytes;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    if (this.#bytesInTurn > 0) setImmediate(this.#onNextTurn);
+    else setTimeout(this.#onNextTurn, RECHECK_MS);
+  }
+
+  readonly #onNextTurn = (): void => {
+    this.#isScheduled = false;
+    this.#bytesInTurn = 0;
+    if (this.#waiting.size === 0) return;
+    for (const request of this.#requests) {
+      if (request.refuseAt > this.#ports.now()) break;
+      this.#deleteRequest(request);
+      request.refuse(this.refusal());
+    }
+    this.#resumeNext();
+  };
+
+  readonly #resumeNext = (): void => {
+    const [next] = this.#waiting;
+    if (next === undefined) return;
+    if (!this.#hasRoom) return this.#schedule();
+    this.#waiting.delete(next);
+    this.#resumed = next;
+    this.#resumedUpTo = this.#bytesInTurn + BYTES_PER_RESUME;
+    next.resume();
+    this.#resumed = null;
+    // a request continues in promises, and a tick that is queued from a microtask runs only after them
+    queueMicrotask(() => process.nextTick(this.#resumeNext));
+  };
+}
