@@ -257,6 +257,8 @@ export class DeliveryNodeProgram implements Program {
       closed?.session.onClosed(now);
       return;
     }
+    // a client that has restarted numbers its connections from 1 again
+    if (m.text.startsWith('{"type":"connect"')) this.#ended.delete(key);
     if (this.#ended.has(key)) return;
     const messages: ClientMessage[] = [];
     readJsonFrame(m.text, {
