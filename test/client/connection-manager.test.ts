@@ -388,3 +388,30 @@ test('a client leaves a node that sends an invalid message, and connects to anot
   s.advance(RECONNECT_MS);
   t.is(s.connections.length, 2);
 });
+
+const UNAVAILABLE = { type: 'error', error: { code: 'unavailable', message: 'cut off', retry: true } } as const;
+
+test('a client that its node cannot serve asks one node after the other to relay, and keeps its connection meanwhile', (t) => {
+  const s = new ScriptedClient({ user: 'alice' }).start();
+  const first = s.accept({ user: 'alice', next: FALLBACKS });
+  for (const url of FALLBACKS) {
+    s.receive(s.newestConnection, UNAVAILABLE);
+    s.advance(RECONNECT_MS);
+    const next = s.accept({ user: 'alice', next: ['http://a', ...FALLBACKS] });
+    t.is(next.url, url);
+    t.like(s.takeSent(next, 'connect'), [{ relay: true }]);
+  }
+  t.is(first.closedWith, undefined);
+});
+
+test('a client keeps a short backoff for as long as its only node is cut off', (t) => {
+  const s = new ScriptedClient().start();
+  s.accept();
+  for (let attempts = 1; attempts < 50; attempts++) {
+    t.is(s.connections.length, attempts);
+    s.core.onOpen(s.newestConnection.id, s.now);
+    s.receive(s.newestConnection, UNAVAILABLE);
+    s.core.onClose(s.newestConnection.id, CLOSE.draining, '', s.now);
+    s.advance(2_000);
+  }
+});

@@ -149,6 +149,7 @@ export class ConnectionManager {
   onUnserved(c: Connection, now: number): void {
     const selector = this.#nodeSelector;
     this.#relayUntil = now + TIMEOUTS.avoidNodeMs;
+    selector.shortenBackoff(c.phase === 'ready', now);
     selector.avoid(c.nodeUrl, now);
     // otherwise `url` may be a healthy node that has redirected a request over HTTP
     if (c.relay || c.phase !== 'ready') selector.avoid(c.url, now);

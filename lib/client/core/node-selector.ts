@@ -8,6 +8,8 @@ import type { ClientRandom, ConnectionOptions } from './ports.js';
 
 /** In case a faulty node sends a long list. */
 const FALLBACKS_MAX = 16;
+/** With the default backoff, each wait takes up to 1.6 s. That lasts long enough to try several silent nodes. */
+const UNSERVED_BACKOFF = { triesMax: 3, forMs: 60_000 } as const;
 
 export class NodeSelector {
   readonly #options: ConnectionOptions;
@@ -19,6 +21,7 @@ export class NodeSelector {
   #urls: readonly string[];
   #index = 0;
   #tries = 0;
+  #shortBackoffUntil = 0;
   /** URLs of nodes that refused or broke a connection, and until when they are skipped. */
   readonly #avoidedUntil = new Map<string, number>();
 
@@ -36,6 +39,7 @@ export class NodeSelector {
   }
 
   pick(now: number): string {
+    if (now < this.#shortBackoffUntil) this.#tries = Math.min(this.#tries, UNSERVED_BACKOFF.triesMax);
     // if all addresses are avoided, take the one that failed longest ago
     const at = Math.max(now, Math.min(...this.#urls.map((url) => this.#avoidedUntil.get(url) ?? 0)));
     while (this.avoids(this.#urls[this.#index]!, at)) this.#selectNext();
@@ -78,6 +82,14 @@ export class NodeSelector {
   avoid(url: string, now: number): void {
     for (const [other, until] of this.#avoidedUntil) if (until <= now) this.#avoidedUntil.delete(other);
     this.#avoidedUntil.set(url, now + TIMEOUTS.avoidNodeMs);
+  }
+
+  /**
+   * For a fault between the nodes, which may end at any moment. The refusal of a connection that was never ready only prolongs
+   * the short backoff, because its cause may also be an overloaded app that has to authenticate each attempt.
+   */
+  shortenBackoff(wasReady: boolean, now: number): void {
+    if (wasReady || now < this.#shortBackoffUntil) this.#shortBackoffUntil = now + UNSERVED_BACKOFF.forMs;
   }
 
   /** Failures in the previous network say nothing about this one. */
