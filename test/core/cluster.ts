@@ -5,6 +5,7 @@
 
 import type { Session } from '../../lib/core/clients/session/session.js';
 import type { SessionSink } from '../../lib/core/clients/session/types.js';
+import type { SavedMembership } from '../../lib/core/cluster/membership/memory.js';
 import { TIMINGS } from '../../lib/core/cluster/membership/options.js';
 import type { ScalingOptions } from '../../lib/core/cluster/scaling/options.js';
 import { Core } from '../../lib/core/core.js';
@@ -24,7 +25,7 @@ import {
   keyOfNumber,
   verifyFakeSignature,
 } from '../sim/membership/member-program.js';
-import { MemoryJournal } from '../sim/memory-journal.js';
+import { type MemoryFile, MemoryJournal } from '../sim/memory-journal.js';
 import { SCALING_DEFAULTS } from '../sim/scaling-defaults.js';
 import { SeededRandom } from '../sim/world-random.js';
 
@@ -98,6 +99,16 @@ export class TestCluster {
   onInspect: ((core: Core, question: string) => Generator<number, string>) | undefined;
   /** Nodes that are started from now on share this watcher. */
   commits: NodePorts['commits'];
+  /** Nodes that are started from now on keep a journal and their members, for `restart`. */
+  hasDisks = false;
+  /** How far the wall clock of all nodes is ahead. */
+  clockSkewMs = 0;
+  /** By the node's index. */
+  readonly #disks: {
+    options: Parameters<TestCluster['start']>[0];
+    files: MemoryFile[];
+    members: SavedMembership | null;
+  }[] = [];
   #events: Event[] = [];
 
   constructor(seed = 1) {
@@ -120,12 +131,15 @@ export class TestCluster {
       damage?: JournalDamage;
       journal?: MemoryJournal;
     } = {},
+    index = this.nodes.length,
   ): TestNode {
-    const index = this.nodes.length;
     const key = keyOfNumber(index);
     const url = `http://node${index}:7400`;
     const channels = { ...CHANNELS_DEFAULTS, ...options.channels };
-    const journal = options.journal ?? (this.onWriting && new MemoryJournal());
+    if (this.hasDisks) this.#disks[index] ??= { options, files: [], members: null };
+    const disk = this.#disks[index];
+    const journal =
+      options.journal ?? (disk && new MemoryJournal(disk.files)) ?? (this.onWriting && new MemoryJournal());
     if (journal !== undefined) journal.onAppend = (record) => this.onWriting?.(index, record);
     const core = new Core(
       {
@@ -162,10 +176,20 @@ export class TestCluster {
       sockets: new Set(),
       needsFlush: false,
     };
-    this.nodes.push(node);
+    this.nodes[index] = node;
     if (options.records !== undefined) core.restore(options.records, this.now, options.damage);
     core.start(this.now);
     return node;
+  }
+
+  filesOf({ index }: TestNode): MemoryFile[] {
+    return this.#disks[index]!.files;
+  }
+
+  /** Starts a killed node again, with the same identity. `files` replace its journal. */
+  restart(node: TestNode, files = this.filesOf(node)): TestNode {
+    const { options } = Object.assign(this.#disks[node.index]!, { files });
+    return this.start({ ...options, records: new MemoryJournal(files).records() }, node.index);
   }
 
   /** Starts `count` nodes, and waits until they agree on one table. */
@@ -198,7 +222,7 @@ export class TestCluster {
   }
 
   get wallNow(): number {
-    return 1_700_000_000_000 + Math.round(this.now);
+    return 1_700_000_000_000 + Math.round(this.now) + this.clockSkewMs;
   }
 
   breakLink(a: TestNode, b: TestNode): void {
@@ -311,6 +335,7 @@ export class TestCluster {
   }
 
   #ports(index: number, journal: MemoryJournal | undefined): NodePorts {
+    const disk = this.#disks[index];
     const self = () => this.nodes[index]!;
     const open = (url: string): void => {
       const other = this.nodes.find((n) => n.url === url);
@@ -336,6 +361,9 @@ export class TestCluster {
       ...(this.busyShare && { busyShare: this.busyShare }),
       ...(this.commits && { commits: this.commits }),
       ...(journal && { journal }),
+      ...(disk && {
+        savedMembership: { read: () => disk.members, write: (members) => Object.assign(disk, { members }) },
+      }),
       sendFrame: (peer, url, bytes) => {
         this.onOutput?.(self(), bytes);
         const other = this.nodes.find((n) => n.core.id === peer);

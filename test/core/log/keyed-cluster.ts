@@ -14,8 +14,9 @@ const SHORT: Partial<ChannelsOptions> = {
 export class KeyedCluster extends TestCluster {
   readonly channels: Partial<ChannelsOptions>;
 
-  constructor(count: number, channels: Partial<ChannelsOptions> = {}) {
+  constructor(count: number, channels: Partial<ChannelsOptions> = {}, { hasDisks = false } = {}) {
     super();
+    this.hasDisks = hasDisks;
     this.channels = { ...SHORT, ...channels };
     this.startAll(count, { channels: this.channels, slots: 16 });
     this.run(1_000);

@@ -20,7 +20,11 @@ const COPIED = 'copied';
 const REPAIRED = 'repaired';
 /** `failed <node> <hash of witnesses>`. One such note names the witnesses by their processes, and one by their ids. */
 const FAILED = 'failed';
-/** `back <node>`: the node has checked its `failed` notes up to this stamp. */
+/** `passed <node>`: a reader has gone on without the node. */
+const PASSED = 'passed';
+/** Earlier releases only note that patterns count as being read until this stamp. */
+const READ = 'read';
+/** `back <node>`: the node has checked its `failed` and `passed` notes up to this stamp. */
 const BACK = 'back';
 /** After this time an absence counts as repaired, even without a note. */
 const TOGETHER_MS = 60_000;
@@ -35,6 +39,8 @@ export class Absences {
   readonly #partitioned = new Set<NodeId>();
   /** Members that were down while too few were left to store anything, and since which stamp. */
   readonly #downInOutage = new Map<NodeId, number>();
+  /** The nodes for which the next read needs a `passed` note. */
+  #unpassed: readonly Member[] = [];
 
   constructor(parts: NoteParts, notes: PatternNotes) {
     this.#parts = parts;
@@ -48,6 +54,8 @@ export class Absences {
   /** This node is about to close a stamp for a reader. */
   onRead(): void {
     const { copies, store, health } = this.#parts.channels;
+    for (const { id } of this.#unpassed) this.#notes.raise(`${PASSED} ${id}`, this.#notes.takeStamp());
+    this.#unpassed = [];
     const absent = copies.failedMembers;
     if (absent.length === 0) return;
     this.#checkAbsences({ isRead: true });
@@ -74,7 +82,8 @@ export class Absences {
     if (returned.length > 0 || gone.length > 0) notes.addGap();
     this.#checkAbsences({ isRead: false });
     const failed = this.#absent.filter(({ state }) => state === 'failed');
-    for (const { id } of [...failed, ...this.#partitionedJoiners()])
+    this.#unpassed = [...failed, ...this.#partitionedJoiners()];
+    for (const { id } of this.#unpassed)
       for (const names of [owners, owners.map((owner) => notes.processOf(owner))])
         notes.raise(`${FAILED} ${id} ${hashOf(names)}`, stamp);
   }
@@ -134,13 +143,15 @@ export class Absences {
 
   // will the late entries of a returning node be recognised?
 
-  /** Adds a gap if this node has failed, and a witness of that is gone, has forgotten it, or need not get this node's entries. */
+  /** Adds a gap if readers have gone on without this node, and a witness of that is gone, has forgotten it, or need not get this node's entries. */
   checkOwnReturn(owners: readonly NodeId[]): void {
     const { self, channels } = this.#parts;
     const notes = this.#notes;
     const failedAt = this.#lastFailureOf(self);
-    if (failedAt <= notes.stampOf(`${BACK} ${self}`)) return;
-    notes.raise(`${BACK} ${self}`, failedAt);
+    const passedAt = Math.max(notes.stampOf(`${PASSED} ${self}`), Math.min(failedAt, notes.stampOf(READ)));
+    const checkedUpTo = notes.stampOf(`${BACK} ${self}`);
+    notes.raise(`${BACK} ${self}`, Math.max(failedAt, passedAt));
+    if (passedAt <= checkedUpTo) return;
     const failedToo = this.#failedAt(failedAt);
     const witnesses = owners.filter((id) => !failedToo.includes(id));
     const isNamedBy = (names: readonly string[]): boolean =>

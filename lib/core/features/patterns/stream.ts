@@ -231,8 +231,12 @@ export class PatternStream {
 
   /** No scan may have seen the deletions just before a rewind. They are among the first page's items, unless that lacks some. */
   #recoverDeletions(window: ItemWindow, { items, hasMore }: PatternMessageOf<'pattern-page'>): void {
-    for (const item of items) window.addDeletion(item);
-    if (hasMore || items.some(({ gap }) => gap !== undefined)) this.#invalidateUpTo(placeAfter(window.upTo));
+    for (const item of items) {
+      if (item.gap === undefined) window.addDeletion(item);
+      else window.withdraw(item.channel, item.gap);
+    }
+    const mayLackAny = hasMore || items.some(({ channel }) => channel === ALL_CHANNELS);
+    if (mayLackAny && window.last !== undefined) this.#invalidateUpTo(window.last);
   }
 
   #addLate(late: LatePlace): void {

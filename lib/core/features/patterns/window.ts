@@ -1,7 +1,8 @@
 /** On the reader's node: the items that a stream has merged recently, in order. The stream's readers take their pages from here. */
 
 import { idToDelete } from '../../../wire/entry/entry.js';
-import { entryItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import type { GapReason } from '../../../wire/messages.js';
+import { entryItem, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
 import { Deque } from '../../runtime/memory/deque.js';
@@ -20,6 +21,8 @@ export class ItemWindow {
   #bytes = 0;
   /** The stamps of deletions that may apply to items here, by channel and message id. A repeated one moves to the end. */
   readonly #deletions = new Map<string, number>();
+  /** By channel: its items up to this stamp are given out as gaps. */
+  readonly #withdrawn = new Map<string, { readonly upTo: number; readonly reason: GapReason }>();
 
   constructor(after: number) {
     this.#from = placeAfter(after);
@@ -39,8 +42,12 @@ export class ItemWindow {
     return comparePlaces(this.#from, place) <= 0;
   }
 
+  get last(): PatternItem | undefined {
+    return this.#items.at(this.#items.end - 1);
+  }
+
   hasAfter(place: PatternPlace): boolean {
-    const last = this.#items.at(this.#items.end - 1);
+    const { last } = this;
     return last !== undefined && comparePlaces(last, place) > 0;
   }
 
@@ -63,10 +70,16 @@ export class ItemWindow {
       this.#bytes -= bytesOfItem(last);
     }
     if (last !== undefined) this.#from = { stamp: last.stamp, rank: last.rank };
+    for (const [name, { upTo }] of this.#withdrawn) if (upTo < this.#from.stamp) this.#withdrawn.delete(name);
     for (const [name, stamp] of this.#deletions) {
       if (stamp > this.#from.stamp) break;
       this.#deletions.delete(name);
     }
+  }
+
+  /** Entries of the channel were missed that may have deleted any of its items here. */
+  withdraw(channel: string, reason: GapReason): void {
+    this.#withdrawn.set(channel, { upTo: this.#upTo, reason });
   }
 
   addDeletion(item: PatternItem): void {
@@ -88,10 +101,11 @@ export class ItemWindow {
   ): { readonly items: PatternItem[]; readonly end: PatternPlace } {
     const items: PatternItem[] = [];
     const bytesMax = Math.max(PAGE_BYTES.min, limit * PAGE_BYTES.perItem);
+    const isUnchanged = this.#deletions.size + this.#withdrawn.size === 0;
     let bytes = 0;
     for (let i = this.#indexAfter(after); i < this.#items.end; i++) {
       if (items.length >= limit || bytes >= bytesMax) return { items, end: items.at(-1)! };
-      const kept = this.#deletions.size === 0 ? this.#items.at(i)! : this.#withoutDeleted(this.#items.at(i)!);
+      const kept = isUnchanged ? this.#items.at(i)! : this.#withoutDeleted(this.#items.at(i)!);
       const item = kept && present(kept);
       if (item === null) continue;
       items.push(item);
@@ -114,6 +128,9 @@ export class ItemWindow {
   #withoutDeleted(item: PatternItem): PatternItem | null {
     const entry = fieldsOf(item);
     if (entry === undefined || entry.isDeletion) return item;
+    const withdrawn = this.#withdrawn.get(item.channel);
+    if (withdrawn !== undefined && item.stamp <= withdrawn.upTo)
+      return { ...gapItem(item.stamp, item.rank, item.channel, withdrawn.reason), via: item.via };
     const isDeletedBy = (id: string): boolean =>
       entry.valueStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
     if (!isDeletedBy(ALL_IDS) && !isDeletedBy(entry.deletedAs)) return item;

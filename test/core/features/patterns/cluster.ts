@@ -18,12 +18,16 @@ export const shown = (items: readonly PatternItem[]): unknown[] =>
   items.map((item) => (item.gap ? `gap in ${item.channel}` : JSON.parse(entryOf(item)!.data as string)));
 
 export class PatternCluster extends KeyedCluster {
-  constructor(count: number, channels: Partial<ChannelsOptions> = {}) {
-    super(count, {
-      history: { messages: 1_000, bytes: 1_000_000, ageMs: 3_600_000 },
-      formerHolderMs: 300_000,
-      ...channels,
-    });
+  constructor(count: number, channels: Partial<ChannelsOptions> = {}, { hasDisks = false } = {}) {
+    super(
+      count,
+      {
+        history: { messages: 1_000, bytes: 1_000_000, ageMs: 3_600_000 },
+        formerHolderMs: 300_000,
+        ...channels,
+      },
+      { hasDisks },
+    );
   }
 
   /** @throws HalodError if that is the answer */
@@ -71,4 +75,27 @@ export class PatternCluster extends KeyedCluster {
       core.groupStatus('work', answer, now),
     );
   }
+}
+
+/** Reads `order:*` from now on, always with a read that waits, until the first error. */
+export function follow(cluster: PatternCluster, node: TestNode) {
+  const reader = {
+    position: cluster.read('order:*', 'now', node).position,
+    got: [] as unknown[],
+    errors: [] as string[],
+  };
+  const onPage: ResultCallback<PatternPage> = (result) => {
+    if (!result.ok) return void reader.errors.push(result.error.code);
+    reader.got.push(...shown(result.value.items));
+    reader.position = result.value.position;
+    ask();
+  };
+  const ask = (): void =>
+    void node.core.readPattern(
+      { choice: matching('order:*'), after: reader.position, limit: 1_000, waitMs: 25_000 },
+      onPage,
+      cluster.now,
+    );
+  ask();
+  return reader;
 }

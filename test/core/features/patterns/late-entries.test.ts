@@ -1,5 +1,7 @@
 /** A message that turns up behind a reader's position reaches the reader, or a gap does, whichever nodes are left by then. */
+
 import test from 'ava';
+import { formatPlace, parsePlace } from '../../../../lib/wire/position/pattern-position.js';
 import { PatternCluster, shown } from './cluster.js';
 
 const GAP_OF_ALL = 'gap in ';
@@ -116,4 +118,48 @@ test('two nodes that fail together cause one gap, also if another joins, and two
     cluster.add();
     t.deepEqual(shown(cluster.readAll('order:*', page.position).items), []);
   }
+});
+
+/** Four nodes are split in two, and 1 to `count` are published to one channel at the two sides in turn. */
+function afterSplit(count: number) {
+  const cluster = new PatternCluster(4);
+  cluster.putGroup('order:*');
+  const { position } = cluster.read('order:*', 'now');
+  const sent = Array.from({ length: count }, (_, i) => i + 1);
+  cluster.isolate(...cluster.live.slice(2));
+  cluster.run(15_000);
+  for (const n of sent) cluster.send(n, { channel: 'order:1' }, cluster.live[2 * (n % 2)]);
+  cluster.rejoin();
+  return { cluster, position, sent };
+}
+
+test("a reader that comes after a split gets the channel's order, even if it changes its node after each message", (t) => {
+  const { cluster, position: before, sent } = afterSplit(6);
+  for (let position of ['start', before]) {
+    for (const n of sent) {
+      const { items } = cluster.read('order:*', position, cluster.live[n % 4]);
+      t.deepEqual(shown(items), sent.slice(n - 1));
+      position = formatPlace(items[0]!);
+    }
+    const rest = cluster.readAll('order:*', position);
+    t.deepEqual([rest.items, parsePlace(rest.position).via], [[], undefined]);
+  }
+});
+
+test('so does a group, also if it moves while messages are open', (t) => {
+  const { cluster, sent } = afterSplit(6);
+  const first = cluster.next(4);
+  t.deepEqual(shown(first.items), sent.slice(0, 4));
+  cluster.ack(first, { done: [0, 1] });
+  cluster.kill(cluster.ownerOf('#source:group:work'));
+  cluster.run(5_000);
+  t.deepEqual(shown(cluster.next().items), sent.slice(2));
+});
+
+test('late entries beyond those in notes keep their order too, and cause a gap once their node is gone', (t) => {
+  const { cluster, position, sent } = afterSplit(300);
+  t.deepEqual(shown(cluster.readAll('order:*', position).items), sent);
+  cluster.kill(cluster.ownerOf('order:1'));
+  cluster.run(15_000);
+  t.true(shown(cluster.readAll('order:*', position).items).includes(GAP_OF_ALL));
 });

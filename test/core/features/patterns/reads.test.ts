@@ -220,3 +220,19 @@ test('the rounds of a single reader are not paced', (t) => {
   for (const _ of numbers(40)) cluster.read('order:*', position);
   t.true(cluster.now - began < 500, `${cluster.now - began} ms`);
 });
+
+test('a reader gets no gap for the message at its own position', (t) => {
+  const cluster = new PatternCluster(3, keeping(1));
+  cluster.send('read', { channel: 'order:1' });
+  const [item] = cluster.read('order:*', 'start').items;
+  cluster.send('next', { channel: 'order:1' });
+  t.deepEqual(shown(cluster.readAll('order:*', formatPlace(item!), cluster.live[1]).items), ['next']);
+});
+
+test("a group's lag counts neither deletions nor deleted messages", (t) => {
+  const cluster = new PatternCluster(3);
+  cluster.putGroup('order:*');
+  for (const n of numbers(300)) cluster.send(n, { channel: 'order:1', explicitId: `id${n}` });
+  for (const n of numbers(10)) cluster.send(`id${n}`, { channel: 'order:1', kind: 'deletion' });
+  t.is(cluster.status().lag, 290);
+});

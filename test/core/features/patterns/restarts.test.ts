@@ -1,0 +1,134 @@
+/** A position outlasts restarts and clocks that go back. Its reader gets a gap if the cluster has lost something, and only then. */
+import test from 'ava';
+import { importOf, type MemoryFile } from '../../../sim/memory-journal.js';
+import { follow, PatternCluster, shown } from './cluster.js';
+
+const GAP_OF_ALL = 'gap in ';
+const ORDER = { channel: 'order:1' };
+
+/** A cluster with journals, and the position of a reader that has its one message. */
+function afterFirstMessage(nodes: number, channels = {}) {
+  const cluster = new PatternCluster(nodes, channels, { hasDisks: true });
+  const start = cluster.read('order:*', 'now').position;
+  cluster.send('first', ORDER);
+  cluster.run(500);
+  return { cluster, start, position: cluster.readAll('order:*', start).position };
+}
+
+function restartAll(cluster: PatternCluster, files?: readonly MemoryFile[][], apartMs = 0): void {
+  for (const node of cluster.live) cluster.kill(node);
+  cluster.run(1_000);
+  for (const node of [...cluster.nodes]) {
+    cluster.restart(node, files?.[node.index]);
+    cluster.run(apartMs);
+  }
+  cluster.runUntil(() => cluster.agreed(cluster.nodes.length), 60_000);
+}
+
+test('nodes that are killed in turn and restarted cause no gap', (t) => {
+  for (const [nodes, apartMs] of [
+    [1, 0],
+    [2, 1_000],
+    [3, 0],
+    [3, 1_000],
+    [4, 1_000],
+    [5, 0],
+  ] as const) {
+    const { cluster } = afterFirstMessage(nodes);
+    const reader = follow(cluster, cluster.live.at(-1)!);
+    for (const node of cluster.live) {
+      cluster.kill(node);
+      cluster.run(apartMs);
+    }
+    restartAll(cluster, undefined, apartMs);
+    cluster.send('second', ORDER);
+    const { items } = cluster.readAll('order:*', reader.position);
+    t.deepEqual([...reader.got, ...shown(items)], ['second'], `${nodes} nodes, ${apartMs} ms apart`);
+  }
+});
+
+test('nodes without disks that are killed and replaced in turn cause no gap', (t) => {
+  for (const nodes of [2, 3]) {
+    const cluster = new PatternCluster(nodes);
+    let { position } = cluster.read('order:*', 'now');
+    for (const node of cluster.live) {
+      cluster.send(node.index, ORDER);
+      cluster.kill(node);
+      cluster.add();
+      const page = cluster.readAll('order:*', position);
+      t.deepEqual(shown(page.items), [node.index]);
+      position = page.position;
+    }
+  }
+});
+
+test('an entry that only a failed node had is delivered after a restart of all nodes', (t) => {
+  const { cluster, position } = afterFirstMessage(3);
+  const owner = cluster.ownerOf('order:1');
+  cluster.isolate(owner);
+  cluster.publish(owner, 'order:1', 'late');
+  cluster.run(8_000);
+  cluster.kill(owner);
+  const passed = cluster.readAll('order:*', position).position;
+  cluster.rejoin();
+  restartAll(cluster);
+  t.deepEqual(shown(cluster.readAll('order:*', passed).items), ['late']);
+});
+
+test('if all journals lose their ends, only the readers that were in those ends get a gap', (t) => {
+  for (const nodes of [1, 3, 5]) {
+    const { cluster, position } = afterFirstMessage(nodes);
+    cluster.send('kept', ORDER);
+    cluster.run(500);
+    const files = cluster.nodes.map((node) => structuredClone(cluster.filesOf(node)));
+    cluster.send('lost', ORDER);
+    const ahead = cluster.readAll('order:*', position).position;
+    restartAll(cluster, files);
+    cluster.send('new', ORDER);
+    t.deepEqual(shown(cluster.readAll('order:*', ahead).items), [GAP_OF_ALL, 'new']);
+    t.deepEqual(shown(cluster.readAll('order:*', position, undefined, 1).items), ['kept', 'new']);
+  }
+});
+
+test('one journal that loses its end causes no gap', (t) => {
+  const { cluster, position } = afterFirstMessage(3);
+  const files = structuredClone(cluster.filesOf(cluster.nodes[0]!));
+  cluster.send('copied', ORDER);
+  cluster.run(500);
+  const ahead = cluster.readAll('order:*', position).position;
+  restartAll(cluster, [files]);
+  t.deepEqual(shown(cluster.readAll('order:*', ahead).items), []);
+});
+
+test('readers and groups get a gap after a restore', (t) => {
+  const { cluster, position } = afterFirstMessage(3);
+  cluster.putGroup('order:*');
+  cluster.run(500);
+  const backup = importOf(cluster.backupOf(cluster.nodes[0]!));
+  cluster.send('lost', ORDER);
+  const ahead = cluster.readAll('order:*', position).position;
+  restartAll(cluster, [backup, [], []]);
+  t.deepEqual(shown(cluster.readAll('order:*', ahead).items), [GAP_OF_ALL]);
+  t.deepEqual(shown(cluster.next().items), [GAP_OF_ALL]);
+});
+
+test('a reader misses nothing after the clock has gone back, also on a node that joins then', (t) => {
+  for (const fsync of [{}, { fsync: 'always' }]) {
+    const { cluster, position } = afterFirstMessage(2, fsync);
+    cluster.clockSkewMs = -300_000;
+    restartAll(cluster);
+    cluster.add();
+    const channels = Array.from({ length: 12 }, (_, i) => `order:${i}`);
+    for (const channel of channels) cluster.send(channel, { channel });
+    t.deepEqual(shown(cluster.readAll('order:*', position).items).sort(), channels.sort());
+  }
+});
+
+test('if the history is gone too, the reader gets a gap and goes on', (t) => {
+  const { cluster, position } = afterFirstMessage(1);
+  cluster.clockSkewMs = -300_000;
+  restartAll(cluster, [[]]);
+  const page = cluster.readAll('order:*', position);
+  cluster.send('new', ORDER);
+  t.deepEqual(shown([...page.items, ...cluster.readAll('order:*', page.position).items]), [GAP_OF_ALL, 'new']);
+});
