@@ -21,7 +21,8 @@ import { PatternKeys, type PatternValues } from './pattern-keys.js';
 
 /** Pages that may wait for the application. */
 const PAGES_MAX = 8;
-const RETRY_MS = 1_000;
+/** The pause after a failed request doubles. The first is short, because a request also fails when its client moves. */
+const RETRY_MS = { first: 25, max: 1_000 };
 /** How long other events may be held up by a message that has no receiver, before the application gets a warning. */
 const UNCLAIMED_MS = 5_000;
 /** After a partition a message may come twice. This many recent ones are recognised. */
@@ -140,13 +141,13 @@ export class PatternReader {
   }
 
   async #ask(request: PageQuestion): Promise<PageAnswer> {
-    while (!this.#progress.closed) {
+    for (let retryMs = RETRY_MS.first; !this.#progress.closed; retryMs = Math.min(2 * retryMs, RETRY_MS.max)) {
       try {
         const page = await this.#host.ask(request);
         if (!this.#progress.closed) return page;
       } catch (error) {
         if (!(error as HalodError).retry) throw error;
-        if (!this.#progress.closed) await pause(RETRY_MS * (0.5 + Math.random()));
+        if (!this.#progress.closed) await pause(retryMs * (0.5 + Math.random()));
       }
     }
     throw new HalodError('bad-request', 'the subscription is closed');
