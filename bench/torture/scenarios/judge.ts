@@ -7,6 +7,7 @@ import { JUDGED_OPTIONS, JudgedUsers } from '../harness/judged-users.js';
 import { Machines } from '../harness/machines.js';
 import { UnreachedApp } from '../harness/unreached-app.js';
 import type { TortureScenario } from '../scenario.js';
+import { workOffBacklog } from './backlog.js';
 import { Nemesis } from './nemesis.js';
 import { StorageFaults } from './storage-faults.js';
 
@@ -33,9 +34,10 @@ export const judge: TortureScenario = {
       await nemesis.run(performance.now() + minutes * 60_000, say, faults);
       machines.hasBallast = false;
       const { figures, failures } = await users.finish();
+      const backlog = await workOffBacklog(cluster, memoryMiB * 2 ** 20, new SeededRandom(seed, 4));
       return {
-        failures: [...storage.failures, ...failures],
-        figures: [...nemesis.figures, ...storage.figures, ...machines.figures, ...figures],
+        failures: [...storage.failures, ...failures, ...backlog.failures],
+        figures: [...nemesis.figures, ...storage.figures, ...machines.figures, ...figures, ...backlog.figures],
       };
     } finally {
       await machines.close();
