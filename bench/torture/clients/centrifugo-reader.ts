@@ -13,7 +13,12 @@ export function balancedCentrifuge(addresses: Addresses, format: 'json' | 'proto
       super(`${addresses.next().replace(/^http/, 'ws')}/connection/websocket`, protocol);
     }
   }
-  const options = { websocket: BalancedSocket, minReconnectDelay: 50, maxReconnectDelay: 1_000 };
+  const options = {
+    websocket: BalancedSocket,
+    minReconnectDelay: 50,
+    maxReconnectDelay: 1_000,
+    maxServerPingDelay: 5_000,
+  };
   return new (format === 'json' ? Centrifuge : (ProtobufCentrifuge as unknown as typeof Centrifuge))(
     'ws://nodes',
     options,
