@@ -110,3 +110,11 @@ for (const [name, id] of Object.entries({
     t.is(channel.messages, 0);
   });
 }
+
+test('a deletion that two owners have stored with the same stamp leaves no memory behind', (t) => {
+  const store = storeAt(5_000);
+  for (const log of ['AAAAAAAA', 'BBBBBBBB']) receive(store, entryIn(log, 1_000, { kind: 'deletion', data: '"id"' }));
+  t.true(store.deletions.count > 0);
+  store.removeUpTo(store.channel('room')!, store.stampAt(0), 0);
+  t.is(store.deletions.count, 0);
+});

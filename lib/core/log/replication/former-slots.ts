@@ -68,7 +68,7 @@ export class FormerSlots {
   /** Removes the entries one by one, as retention would, and then the slot itself. */
   *#discard(slot: SlotState): Generator<number, void> {
     this.#discarding = slot;
-    for (const channel of [...slot.channels]) {
+    for (const channel of [...slot.activeChannels]) {
       while (this.#discarding === slot && channel.length > 0 && this.#copies.hasHandedOver(slot)) {
         this.#store.removeFirst(channel, 'size', this.#slices.now);
         yield COST.update;

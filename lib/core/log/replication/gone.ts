@@ -55,7 +55,7 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
 /** Writes a summary of the slot (slot-summary.ts). `followsAllValues`: the peer has been sent all kept values of the slot. */
 export function writeSummary(store: ChannelStore, slot: SlotState, followsAllValues: boolean, pieces: Pieces): void {
   const survivors: Survivor[] = [];
-  for (const channel of slot.channels)
+  for (const channel of slot.activeChannels)
     if (channel.length > 0) survivors.push([summaryName(channel.name), store.entries.stampOf(channel.at(0)!)]);
   for (const kept of store.keys.keptIn(slot.number))
     survivors.push([kept.summaryName, /* stamp, unused for a key */ 0]);
@@ -81,7 +81,7 @@ export function learnSummary(
   let hasLostValues = false;
   if (missed.length > 0) {
     const summary = new SlotSummary(part, survivors, now);
-    for (const channel of [...slot.channels]) removeFromChannel(store, channel, summary, now);
+    for (const channel of [...slot.activeChannels]) removeFromChannel(store, channel, summary, now);
     for (const channel of store.keys.forgetWhere(slot.number, (value) => summary.isGone(value))) {
       store.onValuesGone(channel, now);
       hasLostValues = true;

@@ -197,7 +197,7 @@ function findMissing(
       stampMax = dropped.stamp;
     }
   };
-  for (const channel of slot.channels) {
+  for (const channel of slot.activeChannels) {
     let i = channel.length;
     for (const { log, next } of lagging) i = Math.min(i, entries.around(channel, log, next - 1).after);
     for (; i < channel.length; i++) {

@@ -134,10 +134,11 @@ export class Eviction {
     yield* this.#evictOverhead();
     if (inBulk) this.#evictInBulk();
     yield* this.#evictOldest('history', ANY_USER);
-    for (const channel of this.#store.channels) {
-      if (!this.#isFull) return;
+    if (!this.#isFull) return;
+    for (const channel of this.#store.activeAndIdleChannels(Number.POSITIVE_INFINITY)) {
       if (channel.length === 0) this.#store.evictChannel(channel);
       yield COST.item;
+      if (!this.#isFull) return;
     }
     yield* this.#evictWork('dropping');
     yield* this.#evictWork('work');
@@ -263,7 +264,7 @@ export class Eviction {
   #nextChannelInCycle(): Channel | undefined {
     const next = this.#channelCursor?.next();
     if (next?.done === false) return next.value;
-    this.#channelCursor = this.#store.channels[Symbol.iterator]();
+    this.#channelCursor = this.#store.activeChannels();
     return this.#channelCursor.next().value;
   }
 

@@ -62,7 +62,8 @@ export class LimitChanges {
     for (const [keys, beforeMs] of keyAges) this.#countExpiring(keys, keyAgeMsOf(keys), beforeMs);
     if (store.channelCount === 0) return;
     if (others.hasUnknown || others.rules.length > 0)
-      for (const channel of store.channels) channel.setLimits(longerOf(channel.limits, store.limits.of(channel.name)));
+      for (const channel of store.activeChannels())
+        channel.setLimits(longerOf(channel.limits, store.limits.of(channel.name)));
     this.#beginShortening(budget);
   }
 
@@ -99,9 +100,12 @@ export class LimitChanges {
     const [stampThen, stampNow] = [this.#ranUntil * STAMPS_PER_MS, store.stampAt(now)];
     let { entries } = store.sizes;
     let expired = 0;
-    for (const channel of store.mayHoldExpired(now) ? store.channels : []) {
+    for (const channel of store.mayHoldExpired(now) ? store.activeChannels() : []) {
       const keptStamps = channel.limits.keptMs * STAMPS_PER_MS;
-      const expiredNow = store.entries.indexOfStamp(channel, Math.min(stampNow - keptStamps, store.holds.keptFrom(channel)));
+      const expiredNow = store.entries.indexOfStamp(
+        channel,
+        Math.min(stampNow - keptStamps, store.holds.keptFrom(channel)),
+      );
       if (expiredNow === 0) continue;
       const expiredThen = Math.min(expiredNow, store.entries.indexOfStamp(channel, stampThen - keptStamps));
       entries -= expiredThen;
@@ -126,7 +130,7 @@ export class LimitChanges {
     const store = this.#store;
     while (this.#hasChanged) {
       this.#hasChanged = false;
-      for (const channel of store.channels) {
+      for (const channel of store.activeChannels()) {
         // the channel keeps its old limits until it is within the new ones, so that nothing else trims it uncounted
         const limits = store.limits.of(channel.name);
         while (!this.#hasChanged && this.#removeFirstIfOver(channel, limits)) yield COST.item;

@@ -1,6 +1,6 @@
 /**
  * Removes the oldest messages of each channel that exceeds its limits for number, bytes or age. All nodes have them in the same
- * order, so all remove the same ones without telling each other. Empty channels are forgotten later. What a full node removes
+ * order, so all remove the same ones without telling each other. Empty channels are packed, and later forgotten. What a full node removes
  * beyond that is decided in eviction.ts.
  */
 
@@ -61,7 +61,7 @@ export class Retention {
    * What exceeds the `budget` is done in slices.
    */
   sweep(sinceLastMs: number, budget: number): void {
-    this.#channelsDue += Math.max(SWEEP_CHANNELS_MIN, (this.#store.channelCount * sinceLastMs) / CHECK_ALL_MS);
+    this.#channelsDue += Math.max(SWEEP_CHANNELS_MIN, (this.#store.sizes.channels * sinceLastMs) / CHECK_ALL_MS);
     this.#sweep(budget);
   }
 
@@ -78,7 +78,11 @@ export class Retention {
   *#checkChannels(): Generator<number, void> {
     const store = this.#store;
     const { slices } = this.#ports;
-    this.#uncheckedChannels ??= store.channels[Symbol.iterator]();
+    const keptMs = Math.min(
+      store.options.emptyChannelTtlMs,
+      this.#isNearlyFull ? CHECK_ALL_MS : Number.POSITIVE_INFINITY,
+    );
+    this.#uncheckedChannels ??= store.activeAndIdleChannels(slices.now - keptMs);
     for (; this.#channelsDue > 0; this.#channelsDue--) {
       const next = this.#uncheckedChannels.next();
       if (next.done === true) {
@@ -120,7 +124,7 @@ export class Retention {
 
   #forgetIfIdle(channel: Channel, now: number): void {
     const store = this.#store;
-    const { publisherTtlMs, emptyChannelTtlMs, historyBytesPerNode } = store.options;
+    const { publisherTtlMs, emptyChannelTtlMs, idTtlMs } = store.options;
     if (now >= this.#keepsProducersUntil) store.deduplicator.expireProducers(channel, now - publisherTtlMs);
     if (channel.length > 0 || channel.producers.size > 0) return;
     // eviction may have removed the channel between two slices of the sweep
@@ -129,8 +133,13 @@ export class Retention {
     // a channel with values stays, so that a reader from before its first value gets a gap, and loads the state again
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
     if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);
-    else if (idleMs >= CHECK_ALL_MS && store.bytes > historyBytesPerNode * NEARLY_FULL_SHARE)
-      store.evictChannel(channel);
+    else if (idleMs >= CHECK_ALL_MS && this.#isNearlyFull) store.evictChannel(channel);
+    // until then, the deduplicator remembers recent clearings by the channel's object
+    else if (idleMs >= idTtlMs) store.tryToPack(channel);
+  }
+
+  get #isNearlyFull(): boolean {
+    return this.#store.bytes > this.#store.options.historyBytesPerNode * NEARLY_FULL_SHARE;
   }
 
   /**

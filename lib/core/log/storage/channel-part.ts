@@ -12,11 +12,13 @@ export class ChannelPart {
   #removedUpTo: number;
   #deliveredUpTo: number;
 
-  constructor(log: SlotLog) {
+  /**
+   * This node may have forgotten the channel, so by default entries up to `forgottenUpTo` count as removed, and their readers get a gap.
+   * A slot summary can raise that number beyond the log's end, but the entries after the end may still come.
+   */
+  constructor(log: SlotLog, last = Math.min(log.forgottenUpTo, log.end)) {
     this.log = log;
-    // This node may have forgotten the channel, so entries up to `forgottenUpTo` count as removed, and their readers get a gap.
-    // A slot summary can raise that number beyond the log's end, but the entries after the end may still come.
-    this.#last = Math.min(log.forgottenUpTo, log.end);
+    this.#last = last;
     this.#removedUpTo = this.#last;
     this.#deliveredUpTo = this.#last;
   }

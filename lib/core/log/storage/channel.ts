@@ -3,7 +3,6 @@
  * by log, so every node has the same order. History, retention and paging follow this order.
  */
 
-import type { ChannelGroups } from './work/backlog.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { EntryReader } from '../../../wire/entry/entry-reader.js';
@@ -20,9 +19,10 @@ import type { ParentSlot, SlotLog } from './log.js';
 import type { KeptLimits } from './longest-limits.js';
 import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
+import type { ChannelGroups } from './work/backlog.js';
 
 /** Heap bytes of a channel with one message, including its share of lists and maps. */
-export const CHANNEL_BYTES = 420;
+export const CHANNEL_BYTES = 620;
 
 /** The `askedAt` of a deletion that another process has stored, whose clock may differ. No publish counts as tried before such a deletion. */
 export const ASKED_ELSEWHERE = Number.NEGATIVE_INFINITY;
@@ -37,6 +37,17 @@ export interface Deletion {
   readonly id: string | null;
   /** When the app asked for it, by this node's monotonic clock. */
   readonly askedAt: number;
+}
+
+/** What still matters of a channel that has no entries and no producers. */
+export interface ChannelRemains
+  extends Pick<
+    Channel,
+    'lastEntryAt' | 'lastStamp' | 'removedStamp' | 'clearedStamp' | 'removedClearing' | 'soleUser'
+  > {
+  /** Its last entry was removed because of its age. */
+  readonly hasExpired: boolean;
+  readonly parts: readonly (readonly [log: LogId, last: number])[];
 }
 
 /** All empty channels share these objects, so they must not be changed. */
@@ -101,6 +112,39 @@ export class Channel {
     this.slot = slot;
     this.#limits = limits;
     this.#lastEntryAt = now;
+  }
+
+  /** Null if the channel has more than that, or its readers still have to get a gap. */
+  get remains(): ChannelRemains | null {
+    const isDelivered = !this.#isBehind && this.#parts.every(({ last, deliveredUpTo }) => deliveredUpTo === last);
+    if (this.length > 0 || this.#producers.size > 0 || (this.slot.isServed && !isDelivered)) return null;
+    const { lastEntryAt, lastStamp, removedStamp, clearedStamp, removedClearing, soleUser } = this;
+    const parts = this.#parts.map(({ log, last }) => [log.id, last] as const);
+    const hasExpired = this.#removalReason === 'age';
+    return { lastEntryAt, lastStamp, removedStamp, clearedStamp, removedClearing, soleUser, hasExpired, parts };
+  }
+
+  /** `slot.findLog` returns undefined for a log that was forgotten meanwhile. */
+  static fromRemains(
+    name: string,
+    slot: ParentSlot & { findLog(id: LogId): SlotLog | undefined },
+    limits: KeptLimits,
+    remains: ChannelRemains,
+  ): Channel {
+    const channel = new Channel(name, slot, limits, remains.lastEntryAt);
+    channel.#lastStamp = remains.lastStamp;
+    channel.#removedStamp = remains.removedStamp;
+    channel.#clearedStamp = remains.clearedStamp;
+    channel.#removedClearing = remains.removedClearing;
+    channel.#soleUser = remains.soleUser;
+    channel.#removalReason = remains.hasExpired ? 'age' : 'size';
+    for (const [id, last] of remains.parts) {
+      const log = slot.findLog(id);
+      if (log === undefined) continue;
+      channel.#lastPart = new ChannelPart(log, last);
+      channel.#parts = appended(channel.#parts, channel.#lastPart);
+    }
+    return channel;
   }
 
   get limits(): KeptLimits {
@@ -182,6 +226,11 @@ export class Channel {
 
   get hasDeletions(): boolean {
     return this.#deletions !== null || this.#clearedStamp > this.#removedStamp;
+  }
+
+  /** The number of ids that held deletions name. */
+  get deletedIds(): number {
+    return this.#deletions?.size ?? 0;
   }
 
   /** The newest deletion that names this id. */

@@ -19,7 +19,7 @@ export class Deletions {
   readonly #slices: Slices;
   /** Invariant: it never falls, because compaction compares it with an earlier value. */
   #staleMarks = 0;
-  /** The deletions that are held. Invariant: each is counted before it can be removed, so this is never negative. */
+  /** Invariant: the sum of `deletedIds` over all channels. */
   #count = 0;
 
   constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices) {
@@ -50,9 +50,10 @@ export class Deletions {
     const { stamp } = entry;
     const id = idToDelete(entry);
     if (id === undefined) return;
-    this.#count++;
     this.markJournalStale();
+    this.#count -= channel.deletedIds;
     channel.addDeletion({ stamp, id, askedAt });
+    this.#count += channel.deletedIds;
     if (id === ALL_MESSAGES) return this.#clear(channel, stamp, now);
     this.#keys.onDeletion(channel.name, id, stamp);
     this.eraseNamed(channel, id);
@@ -130,8 +131,9 @@ export class Deletions {
     if (channel.length === 1 || entry.stamp >= channel.clearedStamp) this.cleared.delete(channel);
     const id = entry.isDeletion ? idToDelete(entry) : undefined;
     if (id === undefined) return;
-    this.#count--;
+    this.#count -= channel.deletedIds;
     channel.removeDeletion(id, entry.stamp);
+    this.#count += channel.deletedIds;
   }
 
   #eraseIfDeleted(channel: Channel, address: number): void {

@@ -10,6 +10,8 @@ import { assert } from '../../runtime/errors.js';
 
 /** A log keeps the addresses of at least this many recent entries until all copies have them. Older entries are found through their channels. */
 const RECENT_ENTRIES_MIN = 512;
+/** All logs without recent entries share it, so it must not be changed. */
+const NO_ADDRESSES: number[] = [];
 
 export type Writer = NonNullable<Run['writer']>;
 
@@ -55,7 +57,7 @@ export class SlotLog {
   #forgottenUpTo = 0;
   #purgedUpTo = 0;
   /** The addresses, in this node's memory, of the entries from `#recentFrom` to `#end`. */
-  #recent: number[] = [];
+  #recent = NO_ADDRESSES;
   #recentFrom = 1;
   /** A linked list, because an array would cost each message two more cache misses on every node. */
   #progress: ReplicaProgress | null = null;
@@ -138,7 +140,7 @@ export class SlotLog {
   skipTo(s: number): void {
     if (s <= this.#end) return;
     this.#end = s;
-    this.#recent = [];
+    this.#recent = NO_ADDRESSES;
     this.#recentFrom = s + 1;
   }
 
@@ -162,7 +164,7 @@ export class SlotLog {
     if (this.#recent.length === 0) return;
     for (let progress = this.#progress; progress !== null; progress = progress.following)
       if (progress.peer.isUp && progress.match < this.#end) return;
-    this.#recent = [];
+    this.#recent = NO_ADDRESSES;
     this.#recentFrom = this.#end + 1;
   }
 

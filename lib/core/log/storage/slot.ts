@@ -7,9 +7,11 @@ import type { HeldLog } from '../../../wire/peer/replication.js';
 import { isNewerLog } from '../../../wire/position/log-name.js';
 import { assert } from '../../runtime/errors.js';
 import { appended } from '../../runtime/memory/appended.js';
-import type { Channel } from './channel.js';
+import { Channel, type ChannelRemains } from './channel.js';
 import type { SlotSummary } from './keys/slot-summary.js';
 import type { ParentSlot, Replica, ReplicaProgress, SlotLog } from './log.js';
+import type { KeptLimits } from './longest-limits.js';
+import { bytesOfPacked, type PackedChannel, packRemains, unpackRemains } from './packed-channel.js';
 
 /** A log whose entries are all removed: its last number, and a stamp that none of them exceeds. */
 interface ForgottenLog {
@@ -17,21 +19,36 @@ interface ForgottenLog {
   readonly stamp: number;
 }
 
+/** All slots without active channels share it, so it must not be changed. */
+const NO_CHANNELS: Channel[] = [];
 const NO_LOGS: ReadonlyMap<LogId, ForgottenLog> = new Map();
 const NO_SUMMARIES: ReadonlyMap<NodeId | null, SlotSummary> = new Map();
 /** A slot summary is dropped after this time even if the entries that it covers have not arrived, because its sender has probably failed. */
 const SUMMARY_KEPT_MS = 10 * 60_000;
 
+export interface SlotPorts {
+  isServed(slot: Slot): boolean;
+  limitsOf(channel: string): KeptLimits;
+  /** The channel is active again, and no longer takes `packedBytes`. */
+  onUnpacked(channel: Channel, packedBytes: number): void;
+}
+
 export class SlotState implements ParentSlot {
   readonly number: Slot;
-  readonly #isServed: (slot: Slot) => boolean;
+  readonly #ports: SlotPorts;
   /** Invariant: it never falls, and no held entry has a higher stamp. */
   #lastStamp = 0;
-  /** In no particular order. */
-  #channels: Channel[] = [];
+  /** The channels that are not packed, in no particular order. */
+  #channels = NO_CHANNELS;
   /** The same channels by name. One map for all slots would block the node for a quarter of a second when it grows. */
   #channelsByName: Map<string, Channel> | null = null;
   #lastChannel: Channel | null = null;
+  /** Idle channels (packed-channel.ts), in the order in which they were packed. Invariant: not empty, and no name is in both maps. */
+  #packed: Map<string, PackedChannel> | null = null;
+  /** The first of `#packed` has had no entry since this time, or since a later one. */
+  #packedIdleSince = 0;
+  /** Invariant: no packed channel has had an entry with a higher stamp. */
+  #packedUpTo = 0;
   #logs: SlotLog[] = [];
   /** The last of `#logs`. Nearly all entries are of this log, and reach it without the cache misses of an array. */
   #lastLog: SlotLog | null = null;
@@ -44,9 +61,9 @@ export class SlotState implements ParentSlot {
   /** The last slot summary (slot-summary.ts) from each node; the key null stands for the journal. It stays until all entries that it covers have come. */
   #summaries = NO_SUMMARIES;
 
-  constructor(number: Slot, isServed: (slot: Slot) => boolean) {
+  constructor(number: Slot, ports: SlotPorts) {
     this.number = number;
-    this.#isServed = isServed;
+    this.#ports = ports;
   }
 
   /** The log that this process began last; null if it has none here. */
@@ -69,7 +86,7 @@ export class SlotState implements ParentSlot {
 
   /** This node serves the slot: it accepts publishes, and delivers to the readers on all nodes. */
   get isServed(): boolean {
-    return this.#isServed(this.number);
+    return this.#ports.isServed(this.number);
   }
 
   /** A new entry gets a higher stamp than this. */
@@ -81,8 +98,25 @@ export class SlotState implements ParentSlot {
     if (stamp > this.#lastStamp) this.#lastStamp = stamp;
   }
 
-  get channels(): readonly Channel[] {
+  /** The channels that are not packed, which includes all that have entries. */
+  get activeChannels(): readonly Channel[] {
     return this.#channels;
+  }
+
+  /** All channels. Packed ones come as copies, on which changes have no effect. */
+  get channels(): readonly Channel[] {
+    return this.channelsAfter(Number.NEGATIVE_INFINITY);
+  }
+
+  /** Like `channels`, but it may leave out those that never had an entry after this stamp. */
+  channelsAfter(stamp: number): readonly Channel[] {
+    return this.#packed === null || this.#packedUpTo <= stamp
+      ? this.#channels
+      : [...this.#channels, ...this.copiesOfPacked()];
+  }
+
+  *copiesOfPacked(): Iterable<Channel> {
+    for (const [name, packed] of this.#packed ?? []) yield this.#channelFrom(name, packed);
   }
 
   /** The channel of the entry that was handled last. The next entry is nearly always in the same channel. */
@@ -90,14 +124,15 @@ export class SlotState implements ParentSlot {
     return this.#lastChannel;
   }
 
+  /** A packed channel becomes active again. */
   findChannel(name: string): Channel | undefined {
     if (this.#lastChannel?.name === name) return this.#lastChannel;
-    const channel = this.#channelsByName?.get(name);
+    const channel = this.#channelsByName?.get(name) ?? this.#unpack(name);
     if (channel !== undefined) this.#lastChannel = channel;
     return channel;
   }
 
-  /** Unlike `channels`, this may be iterated while channels are added and removed. */
+  /** Unlike `activeChannels`, this may be iterated while channels are added and removed. */
   iterateChannels(): Iterable<Channel> {
     return this.#channelsByName?.values() ?? [];
   }
@@ -191,7 +226,7 @@ export class SlotState implements ParentSlot {
 
   /** Removes all logs, and all memory of earlier ones. */
   reset(): void {
-    assert(this.#channels.length === 0, 'a slot has no channels when it is reset');
+    assert(this.#channels.length === 0 && this.#packed === null, 'a slot has no channels when it is reset');
     for (const log of [...this.#logs]) this.removeLog(log);
     this.#forgottenLogs = NO_LOGS;
     this.#unlistedUpTo = 0;
@@ -233,7 +268,53 @@ export class SlotState implements ParentSlot {
     this.#channels[index] = this.#channels[this.#channels.length - 1]!;
     this.#channels.pop();
     this.#channelsByName!.delete(channel.name);
-    if (this.#channels.length === 0) this.#channelsByName = null;
     if (this.#lastChannel === channel) this.#lastChannel = null;
+    if (this.#channels.length > 0) return;
+    // an array that was emptied keeps its room
+    this.#channels = NO_CHANNELS;
+    this.#channelsByName = null;
+  }
+
+  // packed channels
+
+  /** Call it after `removeChannel`. Returns the bytes that the channel takes from now on. */
+  addPacked(name: string, remains: ChannelRemains): number {
+    const packed = packRemains(remains);
+    this.#packed ??= new Map();
+    this.#packed.set(name, packed);
+    this.#packedIdleSince = Math.min(this.#packedIdleSince, remains.lastEntryAt);
+    this.#packedUpTo = Math.max(this.#packedUpTo, remains.lastStamp, remains.removedStamp);
+    return bytesOfPacked(name, packed);
+  }
+
+  /** False if `unpackIdle` would surely yield nothing. */
+  mayHaveIdle(since: number): boolean {
+    return this.#packed !== null && this.#packedIdleSince <= since;
+  }
+
+  /** Makes channels active again, in the order in which they were packed, up to the first that has had an entry since this time. */
+  *unpackIdle(since: number): Iterable<Channel> {
+    // the caller may pack a channel again, which puts it at the end
+    let left = this.#packed?.size ?? 0;
+    for (const [name, packed] of this.#packed ?? []) {
+      this.#packedIdleSince = unpackRemains(packed).lastEntryAt;
+      if (this.#packedIdleSince > since || left-- === 0) return;
+      yield this.#unpack(name)!;
+    }
+  }
+
+  #unpack(name: string): Channel | undefined {
+    const packed = this.#packed?.get(name);
+    if (packed === undefined) return undefined;
+    this.#packed!.delete(name);
+    if (this.#packed!.size === 0) this.#packed = null;
+    const channel = this.#channelFrom(name, packed);
+    this.addChannel(channel);
+    this.#ports.onUnpacked(channel, bytesOfPacked(name, packed));
+    return channel;
+  }
+
+  #channelFrom(name: string, packed: PackedChannel): Channel {
+    return Channel.fromRemains(name, this, this.#ports.limitsOf(name), unpackRemains(packed));
   }
 }

@@ -3,8 +3,6 @@
  * ids always match them. An entry is found by its address in memory (segments.ts), and `s` is its number in its log.
  */
 
-import { Holds } from './work/holds.js';
-import { WaitingWork } from './work/waiting-work.js';
 import { LIMITS } from '../../../base/limits.js';
 import { idToDelete } from '../../../wire/entry/entry.js';
 import { placeEntry, roomFor, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
@@ -30,10 +28,16 @@ import { keptNameOf } from './keys/keys.js';
 import { SlotLog, type Writer } from './log.js';
 import { type KeptLimits, LongestLimits } from './longest-limits.js';
 import { PRODUCER_BYTES } from './producers.js';
-import { SlotState } from './slot.js';
+import { type SlotPorts, SlotState } from './slot.js';
+import { Holds } from './work/holds.js';
+import { WaitingWork } from './work/waiting-work.js';
 
 /** Heap bytes of each such object, including its share of lists and maps. */
 export const DELETION_BYTES = 150;
+export const SLOT_BYTES = 450;
+export const LOG_BYTES = 450;
+/** Slots and logs cannot be evicted. They count up to this share of the memory, so that a very small one still has room for messages. */
+const SLOTS_SHARE_MAX = 1 / 8;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
 const ID_BYTES = 18;
@@ -79,8 +83,11 @@ export class ChannelStore {
   /** In the order of their creation. */
   readonly #slots: SlotState[] = [];
   readonly #slotsByNumber: (SlotState | undefined)[];
-  /** Invariant: the number of channels in all slots. */
+  readonly #slotPorts: SlotPorts;
+  /** Invariant: the numbers of active channels, of packed channels, and of logs in all slots. */
   #channelCount = 0;
+  #packedCount = 0;
+  #logCount = 0;
   #channelBytes = 0;
   readonly #reader = new EntryReader();
   /** Invariant: the number of entries in all channels, which is also that in all logs. */
@@ -97,6 +104,11 @@ export class ChannelStore {
     this.limits = new LongestLimits(options);
     this.#ports = ports;
     this.#slotsByNumber = new Array(options.slots);
+    this.#slotPorts = {
+      isServed: ports.isServed,
+      limitsOf: (name) => this.limits.of(name),
+      onUnpacked: (channel, packedBytes) => this.#onUnpacked(channel, packedBytes),
+    };
     this.closed = new ClosedStamps(options.slots);
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.userOverhead = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
@@ -113,7 +125,7 @@ export class ChannelStore {
       holds: this.holds,
       entries: this.entries,
       memoryBytes: options.historyBytesPerNode,
-      fixedBytes: () => this.keys.bytes,
+      fixedBytes: () => this.keys.bytes + this.slotBytes,
     });
   }
 
@@ -123,10 +135,27 @@ export class ChannelStore {
     return this.#slots;
   }
 
-  *#allChannels(): Iterable<Channel> {
+  /** The channels that are not packed (packed-channel.ts), which includes all that have entries. */
+  *activeChannels(): Generator<Channel> {
     for (const slot of this.#slots) yield* slot.iterateChannels();
   }
 
+  /** The active channels. Packed ones that have had no entry since this time become active as they are reached. */
+  *activeAndIdleChannels(since: number): Generator<Channel> {
+    for (const slot of this.#slots) {
+      yield* slot.iterateChannels();
+      if (slot.mayHaveIdle(since)) yield* slot.unpackIdle(since);
+    }
+  }
+
+  *#allChannels(): Iterable<Channel> {
+    for (const slot of this.#slots) {
+      yield* slot.iterateChannels();
+      yield* slot.copiesOfPacked();
+    }
+  }
+
+  /** Packed channels come as copies, on which changes have no effect. */
   get channels(): Iterable<Channel> {
     return this.#allChannels();
   }
@@ -141,11 +170,13 @@ export class ChannelStore {
   }
 
   get sizes() {
-    const { channelCount: channels, bytes } = this;
+    const { bytes } = this;
+    const channels = this.#channelCount + this.#packedCount;
     const { producers } = this.deduplicator;
     return { channels, entries: this.#entryCount, producers, removed: this.#removedCount, bytes };
   }
 
+  /** Without packed channels. */
   get channelCount(): number {
     return this.#channelCount;
   }
@@ -156,7 +187,13 @@ export class ChannelStore {
     const ofEntries = entries.heldBytes + this.#entryCount * ADDRESS_BYTES + entries.idIndexBytes;
     const ofDeduplicator = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
     const ofChannels = this.#channelBytes + this.keys.bytes;
-    return ofEntries + ofDeduplicator + deletions.count * DELETION_BYTES + ofChannels;
+    return ofEntries + ofDeduplicator + deletions.count * DELETION_BYTES + ofChannels + this.slotBytes;
+  }
+
+  /** The part of `bytes` that slots and their logs take. It stays when their channels are gone. */
+  get slotBytes(): number {
+    const bytes = this.#slots.length * SLOT_BYTES + this.#logCount * LOG_BYTES;
+    return Math.min(bytes, Math.floor(this.options.historyBytesPerNode * SLOTS_SHARE_MAX));
   }
 
   /** Roughly the bytes of all entries and channels that were ever added. It never falls. */
@@ -186,7 +223,7 @@ export class ChannelStore {
   slot(number: Slot): SlotState {
     let slot = this.findSlot(number);
     if (slot === undefined) {
-      slot = new SlotState(number, this.#ports.isServed);
+      slot = new SlotState(number, this.#slotPorts);
       this.#slots.push(slot);
       this.#slotsByNumber[number] = slot;
     }
@@ -212,6 +249,7 @@ export class ChannelStore {
     log.skipTo(forgotten);
     log.raiseForgottenUpTo(forgotten);
     slot.addLog(log);
+    this.#logCount++;
     return log;
   }
 
@@ -538,6 +576,26 @@ export class ChannelStore {
     if (this.evictedNames.has(channel.slot.number, channel.name))
       this.#evictedUpTo = Math.max(this.#evictedUpTo, channel.removedStamp);
     this.deduplicator.onChannelForgotten(channel);
+    this.#deactivate(channel);
+  }
+
+  /** Replaces the channel by a short string, if that loses nothing. The next look-up creates another object for it. */
+  tryToPack(channel: Channel): void {
+    const { name, slot, remains } = channel;
+    if (remains === null || this.valuesGoneAt.has(channel) || this.keys.of(name) !== undefined) return;
+    this.#deactivate(channel);
+    this.#packedCount++;
+    this.#channelBytes += this.slot(slot.number).addPacked(name, remains);
+  }
+
+  #onUnpacked(channel: Channel, packedBytes: number): void {
+    this.#packedCount--;
+    this.#channelCount++;
+    this.#channelBytes += CHANNEL_BYTES + channel.name.length - packedBytes;
+    this.#chargeChannel(channel, null, this.userOverhead);
+  }
+
+  #deactivate(channel: Channel): void {
     this.#channelCount--;
     this.#chargeChannel(channel, this.userOverhead, null);
     this.#channelBytes -= CHANNEL_BYTES + channel.name.length;
@@ -572,12 +630,13 @@ export class ChannelStore {
 
   /** Removes a slot that other nodes hold, as if this node had never had it. To avoid a long turn, remove its entries in slices first. */
   discardSlot(slot: SlotState, now: number): void {
-    for (const channel of [...slot.channels]) {
+    for (const channel of [...slot.activeChannels, ...slot.unpackIdle(Number.POSITIVE_INFINITY)]) {
       while (channel.length > 0) this.removeFirst(channel, 'size', now);
       this.#removeChannel(channel);
     }
     for (const backlog of this.holds.backlogs) backlog.onSlotDiscarded(slot);
     this.keys.forgetSlot(slot.number);
+    this.#logCount -= slot.logs.length;
     slot.reset();
     this.closed.forget(slot.number);
     this.deletions.markJournalStale();
@@ -587,6 +646,7 @@ export class ChannelStore {
     const slot = this.slot(log.slot.number);
     assert(log.count === 0, 'only an empty log is forgotten');
     slot.removeLog(log);
+    this.#logCount--;
     // without a `lastStamp`, all entries are at least older than the time when the log became empty; 0 would mean "not forgotten"
     const stamp = log.lastStamp || Math.max(1, this.stampAt(log.emptySince));
     if (log.end > 0) slot.onForgotten(log.id, log.end, stamp);

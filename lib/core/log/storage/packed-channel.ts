@@ -1,0 +1,65 @@
+/**
+ * An empty channel is remembered for a day, so that a reader that returns learns whether it has missed anything. Meanwhile a short
+ * string stands in for its objects, with one character for each byte of these numbers (wire/bytes.ts):
+ *
+ *   lastEntryAt  lastStamp  removedStamp  clearedStamp  removedClearing  hasExpired  soleUser  (log 8  last)*
+ */
+
+import { ByteReader, ByteWriter, UINT_BYTES_MAX } from '../../../wire/bytes.js';
+import type { LogId } from '../../../wire/ids.js';
+import type { ChannelRemains } from './channel.js';
+
+export type PackedChannel = string & { readonly isPackedChannel: true };
+
+/** Heap bytes of the two strings' headers, and of their place in a map. */
+const OVERHEAD_BYTES = 88;
+
+class RemainsWriter extends ByteWriter {
+  pack(remains: ChannelRemains): PackedChannel {
+    this.clear();
+    this.reserve((7 + 2 * remains.parts.length) * UINT_BYTES_MAX);
+    this.zigzag(Math.ceil(remains.lastEntryAt));
+    this.uint(remains.lastStamp);
+    this.uint(remains.removedStamp);
+    this.uint(remains.clearedStamp);
+    this.uint(remains.removedClearing);
+    this.uint(Number(remains.hasExpired));
+    this.zigzag(remains.soleUser);
+    for (const [log, last] of remains.parts) {
+      this.logId(log);
+      this.uint(last);
+    }
+    return this.buffer.toString('latin1', 0, this.length) as PackedChannel;
+  }
+}
+
+class RemainsReader extends ByteReader {
+  unpack(): ChannelRemains {
+    const remains = {
+      lastEntryAt: this.zigzag(),
+      lastStamp: this.uint(),
+      removedStamp: this.uint(),
+      clearedStamp: this.uint(),
+      removedClearing: this.uint(),
+      hasExpired: this.uint() > 0,
+      soleUser: this.zigzag(),
+      parts: [] as [LogId, number][],
+    };
+    while (!this.atEnd) remains.parts.push([this.logId(), this.uint()]);
+    return remains;
+  }
+}
+
+const writer = new RemainsWriter(256);
+
+export function packRemains(remains: ChannelRemains): PackedChannel {
+  return writer.pack(remains);
+}
+
+export function unpackRemains(packed: PackedChannel): ChannelRemains {
+  return new RemainsReader(Buffer.from(packed, 'latin1')).unpack();
+}
+
+export function bytesOfPacked(name: string, packed: PackedChannel): number {
+  return OVERHEAD_BYTES + name.length + packed.length;
+}
