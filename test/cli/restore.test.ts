@@ -119,6 +119,17 @@ for (const [what, make] of Object.entries(SHAPES)) {
   });
 }
 
+test('the backlog of a group raises no limit, because it is kept anyway', async (t) => {
+  const node = await startNode(t, { history: 5 });
+  const worker = node.consume('work', { match: 'job:*' }, () => undefined);
+  await worker.ready();
+  await worker.close();
+  for (let i = 0; i < 20; i++) await node.publish('job:1', i);
+  const stated = statedBy({ history: 5 });
+  const kept = optionsToKeep(await contentOf(node), { stated: [stated], hasOtherHistory: false }, Date.now() + DAY);
+  t.deepEqual(kept, { options: stated, reasons: [] });
+});
+
 test('the options of a backup are kept, and only raised for what they would drop', async (t) => {
   const node = await filledNode(t, [...times(1_200, () => ({})), { channel: 'log:1', data: 1 }]);
   const content = await contentOf(node);

@@ -1,8 +1,10 @@
 /** Estimates how much of a node's limits a backup will use, without keeping its messages in memory. */
+import { HoldIndex } from '../../core/features/groups/hold-index.js';
 import { CHANNEL_BYTES } from '../../core/log/storage/channel.js';
 import { KEY_BYTES, KEYED_CHANNEL_BYTES } from '../../core/log/storage/keys/keys.js';
 import { PRODUCER_BYTES } from '../../core/log/storage/producers.js';
-import { DELETION_BYTES } from '../../core/log/storage/store.js';
+import { DELETION_BYTES, LOG_BYTES, SLOT_BYTES } from '../../core/log/storage/store.js';
+import { Holds } from '../../core/log/storage/work/holds.js';
 import { bufferOver } from '../../wire/bytes.js';
 import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
 import { HEAD_BYTES, lengthAt, PART, partAt } from '../../wire/entry/entry-head.js';
@@ -24,6 +26,7 @@ export interface ChannelContent {
 }
 
 interface Tally extends ChannelContent {
+  readonly slot: number;
   lastProducer: string;
   /** The size of the largest value of each key; null if the channel has no keys. */
   keys: Map<string, number> | null;
@@ -34,7 +37,12 @@ export class BackupContent {
   /** Several nodes send the same entries. A sparse bit set for each log records which entries have been counted. */
   readonly #counted = new Map<string, Map<number, number>>();
   readonly #entry = new EntryReader();
+  readonly #holds = new Holds();
   #memoryBytes = 0;
+
+  constructor() {
+    this.#holds.setIndex(new HoldIndex());
+  }
 
   get channels(): ReadonlyMap<string, Readonly<ChannelContent>> {
     return this.#channels;
@@ -43,6 +51,14 @@ export class BackupContent {
   /** An upper bound of the `--history-memory` that a node needs for this content. */
   get memoryBytes(): number {
     return this.#memoryBytes;
+  }
+
+  /** Whether a group has not acknowledged even the channel's oldest entry, so that a node keeps all of it whatever its limits are. */
+  isKeptForGroup(channel: string): boolean {
+    const { slot, oldestAt } = this.#channels.get(channel)!;
+    return this.#holds
+      .find(channel)
+      .some((backlog) => backlog.isKept && backlog.from(slot) / STAMPS_PER_MS <= (oldestAt ?? 0));
   }
 
   add(record: Uint8Array): void {
@@ -60,16 +76,17 @@ export class BackupContent {
 
   #addFacts(bytes: Buffer, at: number): void {
     const facts = readFacts(bytes, at, lengthAt(bytes, at));
+    if (facts.type === 'hold') this.#holds.merge(facts.hold);
     if (facts.type !== 'removed') return;
     if (!this.#channels.has(facts.channel)) this.#memoryBytes += facts.producers.length * PRODUCER_BYTES;
-    const tally = this.#tallyOf(facts.channel);
+    const tally = this.#tallyOf(facts);
     tally.removedUpTo = Math.max(tally.removedUpTo, facts.removedStamp / STAMPS_PER_MS);
   }
 
   #addEntry(entry: EntryReader, part: number): void {
     const isNew = this.#markCounted(`${part} ${entry.slot} ${entry.log}`, entry.s);
     if (!isNew) return;
-    const tally = this.#tallyOf(entry.channel);
+    const tally = this.#tallyOf(entry);
     const key = entry.tagged?.key;
     if (key !== undefined) this.#addValue(tally, key, entry.length);
     if (entry.isDeletion) this.#memoryBytes += DELETION_BYTES + (part === PART.kept ? KEY_BYTES : 0);
@@ -96,6 +113,7 @@ export class BackupContent {
   /** Returns false if entry number `s` of the log was already counted. */
   #markCounted(log: string, s: number): boolean {
     const words = this.#counted.get(log) ?? new Map<number, number>();
+    if (words.size === 0) this.#memoryBytes += SLOT_BYTES + LOG_BYTES;
     this.#counted.set(log, words);
     const [index, bit] = [Math.floor(s / BITS_PER_WORD), 1 << (s % BITS_PER_WORD)];
     const word = words.get(index) ?? 0;
@@ -103,10 +121,10 @@ export class BackupContent {
     return (word & bit) === 0;
   }
 
-  #tallyOf(channel: string): Tally {
+  #tallyOf({ channel, slot }: Pick<EntryReader, 'channel' | 'slot'>): Tally {
     const known = this.#channels.get(channel);
     if (known !== undefined) return known;
-    const tally = { messages: 0, bytes: 0, oldestAt: null, removedUpTo: 0, lastProducer: '', keys: null };
+    const tally = { slot, messages: 0, bytes: 0, oldestAt: null, removedUpTo: 0, lastProducer: '', keys: null };
     this.#channels.set(channel, tally);
     this.#memoryBytes += CHANNEL_BYTES + channel.length;
     return tally;

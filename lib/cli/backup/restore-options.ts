@@ -95,7 +95,7 @@ function raiseRetention(
   for (const [name, { messages, bytes, oldestAt, removedUpTo }] of content.channels) {
     const rule = rules.find(({ pattern }) => matches(pattern, name));
     const hasFixedRetention = name.startsWith(SOURCE_PREFIX);
-    if (oldestAt === null || rule?.history === 0 || hasFixedRetention) continue;
+    if (oldestAt === null || rule?.history === 0 || hasFixedRetention || content.isKeptForGroup(name)) continue;
     /** If the limit is below `needed`, sets it to `wanted`, which includes some headroom. */
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
