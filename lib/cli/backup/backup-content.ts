@@ -37,7 +37,7 @@ export class BackupContent {
   /** Several nodes send the same entries. A sparse bit set for each log records which entries have been counted. */
   readonly #counted = new Map<string, Map<number, number>>();
   readonly #entry = new EntryReader();
-  readonly #holds = new Holds();
+  readonly #holds = new Holds((channel) => this.#channels.get(channel)!.slot);
   #memoryBytes = 0;
 
   constructor() {

@@ -66,7 +66,7 @@ export class ChannelStore {
   readonly deduplicator: Deduplicator;
   readonly deletions: Deletions;
   readonly keys: KeyStore;
-  readonly holds = new Holds();
+  readonly holds: Holds;
   readonly work: WaitingWork;
   /** The memory of each user's messages, and of the channels to which only that user has written. */
   readonly userBytes: UserBytes;
@@ -121,6 +121,7 @@ export class ChannelStore {
       onPurged: (name) => this.#onPurged(name),
     });
     this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
+    this.holds = new Holds(ports.slotOf);
     this.work = new WaitingWork({
       holds: this.holds,
       entries: this.entries,

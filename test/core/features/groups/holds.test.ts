@@ -194,6 +194,22 @@ test('a full node evicts newer messages before jobs, and only their readers get 
   t.true(shown(cluster.readAll('chat:*', position).items).includes('gap in '));
 });
 
+test('a deep channel is worked off without a gap, over days and while other channels are evicted', (t) => {
+  const cluster = new WorkCluster(1, SMALL);
+  cluster.put('work', 'job:*');
+  for (const i of upTo(9)) cluster.burst('job:a', upTo(9_000).slice(i * 1_000, (i + 1) * 1_000));
+  cluster.flood('chat');
+  const done: unknown[] = [];
+  for (const _ of upTo(4)) {
+    const batch = cluster.next(1_000);
+    done.push(...shown(batch.items));
+    cluster.ack(batch);
+    cluster.run(1_000);
+    cluster.skip(72 * HOUR);
+  }
+  t.deepEqual([...done, ...cluster.workOff()], upTo(9_000));
+});
+
 test('the loss of jobs is counted when it happens, and the worker gets a gap', (t) => {
   const cluster = new WorkCluster(3, SMALL);
   cluster.put('work', 'job:*');

@@ -3,6 +3,7 @@
  * owners and from the journal, in any order. See docs/design/waiting-work.md.
  */
 
+import type { Slot } from '../../../../wire/ids.js';
 import type { Hold } from '../../../../wire/peer/holds.js';
 import type { ChannelChoice } from '../../../../wire/peer/patterns.js';
 import type { Channel } from '../channel.js';
@@ -16,6 +17,7 @@ export interface BacklogIndex {
 }
 
 export class Holds {
+  readonly #slotOf: (channel: string) => Slot;
   /** By group. It includes recently deleted groups, so that their older holds do not come back. */
   readonly #holds = new Map<string, Hold>();
   /** By group. Invariant: it has each group of `#holds` that is not deleted, with that hold, and so has `#index`. */
@@ -25,6 +27,10 @@ export class Holds {
   readonly #shared = new Map<string, ChannelGroups>();
   #epoch = 0;
   #newlyHeldFrom = Number.POSITIVE_INFINITY;
+
+  constructor(slotOf: (channel: string) => Slot) {
+    this.#slotOf = slotOf;
+  }
 
   /** Call it before the first hold arrives. */
   setIndex(index: BacklogIndex): void {
@@ -125,11 +131,16 @@ export class Holds {
     return oldest;
   }
 
-  /** No node has forgotten a chosen channel that had entries after this stamp. It is infinity unless a group has this choice. */
+  /** No node has forgotten a chosen channel that had entries after this stamp. It is infinity unless a group has this choice, or reads its only channel. */
   completeAfter(choice: ChannelChoice): number {
     let stamp = Number.POSITIVE_INFINITY;
-    for (const { isKept, hold } of this.backlogs)
-      if (isKept && isSameChoice(hold.choice, choice)) stamp = Math.min(stamp, Math.max(hold.from - 1, hold.lostUpTo));
+    const only = choice.isLiteral && choice.names.length === 1 ? choice.names[0]! : null;
+    const backlogs =
+      only === null ? [...this.backlogs].filter(({ hold }) => isSameChoice(hold.choice, choice)) : this.find(only);
+    for (const backlog of backlogs) {
+      const from = only === null ? backlog.hold.from : backlog.from(this.#slotOf(only));
+      if (backlog.isKept) stamp = Math.min(stamp, Math.max(from - 1, backlog.hold.lostUpTo));
+    }
     return stamp;
   }
 
