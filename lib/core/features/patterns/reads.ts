@@ -402,7 +402,7 @@ export class PatternReads {
     if (!needsRound && !stream.hasNews) return;
     const hasReadOfNow = places.length < reads.size;
     const wantsItems = hasReadOfNow || places.some((place) => !window?.hasAfter(place));
-    const isUrgent = wantsItems && stream.isCatchingUp;
+    const isUrgent = stream.isOpening || (wantsItems && stream.isCatchingUp);
     if (!isUrgent && this.#throttle(served)) return;
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     const slowest = places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window?.upTo ?? 0));
