@@ -6,9 +6,11 @@
 
 import { HalodError } from '../base/errors.js';
 import { warnUnheard } from '../reader/backlog.js';
-import type { Addressed, EndOption, KeyOption, Payload, PayloadOptions } from '../wire/channel-types.js';
+import type { Addressed, EndOption, KeyOption, Payload, PayloadOptions, Sent } from '../wire/channel-types.js';
 import { checkKeyOptions } from '../wire/client/key-fields.js';
 import type { PublishedResult, PublishOutcome } from '../wire/messages.js';
+import { checkChannel, checkUser } from '../wire/names.js';
+import { ChannelWriter, type WritableOptions, type WriterLink } from '../writer/channel-writer.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
 import {
   checkOptions,
@@ -20,7 +22,9 @@ import {
 } from './options.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
+import { headersOf } from './transports/transport.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
+import { WriterCalls } from './writer-calls.js';
 
 export interface OutgoingMessage extends PublishOptions {
   readonly channel: string;
@@ -46,6 +50,8 @@ const TABLE_TIMEOUT_MS = 3_000;
 export class Publisher {
   readonly #core: PublisherCore;
   readonly #runtime: Runtime;
+  readonly #urls: readonly string[];
+  readonly #writerCalls: WriterCalls;
 
   constructor(platform: Platform, urls: string | readonly string[], options: PublisherOptions = {}) {
     checkOptions(options, OPTION_NAMES);
@@ -54,7 +60,10 @@ export class Publisher {
     const load = () => loaderOf('websocket', platform, { apiKey })().catch(loaderOf('poll', platform, { apiKey }));
     const context = { apiKey, parseJson: platform.parseJson, clientAgeMs: startAgeClock() };
     this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnUnheard);
-    this.#core = new PublisherCore(connectionOptionsOf(urls, options), {
+    const connectionOptions = connectionOptionsOf(urls, options);
+    this.#urls = connectionOptions.urls;
+    this.#writerCalls = new WriterCalls(headersOf({ apiKey }));
+    this.#core = new PublisherCore(connectionOptions, {
       ...this.#runtime.ports,
       fetchTable: (url) => void this.#fetchTable(url, apiKey ?? this.#core.token.value),
       onRefused: (error) => {
@@ -125,6 +134,38 @@ export class Publisher {
     if (message.as !== undefined)
       item = { ...item, as: message.as, id: item.id ?? this.#runtime.ports.random.name(ID_BYTES) };
     this.#runtime.run((now) => this.#core.publish(item, done, now));
+  }
+
+  /**
+   * A stream whose chunks are messages in a channel. Closing it ends the channel. If the stream is aborted or this process dies,
+   * readers get an error. If a user stops the stream, it fails with `ended`. It needs `apiKey`.
+   * @throws HalodError `bad-channel`, `bad-request`
+   */
+  writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<Sent<C, 'output'>> {
+    checkChannel(channel);
+    checkOptions(options, ['as']);
+    return new WritableStream(new ChannelWriter(this.#linkTo(channel, checkUser(options.as ?? '') || undefined)));
+  }
+
+  #linkTo(channel: string, as: string | undefined): WriterLink {
+    const call = async (method: 'PUT' | 'DELETE'): Promise<void> => {
+      if (this.#core.isClosed) throw new HalodError('aborted', 'the publisher was closed');
+      await this.#writerCalls.call(method, channel, this.#urls.concat(this.ownerOf(channel) ?? []));
+    };
+    return {
+      append: (data) => {
+        // not with `publish`, because an invalid chunk has to throw before the next one is sent
+        let done!: (outcome: PublishOutcome) => void;
+        const answered = new Promise<PublishOutcome>((resolve) => (done = resolve));
+        this.send({ channel, data, as }, done);
+        return answered.then((outcome) => {
+          if ('error' in outcome) throw new HalodError(outcome.error.code, outcome.error.message);
+        });
+      },
+      end: (data, end) => this.publish(channel, data, { as, end }),
+      heartbeat: () => call('PUT'),
+      leave: () => call('DELETE'),
+    };
   }
 
   /** Unanswered publishes end with an error, so await them first. */

@@ -1,5 +1,7 @@
 /** The publisher in Node, Bun and Deno, which can also run workers. Pages do not load this. */
+
 import { Consumer } from '../reader/consumer.js';
+import type { ReceivedFrom } from '../wire/channel-types.js';
 import { type ConsumeOptions, GROUP_PREFIX, type GroupChannels, type WorkHandler } from '../wire/client/groups.js';
 import { HttpGroupLink } from './http-group-link.js';
 import { NODE } from './node-platform.js';
@@ -18,11 +20,11 @@ export class ServerPublisher extends Publisher {
     this.#headers = { 'content-type': 'application/json', ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
   }
 
-  /** Creates the group if it does not exist, and works for it until `close`. It needs the API key. `D` is the type of the data. */
-  consume<D = unknown>(
+  /** Creates the group if it does not exist, and works for it until `close`. It needs the API key. */
+  consume<D = unknown, const R extends GroupChannels = GroupChannels>(
     name: string,
-    reads: GroupChannels,
-    handler: WorkHandler<D>,
+    reads: R,
+    handler: WorkHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
     const link = new HttpGroupLink(name, this.#urls, () => this.ownerOf(GROUP_PREFIX + name), this.#headers);

@@ -68,6 +68,8 @@ export interface AboutMessage {
   readonly keep: boolean;
   /** Only if the key is to be removed when the user has gone. */
   readonly while?: 'connected';
+  /** Only if the client stops a stream. The data is then the reason, or null, and cannot be changed. */
+  readonly stop?: true;
 }
 
 /**

@@ -42,6 +42,8 @@ import { MemberSettings } from './settings/member-settings.js';
 import type { Sources } from './sources/sources.js';
 import { Stats } from './stats.js';
 import { Disk } from './store/disk.js';
+import { SilentWriters } from './streams/silent-writers.js';
+import { mayBeStopped } from './streams/writers.js';
 import { ClientBacklogs } from './transports/backlog.js';
 import { Departures } from './transports/departures.js';
 import { Pinger } from './transports/pinger.js';
@@ -88,6 +90,7 @@ export class Node extends AppCalls {
   readonly stats = new Stats();
   readonly #usage = new Usage(this.stats);
   readonly #trend = new Trend(this.stats, () => this.#context);
+  readonly #silentWriters = new SilentWriters(() => this.#context);
   readonly #createCore: CreateCore;
   readonly #random = new CryptoRandom();
   readonly #pinger = new Pinger(() => this.#core.slices);
@@ -304,6 +307,7 @@ export class Node extends AppCalls {
       this.#trend.start();
       this.#listeners.serve();
       this.#sources?.start();
+      this.#silentWriters.start();
     });
     this.#log('node', `${this.id} generation ${this.#identity.generation} at ${this.#url}`);
     const slowStart = setTimeout(() => {
@@ -447,7 +451,10 @@ export class Node extends AppCalls {
         return node.#sources;
       },
       ...this.#accessControl.contextParts(this.#identity),
-      publishChecks: new PublishChecks(() => this.#context),
+      publishChecks: new PublishChecks(
+        () => this.#context,
+        (channel) => mayBeStopped(this.#context, channel),
+      ),
       unreached: this.#unreached,
       options: this.options,
       url: this.#url,
@@ -530,6 +537,7 @@ export class Node extends AppCalls {
 
   async #stopNow(): Promise<void> {
     this.#sources?.stop();
+    this.#silentWriters.stop();
     this.groupService.stop();
     this.#trend.stop();
     this.#stopOnFailure(() => (this.#core as Core | undefined)?.stop());

@@ -33,6 +33,8 @@ export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden'> {
   readonly ageMs?: number;
   /** Sent as the fields `keep` and `end`. */
   readonly kind?: MessageKind;
+  /** Set by the node, never sent: the channel is a stream, so even a client may end it. */
+  readonly stopsStream?: true;
   /** Set by the node, never sent: why this message is invalid. The other messages of the frame are still published. */
   readonly error?: HalodError;
 }

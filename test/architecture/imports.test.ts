@@ -9,12 +9,13 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   base: [],
   wire: ['base'],
   reader: ['base', 'wire'],
+  writer: ['base'],
   config: ['base', 'wire'],
   core: ['base', 'wire'],
-  client: ['base', 'wire', 'reader'],
+  client: ['base', 'wire', 'reader', 'writer'],
   react: ['client', 'wire'],
   connectors: ['base', 'wire', 'config'],
-  node: ['base', 'wire', 'reader', 'core', 'config', 'connectors'],
+  node: ['base', 'wire', 'reader', 'writer', 'core', 'config', 'connectors'],
   // from the client only the type `Register`
   index: ['base', 'wire', 'reader', 'core', 'config', 'node', 'client'],
   // If an adapter needs something that the public API lacks, add it to that API.
@@ -122,7 +123,7 @@ test('parts of lib import only the packages allowed to them, and those that run 
     for (const { target } of await importsOf(file)) {
       if (target.startsWith('.')) continue;
       if (target.startsWith('node:')) {
-        if (['base', 'wire', 'reader', 'core'].includes(part)) wrong.push(`${file} imports ${target}`);
+        if (['base', 'wire', 'reader', 'writer', 'core'].includes(part)) wrong.push(`${file} imports ${target}`);
         continue;
       }
       const name = /^(?:@[^/]+\/)?[^/]+/.exec(target)![0];

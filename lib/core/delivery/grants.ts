@@ -87,7 +87,11 @@ export function senderOf({ as }: PublishItem, user: string, grants: Grants): str
   throw new HalodError('forbidden', `to publish on behalf of a user, this key needs the right publish:@${as}`);
 }
 
-/** Only an app may end a channel, because that closes it for everyone. @throws HalodError `forbidden` */
-export function checkMayEnd({ kind }: PublishItem, { isApp }: Grants): void {
-  if (isEnd(kind) && !isApp) throw new HalodError('forbidden', 'only an app, with the API key, may end a channel');
+/** An end closes the channel for everyone, so a client may only end a stream. @throws HalodError `forbidden` */
+export function checkMayEnd({ kind, stopsStream }: PublishItem, { isApp }: Grants): void {
+  if (isEnd(kind) && !isApp && !stopsStream)
+    throw new HalodError(
+      'forbidden',
+      'only an app, with the API key, may end a channel, unless a `writable` is writing it',
+    );
 }

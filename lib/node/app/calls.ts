@@ -43,16 +43,17 @@ import type {
   Presence,
   StartOptions,
 } from '../../wire/queries.js';
+import { ChannelWriter, type WritableOptions } from '../../writer/channel-writer.js';
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
 import { GroupService } from '../groups/group-service.js';
 import { Inspector } from '../inspection/inspector.js';
 import type { NodeContext } from '../node-context.js';
+import { AppWriterLink } from '../streams/app-link.js';
 import { AppPatternSubscription } from './pattern-subscription.js';
 import { ALL_MESSAGES, type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
 import { AppSubscription } from './subscription.js';
-import { ChannelWriter, type WritableOptions } from './writable.js';
 
 /** How long a call waits for the node to serve. */
 const START_WAIT_MS = 10_000;
@@ -157,13 +158,16 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /**
    * A stream whose chunks are messages in a channel. Closing it ends the channel: subscriptions end, and the channel accepts no
-   * messages until its history is gone. If the stream is aborted, readers get the reason as an error.
+   * messages until its history is gone. If the stream is aborted or this process dies, readers get an error. If a user stops
+   * the stream, it fails with `ended`.
    * @throws HalodError `bad-channel`, `bad-request`
    */
   writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<Sent<C, 'output'>> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
-    return new WritableStream(new ChannelWriter(() => this.#ready.then(() => this.context), channel, as));
+    return new WritableStream(
+      new ChannelWriter(new AppWriterLink(() => this.#ready.then(() => this.context), channel, as)),
+    );
   }
 
   /** @throws HalodError */
@@ -254,10 +258,10 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** Creates the group if it does not exist, and works for it until the worker or the node is closed. */
-  consume<D = unknown>(
+  consume<D = unknown, const R extends GroupChannels = GroupChannels>(
     name: string,
-    reads: GroupChannels,
-    handler: WorkHandler<D>,
+    reads: R,
+    handler: WorkHandler<ReceivedFrom<R, D>>,
     options: ConsumeOptions = {},
   ): Consumer {
     return this.groupService.consume(name, reads, handler, options, () => this.#ready);

@@ -2,6 +2,7 @@
  * Passes the messages of a frame or request to `authorize` and to the publish hook. However slow the app is, the client
  * gets an answer before it would retry. If it does retry a message at this node, the hook is not called again.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
@@ -11,6 +12,7 @@ import { publishForbidden } from '../../core/clients/access/refusal-reason.js';
 import type { ClientAccess } from '../../core/clients/access/revocations.js';
 import { accountOf, checkMayEnd, senderOf } from '../../core/delivery/grants.js';
 import { FairShares } from '../../core/runtime/memory/fair-shares.js';
+import { isEnd } from '../../wire/message-kind.js';
 import type { PublishItem } from '../../wire/messages.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import type { Authorizer } from './authorizer.js';
@@ -49,6 +51,7 @@ interface Batch {
 
 export class PublishChecks {
   readonly #context: () => CheckContext;
+  readonly #mayBeStopped: (channel: string) => Promise<boolean>;
   /**
    * The last message being checked, by user, channel and publisher session (or message id, without a session). It orders
    * the checks across batches, because over HTTP one session's messages come in several requests.
@@ -62,13 +65,15 @@ export class PublishChecks {
   readonly #remembered = new Map<string, Verdict>();
   readonly #rememberedBytes = new FairShares(REMEMBERED_BYTES_MAX);
 
-  constructor(context: () => CheckContext) {
+  constructor(context: () => CheckContext, mayBeStopped: (channel: string) => Promise<boolean>) {
+    this.#mayBeStopped = mayBeStopped;
     this.#context = context;
   }
 
   isNeeded(client: Client, items: readonly PublishItem[]): boolean {
     const { publishHook, core } = this.#context();
     if (publishHook.appliesTo(client)) return true;
+    if (!client.grants.isApp && items.some(({ kind }) => isEnd(kind))) return true;
     const appDecides = client.grants.decisions !== undefined;
     return appDecides && !items.every(({ channel }) => core.permissions.mayPublish(client, channel));
   }
@@ -118,6 +123,7 @@ export class PublishChecks {
     checkChannel(channel);
     if (item.id !== undefined) checkId(item.id);
     if (!core.permissions.mayPublish(client, channel)) await this.#authorize(batch, item);
+    if (isEnd(item.kind) && !client.grants.isApp) item = await this.#markIfStop(batch, item);
     checkMayEnd(item, client.grants);
     const user = senderOf(item, client.user, client.grants);
     const followsFailure = previous?.checked.error !== undefined && seq > (previous.sent.seq ?? seq);
@@ -135,6 +141,12 @@ export class PublishChecks {
     const checked = await publishHook.check(client, user, item).catch((error) => failBatchIfRetryable(batch, error));
     if (seq > 0) this.#remember(client, key + seq, { sent: item, checked });
     return checked;
+  }
+
+  /** @throws HalodError */
+  async #markIfStop(batch: Batch, end: PublishItem): Promise<PublishItem> {
+    const isStop = await this.#mayBeStopped(end.channel).catch((error) => failBatchIfRetryable(batch, error));
+    return isStop ? { ...end, stopsStream: true } : end;
   }
 
   /** @throws HalodError unless the app allows the channel */

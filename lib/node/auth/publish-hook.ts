@@ -75,8 +75,8 @@ export class PublishHook {
 
   /** Resolves with the message as it is to be stored. `user`: its sender as readers will see it. @throws HalodError */
   async check(sender: Sender, user: string, item: PublishItem): Promise<PublishItem> {
-    // `end: 'error'` (the kind `failure`) and `end: true` without data close the channel, and give readers no message to check
-    if (item.kind === 'failure' || (item.kind === 'end' && item.data === 'null')) return item;
+    // the app sees a client's stop, so that it can refuse it
+    if (onlyEnds(item) && !item.stopsStream) return item;
     const who = { user: item.as ?? sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
     return this.#ask(who, item).catch((error: unknown) => this.#acceptIfAlreadyStored(item, user, error));
   }
@@ -101,13 +101,21 @@ export class PublishHook {
       const data: unknown = typeof item.data === 'string' ? JSON.parse(item.data) : item.data;
       const keep = item.kind !== 'ephemeral';
       const isRemoval = key !== undefined && keep && data === null;
-      const validated = schema === undefined || isRemoval ? undefined : await validate(schema, data);
-      const about = { id, key, replaces, keep, ...(item.while !== undefined && { while: 'connected' as const }) };
+      const hasNoContent = isRemoval || onlyEnds(item);
+      const validated = schema === undefined || hasNoContent ? undefined : await validate(schema, data);
+      const about = {
+        id,
+        key,
+        replaces,
+        keep,
+        ...(item.while !== undefined && { while: 'connected' as const }),
+        ...(item.stopsStream && onlyEnds(item) && { stop: true as const }),
+      };
       const original = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
       const changed = await this.#onPublish?.(who, channel, validated === undefined ? original : validated, about);
       if (changed instanceof Error) throw changed;
-      // ignore the hook's result: storing it would set the key, although the client's `remove` succeeds
-      if (isRemoval) return undefined;
+      // ignore the hook's result: storing it would set the key although `remove` succeeds, or add a message to a stop
+      if (hasNoContent) return undefined;
       return changed === undefined ? validated : changed;
     };
     const decision = findReplacement().catch((error: unknown) => this.#throwForAppError(error));
@@ -163,6 +171,11 @@ export class PublishHook {
       throw error;
     }
   }
+}
+
+/** `end: 'error'` (the kind `failure`) and `end: true` without data close the channel, and give readers no message. */
+function onlyEnds({ kind, data }: PublishItem): boolean {
+  return kind === 'failure' || (kind === 'end' && data === 'null');
 }
 
 function unavailable(): NoAnswer {

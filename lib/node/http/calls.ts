@@ -260,6 +260,22 @@ const CALLS_BY_PATH = {
       gap: { ...FLAG, description: 'values may be missing, because the nodes that stored them are gone' },
     }),
   },
+  putWriter: {
+    method: 'PUT',
+    path: '/v1/writer',
+    summary: 'the heartbeat of an app that writes a stream; fails with `ended` once the stream was stopped',
+    query: ['channel'],
+    hasOneChannel: true,
+    answer: object({}),
+  },
+  deleteWriter: {
+    method: 'DELETE',
+    path: '/v1/writer',
+    summary: 'the writer of a stream is done, and sends no more heartbeats',
+    query: ['channel'],
+    hasOneChannel: true,
+    answer: object({}),
+  },
   deleteHistory: {
     method: 'DELETE',
     path: '/v1/history/{channel}',

@@ -5,6 +5,7 @@ import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { checkNames } from '../../base/nearest.js';
+import { publishForbidden } from '../../core/clients/access/refusal-reason.js';
 import { presenceCost, rateError } from '../../core/clients/session/request-costs.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
 import { HistoryMessage, historyJson, readPublishBody } from '../../wire/client/codec-json.js';
@@ -19,6 +20,7 @@ import type { NodeContext } from '../node-context.js';
 import { agedSince, allowReading, checkMayRead, passIntake, publishAs } from '../pipeline/requests.js';
 import { mustRefuseAsStale } from '../pipeline/stale.js';
 import type { SocketGateway } from '../sockets/gateway.js';
+import { recordHeartbeat, removeWriter } from '../streams/writers.js';
 import { sendBackup } from './backup.js';
 import { callGroups } from './group-calls.js';
 import { describeNode, describeUser } from './hello.js';
@@ -168,6 +170,13 @@ export async function remove(call: Call, context: NodeContext): Promise<void> {
     ? context.adminLog.track('delete-history', { channel }, socket, deletion)
     : context.adminLog.track('delete-message', { channel, id }, socket, deletion));
   chargeAndSend(call, () => JSON.stringify({ channel, id, copies }));
+}
+
+export async function writer(call: Call, context: NodeContext): Promise<void> {
+  const channel = channelFrom(call.rest, call.target.query);
+  if (!context.core.permissions.mayPublish(call.access, channel)) throw publishForbidden(call.access, channel);
+  await (call.request.method === 'PUT' ? recordHeartbeat : removeWriter)(context, channel);
+  chargeAndSend(call, () => '{}');
 }
 
 export async function presence(call: Call, context: NodeContext): Promise<void> {

@@ -21,6 +21,8 @@ const READERS: AllowedCallers = ['client', 'read'];
 
 export const ROUTES = {
   publish: { allow: ['client', 'publish'], handle: handlers.publish },
+  putWriter: { allow: ['publish'], handle: handlers.writer },
+  deleteWriter: { allow: ['publish'], handle: handlers.writer },
   subscribe: { allow: READERS, handle: handlers.stream },
   subscribeByBody: { allow: READERS, handle: handlers.stream },
   poll: { allow: READERS, handle: handlers.poll },

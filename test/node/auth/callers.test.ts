@@ -39,6 +39,8 @@ const ROOM = { channels: [{ channel: 'room:1' }] };
 
 const ROWS: Readonly<Record<CallName, Row>> = {
   publish: [['token', 'publish'], '/v1/publish', { channel: 'room:1', data: 1 }],
+  putWriter: [['publish'], '/v1/writer?channel=room:1'],
+  deleteWriter: [['publish'], '/v1/writer?channel=room:1'],
   subscribe: [READERS, '/v1/subscribe?channel=room:1'],
   subscribeByBody: [READERS, '/v1/subscribe', ROOM],
   poll: [READERS, '/v1/poll?channel=room:1&wait=0'],

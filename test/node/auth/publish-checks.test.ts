@@ -14,7 +14,10 @@ test('a failed message holds back the next one, even when the verdict on its fir
     publishHook: { appliesTo: () => false },
     now: () => 0,
   };
-  const checks = new PublishChecks(() => context as never);
+  const checks = new PublishChecks(
+    () => context as never,
+    async () => false,
+  );
   const atOnce = { run: (_: string, call: () => unknown) => call() } as Turns;
   const client = { user: 'ann', grants: ALL_GRANTS, firstConnectedAt: 0 };
   const message = { channel: 'room', data: '1', publisher: 'publisher' };

@@ -47,6 +47,8 @@ const REQUESTS: Partial<Record<CallName, { path: string; body?: unknown }>> = {
   pollByBody: { path: '/v1/poll', body: { channels: [{ channel: 'room', after: 'start' }], waitMs: 0 } },
   presence: { path: '/v1/presence/room' },
   locate: { path: '/v1/locate/room' },
+  putWriter: { path: '/v1/writer?channel=answer' },
+  deleteWriter: { path: '/v1/writer?channel=answer' },
   user: { path: '/v1/user' },
   cluster: { path: '/v1/cluster' },
   sources: { path: '/v1/sources' },

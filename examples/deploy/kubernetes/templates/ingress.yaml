@@ -13,7 +13,7 @@ spec:
       http:
         # Clients and apps need these paths. The others are for nodes and operators.
         paths:
-          {{- range list "ws" "subscribe" "poll" "publish" "history" "presence" "state" "socket" "groups" "user" }}
+          {{- range list "ws" "subscribe" "poll" "publish" "writer" "history" "presence" "state" "socket" "groups" "user" }}
           - path: /v1/{{ . }}
             pathType: Prefix
             backend: {service: {name: {{ $.Release.Name }}, port: {name: http}}}

@@ -1,0 +1,67 @@
+/** Connects a `writable` to the node in its own process. Chunks are numbered, so that several can be in flight and are still stored once and in order. */
+import { HalodError } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
+import type { WriterLink } from '../../writer/channel-writer.js';
+import { draftOf, publish, publishNumbered } from '../app/publish.js';
+import type { NodeContext } from '../node-context.js';
+import { recordHeartbeat, removeWriter } from './writers.js';
+
+const PUBLISHER_NAME_BYTES = 12;
+
+export class AppWriterLink implements WriterLink {
+  readonly #whenReady: () => Promise<NodeContext>;
+  readonly #channel: string;
+  readonly #as: string;
+  #context!: NodeContext;
+  #publisher = '';
+  #seq = 0;
+  #hasFailed = false;
+  /** The numbers of the chunks that have no answer yet. */
+  readonly #inFlight = new Set<number>();
+  #writtenAt: number | undefined;
+
+  /** `whenReady` resolves once the node serves. `as`: the user that readers see as the sender. */
+  constructor(whenReady: () => Promise<NodeContext>, channel: string, as: string) {
+    this.#whenReady = whenReady;
+    this.#channel = channel;
+    this.#as = as;
+  }
+
+  async ready(): Promise<void> {
+    this.#context = await this.#whenReady();
+  }
+
+  append(chunk: unknown): Promise<unknown> {
+    // an invalid chunk throws before it gets a number, for which later chunks would wait in vain
+    const draft = draftOf(this.#channel, chunk, { as: this.#as });
+    const now = this.#context.now();
+    // after a long pause the owner may have dropped the numbering, so it begins again under a new publisher name
+    if (
+      this.#writtenAt === undefined ||
+      (this.#inFlight.size === 0 && now - this.#writtenAt > TIMEOUTS.publisherIdleMs)
+    ) {
+      this.#publisher = this.#context.random.name(PUBLISHER_NAME_BYTES);
+      this.#seq = 0;
+    }
+    this.#writtenAt = now;
+    const seq = ++this.#seq;
+    this.#inFlight.add(seq);
+    const isOldest = (): boolean => this.#hasFailed || !this.#inFlight.has(seq - 1);
+    const stored = publishNumbered(this.#context, { ...draft, publisher: this.#publisher, seq }, isOldest);
+    stored.catch(() => (this.#hasFailed = true));
+    return stored.finally(() => this.#inFlight.delete(seq));
+  }
+
+  end(data: string | null, end: true | 'error'): Promise<unknown> {
+    return publish(this.#context, draftOf(this.#channel, data, { as: this.#as, end }));
+  }
+
+  async heartbeat(): Promise<void> {
+    if (this.#context.core.state === 'left') throw new HalodError('aborted', 'the node was closed');
+    await recordHeartbeat(this.#context, this.#channel);
+  }
+
+  leave(): Promise<void> {
+    return removeWriter(this.#context, this.#channel);
+  }
+}

@@ -1,0 +1,82 @@
+/** Ends each channel whose writer has died, so that its readers do not wait for ever. A node watches the lists of writers that it owns. */
+import { HalodError } from '../../base/errors.js';
+import { draftOf } from '../app/publish.js';
+import { append } from '../core-queries.js';
+import type { NodeContext } from '../node-context.js';
+import { newestMessage, removeWriter, WRITER_LISTS } from './writers.js';
+
+const CHECK_MS = 1_000;
+/**
+ * A writer counts as dead after this many checks in a row without a heartbeat. Counting checks instead of time means that a writer
+ * is not blamed for a stall of this node, a step of its clock, or a time in which the cluster could not store heartbeats.
+ */
+const SILENT_CHECKS_MAX = 8;
+const REASON = 'the writer of this stream has died, or cannot reach the nodes';
+
+interface Silence {
+  /** The version of the writer's last heartbeat. */
+  readonly version: string;
+  checks: number;
+  isBeingEnded: boolean;
+}
+
+export class SilentWriters {
+  readonly #context: () => NodeContext;
+  /** By the written channel. */
+  #silences = new Map<string, Silence>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(context: () => NodeContext) {
+    this.#context = context;
+  }
+
+  start(): void {
+    this.#timer ??= setInterval(() => this.#check(), CHECK_MS).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  #check(): void {
+    const { core, now } = this.#context();
+    const { channels } = core;
+    const previous = this.#silences;
+    this.#silences = new Map();
+    if (!channels.store.keys.wasUsed || channels.copies.refusesPublishes || !channels.health.lease.isValid(now()))
+      return;
+    for (const list of WRITER_LISTS) {
+      const keys = channels.store.keys.of(list);
+      if (!keys?.count || !channels.isReadable(list)) continue;
+      for (const { key: channel, version, length } of keys.allNewest()) {
+        const isRemoved = length === 0;
+        if (isRemoved) continue;
+        const known = previous.get(channel);
+        const silence = known?.version === version ? known : { version, checks: 0, isBeingEnded: false };
+        this.#silences.set(channel, silence);
+        silence.checks++;
+        if (silence.checks > SILENT_CHECKS_MAX && !silence.isBeingEnded) void this.#end(channel, silence);
+      }
+    }
+  }
+
+  /** If it fails, the next check tries again. */
+  async #end(channel: string, silence: Silence): Promise<void> {
+    const context = this.#context();
+    const { core, now } = context;
+    silence.isBeingEnded = true;
+    try {
+      // a publisher's chunks and heartbeats take different connections, and either shows that it lives
+      const newest = await newestMessage(context, channel);
+      const isWriting =
+        newest !== undefined && Math.abs(core.clock.at(now()) - newest.time) < SILENT_CHECKS_MAX * CHECK_MS;
+      if (isWriting || this.#silences.get(channel) !== silence) return;
+      const result = await append(context, draftOf(channel, REASON, { end: 'error', id: core.newId() }), now());
+      if (result.ok || !new HalodError(result.code, result.message).retry) await removeWriter(context, channel);
+    } catch (error) {
+      if (!(error instanceof HalodError)) context.boundary.handleError(error);
+    } finally {
+      silence.isBeingEnded = false;
+    }
+  }
+}

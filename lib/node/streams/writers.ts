@@ -1,0 +1,58 @@
+/**
+ * The list of channels that a `writable` is writing. Clients may end these channels, and the nodes end one whose writer has died.
+ *
+ * The list is kept as keys of internal channels, so it has their copies and their failover. A key is the name of a written channel,
+ * and each heartbeat of the writer sets it again. The written channel itself gets nothing but its chunks and its end.
+ */
+import { plainError } from '../../base/error-meanings.js';
+import { HalodError } from '../../base/errors.js';
+import type { Entry } from '../../wire/entry/entry.js';
+import { isEnd } from '../../wire/message-kind.js';
+import { SOURCE_PREFIX } from '../../wire/names.js';
+import { historyPlace } from '../../wire/position/after.js';
+import { slotOf } from '../../wire/slot.js';
+import { append, type CoreAccess, readHistory, readState } from '../core-queries.js';
+
+/** The channels that keep the list. There are many, to spread the heartbeats over the nodes. All nodes must agree on them. */
+export const WRITER_LISTS: readonly string[] = Array.from({ length: 64 }, (_, i) => `${SOURCE_PREFIX}writers:${i}`);
+
+/** @throws HalodError `ended` if the channel has ended, which is how an idle writer learns that it was stopped */
+export async function recordHeartbeat(context: CoreAccess, channel: string): Promise<void> {
+  const [newest] = await Promise.all([newestMessage(context, channel), setKey(context, channel, 'true')]);
+  if (isEnd(newest?.kind)) throw plainError('ended');
+}
+
+/** @throws HalodError */
+export function removeWriter(context: CoreAccess, channel: string): Promise<void> {
+  return setKey(context, channel, 'null');
+}
+
+/** True also if the channel has ended. Its owner then answers, and recognises the retry of a stop that has worked. @throws HalodError */
+export async function mayBeStopped(context: CoreAccess, channel: string): Promise<boolean> {
+  const { entries } = await readState(context, listOf(channel));
+  return entries.some(({ key }) => key === channel) || isEnd((await newestMessage(context, channel))?.kind);
+}
+
+/** @throws HalodError */
+export async function newestMessage(context: CoreAccess, channel: string): Promise<Entry | undefined> {
+  return (await readHistory(context, channel, historyPlace({}), 1)).entries.at(-1);
+}
+
+function listOf(channel: string): string {
+  return WRITER_LISTS[slotOf(channel, WRITER_LISTS.length)]!;
+}
+
+/** Makes one attempt, because the next heartbeat is the retry. */
+async function setKey(context: CoreAccess, key: string, data: string): Promise<void> {
+  const message = {
+    channel: listOf(key),
+    key,
+    data,
+    user: '',
+    explicitId: context.core.newId(),
+    publisher: '',
+    seq: 0,
+  };
+  const result = await append(context, message, context.now());
+  if (!result.ok) throw new HalodError(result.code, result.message);
+}
