@@ -1,53 +1,45 @@
 /** What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of those components is mounted. */
-import type { Client } from '../client/index.js';
-
-export interface ViewStatus {
-  /** `closed`: nothing more follows, because the channel has ended or because of `error`, such as missing access. */
-  readonly status: 'connecting' | 'connected' | 'closed';
-  readonly error?: Error;
-}
-
-/** What a view needs of a subscription to a channel or to a pattern. */
-interface ViewedSubscription {
-  readonly position: string | undefined;
-  on(event: 'error', listener: (error: Error) => void): this;
-  on(event: 'close', listener: () => void): this;
-  close(): void;
-}
+import { type Client, HalodError } from 'halod/client';
+import { Batch } from './batch.js';
+import { NO_CHANNEL, STARTING, type ViewedSubscription, type ViewStatus, watchStatus } from './status.js';
 
 export interface ViewSource {
-  /** A channel's name, or a pattern's `match`. */
-  readonly channel: string;
+  /** A channel's name, or a pattern's `match`. With null, the view stays empty, and does not connect. */
+  readonly channel: string | null;
   client(): Client;
   onShownChange(isShown: boolean): void;
 }
 
-export abstract class View<Shown extends ViewStatus> {
-  /** The view before anything has arrived, which is also what a server renders. */
-  abstract readonly initial: Shown;
+export abstract class View<Shown> {
   protected readonly source: ViewSource;
+  protected readonly batch = new Batch(() => this.#render());
   readonly #listeners = new Set<() => void>();
+  #status: ViewStatus;
+  #initial: Shown | undefined;
   #shown: Shown | undefined;
   #subscription: ViewedSubscription | undefined;
   /** Where to continue when the channel is shown again. */
   #position: string | undefined;
-  #isRenderDue = false;
 
   constructor(source: ViewSource) {
     this.source = source;
+    this.#status = source.channel === null ? NO_CHANNEL : STARTING;
   }
 
   /** `after` is undefined the first time. */
   protected abstract subscribe(after: string | undefined): ViewedSubscription;
-  /** Calls `set` with everything that has arrived. */
-  protected abstract render(): void;
+  /** The hook's result, with everything that has arrived. Fields that have not changed keep their identity. */
+  protected abstract show(status: ViewStatus): Shown;
 
-  readonly snapshot = (): Shown => this.#shown ?? this.initial;
+  /** The view before anything has arrived, which is also what a server renders. React asks for it before it listens. */
+  readonly initial = (): Shown => (this.#initial ??= this.show(this.#status));
+
+  readonly snapshot = (): Shown => this.#shown ?? this.initial();
 
   readonly listen = (listener: () => void): (() => void) => {
     this.#listeners.add(listener);
     this.source.onShownChange(true);
-    if (this.#subscription === undefined) this.#open();
+    if (this.#subscription === undefined && this.source.channel !== null) this.#open();
     return () => {
       this.#listeners.delete(listener);
       // not immediately, because StrictMode and hot reload unmount and mount again in the same turn
@@ -57,41 +49,31 @@ export abstract class View<Shown extends ViewStatus> {
     };
   };
 
-  /** Renders all changes of one turn together. */
-  protected renderSoon(): void {
-    if (this.#isRenderDue) return;
-    this.#isRenderDue = true;
-    queueMicrotask(() => {
-      this.#isRenderDue = false;
-      this.render();
-    });
+  /** @throws HalodError `bad-channel` */
+  protected get channel(): string {
+    if (this.source.channel === null) throw new HalodError('bad-channel', 'the channel of this hook is null');
+    return this.source.channel;
   }
 
-  protected set(change: Partial<Shown> | Partial<ViewStatus>): void {
-    this.#shown = { ...this.snapshot(), ...change };
+  protected setStatus(status: ViewStatus): void {
+    if (status.status === this.#status.status && status.reason === this.#status.reason) return;
+    this.#status = status;
+    this.batch.renderSoon();
+  }
+
+  #render(): void {
+    this.#shown = this.show(this.#status);
     for (const listener of this.#listeners) listener();
   }
 
   #open(): void {
-    const client = this.source.client();
     const subscription = this.subscribe(this.#position);
     this.#subscription = subscription;
     // `<Activity>` can show a component again, which then still has its previous view
-    if (this.#shown) {
-      const { error: _, ...shown } = this.#shown;
-      this.#shown = shown as Shown;
-      this.set({ status: 'connecting' });
-    }
-    const onState = (): void => {
-      if (client.state.state === 'connecting') this.set({ status: 'connecting' });
-    };
-    client.on('state', onState);
-    subscription
-      .on('error', (error) => this.set({ error }))
-      .on('close', () => {
-        client.off('state', onState);
-        if (this.#subscription === subscription) this.set({ status: 'closed' });
-      });
+    this.setStatus(STARTING);
+    watchStatus(this.source.client(), subscription, (status) => {
+      if (this.#subscription === subscription) this.setStatus(status);
+    });
   }
 
   #close(): void {

@@ -3,7 +3,8 @@ import { withEdit } from '../client/edits.js';
 import type { Client, Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
 import type { OwnPublishOptions } from '../client/options.js';
 import { MessageList } from './message-list.js';
-import { View, type ViewSource, type ViewStatus } from './view.js';
+import { CONNECTED, type ViewStatus } from './status.js';
+import { View, type ViewSource } from './view.js';
 
 /** Maximum length of the list. Above it the oldest messages are removed; `loadOlder` can load them again. */
 const MESSAGES_MAX = 10_000;
@@ -20,7 +21,7 @@ export interface ShownMessage<T = unknown> extends Message<T> {
   readonly pending?: true;
 }
 
-export interface ChannelView<T = unknown> extends ViewStatus {
+export interface ChannelView<T = unknown, Input = T> extends ViewStatus {
   /**
    * In the channel's order, the newest last, each with its newest data, and then the pending ones. Messages with a key are for
    * `useChannelState`, and those with `keep: false` for `useMessages`.
@@ -29,15 +30,13 @@ export interface ChannelView<T = unknown> extends ViewStatus {
   /** Messages are missing from the list, because the nodes no longer had them when this client came back. */
   readonly gap?: true;
   /** Shows the message at once. Resolves once enough nodes have stored it; if it rejects, the message leaves the list. */
-  readonly publish: (data: T, options?: PublishOptions) => Promise<PublishedResult>;
+  readonly publish: (data: Input, options?: PublishOptions) => Promise<PublishedResult>;
   /** Adds older messages at the front. Resolves with false once there are no more. */
   readonly loadOlder: (limit?: number) => Promise<boolean>;
 }
 
 export class ViewedChannel extends View<ChannelView> {
-  readonly initial: ChannelView = {
-    messages: [],
-    status: 'connecting',
+  readonly #actions: Pick<ChannelView, 'publish' | 'loadOlder'> = {
     publish: (data, options) => this.#publish(data, options),
     loadOlder: (limit = 50) => {
       this.#loading ??= this.#loadOlder(limit).finally(() => {
@@ -48,6 +47,9 @@ export class ViewedChannel extends View<ChannelView> {
     },
   };
   readonly #options: ViewOptions;
+  /** The list that components have; undefined if it is outdated. */
+  #messages: readonly ShownMessage[] | undefined;
+  #hasGap = false;
   readonly #stored = new MessageList();
   /** By id, in the order in which they were published. */
   readonly #pending = new Map<string, ShownMessage>();
@@ -71,16 +73,19 @@ export class ViewedChannel extends View<ChannelView> {
   protected subscribe(after: string | undefined): Subscription {
     const client = this.source.client();
     this.#client = client;
-    const onPending = (): void => this.renderSoon();
+    const onPending = (): void => this.#onChange();
     client.on('pending', onPending);
     if (client.pending.length > 0) onPending();
     return client
-      .subscribe(this.source.channel, after === undefined ? this.#options : { after })
+      .subscribe(this.channel, after === undefined ? this.#options : { after })
       .on('message', (message) => this.#onMessage(message))
       .on('edited', (edit) => this.#onEdited(edit))
       .on('deleted', ({ id }) => this.#onDeleted(id))
-      .on('subscribed', () => this.set({ status: 'connected' }))
-      .on('gap', () => this.set({ gap: true }))
+      .on('subscribed', () => this.setStatus(CONNECTED))
+      .on('gap', () => {
+        this.#hasGap = true;
+        this.batch.renderSoon();
+      })
       .on('close', () => client.off('pending', onPending));
   }
 
@@ -90,12 +95,12 @@ export class ViewedChannel extends View<ChannelView> {
     const belongsInList = keep !== false && echo !== false && !key && !replaces && !end;
     const { user } = client;
     const isAlreadyListed = options.id !== undefined && (this.#pending.has(id) || this.#stored.has({ id, user }));
-    if (!belongsInList || isAlreadyListed) return client.publish(this.source.channel, data, options);
-    const message = { id, channel: this.source.channel, data, position: '', time: Date.now(), ...(user && { user }) };
+    if (!belongsInList || isAlreadyListed) return client.publish(this.channel, data, options);
+    const message = { id, channel: this.channel, data, position: '', time: Date.now(), ...(user && { user }) };
     this.#pending.set(id, { ...message, pending: true });
-    this.render();
+    this.#onOwnChange();
     try {
-      const result = await client.publish(this.source.channel, data, { ...options, ownId: id } as OwnPublishOptions);
+      const result = await client.publish(this.channel, data, { ...options, ownId: id } as OwnPublishOptions);
       if (this.#pending.has(id)) {
         // the client may only have learnt its user since
         const stored = { ...message, ...(client.user && { user: client.user }), position: result.position };
@@ -104,7 +109,7 @@ export class ViewedChannel extends View<ChannelView> {
       }
       return result;
     } finally {
-      if (this.#pending.delete(id)) this.render();
+      if (this.#pending.delete(id)) this.#onOwnChange();
     }
   }
 
@@ -118,13 +123,13 @@ export class ViewedChannel extends View<ChannelView> {
     if (this.#appendedEarly.delete(identity)) this.#stored.delete(id, (other) => other.user === user);
     this.#stored.push(message);
     if (this.#stored.trim(MESSAGES_MAX)) this.#olderThan = undefined;
-    this.renderSoon();
+    this.#onChange();
   }
 
   #onEdited(edit: Message): void {
     if (this.#loading) this.#recentEdits.push(edit);
     this.#stored.edit(edit);
-    this.renderSoon();
+    this.#onChange();
   }
 
   /** `id` is null if all messages so far were deleted. */
@@ -137,37 +142,53 @@ export class ViewedChannel extends View<ChannelView> {
       this.#stored.delete(id);
       this.#pending.delete(id);
     }
-    this.renderSoon();
+    this.#onChange();
   }
 
-  protected render(): void {
+  #onChange(): void {
+    this.#messages = undefined;
+    this.batch.renderSoon();
+  }
+
+  /** What the user has done is shown at once. */
+  #onOwnChange(): void {
+    this.#messages = undefined;
+    this.batch.renderNow();
+  }
+
+  protected show(status: ViewStatus): ChannelView {
+    this.#messages ??= this.#list();
+    return { messages: this.#messages, ...(this.#hasGap && { gap: true }), ...status, ...this.#actions };
+  }
+
+  #list(): ShownMessage[] {
     const { pending = [], user } = this.#client ?? {};
     const shown = new Map<string, ShownMessage>();
     // the outbox comes first, because it also has what earlier pages and other tabs wrote
     for (const { key, replaces, end, ...message } of pending) {
-      const belongsInList = message.channel === this.source.channel && !key && !replaces && !end;
+      const belongsInList = message.channel === this.channel && !key && !replaces && !end;
       if (!belongsInList || this.#stored.has({ user, ...message })) continue;
       shown.set(message.id, { ...message, position: '', pending: true });
     }
     for (const [id, message] of this.#pending) shown.set(id, message);
-    this.set({ messages: this.#stored.messages.concat([...shown.values()]) });
+    return this.#stored.messages.concat([...shown.values()]);
   }
 
   async #loadOlder(limit: number): Promise<boolean> {
     const before = this.#olderThan ?? this.#stored.messages[0]?.position;
     const client = this.source.client();
-    const { messages } = await client.history(this.source.channel, { before, limit });
+    const { messages } = await client.history(this.channel, { before, limit });
     const isPending = ({ user, id }: Message): boolean => user === client.user && this.#pending.has(id);
     const older = messages.filter((m) => m.key === undefined && !this.#stored.has(m) && !isPending(m));
     if (before === undefined) this.#preloaded = new Set(older.map(identityOf));
     this.#olderThan = messages[0]?.position ?? this.#olderThan;
     this.#stored.prepend(older.map((message) => this.#recentEdits.reduce(withEdit, message)));
-    this.render();
+    this.#onOwnChange();
     if (messages.length === limit) return true;
     // with large messages a node returns fewer than `limit`
     const oldest = messages[0]?.position;
     if (oldest === undefined) return false;
-    const rest = await client.history(this.source.channel, { before: oldest, limit: 1 });
+    const rest = await client.history(this.channel, { before: oldest, limit: 1 });
     return rest.messages.length > 0;
   }
 }

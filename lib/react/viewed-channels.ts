@@ -1,12 +1,14 @@
 /** The client of a `HalodProvider`, and the channels that its components show. */
 import type { Client } from '../client/index.js';
-import type { View, ViewSource, ViewStatus } from './view.js';
+import type { View, ViewSource } from './view.js';
 
 export class ViewedChannels {
   /** undefined if the app passed a client, which only the app closes. */
   readonly #connect: (() => Client) | undefined;
-  readonly #views = new Map<string, View<ViewStatus>>();
+  readonly #views = new Map<string, View<unknown>>();
   #client: Client | undefined;
+  /** What `useClient` returns. */
+  readonly forComponents: Client;
   /** 1 while the provider is mounted. */
   #mounts = 0;
 
@@ -14,6 +16,7 @@ export class ViewedChannels {
   constructor(client: Client | (() => Client)) {
     if (typeof client === 'function') this.#connect = client;
     else this.#client = client;
+    this.forComponents = this.#client ?? lazyClient(this.client);
   }
 
   readonly client = (): Client => {
@@ -22,7 +25,7 @@ export class ViewedChannels {
   };
 
   /** Components that ask with the same `request` share a view. */
-  view<V extends View<ViewStatus>>(request: [channel: string, ...unknown[]], create: (source: ViewSource) => V): V {
+  view<V extends View<unknown>>(request: [channel: string | null, ...unknown[]], create: (source: ViewSource) => V): V {
     const key = JSON.stringify(request);
     const onShownChange = (isShown: boolean): void => {
       if (isShown) this.#views.set(key, view);
@@ -49,4 +52,14 @@ export class ViewedChannels {
       });
     };
   }
+}
+
+/** Connects only when it is used, because a render may happen on a server, or be discarded without a cleanup. */
+function lazyClient(client: () => Client): Client {
+  return new Proxy({} as Client, {
+    get(_, name) {
+      const member: unknown = Reflect.get(client(), name);
+      return typeof member === 'function' ? member.bind(client()) : member;
+    },
+  });
 }

@@ -1,6 +1,7 @@
 /** The keys of all channels that match a pattern, shared by all components that show them. */
 import type { PatternSubscription } from '../client/index.js';
-import { ignore, View, type ViewStatus } from './view.js';
+import { CONNECTED, type ViewStatus } from './status.js';
+import { ignore, View } from './view.js';
 
 export interface PatternStateView<V = unknown> extends ViewStatus {
   /** By channel, the newest value of each key. After a change, this map and those of the changed channels are new ones. */
@@ -8,11 +9,11 @@ export interface PatternStateView<V = unknown> extends ViewStatus {
 }
 
 export class ViewedPatternState extends View<PatternStateView> {
-  readonly initial: PatternStateView = { state: new Map(), status: 'connecting' };
+  #state: PatternStateView['state'] = new Map();
 
   protected subscribe(): PatternSubscription {
-    const subscription = this.source.client().subscribe({ match: this.source.channel }, { state: true });
-    let shown = this.initial.state;
+    const subscription = this.source.client().subscribe({ match: this.channel }, { state: true });
+    let shown: PatternStateView['state'] = new Map();
     return subscription
       .on('state', (values) => {
         const state = new Map(shown);
@@ -21,13 +22,15 @@ export class ViewedPatternState extends View<PatternStateView> {
           else state.delete(channel);
         }
         shown = state;
-        this.set({ state });
+        this.#state = state;
+        this.batch.renderSoon();
       })
-      .on('subscribed', () => this.set({ status: 'connected' }))
+      .on('subscribed', () => this.setStatus(CONNECTED))
       .on('gap', ignore)
       .on('message', ignore);
   }
 
-  /** Never called, because a pattern's changes already come in batches. */
-  protected render(): void {}
+  protected show(status: ViewStatus): PatternStateView {
+    return { state: this.#state, ...status };
+  }
 }

@@ -1,0 +1,47 @@
+/** Whether a hook is connected, and if not, why. */
+import type { Client } from '../client/index.js';
+
+export interface ViewStatus {
+  /** `closed`: nothing more follows, because the channel has ended or because of `error`, such as missing access. */
+  readonly status: 'connecting' | 'connected' | 'closed';
+  /** Why the hook is not connected, in words for a developer. */
+  readonly reason?: string;
+  readonly error?: Error;
+}
+
+/** What the hooks need of a subscription to a channel or to a pattern. */
+export interface ViewedSubscription {
+  readonly position: string | undefined;
+  on(event: 'error', listener: (error: Error) => void): this;
+  on(event: 'close', listener: () => void): this;
+  close(): void;
+}
+
+export const CONNECTED: ViewStatus = { status: 'connected' };
+export const STARTING: ViewStatus = { status: 'connecting', reason: 'starting' };
+export const NO_CHANNEL: ViewStatus = { status: 'connecting', reason: 'the channel is null' };
+
+/** Reports each status but `connected`, which depends on what the hook has to load. */
+export function watchStatus(
+  client: Client,
+  subscription: ViewedSubscription,
+  report: (status: ViewStatus) => void,
+): void {
+  let error: Error | undefined;
+  const onState = (): void => {
+    const { state, reason } = client.state;
+    if (state === 'connecting') report({ status: 'connecting', reason });
+  };
+  onState();
+  client.on('state', onState);
+  subscription
+    .on('error', (failure) => (error = failure))
+    .on('close', () => {
+      client.off('state', onState);
+      if (error) return report({ status: 'closed', reason: error.message, error });
+      report({
+        status: 'closed',
+        reason: client.state.state === 'closed' ? client.state.reason : 'the channel has ended',
+      });
+    });
+}

@@ -1,0 +1,98 @@
+/** The text of a channel that a `writable` writes, shared by all components that show it. */
+import type { HalodError, Message, Subscription } from '../client/index.js';
+import { MessageList } from './message-list.js';
+import { CONNECTED, type ViewStatus } from './status.js';
+import { View } from './view.js';
+
+export interface StreamView extends Omit<ViewStatus, 'status'> {
+  /** All chunks so far. Bytes are read as UTF-8, and other data becomes a line of JSON. */
+  readonly text: string;
+  /** `streaming` includes the wait for the first chunk. `failed` comes with `error`: the writer has failed or died, or access is refused. */
+  readonly status: 'connecting' | 'streaming' | 'done' | 'stopped' | 'failed';
+  /** A part of the text is missing, because the channel's history is too short for it. */
+  readonly gap?: true;
+  /** Ends the stream for its writer and all readers. The user must be allowed to publish to the channel. */
+  readonly stop: () => Promise<void>;
+}
+
+/** A stop is an end with this error. */
+const STOPPED = 'stopped';
+
+export class ViewedStream extends View<StreamView> {
+  #chunks = new MessageList();
+  #decoder: TextDecoder | undefined;
+  #text = '';
+  #hasGap = false;
+  #hasEnded = false;
+  /** Resolves at the first chunk, or when the subscription closes. Undefined after that. */
+  #untilBegun: Promise<void> | undefined;
+
+  /** Always from the start, because a subscription that resumes after the end would not learn how the stream ended. */
+  protected subscribe(): Subscription {
+    const client = this.source.client();
+    const subscription = client.subscribe(this.channel, { after: 'start' });
+    this.#chunks = new MessageList();
+    this.#joinChunks();
+    this.#untilBegun = new Promise((resolve) => {
+      const onBegun = (): void => {
+        this.#untilBegun = undefined;
+        resolve();
+      };
+      subscription.once('message', onBegun).once('close', onBegun);
+    });
+    const change = (apply: () => void): void => {
+      apply();
+      this.#joinChunks();
+      this.batch.renderSoon();
+    };
+    return subscription
+      .on('message', (message) => this.#onMessage(message))
+      .on('edited', (edit) => change(() => this.#chunks.edit(edit)))
+      .on('deleted', ({ id }) => change(() => (id === null ? this.#chunks.trim(0) : this.#chunks.delete(id))))
+      .on('gap', () => change(() => (this.#hasGap = true)))
+      .on('subscribed', () => this.setStatus(CONNECTED))
+      .on('close', () => (this.#hasEnded = client.state.state !== 'closed'));
+  }
+
+  protected show({ status, ...why }: ViewStatus): StreamView {
+    const shown = { text: this.#text, stop: this.#stop, ...(this.#hasGap && { gap: true as const }) };
+    if (status !== 'closed') return { ...shown, ...why, status: status === 'connected' ? 'streaming' : status };
+    if (why.error?.message === STOPPED) return { ...shown, status: 'stopped' };
+    if (this.#hasEnded && !why.error) return { ...shown, status: 'done' };
+    return { ...shown, error: new Error(why.reason), ...why, status: 'failed' };
+  }
+
+  readonly #stop = async (): Promise<void> => {
+    const { channel } = this;
+    const client = this.source.client();
+    const untilBegun = this.#untilBegun;
+    const publishStop = (): Promise<unknown> =>
+      client.publish(channel, STOPPED, { end: 'error' }).catch((error: HalodError) => {
+        if (error.code !== 'ended') throw error;
+      });
+    // until its writer has begun, the channel is no stream, and the nodes refuse a stop
+    await publishStop().catch((error: HalodError) => {
+      if (error.code !== 'forbidden' || !untilBegun) throw error;
+      return untilBegun.then(publishStop);
+    });
+  };
+
+  #onMessage(message: Message): void {
+    if (message.keep === false || message.key !== undefined) return;
+    this.#chunks.push(message);
+    this.#text += this.#textOf(message);
+    this.batch.renderSoon();
+  }
+
+  #joinChunks(): void {
+    this.#decoder = undefined;
+    this.#text = this.#chunks.messages.map((message) => this.#textOf(message)).join('');
+  }
+
+  #textOf({ data }: Message): string {
+    if (typeof data === 'string') return data;
+    if (!ArrayBuffer.isView(data)) return `${JSON.stringify(data)}\n`;
+    this.#decoder ??= new TextDecoder();
+    return this.#decoder.decode(data, { stream: true });
+  }
+}
