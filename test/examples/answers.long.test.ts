@@ -1,52 +1,91 @@
-/** examples/answers, with a language model that answers from a script. */
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import test, { type ExecutionContext } from 'ava';
-import { type Client, connect } from '../../lib/client/index.js';
-import type { Node } from '../../lib/index.js';
-import { ROOT } from '../architecture/sources.js';
+/** examples/answers in a browser, with its real processes. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import type { ExecutionContext } from 'ava';
+import type { Browser, Page } from 'playwright-core';
+import { launch } from '../console/chromium.js';
+import { testWithChromium } from '../needs.js';
 import { within } from '../node/running.js';
+import { type Instance, KEY, startInstances } from './instances.js';
 
-type Model = Record<string, unknown>;
+const WORKER = fileURLToPath(new URL('../../examples/answers/worker.js', import.meta.url));
 
-const example = (file: string) => import(pathToFileURL(join(ROOT, 'examples/answers', file)).href);
-const { startAnswers }: { startAnswers(model: Model, port: number): Promise<Node> } = await example('answers.js');
-const { scriptedModel }: { scriptedModel(words: string[], delayMs: number): Model } = await example('script.js');
-
-const WORDS = Array.from({ length: 400 }, (_, i) => `word ${i}. `);
-
-async function ask(t: ExecutionContext, model: Model): Promise<{ newClient(): Client; channel: string }> {
-  const node = await startAnswers(model, 0);
-  t.teardown(() => node.close({ drain: false }));
-  const response = await fetch(new URL('/', node.url), { method: 'POST', body: 'Why?' });
-  const newClient = (): Client => {
-    const client = connect(node.url);
-    t.teardown(() => client.close());
-    return client;
-  };
-  return { newClient, channel: await response.text() };
+async function startWorker(t: ExecutionContext, instances: readonly Instance[]): Promise<ChildProcess> {
+  const urls = instances.map(({ port }) => `http://127.0.0.1:${port}/halod`);
+  const child = spawn(process.execPath, [WORKER, ...urls], {
+    env: { HALOD_API_KEY: KEY },
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  t.teardown(() => child.kill('SIGKILL'));
+  await within(once(child.stdout, 'data'), 'the worker');
+  return child;
 }
 
-test('a page that is reloaded during an answer gets all of it, and learns that it is complete', async (t) => {
-  const { newClient, channel } = await ask(t, scriptedModel(WORDS, 1));
-  const read = async (limit: number) => {
-    let text = '';
-    for await (const { data } of newClient().subscribe(channel, { after: 'start' })) {
-      text += data;
-      if (text.length > limit) break;
-    }
-    return text;
-  };
-  const beginning = await within(read(1_000), 'the beginning of the answer');
-  t.true(beginning.length < WORDS.join('').length);
-  t.is(await within(read(Number.POSITIVE_INFINITY), 'the whole answer'), WORDS.join(''));
-});
+/** Each page has cookies of its own, like another device. */
+async function login(browser: Browser, { port }: Instance, user: string): Promise<Page> {
+  const page = await browser.newPage();
+  page.setDefaultTimeout(60_000);
+  await page.goto(`http://127.0.0.1:${port}`);
+  await page.getByLabel('Name').fill(user);
+  await page.keyboard.press('Enter');
+  await page.getByLabel('Question').waitFor();
+  return page;
+}
 
-test('if the model fails, readers of the answer get the reason', async (t) => {
-  const doStream = () => Promise.reject(new Error('no credit left'));
-  const { newClient, channel } = await ask(t, Object.assign(scriptedModel([], 0), { doStream }));
-  const reading = (async () => {
-    for await (const _ of newClient().subscribe(channel, { after: 'start' })) t.fail('there is no answer');
-  })();
-  await t.throwsAsync(within(reading, 'the reason'), { code: 'aborted', message: /no credit left/ });
-});
+async function ask(page: Page, question: string): Promise<void> {
+  await page.getByLabel('Question').fill(question);
+  await page.keyboard.press('Enter');
+}
+
+/** Waits until the answer has this status and has counted to `reached`, and resolves with its text. */
+function answerTo(page: Page, question: string, status: string, reached = 3): Promise<string | null> {
+  return page
+    .locator('article', { hasText: question })
+    .locator(`.answer.${status} p`, { hasText: String(reached) })
+    .textContent();
+}
+
+const countTo = (length: number): string => Array.from({ length }, (_, i) => `${i + 1} `).join('');
+
+testWithChromium(
+  'answers survive a reload, and the death of an instance and of the worker, and any device stops them',
+  async (t) => {
+    t.timeout(240_000);
+    const instances = await startInstances(t, 'answers', 2);
+    const worker = await startWorker(t, instances);
+    const browser = await launch();
+    t.teardown(() => browser.close());
+
+    const laptop = await login(browser, instances[0]!, 'alice');
+    const long = 'Count to 9999';
+    await ask(laptop, long);
+    await answerTo(laptop, long, 'streaming');
+    await laptop.reload();
+    const phone = await login(browser, instances[1]!, 'alice');
+    await answerTo(phone, long, 'streaming');
+    const before = (await answerTo(laptop, long, 'streaming'))!.split(' ').length;
+    instances[0]!.process.kill('SIGKILL');
+    await answerTo(laptop, long, 'streaming', before + 40);
+
+    await phone.getByRole('button', { name: 'Stop' }).click();
+    const text = (await answerTo(laptop, long, 'stopped'))!;
+    t.is(text, countTo(text.split(' ').length - 1));
+    t.is(await answerTo(phone, long, 'stopped'), text);
+
+    // a user's questions are answered in turn, so this answer also shows that the stop has reached the worker
+    const short = 'Count to 120';
+    await ask(laptop, short);
+    await answerTo(laptop, short, 'streaming');
+    worker.kill('SIGKILL');
+    await phone.getByRole('alert').getByText('the writer of this stream has died').waitFor();
+    await startWorker(t, instances);
+    for (const page of [laptop, phone]) t.is(await answerTo(page, short, 'done'), countTo(120));
+    t.is(await answerTo(phone, long, 'stopped'), text);
+
+    const other = await login(browser, instances[1]!, 'bob');
+    await ask(other, 'Please fail');
+    await other.getByRole('alert').getByText('the model has failed').waitFor();
+    t.is(await other.locator('article').count(), 1);
+  },
+);

@@ -3,7 +3,7 @@ import type { Browser, Page } from 'playwright-core';
 import { launch, openPage } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { balance } from '../node/balancer.js';
-import { KEY, startThree } from './instances.js';
+import { KEY, startInstances } from './instances.js';
 
 /** Each note as all users should see it: its text, who edits it, and its reactions. */
 function notesOn(page: Page): Promise<string> {
@@ -34,7 +34,7 @@ async function visit(browser: Browser, url: string, user: string): Promise<Page>
 const note = (page: Page, index: number) => page.locator('article').nth(index);
 
 testWithChromium('all pages of a board end up equal when the node that owns it is killed', async (t) => {
-  const instances = await startThree(t, 'board');
+  const instances = await startInstances(t, 'board');
   const ports = instances.map(({ port }) => port);
   const { url } = await balance(t, ports);
   const browser = await launch();

@@ -6,7 +6,7 @@ import { launch, readsLeftToRight } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { balance } from '../node/balancer.js';
 import { post } from '../node/running.js';
-import { KEY, startThree } from './instances.js';
+import { KEY, startInstances } from './instances.js';
 
 async function login(t: ExecutionContext, browser: Browser, url: string, user: string): Promise<Page> {
   const context = await browser.newContext();
@@ -27,7 +27,7 @@ async function say(page: Page, text: string): Promise<void> {
 const messages = (page: Page): Promise<string[]> => page.locator('ol li').allTextContents();
 
 testWithChromium('a chat continues when one of its three instances is killed', async (t) => {
-  const instances = await startThree(t, 'chat');
+  const instances = await startInstances(t, 'chat');
   const { url, upgrades } = await balance(
     t,
     instances.map(({ port }) => port),

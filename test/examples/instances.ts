@@ -13,10 +13,10 @@ export interface Instance {
 }
 
 /** `example` is the name of its folder. */
-export async function startThree(t: ExecutionContext, example: string): Promise<Instance[]> {
+export async function startInstances(t: ExecutionContext, example: string, count = 3): Promise<Instance[]> {
   const server = fileURLToPath(new URL(`../../examples/${example}/server.js`, import.meta.url));
   const first = await start(t, server, []);
-  const instances = [first, ...(await Promise.all([start(t, server, [first]), start(t, server, [first])]))];
+  const instances = [first, ...(await Promise.all(Array.from({ length: count - 1 }, () => start(t, server, [first]))))];
   await untilConnected(instances);
   return instances;
 }
