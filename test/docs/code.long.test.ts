@@ -52,21 +52,29 @@ function failureOf(folder: string, ...args: string[]): Promise<string> {
   );
 }
 
-test('every block of TypeScript in the manual compiles', async (t) => {
+/** The declaration of channels on this page would apply to the blocks of all others. */
+const TYPES_PAGE = 'docs/types.md';
+
+async function errorsIn(t: ExecutionContext, paths: readonly string[]): Promise<string> {
   const folder = await newFolder(t);
-  let count = 0;
-  for (const [path, page] of pages) {
+  for (const path of paths) {
+    const page = pages.get(path)!;
     const given = Array.from(page.matchAll(/<!-- given: (.*?) -->/gs), ([, declarations]) => declarations).join('\n');
     for (const { 1: extension, 2: code, index } of blocksOf(page)) {
       const line = page.slice(0, index).split('\n').length;
       await writeFile(join(folder, `${path.replaceAll('/', '-')}-${line}.${extension}`), code + given);
-      count++;
     }
   }
   await writeFile(join(folder, 'given.d.ts'), GIVEN);
   await writeFile(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions: OPTIONS }));
-  t.true(count > 30);
-  t.is(await failureOf(folder, join(ROOT, 'node_modules/typescript/bin/tsc')), '');
+  return failureOf(folder, join(ROOT, 'node_modules/typescript/bin/tsc'));
+}
+
+test('every block of TypeScript in the manual compiles', async (t) => {
+  t.true([...pages.values()].flatMap(blocksOf).length > 30);
+  const others = [...pages.keys()].filter((path) => path !== TYPES_PAGE);
+  t.is(await errorsIn(t, others), '');
+  t.is(await errorsIn(t, [TYPES_PAGE]), '');
 });
 
 test('the test on the page about testing passes', async (t) => {
