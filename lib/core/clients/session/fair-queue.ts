@@ -10,7 +10,7 @@ const SERVED_KEYS_MAX = 1_024;
 
 /** `S`: a session. `M`: a message that it sends while it waits. */
 export class FairQueue<S, M> {
-  readonly #queued = new Map<S, { readonly round: number; readonly messages: M[] }>();
+  readonly #queued = new Map<S, { readonly round: number; readonly keys: readonly string[]; readonly messages: M[] }>();
   /** Invariant: each queued session is in exactly one round, and no round is empty or before `#currentRound`. */
   readonly #rounds = new Map<number, Set<S>>();
   /** By user and address: the round of its session that was added last. */
@@ -32,7 +32,7 @@ export class FairQueue<S, M> {
     if (keys.length === 0) keys.push('');
     const round = Math.max(this.#currentRound, ...keys.map((key) => (this.#lastRoundOf.get(key) ?? -1) + 1));
     for (const key of keys) this.#lastRoundOf.set(key, round);
-    this.#queued.set(session, { round, messages: [] });
+    this.#queued.set(session, { round, keys, messages: [] });
     const sessions = this.#rounds.get(round) ?? new Set();
     this.#rounds.set(round, sessions.add(session));
     // a waiting session needs at most two keys: its user and its address
@@ -63,7 +63,9 @@ export class FairQueue<S, M> {
     return { session, messages };
   }
 
+  /** It does not go by rounds, because the current one never ends while all users and addresses differ. */
   #deleteServed(): void {
-    for (const [key, round] of this.#lastRoundOf) if (round < this.#currentRound) this.#lastRoundOf.delete(key);
+    const waiting = new Set([...this.#queued.values()].flatMap(({ keys }) => keys));
+    for (const key of this.#lastRoundOf.keys()) if (!waiting.has(key)) this.#lastRoundOf.delete(key);
   }
 }

@@ -44,7 +44,9 @@ export class Tombstones {
     const userKey = this.#all.get(kept);
     if (userKey === undefined) return;
     this.#all.delete(kept);
-    this.#byUser.get(userKey)?.delete(kept);
+    const ofUser = this.#byUser.get(userKey);
+    ofUser?.delete(kept);
+    if (ofUser?.size === 0) this.#byUser.delete(userKey);
     this.#addBytes(userKey, -bytesOfKept(kept));
   }
 
