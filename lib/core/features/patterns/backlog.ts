@@ -25,7 +25,7 @@ export function* visitChannels(
   for (const slot of store.slots) {
     if (++slots % STEPS_AT_ONCE.slots === 0) yield STEPS_AT_ONCE.slots * COST.glance;
     if (slot.lastStamp <= after || !slot.isServed) continue;
-    for (const channel of [...slot.channels]) {
+    for (const channel of [...slot.channelsAfter(after)]) {
       const isNewer = Math.max(channel.lastStamp, channel.removedStamp) > after;
       if (isNewer && selection.includes(channel.name)) visit(channel);
       if (++channels % STEPS_AT_ONCE.channels === 0) yield STEPS_AT_ONCE.channels * COST.check;

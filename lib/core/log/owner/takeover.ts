@@ -308,7 +308,7 @@ export class Takeover {
     this.#ready.delete(number);
     this.#copies.serve(number);
     const slot = this.#store.findSlot(number);
-    for (const channel of slot?.channels ?? []) {
+    for (const channel of slot?.activeChannels ?? []) {
       this.#store.updateOverLimit(channel);
       this.#delivery.onServed(channel);
     }
@@ -317,6 +317,6 @@ export class Takeover {
     this.#ports.onServed(number);
     this.#owner.retryQueued(number, now);
     // an empty slot costs nothing, so a node that starts alone serves at once
-    return slot === undefined ? 0 : COST.update * (1 + slot.channels.length);
+    return slot === undefined ? 0 : COST.update * (1 + slot.activeChannels.length);
   }
 }
