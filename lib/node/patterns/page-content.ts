@@ -17,9 +17,17 @@ const SHARED_BYTES_MAX = 2 * 1024 * 1024;
 let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
 /** Readers that keep up are at the same position and are answered in turn, so they get the same page. */
 let lastPage: PageContent | undefined;
+/** An item keeps the whole frame or segment alive in which it lies, so on a quiet node a few items would keep many megabytes. */
+const SHARED_MS = 1_000;
+
+function forgetShared(): void {
+  shared = { messages: new Map(), bytes: 0 };
+  lastPage = undefined;
+}
 
 export function contentOf(items: readonly PatternItem[]): PageContent {
   if (lastPage?.items.length === items.length && lastPage.items.every((item, i) => item === items[i])) return lastPage;
+  if (lastPage === undefined) setTimeout(forgetShared, SHARED_MS).unref();
   if (shared.bytes > SHARED_BYTES_MAX) shared = { messages: new Map(), bytes: 0 };
   const content = { items, channels: new Set<string>(), messages: [] as HistoryMessage[], gaps: [] as PatternGap[] };
   for (const item of items) {
