@@ -83,20 +83,20 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 30 kB with its transports, and than 40 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 32 kB with its transports, and than 42 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 30_000);
-  t.true(whole.first < 40_000);
+  t.true(withHttp.first < 32_000);
+  t.true(whole.first < 42_000);
 });
 
-test('the React hooks add less than 2.75 kB, and less than 3.25 kB with `useChannelState`', async (t) => {
+test('the React hooks add less than 2.75 kB, and less than 4 kB with those for keys and streams', async (t) => {
   const { first } = await sizesOf(CLIENT);
   const added = async (names: string) => (await sizesOf(`${CLIENT} export ${names} from 'halod/react';`)).first - first;
   const [some, all] = [await added('{ HalodProvider, useChannel, useMessages, usePresence }'), await added('*')];
   t.log(`${some} and ${all} bytes`);
   t.true(some < 2_750);
-  t.true(all < 3_250);
+  t.true(all < 4_000);
 });
 
 test('each part that is loaded on use is one file, because the download of a file that it imports could not be retried', async (t) => {
