@@ -99,7 +99,7 @@ export class Publisher {
   }
 
   /** Resolves with one result or error for each message, in order. It does not reject if one of them fails. */
-  publishMany<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+  publishMany<const C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     messages: readonly Addressed<OutgoingMessage, C, End, Key>[],
   ): Promise<PublishOutcome[]> {
     return new Promise((resolve) => {
@@ -122,7 +122,7 @@ export class Publisher {
   }
 
   /** The fastest way to publish. `done` is called once, with the result or error. @throws HalodError if the message is invalid */
-  send<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
+  send<const C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     message: Addressed<OutgoingMessage, C, End, Key>,
     done: (outcome: PublishOutcome) => void,
   ): void {

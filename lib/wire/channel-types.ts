@@ -60,10 +60,12 @@ export type PayloadOptions<Options, End, Key> = IsDeclared extends true
 
 /** A message of an app that has its channel, data and options in one object. */
 export type Addressed<Message, Name extends string, End, Key> = IsDeclared extends true
-  ? Name extends unknown
-    ? PayloadOptions<Message, End, Key> & { readonly channel: Name; readonly data: Payload<Name, 'output', End, Key> }
-    : never
+  ? Omit<Message, 'channel' | 'data'> & PayloadOptions<{ readonly channel: Name }, End, Key> & Pairs<Name, End, Key>
   : Message;
+
+type Pairs<Name extends string, End, Key> = Name extends infer One extends string
+  ? { readonly channel: One; readonly data: Payload<One, 'output', End, Key> }
+  : never;
 
 type Or<Data, Otherwise> = unknown extends Data ? Otherwise : Data;
 

@@ -70,7 +70,7 @@ const WORKING = ['node', 'app'].map(
   ${server}.consume('g', { match: 'answer:*' }, (m) => is<string>()(m.data));
   ${server}.consume('g', { channels: ['answer:1', «@{id}»] }, (m) => is<string | boolean>()(m.data));
   ✗ ${server}.consume('g', { match: 'answer:*' }, (m: Message<number>) => {});
-  new ReadableStream<string>().pipeTo(${server}.writable(«answer:{id}»));
+  ${server}.writable(«answer:{id}»).getWriter().write('a');
   ✗ ${server}.writable('answer:1').getWriter().write(1);
   ${server}.publish('team:1:due', { at: new Date() });`,
 );
