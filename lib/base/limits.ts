@@ -16,6 +16,8 @@ export const LIMITS = {
   // what clients and apps may send
   /** One WebSocket frame of a client, or one HTTP body. */
   clientFrameBytesMax: 1 * MiB,
+  /** One body at Centrifugo's server API, with a key. Its libraries do not split a batch. */
+  serverApiBodyBytesMax: 8 * MiB,
   /** One frame before the client has sent its token, when it only needs to send `connect`. */
   unauthenticatedFrameBytesMax: 8 * KiB,
   batchMessagesMax: 1_000,

@@ -153,8 +153,12 @@ export function announcedBytes({ headers }: Pick<IncomingMessage, 'headers'>): n
  * `quotas` have been charged the announced bytes. A body that comes in chunks is charged as they arrive.
  * @throws HalodError `too-large`, `too-many`, `unsupported-media-type`
  */
-export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []): Promise<string> {
-  checkBodyHeaders(request.headers);
+export function readBody(
+  request: IncomingMessage,
+  quotas: readonly Quota[] = [],
+  bytesMax = LIMITS.clientFrameBytesMax,
+): Promise<string> {
+  checkBodyHeaders(request.headers, bytesMax);
   const isChunked = announcedBytes(request) === 0;
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
@@ -162,7 +166,7 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
     const onData = (chunk: Buffer): void => {
       bytes += chunk.length;
       if (isChunked) for (const quota of quotas) quota.spend(0, chunk.length);
-      if (bytes > LIMITS.clientFrameBytesMax) refuse(tooLarge());
+      if (bytes > bytesMax) refuse(tooLarge(bytesMax));
       else if (isChunked && quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) refuse(rateError());
       else chunks.push(chunk);
     };
@@ -191,12 +195,12 @@ export function joined(chunks: readonly Buffer[]): Buffer {
 }
 
 /** @throws HalodError `too-large`, `unsupported-media-type` */
-export function checkBodyHeaders(headers: IncomingHttpHeaders): void {
+export function checkBodyHeaders(headers: IncomingHttpHeaders, bytesMax = LIMITS.clientFrameBytesMax): void {
   checkMediaType(headers['content-type']);
   if ((headers['content-encoding'] ?? 'identity').toLowerCase() !== 'identity') {
     throw new HalodError('unsupported-media-type', 'the body must not be compressed; send it without Content-Encoding');
   }
-  if (announcedBytes({ headers }) > LIMITS.clientFrameBytesMax) throw tooLarge();
+  if (announcedBytes({ headers }) > bytesMax) throw tooLarge(bytesMax);
 }
 
 /** A body that was read from a file may begin with a byte order mark, or be UTF-16. @throws if it is not text */
@@ -223,8 +227,8 @@ function checkMediaType(header: string | undefined): void {
   throw new HalodError('unsupported-media-type', 'the body must be JSON; set Content-Type: application/json');
 }
 
-function tooLarge(): HalodError {
-  return new HalodError('too-large', `the body is larger than ${LIMITS.clientFrameBytesMax} bytes`);
+function tooLarge(bytesMax: number): HalodError {
+  return new HalodError('too-large', `the body is larger than ${bytesMax} bytes`);
 }
 
 function validChannel(channel: string): string {

@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { plainError } from '../../../base/error-meanings.js';
 import { HalodError } from '../../../base/errors.js';
+import { LIMITS } from '../../../base/limits.js';
 import { allowLongPipeline } from '../../http/pipelining.js';
 import { announcedBytes, credentialsFrom, readBody } from '../../http/request.js';
 import { sendJson } from '../../http/respond.js';
@@ -81,7 +82,9 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
       context.authenticator.checkCaller(access, API_CALLERS);
       await context.bodies.ofApps.run(request, 'handled', async () => {
-        const body = await readBody(request);
+        // Centrifugo ignores the type, so backends send any. Pages of other sites are refused by their origin.
+        delete request.headers['content-type'];
+        const body = await readBody(request, [], hasKey ? LIMITS.serverApiBodyBytesMax : LIMITS.clientFrameBytesMax);
         if (PUBLISHING.has(method)) {
           await passIntake(body, context);
           if (mustRefuseAsStale(arrivedAt, context)) throw plainError('copies');

@@ -178,3 +178,11 @@ test.serial('escapes do not count towards the size of data', async (t) => {
   t.deepEqual([(await publish(32_000)).error, (await publish(33_000)).error.code], [undefined, 106]);
   t.deepEqual(await dataOf(node, 'a'), ['я'.repeat(32_000)]);
 });
+
+test.serial('a backend may send any content type, and a batch above 1 MiB', async (t) => {
+  const apiKey = 'the key of this test';
+  const node = await startNode(t, { ...ON, apiKey });
+  const body = JSON.stringify({ commands: Array(40).fill({ publish: { channel: 'a', data: 'x'.repeat(30_000) } }) });
+  const response = await fetch(`${node.url}/api/batch`, { method: 'POST', headers: { 'x-api-key': apiKey }, body });
+  t.is((await response.text()).match(/"offset"/g)?.length, 40);
+});
