@@ -152,6 +152,10 @@ export class Tokens {
       this.#checking.set(token, checking);
     }
     const principal = await checking;
+    for (const [oldest, { grants }] of this.#verified) {
+      if (Date.now() < grants.expiresAt) break;
+      this.#verified.delete(oldest);
+    }
     remember(this.#verified, token, principal, CACHE_MAX);
     return principal;
   }
