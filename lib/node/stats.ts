@@ -5,7 +5,7 @@ export class Stats {
   /** Messages received for publishing, by protocol. */
   publishesHttp = 0;
   publishesWs = 0;
-  /** HTTP publishes answered with an error. */
+  /** Publishes over HTTP or WebSocket answered with an error. */
   publishesRefused = 0;
   /** Messages and bytes written to persistent connections of clients. */
   deliveries = 0;

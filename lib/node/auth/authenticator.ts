@@ -144,20 +144,24 @@ export class Authenticator {
     channel: string,
     token: string,
   ): Promise<Access> {
+    const refuse = (error: unknown): never => {
+      this.#ports.stats.refusedTokens++;
+      throw error;
+    };
+    const principal = await this.#tokens!.verify(token).catch(refuse);
+    if (principal.channel === channel && principal.user === user && (principal.client ?? clientId) === clientId)
+      return this.#checkNotRevoked({ firstConnectedAt, ...principal });
+    return refuse(new HalodError('forbidden', 'the token is for another channel, user or client'));
+  }
+
+  #checkNotRevoked(access: Access): Access {
     try {
-      const principal = await this.#tokens!.verify(token);
-      if (principal.channel === channel && principal.user === user && (principal.client ?? clientId) === clientId)
-        return this.#checkNotRevoked({ firstConnectedAt, ...principal });
-      throw new HalodError('forbidden', 'the token is for another channel, user or client');
+      this.#ports.permissions().checkNotRevoked(access);
+      return access;
     } catch (error) {
       this.#ports.stats.refusedTokens++;
       throw error;
     }
-  }
-
-  #checkNotRevoked(access: Access): Access {
-    this.#ports.permissions().checkNotRevoked(access);
-    return access;
   }
 
   #identify(credentials: Credentials, request: IncomingMessage | null): Principal | Promise<Principal> {

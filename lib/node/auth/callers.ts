@@ -24,6 +24,9 @@ export function checkRights({ rights }: Pick<Principal, 'rights'>, callers: Allo
   throw lacksRight(kinds.length === 0 ? 'the API key itself' : `the right ${kinds.join(' or ')}`);
 }
 
+/** The refusal of a limited key, which the router counts. */
+export class MissingRight extends HalodError {}
+
 export function lacksRight(needed: string): HalodError {
-  return new HalodError('forbidden', `this key does not allow the call, which needs ${needed}`);
+  return new MissingRight('forbidden', `this key does not allow the call, which needs ${needed}`);
 }

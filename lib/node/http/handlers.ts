@@ -83,8 +83,12 @@ export async function publish(call: Call, context: NodeContext): Promise<void> {
     // `forbidden` if another token or a login could allow it
     const dependsOnUser = context.authenticator.requiresTokens || context.authorizer.authenticates;
     const why = access.user === '' ? 'it is anonymous' : 'its token allows that for no channel';
-    if (dependsOnUser) throw new HalodError('forbidden', `this client may not publish: ${why}`);
-    throw new HalodError('unauthorized', 'publishing needs the API key');
+    const refusal = dependsOnUser
+      ? new HalodError('forbidden', `this client may not publish: ${why}`)
+      : new HalodError('unauthorized', 'publishing needs the API key');
+    context.stats.publishesRefused++;
+    context.userLog.onRefusal(access.user, 'publish', '', refusal);
+    throw refusal;
   }
   const body = await readBody(request, quotas);
   await passIntake(body, context);
@@ -174,7 +178,10 @@ export async function remove(call: Call, context: NodeContext): Promise<void> {
 
 export async function writer(call: Call, context: NodeContext): Promise<void> {
   const channel = channelFrom(call.rest, call.target.query);
-  if (!context.core.permissions.mayPublish(call.access, channel)) throw publishForbidden(call.access, channel);
+  if (!context.core.permissions.mayPublish(call.access, channel)) {
+    context.stats.publishesRefused++;
+    throw publishForbidden(call.access, channel);
+  }
   await (call.request.method === 'PUT' ? recordHeartbeat : removeWriter)(context, channel);
   chargeAndSend(call, () => '{}');
 }

@@ -17,7 +17,7 @@ type CounterRow = readonly [name: string, help: string, from: StatsField, labels
 const COUNTERS: readonly CounterRow[] = [
   ['halod_published_total', 'Messages received for publishing', 'publishesHttp', { by: 'http' }],
   ['halod_published_total', 'Messages received for publishing', 'publishesWs', { by: 'websocket' }],
-  ['halod_publishes_refused_total', 'HTTP publishes answered with an error', 'publishesRefused'],
+  ['halod_publishes_refused_total', 'Publishes over HTTP or WebSocket answered with an error', 'publishesRefused'],
   ['halod_delivered_total', 'Messages written to persistent connections', 'deliveries'],
   ['halod_client_bytes_out_total', 'Bytes written to persistent connections', 'bytesOut'],
   ['halod_connections_accepted_total', 'Persistent client connections accepted', 'clientsAccepted'],

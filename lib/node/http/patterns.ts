@@ -41,7 +41,7 @@ export async function servePattern(
   checkServing(context);
   const pendingReads = new PendingReads();
   response.on('close', () => pendingReads.close());
-  const reading = { context, client: access, match, pendingReads };
+  const reading = { context, client: access, match, pendingReads, since: Date.now() };
   if (kind === 'subscribe') return stream(call, reading);
   if (kind === 'state') return sendJson(response, 200, await stateJson(reading, quotas));
   const json = await pageJson(kind, call, reading);
@@ -72,13 +72,26 @@ async function pageJson(kind: 'poll' | 'history', call: PatternCall, reading: Pa
   const waitMs = Math.min((wholeNumber(query, 'wait', maxS) ?? defaultS) * 1_000, remainingValidMs(call.access));
   const limit = wholeNumber(query, 'limit', LIMITS.patternPageMax);
   if (limit === 0) throw new HalodError('bad-request', 'limit must be a whole number from 1');
-  const allowance = admit(call, 'poll', reading.context);
+  const { context, client, match } = reading;
+  const isPoll = kind === 'poll' || waitMs > 0;
+  const { balance } = context.core;
+  // a page of history waits only briefly, and may be for a client that this node has already admitted
+  if (kind === 'poll' && balance.isFull) throw balance.refusal();
+  const allowance = admit(call, 'poll', context);
+  const removeClient = kind === 'poll' ? balance.addClientWithoutSession() : undefined;
   const read = kind === 'poll' ? readPage : readPageOrState;
-  reading.context.stats.polls++;
+  let isListed = false;
+  const onAllowed = (): void => {
+    isListed = isPoll;
+    if (isListed) context.userLog.onPatternPoll(client.user, match, waitMs);
+  };
+  context.stats.polls++;
   try {
-    return historyJson(await read(reading, afterFrom(query) ?? 'now', waitMs, limit));
+    return historyJson(await read({ ...reading, onAllowed }, afterFrom(query) ?? 'now', waitMs, limit));
   } finally {
-    reading.context.stats.polls--;
+    if (isListed) context.userLog.onPatternPoll(client.user, match, NO_WAIT_MS);
+    context.stats.polls--;
+    removeClient?.();
     allowance.release();
   }
 }

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { HalodError } from '../../base/errors.js';
 import { checkNames } from '../../base/nearest.js';
 import { PEER_PATH } from '../../wire/peer/handshake.js';
-import type { AllowedCallers } from '../auth/callers.js';
+import { type AllowedCallers, MissingRight } from '../auth/callers.js';
 import type { NodeContext } from '../node-context.js';
 import { admitRequest } from '../pipeline/requests.js';
 import type { SocketGateway } from '../sockets/gateway.js';
@@ -68,6 +68,7 @@ export class Router {
 
   #refuse(response: ServerResponse, refusal: HalodError): void {
     this.#context.stats.httpErrors++;
+    if (refusal instanceof MissingRight) this.#context.stats.refusedKeys++;
     if (response.req.complete || response.headersSent) return sendError(response, refusal);
     // close the connection instead of reading all the rest of a refused body
     response.setHeader('connection', 'close');

@@ -67,17 +67,15 @@ export class LocalUsers {
       const reader = readers.find((each) => each.channel === channel);
       const { patterns = [] } = session.sink;
       const names = [...readers.map((each) => each.channel), ...patterns];
-      const matchingPatterns = patterns.filter((match) =>
-        new Selection({ names: [match], isLiteral: false }).includes(channel),
-      );
+      const pattern = patternFor(channel, patterns);
       connections.push({
         node,
         transport: session.sink instanceof ClientConnection ? session.sink.transport : 'poll',
         ageMs: Math.round(slices.now - Math.min(slices.now, ...readers.map(({ attachedAt }) => attachedAt))),
         channels: names.slice(0, Math.max(0, channelsLeft)),
         backlog: backlogOf(session),
-        isSubscribed: reader !== undefined || matchingPatterns.length > 0,
-        pattern: matchingPatterns.includes(channel) ? channel : matchingPatterns[0],
+        isSubscribed: reader !== undefined || pattern !== undefined,
+        pattern,
         isCatchingUp: reader?.state === 'catching',
         refusal: this.#refusalOf(session, channel),
         ...(reader &&
@@ -94,6 +92,12 @@ export class LocalUsers {
       const { channels } = poll;
       const relation = { isSubscribed: channels.includes(channel), isCatchingUp: false, refusal: null };
       connections.push({ node, transport: 'poll', ageMs: Date.now() - poll.time, channels, backlog: 0, ...relation });
+    }
+    const polled = this.#log.polledPatternsOf(user);
+    if (polled.length > 0) {
+      const pattern = patternFor(channel, polled);
+      const relation = { isSubscribed: pattern !== undefined, pattern, isCatchingUp: false, refusal: null };
+      connections.push({ node, transport: 'poll', ageMs: 0, channels: polled, backlog: 0, ...relation });
     }
     return { connections, events: this.#withNode(this.#log.eventsOf(user)) };
   }
@@ -134,6 +138,12 @@ export class LocalUsers {
 
 export function newest<Event extends LoggedEvent>(events: readonly Event[], count: number): Event[] {
   return events.toSorted((a, b) => b.time - a.time).slice(0, count);
+}
+
+/** One of the patterns that includes the channel, preferably that with the same text. */
+function patternFor(channel: string, patterns: readonly string[]): string | undefined {
+  const matching = patterns.filter((match) => new Selection({ names: [match], isLiteral: false }).includes(channel));
+  return matching.includes(channel) ? channel : matching[0];
 }
 
 function isClient({ isHidden, state }: Session): boolean {

@@ -2,6 +2,7 @@
 
 import { CLOSE, type ErrorBody } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
+import { remember } from '../../base/remember.js';
 import type { UserIncident } from '../../wire/client/inspection.js';
 import type { ServerMessage } from '../../wire/messages.js';
 import { checkUser } from '../../wire/names.js';
@@ -84,6 +85,8 @@ export class UserLog {
     unidentified: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
   };
   readonly #polls = new RecentByUser<AnsweredPoll>(POLLED_CHANNELS_MAX);
+  /** By pattern, until when the user counts as reading it. Such polls have no session, even while they wait. */
+  readonly #patternPolls = new RecentByUser<ReadonlyMap<string, number>>(POLLED_CHANNELS_MAX);
 
   onRefusal(user: string, action: RefusedAction, channel: string, { code, message }: Omit<ErrorBody, 'retry'>): void {
     this.#add({ type: 'refusal', user, action, channel: truncate(channel), code, message: truncate(message) });
@@ -126,6 +129,18 @@ export class UserLog {
 
   onPollAnswered(user: string, channels: readonly string[]): void {
     if (user !== '') this.#polls.set(user, { user, channels, time: Date.now() }, (poll) => poll.channels.length);
+  }
+
+  /** Call it when the poll begins, and with a `waitMs` of 0 when it ends. */
+  onPatternPoll(user: string, match: string, waitMs: number): void {
+    if (user === '') return;
+    const polls = new Map(this.#patternPolls.get(user));
+    remember(polls, match, Date.now() + waitMs + POLL_KEPT_MS, LIMITS.patternReadsPerSession);
+    this.#patternPolls.set(user, polls, ({ size }) => size);
+  }
+
+  polledPatternsOf(user: string): string[] {
+    return [...(this.#patternPolls.get(user) ?? [])].flatMap(([match, until]) => (Date.now() < until ? match : []));
   }
 
   eventsOf(user: string): LoggedEvent[] {

@@ -120,7 +120,12 @@ export class Quotas {
 
   /** Like `chargeAddress`, for the user, once it is known. @throws HalodError `too-many` */
   chargeUser(user: string, bytes: number): readonly Quota[] {
-    return this.#charge(this.#byUser.of(user), bytes, 'user');
+    try {
+      return this.#charge(this.#byUser.of(user), bytes, 'user');
+    } catch (error) {
+      this.#userLog?.onRefusal(user, 'connect', '', error as HalodError);
+      throw error;
+    }
   }
 
   #charge(quota: Quota | null, bytes: number, of: 'user' | 'address'): readonly Quota[] {

@@ -7,6 +7,7 @@ import { AppDecisions } from '../auth/app-decisions.js';
 import { askAll } from '../auth/authorizer.js';
 import type { PatternDecisions } from '../auth/pattern-decisions.js';
 import type { NodeContext } from '../node-context.js';
+import { logIfUndecided } from '../pipeline/requests.js';
 
 /** With no `channels`, it only checks the pattern. @throws HalodError if the client may not read the pattern */
 export async function readableChannels(
@@ -25,7 +26,7 @@ export async function readableChannels(
     const { patterns } = decisions;
     // no client may read the channels of apps or of other users, whatever `authorize` says
     const mayAsk = !isForApps(match) && !match.startsWith('@') && maySubscribe(client.grants, '', match);
-    const scope = mayAsk ? await patterns.aboutPattern(match) : 'none';
+    const scope = mayAsk ? await logIfUndecided(patterns.aboutPattern(match), client, [match], context) : 'none';
     if (scope === 'none') throw refusal(client, match, context);
     if (scope === 'some')
       await askAll([...allowed], async (channel) => {

@@ -36,6 +36,10 @@ export interface PatternReading {
   readonly client: ClientAccess;
   readonly match: string;
   readonly pendingReads: PendingReads;
+  /** Since when, by the wall clock, the client has read without a break. By default it begins with this page. */
+  readonly since?: number;
+  /** The client may read the pattern, and the wait for a page begins. */
+  onAllowed?(): void;
 }
 
 export interface ReadPage extends PageAnswer {
@@ -62,6 +66,9 @@ export async function readPage(
   const { context, client, match } = reading;
   checkPattern(match);
   await readableChannels(client, match, [], context); // throws if the pattern is forbidden
+  reading.onAllowed?.();
+  const readingMs = reading.since === undefined ? 0 : Date.now() - reading.since;
+  const beganAt = Math.floor(context.core.clock.at(context.now())) - readingMs;
   // the core answers `now` at once, so a reader that wants to wait needs a second read from that position
   const from = after === 'now' && waitMs > 0 ? (await readItems(reading, after, 0, 1)).position : after;
   const { items, position } = await readItems(reading, from, waitMs, Math.min(limit, LIMITS.patternPageMax));
@@ -72,6 +79,8 @@ export async function readPage(
   const messages = allowed.size === all.channels.size ? all.messages : all.messages.filter(isAllowed);
   const gaps = all.gaps.filter(isAllowed);
   context.stats.deliveries += messages.length;
+  // older messages have waited for the reader, and not for this node
+  for (const { entry } of messages) if (entry.time >= beganAt) context.trend.onDelivery(entry.time);
   context.stats.patternGaps += gaps.length;
   for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);
   return { messages, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };

@@ -46,8 +46,24 @@ export async function allowReading(
   channels: readonly string[],
   context: NodeContext,
 ): Promise<void> {
-  await context.authorizer.ask(client, 'subscribe', channels);
+  await logIfUndecided(context.authorizer.ask(client, 'subscribe', channels), client, channels, context);
   for (const channel of channels) checkMayRead(client, channel, context);
+}
+
+/** Passes on the app's decision about reading. If there is none, the user's log says why. @throws HalodError */
+export async function logIfUndecided<T>(
+  decision: T | Promise<T>,
+  { user }: ClientAccess,
+  channels: readonly string[],
+  { boundary, userLog }: NodeContext,
+): Promise<T> {
+  try {
+    return await decision;
+  } catch (error) {
+    const refusal = boundary.handleError(error);
+    for (const channel of channels) userLog.onRefusal(user, 'subscribe', channel, refusal);
+    throw refusal;
+  }
 }
 
 /** @throws HalodError `forbidden` */

@@ -45,7 +45,9 @@ export class SocketRights {
     const { permissions } = this.#context.core;
     permissions.checkNotRevoked(this.#access);
     if (permissions.maySubscribe(this.#access, this.#name)) return;
-    throw new HalodError('forbidden', `this client may not use the socket ${this.#name}`);
+    const refusal = new HalodError('forbidden', `this client may not use the socket ${this.#name}`);
+    this.#context.userLog.onRefusal(this.#access.user, 'subscribe', '', refusal);
+    throw permissions.refuseReading(this.#access, this.#name, refusal);
   }
 
   /** If the app has called `refresh` for the user since it allowed the socket, asks the app again and then calls `done`. */

@@ -18,6 +18,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
   const { core, stats, pinger, boundary, userLog } = context;
   return new Promise((resolve, reject) => {
     if (disconnected.aborted) return;
+    const askedAt = Math.floor(core.clock.at(context.now()));
     let timer: NodeJS.Timeout | undefined;
     const guard = <A extends unknown[]>(act: (...args: A) => void): ((...args: A) => void) =>
       boundary.guard(act, (refusal) => longPoll.finish(refusal.toBody()));
@@ -36,6 +37,8 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
         render: (entry) => {
           // keeps a message in the user's own channel from being reported to the app as unreached
           context.unreached.onTaken(user, entry);
+          // older messages have waited for the client, and not for this node
+          if (entry.time >= askedAt) context.trend.onDelivery(entry.time);
           return jsonOf(entry);
         },
         setTimer: (ms) => {

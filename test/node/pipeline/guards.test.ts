@@ -1,8 +1,10 @@
 /** Every guard of a node holds over every protocol. A new protocol is one more row in visitors.ts, and a new guard one more entry here. */
+import { mock } from 'node:test';
 import test, { type ExecutionContext } from 'ava';
 import { type CreateNodeOptions, createNode, createToken, type NewToken } from '../../../lib/index.js';
 import type { Node } from '../../../lib/node/node.js';
 import { call, post, until } from '../running.js';
+import { contextOf } from './entrances.js';
 import { PROTOCOLS, type Visitor } from './visitors.js';
 
 const SECRET = 'a secret of the tests that is long enough';
@@ -42,6 +44,25 @@ function stopsAfter(act: (node: Node) => Promise<unknown>): Guard[1] {
     if (protocol.includes('pattern')) await node.publish('room', 'too late');
     await until(ann.wasStopped, 'the end of the subscription');
     t.deepEqual(ann.received(), []);
+  };
+}
+
+/** The refusals that an operator sees for Ann. */
+function listed(node: Node): string[] {
+  return contextOf(node)
+    .userLog.eventsOf('ann')
+    .flatMap(({ type, action, code }) => (type === 'refusal' ? `${action} ${code}` : []));
+}
+
+async function why(node: Node): Promise<string> {
+  return (await call(node, '/v1/why?user=ann&channel=room', { headers: { authorization: `Bearer ${API_KEY}` } })).body
+    .reason;
+}
+
+function refusesPublish(code: string, claims: Partial<NewToken> = {}, data = 'hi'): Guard[1] {
+  return async (t, { node, enter }) => {
+    t.false(await (await enter(claims)).publish('room', data));
+    t.deepEqual([node.stats.publishesRefused, listed(node), await stored(node)], [1, [`publish ${code}`], []]);
   };
 }
 
@@ -108,9 +129,10 @@ const GUARDS: Readonly<Record<string, Guard>> = {
   ],
   "a user's connections are limited": [
     { userConnections: 1 },
-    async (t, { enter }) => {
+    async (t, { node, enter }) => {
       t.true(await (await enter()).read('room'));
       t.false(await (await enter()).read('room'));
+      t.deepEqual([node.stats.refusedLimits, listed(node)], [1, ['connect too-many']]);
     },
   ],
   'what a user sends counts towards its quota': [
@@ -127,6 +149,81 @@ const GUARDS: Readonly<Record<string, Guard>> = {
       await (await enter()).history('room');
       t.is((await call(node, `/v1/user?token=${await tokenOf()}`)).status, 429);
     },
+  ],
+  'a full node admits no more readers': [
+    {},
+    async (t, { node, enter }) => {
+      while (!node.core.balance.isFull) node.core.balance.addClientWithoutSession();
+      t.false(await (await enter()).read('room'));
+    },
+  ],
+  'a reader and its messages show in the metrics and in `why`': [
+    {},
+    async (t, { node, enter }) => {
+      const ann = await enter();
+      await ann.read('room');
+      const { stats } = node;
+      t.deepEqual([stats.connections, await why(node)], [1, 'nothing-published']);
+      const latencies = [mock.method(stats.publishLatency, 'add'), mock.method(contextOf(node).trend, 'onDelivery')];
+      await ann.publish('room', 'hi');
+      await until(() => ann.received().length > 0, 'the message');
+      t.deepEqual(
+        [stats.publishesHttp + stats.publishesWs, stats.deliveries, ...latencies.map((each) => each.mock.callCount())],
+        [1, 1, 1, 1],
+      );
+    },
+  ],
+  'a publisher waits while the cluster does not keep up, and a reader does not': [
+    {},
+    async (t, { node, enter }) => {
+      const ann = await enter();
+      await ann.publish('other', 'hi');
+      const overload = mock.method(node.core, 'hasRoomForPublishes', () => false);
+      t.true(await (await enter()).read('room'));
+      const wait = mock.method(contextOf(node).intake, 'wait');
+      const published = ann.publish('room', 'hi');
+      await until(() => wait.mock.callCount() > 0, 'the publisher to wait');
+      t.deepEqual(await stored(node), []);
+      overload.mock.restore();
+      t.true(await published);
+    },
+  ],
+  'a refused token is counted and listed': [
+    {},
+    async (t, { node, enter }) => {
+      await (await enter({ secret: 'x' })).read('room');
+      t.deepEqual([node.stats.refusedTokens, listed(node)], [1, ['connect unauthorized']]);
+    },
+  ],
+  'a refused channel is counted, listed and explained': [
+    {},
+    async (t, { node, enter }) => {
+      const ann = await enter({ channels: { sub: ['news'] } });
+      await ann.history('room');
+      await ann.read('room');
+      t.deepEqual([node.stats.refusedChannels, listed(node), await why(node)], [2, ['subscribe forbidden'], 'refused']);
+    },
+  ],
+  'a read about which the app cannot decide is listed': [
+    { authorize: () => Promise.reject(new Error('down')) },
+    async (t, { node, enter }) => {
+      t.false(await (await enter()).read('room'));
+      t.deepEqual(listed(node), ['subscribe unavailable']);
+    },
+  ],
+  'a publish to another channel is counted and listed': [
+    {},
+    refusesPublish('forbidden', { channels: { pub: ['news'] } }),
+  ],
+  'a publish without any right is counted and listed': [{}, refusesPublish('forbidden', { channels: { pub: [] } })],
+  'a publish that is too large is counted and listed': [{}, refusesPublish('too-large', {}, 'x'.repeat(70_000))],
+  'a publish that the hook refuses is counted and listed': [
+    { onPublish: () => Promise.reject(new Error('no')) },
+    refusesPublish('refused'),
+  ],
+  'a publish about which the app cannot decide is counted and listed': [
+    { authorize: () => Promise.reject(new Error('down')) },
+    refusesPublish('unavailable'),
   ],
   'a kick ends the subscription': [{}, stopsAfter((node) => node.kick('ann', 'room'))],
   'a disconnect ends the connection': [{}, stopsAfter((node) => node.disconnect('ann'))],

@@ -172,14 +172,19 @@ function patternsOver(transport: 'websocket' | 'poll'): Enter {
   };
 }
 
+/** By the name in the handshake of a WebSocket. */
+export const SUBPROTOCOLS: Readonly<Record<string, Enter>> = {
+  'halod.v1.json': overWebSocket('json'),
+  'halod.v1.msgpack': overWebSocket('msgpack'),
+  'centrifuge-json': overCentrifugo('json'),
+  'centrifuge-protobuf': overCentrifugo('protobuf'),
+};
+
 export const PROTOCOLS: Readonly<Record<string, Enter>> = {
-  'WebSocket with JSON': overWebSocket('json'),
-  'WebSocket with MessagePack': overWebSocket('msgpack'),
+  ...SUBPROTOCOLS,
   'SSE and POST': overSse('channel'),
   'long-poll and POST': overLongPoll,
   'a pattern over WebSocket': patternsOver('websocket'),
   'a pattern over SSE, and POST': overSse('match'),
   'a pattern over long-poll, and POST': patternsOver('poll'),
-  'Centrifugo with JSON': overCentrifugo('json'),
-  'Centrifugo with Protobuf': overCentrifugo('protobuf'),
 };

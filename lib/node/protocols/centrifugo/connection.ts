@@ -187,7 +187,8 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     try {
       stored = dataOf(data);
     } catch (error) {
-      return this.reply({ id, error: errorOf(this.context.boundary.handleError(error)) });
+      const refusal = this.context.boundary.handleError(error).toBody();
+      return this.send({ type: 'published', ref: id, results: [{ error: refusal }] });
     }
     this.request({ type: 'publish', ref: id, messages: [{ channel, data: stored }] });
   }

@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
 import { type CreateNodeOptions, createNode } from '../../../../lib/index.js';
 import type { Node } from '../../../../lib/node/node.js';
-import type { NodeContext } from '../../../../lib/node/node-context.js';
+import { contextOf } from '../../pipeline/entrances.js';
 import { call, post, TestSocket, until } from '../../running.js';
 import { PlainClient, type ProtocolEncoding } from './plain-client.js';
 
@@ -19,10 +19,6 @@ async function startCentrifugo(t: ExecutionContext, options: CreateNodeOptions =
   node.on('warning', () => undefined);
   t.teardown(() => node.close({ drain: false }));
   return node;
-}
-
-function contextOf(node: Node): NodeContext {
-  return (node as unknown as { context: NodeContext }).context;
 }
 
 function sign(claims: object = {}, validS = HOUR_S): Promise<string> {

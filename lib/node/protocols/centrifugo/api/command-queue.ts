@@ -83,6 +83,7 @@ export class CommandQueue {
     try {
       message = messageOf(params, params.text('channel'));
     } catch (error) {
+      this.#caller.context.stats.publishesRefused++;
       return onReply(this.#failureOf(error));
     }
     const { channel } = message;

@@ -70,7 +70,13 @@ function replyOf(outcome: PublishOutcome, { channel, kind }: PublishItem, contex
 export async function broadcast(params: Params, caller: Caller): Promise<string> {
   const channels = params.texts('channels');
   if (channels.length === 0) throw new HalodError('bad-request', 'channels is missing');
-  const message = messageOf(params, channels[0]!);
+  let message: PublishItem;
+  try {
+    message = messageOf(params, channels[0]!);
+  } catch (error) {
+    caller.context.stats.publishesRefused += channels.length;
+    throw error;
+  }
   const messages = channels.map((channel) => ({ ...message, channel }));
   const replies = await publishAll(messages, caller);
   return `{"responses":[${replies.map((reply) => replyJson(reply)).join(',')}]}`;
