@@ -7,7 +7,7 @@
 import type { Duplex } from 'node:stream';
 import { TIMEOUTS } from '../base/timeouts.js';
 import type { NodeOptions, SecretOption } from '../config/options.js';
-import { describeEvent, type MemberChange } from '../core/cluster/events.js';
+import { describeEvent, type MemberTransition } from '../core/cluster/events.js';
 import type { Core } from '../core/core.js';
 import type { NodePorts, NodeState } from '../core/host/ports.js';
 import type { Restored } from '../core/log/ports.js';
@@ -62,7 +62,7 @@ export interface Starter {
   /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
   /** These two are for the command's log. They must not call the node, because the core may be running. */
-  onMemberChange?(change: MemberChange): void;
+  onMemberChange?(change: MemberTransition): void;
   onAdminAct?(act: AdminAct): void;
   /** Called by the constructor. The parts may be used once the node has started. */
   takeReloadable?(parts: Reloadable): void;

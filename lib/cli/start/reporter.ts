@@ -3,7 +3,7 @@ import cluster from 'node:cluster';
 import { isDeepStrictEqual } from 'node:util';
 import { missingSecurity, usesTokens } from '../../config/complete.js';
 import type { NodeOptions } from '../../config/options.js';
-import type { MemberChange } from '../../core/cluster/events.js';
+import type { MemberTransition } from '../../core/cluster/events.js';
 import type { DrainProgress } from '../../core/host/ports.js';
 import type { Restored } from '../../core/log/ports.js';
 import { type AdminAct, describeAct } from '../../node/admin-log.js';
@@ -47,7 +47,7 @@ export class StartReporter {
     if (!this.#json || isAlarm || !this.#serving) noteWithTime(`${noteColour('yellow', 'warning')} ${escaped(text)}`);
   }
 
-  reportMember({ id, url, from, to, because }: MemberChange): void {
+  reportMember({ id, url, from, to, because }: MemberTransition): void {
     const previous = from ?? 'new';
     this.#log((time) => {
       if (this.#json) printJson({ event: 'member', member: { id, url }, state: to, previous, reason: because, time });

@@ -2,7 +2,7 @@
 import type { NodeId } from '../../wire/ids.js';
 import type { MemberState } from './membership/types.js';
 
-export interface MemberChange {
+export interface MemberTransition {
   readonly type: 'member';
   readonly id: NodeId;
   readonly url: string;
@@ -13,7 +13,7 @@ export interface MemberChange {
 }
 
 export type ClusterEvent =
-  | MemberChange
+  | MemberTransition
   | { readonly type: 'table'; readonly iteration: string; readonly members: number };
 
 export function describeEvent(event: ClusterEvent): string {
