@@ -95,7 +95,8 @@ export class ScanBuffer {
     });
     for (const channel of gained) {
       if (!this.needsFill) return;
-      yield COST.check + this.#readHistory(channel) * COST.item;
+      // the store may have replaced an empty channel since it was visited
+      yield COST.check + this.#readHistory(this.#channels.store.channel(channel.name) ?? channel) * COST.item;
     }
     this.#items = this.#items.concat([...this.#ofGained.values()].flat());
     this.#ofGained.clear();
