@@ -12,6 +12,7 @@ import {
   type Outage,
   type Period,
   type ReaderRecord,
+  type Rollback,
   type UserHistory,
 } from '../../../test/sim/model/history.js';
 import { ManyReaders } from '../../../test/sim/model/many-readers.js';
@@ -144,8 +145,8 @@ export class JudgedUsers {
   }
 
   /** The cluster has just gone back to its state of some time in this period. */
-  onRollback({ from, to }: Period): void {
-    this.#callers.history.addRollback({ lostFrom: to, at: performance.now() }, from);
+  onRollback(to: Rollback['to'], period: Period): void {
+    this.#callers.history.addRollback({ to, lostFrom: period.to, at: performance.now() }, period.from);
   }
 
   /** Stops the operations, reads everything at every node, and judges. */

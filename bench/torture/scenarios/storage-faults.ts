@@ -194,7 +194,7 @@ export class StorageFaults {
         this.#lostBytes += this.#diskOf(node).losePower(0);
         this.#diskOf(node).setDelays(USUAL_DELAYS);
       }
-      this.#users.onRollback({ from, to });
+      this.#users.onRollback('journals', { from, to });
     });
     await endOutage();
     return `lost tails of all journals, ${namesOf(nodes)}`;
@@ -249,7 +249,7 @@ export class StorageFaults {
       await Promise.all(nodes.map((node) => node.kill()));
       for (const node of nodes) this.#diskOf(node).empty();
       await this.#restoreInto(this.#random.pick(nodes));
-      this.#users.onRollback(backup);
+      this.#users.onRollback('backup', backup);
       await Promise.all(nodes.map((node) => this.#restart(node)));
     });
     return `restore of the whole cluster, ${namesOf(nodes)}`;

@@ -1,6 +1,6 @@
 /** `npm run sim -- judge`: every operation meets every fault, and the model (../model) judges what users see. */
 import type { Family } from '../family.js';
-import { JUDGE_MUTANTS } from './mutants.js';
+import { JUDGE_MUTANTS, type JudgeMutant } from './mutants.js';
 import { type JudgeOutcome, runJudge } from './run.js';
 import { makeJudgeScenario, profileOf } from './scenario.js';
 import type { JudgeScenario } from './steps.js';
@@ -35,13 +35,14 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
     runsMin: 200,
     names: ['publish', 'set', 'remove', 'edit', 'end', 'delete', 'clear', 'history', 'state', 'exists', 'unknown'],
   },
-  mutants: JUDGE_MUTANTS.map((mutant) => ({ ...mutant, detect: () => detect(mutant.seeds) })),
+  mutants: JUDGE_MUTANTS.map((mutant) => ({ ...mutant, detect: () => detect(mutant) })),
 };
 
 /** Tries the seeds that have detected the mutant before, and then others, because any change of the product's timing changes each run. */
-function detect(known: readonly number[]): string | undefined {
+function detect({ seeds: known, profile = 'swarm', rule }: JudgeMutant): string | undefined {
   for (const seed of new Set([...known, ...Array.from({ length: SEARCHED_SEEDS }, (_, i) => i + 1)])) {
-    const [first] = runJudge(makeJudgeScenario(seed, 'swarm')).violations;
+    const { violations } = runJudge(makeJudgeScenario(seed, profile));
+    const first = violations.find((violation) => rule === undefined || violation.rule === rule);
     if (first !== undefined) return `seed ${seed}, ${first.rule}: ${first.what.slice(0, 140)}`;
   }
   return undefined;

@@ -1,9 +1,14 @@
-/** Deliberate bugs in how the core keeps what is gone away, and how an owner learns that it is replaced. */
+/** Deliberate bugs in how the core keeps what is gone away, how an owner learns that it is replaced, and how clients get on after a fault. */
 import type { Edit } from '../edited.js';
+import type { Rule } from '../model/violation.js';
 
 export interface JudgeMutant {
   readonly name: string;
   readonly edit: Edit;
+  /** `swarm` by default. */
+  readonly profile?: string;
+  /** Only this rule counts as detecting it. */
+  readonly rule?: Rule;
   /** Seeds that have detected it, and so are tried first. */
   readonly seeds: readonly number[];
 }
@@ -136,5 +141,83 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     name: 'a new copy gets no values that have left the history',
     edit: inLog('replication/slot-copy', 'store.keys.keepsIn(slot.number)', 'false'),
     seeds: [2, 7],
+  },
+  {
+    name: 'a node that is cut off keeps its clients',
+    edit: { file: 'core/clients/reachability', find: 'slices.start(this.#scan(now));', replace: ';' },
+    profile: 'progress',
+    rule: 'served-soon',
+    seeds: [2, 48],
+  },
+  {
+    name: 'a publisher waits for earlier messages that are lost',
+    edit: {
+      file: 'client/core/publish-sender',
+      find: 'now - publish.stuckSince >= TIMEOUTS.missingEarlierMs',
+      replace: 'false',
+    },
+    profile: 'progress',
+    rule: 'answered-soon',
+    seeds: [1, 79],
+  },
+  {
+    name: 'patterns do not go round a broken link',
+    edit: { file: 'core/features/patterns/relay', find: '!network.isUnreachable(to)', replace: 'true' },
+    profile: 'progress',
+    rule: 'served-soon',
+    seeds: [3, 67],
+  },
+  {
+    name: 'each node that returns causes a gap',
+    edit: { file: 'core/features/patterns/absences', find: '!remember || !areHolders', replace: 'true' },
+    profile: 'progress',
+    rule: 'gap-has-cause',
+    seeds: [2],
+  },
+  {
+    name: 'patterns are not told that journals have lost their ends',
+    edit: { file: 'core/features/patterns/rollbacks', find: 'this.#slack > 0 ||', replace: 'true ||' },
+    profile: 'progress',
+    rule: 'rollback-is-noticed',
+    seeds: [1, 41],
+  },
+  {
+    name: 'a new reader gets the entries of a split at their late places',
+    edit: { file: 'core/features/patterns/late-places', find: 'if (knownAt <= limit)', replace: 'if (false)' },
+    profile: 'progress',
+    rule: 'in-order',
+    seeds: [30, 62],
+  },
+  {
+    name: 'a renewal does not extend the lease',
+    edit: { file: 'core/features/groups/group', find: 'lease.renew(time);', replace: '' },
+    profile: 'progress',
+    rule: 'lease-is-kept',
+    seeds: [],
+  },
+  {
+    name: 'a dead worker keeps its job for the lease of the group',
+    edit: {
+      file: 'core/features/groups/group',
+      find: 'worker?.leaseMs || this.#settings.leaseMs',
+      replace: 'this.#settings.leaseMs',
+    },
+    profile: 'progress',
+    rule: 'served-soon',
+    seeds: [],
+  },
+  {
+    name: 'the limits of a channel apply to waiting work',
+    edit: { file: 'core/log/storage/work/holds', find: 'if (!this.hasGroups)', replace: 'if (true)' },
+    profile: 'progress',
+    rule: 'work-is-kept',
+    seeds: [27, 32],
+  },
+  {
+    name: 'a full group refuses no publisher',
+    edit: { file: 'core/log/owner/owner', find: 'if (group === undefined)', replace: 'if (true)' },
+    profile: 'progress',
+    rule: 'work-is-kept',
+    seeds: [21, 28],
   },
 ];

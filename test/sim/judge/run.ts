@@ -268,7 +268,7 @@ class JudgeRun {
       for (const host of this.#members) world.hosts[host]!.disk.set('journal', journals[host]);
       outage.to = this.#time;
       // answers may still be on their way
-      const rollback = { lostFrom, at: this.#time };
+      const rollback = { to, lostFrom, at: this.#time };
       world.at(world.now + POLL_MS, () => this.#callers.history.addRollback(rollback, afterMs > 0 ? lostFrom : NEVER));
     };
     if (afterMs === 0) goBack();

@@ -39,8 +39,9 @@ export class Gaps {
       const rule = reading.by === 'group' && !gap.isOfAll ? 'work-is-kept' : 'gap-has-cause';
       if (!this.#hasCause(channel, reading, gap)) yield { rule, time: gap.at, what };
     }
-    // the position of a group goes back with the messages
-    for (const { lostFrom, at } of reading.by === 'group' ? [] : rollbacks) {
+    for (const { to, lostFrom, at } of rollbacks) {
+      // the position of a group goes back with the journals, so it proves nothing
+      if (reading.by === 'group' && to === 'journals') continue;
       const texts = textsOf(reading.events.filter((event) => event.at < at));
       const lost = channel.all.find((w) => w.calledAt > lostFrom && w.returnedAt < at && texts.has(w.text));
       const time = timeline.deliveryDueAt(at, reading.pauses);

@@ -104,6 +104,7 @@ export interface Outage {
 
 /** At the time `at` the cluster went back to an earlier state, which lacks all that was written after `lostFrom`. */
 export interface Rollback {
+  readonly to: 'backup' | 'journals';
   readonly lostFrom: number;
   readonly at: number;
 }

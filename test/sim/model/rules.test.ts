@@ -102,7 +102,7 @@ class Story {
   /** The last reader's first event comes before all nodes go back to the beginning, at second 5. */
   rollsBack(): this {
     Object.assign(this.history.readings.at(-1)!.events[0]!, { at: 2_000 });
-    this.history.addRollback({ lostFrom: 0, at: 5_000 });
+    this.history.addRollback({ to: 'backup', lostFrom: 0, at: 5_000 });
     return this.away(0, 6, 'abc', 'down');
   }
 
