@@ -507,3 +507,17 @@ test('a message with `keep: false` is sent even if a callback publishes it durin
   for (let i = 0; i < 5; i++) s.core.publish(keyed, () => {}, s.now);
   t.like(takeFrames(s), [{ messages: [{ data: '2' }] }]);
 });
+
+test('the application learns once why a publish with its own id keeps waiting', (t) => {
+  const s = new ScriptedClient({ urls: ['http://a'] }).start();
+  const connection = s.accept();
+  s.core.publish({ channel: 'a', data: '1', id: 'again' }, () => t.fail(), s.now);
+  for (let ms = 0; ms < 10_000; ms += 100) {
+    for (const frame of takeFrames(s)) answer(s, connection, frame, () => refused('copies'));
+    s.advance(100);
+  }
+  t.deepEqual(
+    s.problems.map(({ code }) => code),
+    ['copies'],
+  );
+});

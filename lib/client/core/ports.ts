@@ -46,6 +46,8 @@ export interface ConnectionPorts {
   flushSoon(): void;
   /** The driver answers with `setToken` or `tokenFailed`. Only for the option `token: 'callback'`. */
   requestToken(): void;
+  /** Only a client has events, and a publisher has none. */
+  onProblem?(error: ErrorBody): void;
 }
 
 export interface ClientPorts extends ConnectionPorts {

@@ -29,6 +29,8 @@ export class PendingPublish {
   isNotStored = true;
   /** Since when every attempt has got `order`, although all earlier messages are acknowledged. */
   stuckSince = NEVER;
+  /** The application was told why it waits. */
+  isReported = false;
   lastError: ErrorBody | undefined = undefined;
 
   constructor(item: PublishItem, done: PublishDone, deadlineAt: number, ownId: string | undefined) {

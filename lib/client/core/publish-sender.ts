@@ -243,6 +243,11 @@ export class PublishSender {
     }
     const { error } = outcome;
     publish.lastError = error;
+    // a node that serves everything else may refuse a repeated id for as long as many nodes are away
+    if (error.code === 'copies' && publish.hasExplicitId && !publish.isReported) {
+      publish.isReported = now - publish.firstSentAt >= TIMEOUTS.commitMs;
+      if (publish.isReported) this.#ports.onProblem?.(error);
+    }
     const isStuck = error.code === 'order' && publish === queue.window[0];
     publish.stuckSince = isStuck ? Math.min(publish.stuckSince, now) : NEVER;
     if (error.code === 'publisher-unknown' || now - publish.stuckSince >= TIMEOUTS.missingEarlierMs) {

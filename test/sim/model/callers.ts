@@ -128,6 +128,7 @@ export class Callers {
       // an app that a full group refuses sheds its load
       if ('code' in answer && answer.code === 'overloaded')
         return this.#end(write, write.wasRepeated ? UNKNOWN : answer);
+      if ('code' in answer && answer.code === 'copies') write.toldWhyAt ??= this.#ports.now();
       // only `exists` also speaks for earlier attempts
       if ('id' in answer || (!answer.retry && (!write.wasRepeated || answer.code === 'exists')))
         return this.#end(write, answer);

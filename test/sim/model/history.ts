@@ -32,6 +32,8 @@ export interface Write {
   wasRepeated?: boolean;
   /** The caller has stopped waiting for an attempt, which a node may still carry out. */
   wasAbandoned?: boolean;
+  /** When a node first refused an attempt for now, and said that nodes are missing. */
+  toldWhyAt?: number;
   /** It was in an outbox when a page was closed, so it may have waited for its user to come back. */
   wasLeft?: boolean;
   calledAt: number;

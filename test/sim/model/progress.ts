@@ -1,6 +1,14 @@
 /** The rules of progress: whenever enough nodes can be reached, callers and readers are served soon, or get an error that says why. */
 import type { ChannelModel } from './channel-model.js';
-import { describeReading, describeWrite, NEVER, type ReaderRecord, seconds, type UserHistory } from './history.js';
+import {
+  describeReading,
+  describeWrite,
+  NEVER,
+  type ReaderRecord,
+  seconds,
+  type UserHistory,
+  type Write,
+} from './history.js';
 import { SOON_MS, type Timeline } from './timeline.js';
 import type { Violation } from './violation.js';
 
@@ -24,8 +32,20 @@ export class Progress {
       if (write.wasLeft) continue;
       const time = this.#dueAt(user, calledAt, (from) => this.#timeline.answerDueAt(from));
       const what = `in ${write.channel}, ${describeWrite(write)} had no answer by ${seconds(time)}`;
-      if (returnedAt > time) yield { rule: 'answered-soon', time, what };
+      if (returnedAt > time && !this.#waitsForAbsentNodes(write, time)) yield { rule: 'answered-soon', time, what };
     }
+  }
+
+  /** docs/faults.md: while many nodes are away, a repeated id may be refused with `copies`. Its client's later writes wait behind it. */
+  #waitsForAbsentNodes({ user, channel, calledAt }: Write, dueAt: number): boolean {
+    const { writes, errors } = this.#history;
+    const isToldWhy = (write: Write): boolean =>
+      (write.toldWhyAt ?? NEVER) <= dueAt ||
+      errors.some((e) => e.user === user && e.code === 'copies' && e.at >= write.calledAt && e.at <= dueAt);
+    const ahead = writes.filter(
+      (w) => w.user === user && w.channel === channel && w.calledAt <= calledAt && w.returnedAt > calledAt,
+    );
+    return this.#timeline.isDivided(dueAt, dueAt) && ahead.some(isToldWhy);
   }
 
   /** The own channels of users get messages only if those users are never connected. */
