@@ -49,6 +49,8 @@ export class KeyUpkeep {
   readonly #owner: Owner;
   readonly #ports: UpkeepPorts;
   readonly #run: () => void;
+  /** When this node first saw each bound value whose stamp lay in the future. */
+  readonly #seenAt = new WeakMap<Newest, number>();
   #nextWarningAt = 0;
   #disputesBlockedAt = 0;
 
@@ -149,7 +151,7 @@ export class KeyUpkeep {
   #changeOfBound(keys: Keys, value: Newest): 'show' | 'hide' | 'remove' | null {
     if (!this.#isNewest(keys, value)) return null;
     const { isHidden, boundTo, stamp } = value;
-    const graceEndsAt = this.#now - this.#ageOf(stamp) + BOUND_GRACE_MS;
+    const graceEndsAt = this.#storedAt(value) + BOUND_GRACE_MS;
     const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
     if (presence === 'unknown') return null;
     if (presence === 'present') return isHidden ? 'show' : null;
@@ -159,6 +161,13 @@ export class KeyUpkeep {
     const canHide = this.#copies.livePeers().every(({ wire }) => wire >= WIRE_WITH_HIDDEN_VALUES);
     if (presence === 'left' || isWhole || isOverdue || !canHide) return 'remove';
     return isHidden ? null : 'hide';
+  }
+
+  /** After the clock has gone back, stamps are ahead of it, and say nothing of a value's age. */
+  #storedAt(value: Newest): number {
+    const ageMs = this.#ageOf(value.stamp);
+    if (ageMs < 0 && !this.#seenAt.has(value)) this.#seenAt.set(value, this.#now);
+    return this.#seenAt.get(value) ?? this.#now - ageMs;
   }
 
   #republish(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }, after = value.version): void {
