@@ -113,16 +113,13 @@ async function store(
   if (isQueued && ownPublishes.isFull) throw intake.refusal();
   const firstTriedAt = context.now();
   const deadlineAt = firstTriedAt + TIMEOUTS.publishDeadlineMs;
-  const firstAttempt = (): Promise<AppendResult> =>
+  const attempt = (): Promise<AppendResult> =>
     context.now() > deadlineAt ? Promise.resolve(OVERLOADED) : append(context, message, firstTriedAt);
   let mayBeStored = false;
   /** Since when the owner has lacked an earlier message that was acknowledged. */
   let stuckSince = NEVER;
   for (let tries = 0; ; tries++) {
-    // a retry does not queue again, because all later calls would overtake it
-    const result = await (isQueued && tries === 0
-      ? ownPublishes.run(message.data.length, firstAttempt)
-      : append(context, message, firstTriedAt));
+    const result = await (isQueued ? ownPublishes.run(message.data.length, attempt, tries > 0) : attempt());
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);

@@ -10,11 +10,12 @@ import type { Intake } from './intake.js';
 
 /** One read from a socket. A body up to this size usually arrives with its headers, so making it wait would save no memory. */
 export const SMALL_BODY_BYTES = 64 * 1024;
-const RESERVATION_MS = 250;
+/** A reservation lasts for a number of checks. Each takes a turn of the event loop, so a slow node does not take the sender for slow. */
+const RESERVATION = { checks: 10, checkMs: 25 } as const;
 /** Each waiting request keeps the first read of its body in memory. Further ones are refused at once. */
 const WAITING_MAX = 1_024;
-/** A refused body must still be read. Refusals are spaced out, so that this leaves most of the time for storing messages. */
-const REFUSAL_INTERVAL_MS = 10;
+/** A refused body must still be read. While others wait, refusals are spaced out, to leave most of the time for storing messages. */
+const REFUSAL_INTERVAL_MS = 20;
 const REFUSAL_BYTES = 512 * 1024;
 
 interface WaitingBody {
@@ -32,6 +33,8 @@ export interface BodyBudgetPorts {
 export class BodyBudget {
   readonly #ports: BodyBudgetPorts;
   readonly #waiting = new Set<WaitingBody>();
+  /** They have waited too long, and are about to be refused. */
+  readonly #overdue: WaitingBody[] = [];
   /** It exceeds the limit when slow bodies have arrived in full. No other body is then begun. */
   #bytes = 0;
   #refusalTimer: NodeJS.Timeout | null = null;
@@ -70,10 +73,12 @@ export class BodyBudget {
       this.#admitWaiting();
     };
     const arrived = arrivedPartOf(request, bytes);
+    let checks = 0;
     const slowTimer = setInterval(() => {
+      if (++checks < RESERVATION.checks) return;
       count(0);
       backlog.update(arrived);
-    }, RESERVATION_MS).unref();
+    }, RESERVATION.checkMs).unref();
     const endReading = (keptBytes: number): void => {
       clearInterval(slowTimer);
       backlog.delete(arrived);
@@ -93,7 +98,7 @@ export class BodyBudget {
 
   #reserve(bytes: number): Promise<boolean> {
     return new Promise((decide) => {
-      if (this.#waiting.size >= WAITING_MAX) return decide(false);
+      if (this.#waiting.size + this.#overdue.length >= WAITING_MAX) return decide(false);
       this.#waiting.add({ bytes, refuseAt: this.#ports.now() + LIMITS.overloadWaitMs, decide });
       this.#admitWaiting();
     });
@@ -101,21 +106,24 @@ export class BodyBudget {
 
   #admitWaiting(): void {
     for (const body of this.#waiting) {
-      if (this.#bytes + body.bytes > LIMITS.bodiesBytesMax) break;
+      const hasRoom = this.#bytes + body.bytes <= LIMITS.bodiesBytesMax;
+      if (!hasRoom && body.refuseAt > this.#ports.now()) break;
       this.#waiting.delete(body);
-      this.#bytes += body.bytes;
-      body.decide(true);
+      if (hasRoom) {
+        this.#bytes += body.bytes;
+        body.decide(true);
+      } else this.#overdue.push(body);
     }
-    if (this.#waiting.size > 0) this.#refusalTimer ??= setTimeout(this.#refuseOverdue, REFUSAL_INTERVAL_MS).unref();
+    if (this.#waiting.size + this.#overdue.length === 0) return;
+    const delayMs = this.#waiting.size > 0 ? REFUSAL_INTERVAL_MS : 0;
+    this.#refusalTimer ??= setTimeout(this.#refuseOverdue, delayMs).unref();
   }
 
   readonly #refuseOverdue = (): void => {
     this.#refusalTimer = null;
-    let bytes = 0;
-    for (const body of this.#waiting) {
-      if (body.refuseAt > this.#ports.now() || bytes >= REFUSAL_BYTES) break;
+    for (let bytes = 0; bytes < REFUSAL_BYTES && this.#overdue.length > 0; ) {
+      const body = this.#overdue.shift()!;
       bytes += body.bytes;
-      this.#waiting.delete(body);
       body.decide(false);
     }
     this.#admitWaiting();

@@ -9,6 +9,13 @@ import { MESSAGE_OVERHEAD_BYTES } from '../../core/delivery/routing/publish-wind
 import type { Stats } from '../stats.js';
 
 export const BYTES_PER_TURN = 1024 * 1024;
+/** On a slow machine, the publishers' part of a turn ends earlier, by the clock. */
+const MS_PER_TURN = 25;
+/**
+ * Node.js accepts one connection in a turn. With long turns, new publishers, peers and health checks would queue unseen in the system
+ * for many seconds. So while each turn accepts a connection, publishers pause after this many bytes for this many turns.
+ */
+const ACCEPTING = { bytes: 256 * 1024, turns: 32 } as const;
 /** A resumed publisher may pass this much before the next one, because a pause costs as much as a small message. */
 const BYTES_PER_RESUME = 64 * 1024;
 /** If the bodies of waiting requests are this large, further requests are refused at once. */
@@ -42,7 +49,11 @@ export class Intake {
   readonly #requests = new Set<WaitingRequest>();
   #requestBytes = 0;
   #bytesInTurn = 0;
+  #turnEndsAt = 0;
   #bytesInSlices = 0;
+  #hasAccepted = false;
+  #bytesWhileAccepting = 0;
+  #turnsForAccepting = 0;
   /** The waiter whose `resume` is running. It may pass until `#bytesInTurn` reaches `#resumedUpTo`. */
   #resumed: IntakeWaiter | null = null;
   #resumedUpTo = 0;
@@ -66,6 +77,7 @@ export class Intake {
 
   /** Counts work towards this turn, such as the messages that a frame has turned out to hold. */
   charge(messages: number, bytes: number): void {
+    if (this.#bytesInTurn === 0) this.#turnEndsAt = this.#ports.now() + MS_PER_TURN;
     this.#bytesInTurn += messages * MESSAGE_OVERHEAD_BYTES + bytes;
     this.#schedule();
   }
@@ -73,6 +85,11 @@ export class Intake {
   /** Counts messages that have passed, but reach the core in later slices. `bytes` is negative once they have. */
   addInSlices(bytes: number): void {
     this.#bytesInSlices += bytes;
+  }
+
+  onConnectionAccepted(): void {
+    this.#hasAccepted = true;
+    this.#schedule();
   }
 
   wait(waiter: IntakeWaiter): void {
@@ -115,7 +132,9 @@ export class Intake {
   }
 
   get #hasRoom(): boolean {
-    return this.#bytesInTurn < BYTES_PER_TURN && this.#bytesInSlices < BYTES_PER_TURN && this.#ports.hasRoom();
+    if (this.#bytesInTurn > 0 && this.#ports.now() >= this.#turnEndsAt) return false;
+    if (this.#bytesInTurn >= BYTES_PER_TURN || this.#turnsForAccepting > 0) return false;
+    return this.#bytesInSlices < BYTES_PER_TURN && this.#ports.hasRoom();
   }
 
   #deleteRequest(request: WaitingRequest): void {
@@ -127,12 +146,22 @@ export class Intake {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    if (this.#bytesInTurn > 0) setImmediate(this.#onNextTurn);
+    if (this.#bytesInTurn > 0 || this.#hasAccepted) setImmediate(this.#onNextTurn);
     else setTimeout(this.#onNextTurn, RECHECK_MS);
+  }
+
+  #countAcceptingTurn(): void {
+    this.#bytesWhileAccepting = this.#hasAccepted ? this.#bytesWhileAccepting + this.#bytesInTurn : 0;
+    this.#turnsForAccepting = this.#hasAccepted ? Math.max(0, this.#turnsForAccepting - 1) : 0;
+    this.#hasAccepted = false;
+    if (this.#bytesWhileAccepting < ACCEPTING.bytes) return;
+    this.#bytesWhileAccepting = 0;
+    this.#turnsForAccepting = ACCEPTING.turns;
   }
 
   readonly #onNextTurn = (): void => {
     this.#isScheduled = false;
+    this.#countAcceptingTurn();
     this.#bytesInTurn = 0;
     if (this.#waiting.size === 0) return;
     for (const request of this.#requests) {

@@ -1,6 +1,7 @@
 /** Takes the publishes of this process, those of the embedding app and of sources, through the intake in their order. */
 
 import { LIMITS } from '../../base/limits.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import { Deque } from '../../core/runtime/memory/deque.js';
 import type { CoreAccess } from '../core-queries.js';
 import type { Intake, IntakeWaiter } from './intake.js';
@@ -9,10 +10,16 @@ import type { Intake, IntakeWaiter } from './intake.js';
 const CALL_BYTES = 1_024;
 const LEASE_CHECK_MS = 10;
 
+interface WaitingCall {
+  readonly bytes: number;
+  start(): void;
+}
+
 export class OwnPublishes implements IntakeWaiter {
   readonly #intake: Intake;
-  /** Invariant: while it is not empty, this object waits for the intake or the lease. `#bytes` is its sum. */
-  readonly #queue = new Deque<{ readonly bytes: number; start(): void }>();
+  /** Invariant: unless both are empty, this object waits for the intake or the lease. `#bytes` is their sum. */
+  readonly #queue = new Deque<WaitingCall>();
+  readonly #retries = new Deque<WaitingCall>();
   #bytes = 0;
 
   readonly #node: () => CoreAccess;
@@ -23,22 +30,26 @@ export class OwnPublishes implements IntakeWaiter {
     this.#intake = intake;
   }
 
+  get #count(): number {
+    return this.#queue.length + this.#retries.length;
+  }
+
   get isEmpty(): boolean {
-    return this.#queue.length === 0;
+    return this.#count === 0;
   }
 
   /** An app's further calls must be refused. Sources need not ask, because each has only one batch under way. */
   get isFull(): boolean {
-    return this.#bytes + this.#queue.length * CALL_BYTES >= LIMITS.ownPublishesBytesMax;
+    return this.#bytes + this.#count * CALL_BYTES >= LIMITS.ownPublishesBytesMax;
   }
 
-  /** Calls `publish` after all earlier ones, and at once if it may pass. `publish` may reject, but must not throw. */
-  run<T>(bytes: number, publish: () => Promise<T>): Promise<T> {
+  /** Calls `publish` in its turn, which may be at once. Retries go first, because they are older. `publish` may reject, but must not throw. */
+  run<T>(bytes: number, publish: () => Promise<T>, isRetry = false): Promise<T> {
     if (this.isEmpty && this.#intake.tryPass(bytes)) return publish();
     return new Promise((resolve) => {
-      this.#queue.push({ bytes, start: () => resolve(publish()) });
+      (isRetry ? this.#retries : this.#queue).push({ bytes, start: () => resolve(publish()) });
       this.#bytes += bytes;
-      if (this.#queue.length === 1) this.#intake.wait(this);
+      if (this.#count === 1) this.#intake.wait(this);
     });
   }
 
@@ -55,15 +66,17 @@ export class OwnPublishes implements IntakeWaiter {
     const { core, now } = this.#node();
     const { lease } = core.channels;
     const hasLease = lease.isValid(now()) && !lease.isLost(now());
-    this.#leaseMissingSince = hasLease ? null : (this.#leaseMissingSince ?? now());
-    return this.#leaseMissingSince !== null && now() - this.#leaseMissingSince < LIMITS.overloadWaitMs;
+    this.#leaseMissingSince = hasLease || core.state === 'left' ? null : (this.#leaseMissingSince ?? now());
+    return this.#leaseMissingSince !== null && now() - this.#leaseMissingSince < TIMEOUTS.routeMs;
   }
 
   resume(): void {
     if (this.#waitsForLease()) return void setTimeout(() => this.#intake.wait(this), LEASE_CHECK_MS);
-    for (let next = this.#queue.peek(); next !== undefined; next = this.#queue.peek()) {
+    while (!this.isEmpty) {
+      const queue = this.#retries.length > 0 ? this.#retries : this.#queue;
+      const next = queue.peek()!;
       if (!this.#intake.tryPass(next.bytes, this)) return this.#intake.wait(this);
-      this.#queue.shift();
+      queue.shift();
       this.#bytes -= next.bytes;
       next.start();
     }

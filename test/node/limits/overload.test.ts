@@ -143,3 +143,23 @@ test.serial("timers run during a long batch of Centrifugo's API", async (t) => {
   t.is(body.replies.length, 8_000);
   t.true([...seen].some((count) => count > 0 && count < 8_000));
 });
+
+test.serial('a burst keeps its order if the app blocks the process until the lease is lost', async (t) => {
+  const node = (await startCluster(t, 2))[0]!;
+  const numbers = Array.from({ length: 100 }, (_, n) => n);
+  const end = overload(t, node);
+  const stored = Promise.all(numbers.map((n) => node.publish('room', n)));
+  await until(() => !node['context'].ownPublishes.isEmpty);
+  const blocker = new Int32Array(new SharedArrayBuffer(4));
+  for (let i = 0; i < 100 && !node.core.channels.lease.isLost(performance.now()); i++) Atomics.wait(blocker, 0, 0, 100);
+  let attempts = 0;
+  const publish = node.core.publish.bind(node.core);
+  node.core.publish = (request, now) => {
+    attempts++;
+    publish(request, now);
+  };
+  end();
+  await stored;
+  t.is(attempts, numbers.length);
+  t.deepEqual(await dataIn(node, 'room'), numbers);
+});
