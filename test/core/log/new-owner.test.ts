@@ -136,8 +136,9 @@ test('a last node that cannot know what was acknowledged says so, and does not c
   }
   const readers = CHANNELS.map((channel) => subscribe(cluster, cluster.nodes[0]!, channel, 'start'));
   cluster.run(4_000);
-  const got = readers.map((sink) => sink.ofType('error')[0]?.error.code ?? dataOf(sink).join(' '));
-  t.deepEqual([...new Set(got)].sort(), ['1 2 3 4 5 6 7 8', 'copies']);
+  const got = readers.map((sink) => (sink.ofType('subscribed').length > 0 ? dataOf(sink).join(' ') : 'not started'));
+  t.deepEqual([...new Set(got)].sort(), ['1 2 3 4 5 6 7 8', 'not started']);
+  for (const sink of readers) t.like(sink.ofType('error'), [{ error: { code: 'copies' } }]);
 });
 
 test('the history of a channel whose holders have all died has a gap', (t) => {
