@@ -74,8 +74,10 @@ export class StartReporter {
   reportReloaded(changed: readonly string[]): void {
     if (this.#isSilent) return;
     if (this.#json) printJson({ event: 'reloaded', changed, time: logTime() });
+    // the time gets a line of its own, because programs read the list up to the end of its line
+    else noteWithTime('admin reload');
     if (!this.#json || !cluster.isWorker)
-      noteWithTime(`reloaded secrets and certificates; changed: ${changed.join(', ') || 'nothing'}`);
+      note(`reloaded secrets and certificates; changed: ${changed.join(', ') || 'nothing'}`);
   }
 
   silence(): void {
@@ -127,8 +129,9 @@ export class StartReporter {
   reportDraining(): void {
     if (this.#hasReportedDraining || this.#isSilent) return;
     this.#hasReportedDraining = true;
-    if (this.#json) printJson({ event: 'draining', time: logTime() });
-    else noteWithTime('leaving: handing over slots and moving clients; a second signal stops at once');
+    if (this.#json) return printJson({ event: 'draining', time: logTime() });
+    noteWithTime(`member ${this.#node.id} at ${this.#node.url}: alive → draining (this node)`);
+    note('leaving: handing over slots and moving clients; a second signal stops at once');
   }
 
   #reportProgress(progress: DrainProgress): void {
@@ -140,7 +143,7 @@ export class StartReporter {
     this.#lastProgressAt = performance.now();
     const { phase, slotsLeft, sessionsLeft, entriesLeft } = progress;
     if (this.#json) printJson({ event: 'drain', phase, slotsLeft, sessionsLeft, entriesLeft, time: logTime() });
-    else if (phase === 'left') noteWithTime('  this node has left');
+    else if (phase === 'left') note('  this node has left');
     else note(`  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`);
   }
 }

@@ -15,7 +15,7 @@ import type { NodeOptions } from '../../config/options.js';
 import { bareAddress, listenUrl } from '../../node/listen-url.js';
 import type { Node } from '../../node/node.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, logTime, note, noteWithTime, printJson, printLine } from '../output.js';
+import { colour, logTime, note, printJson, printLine } from '../output.js';
 import { onHangup } from './hangup.js';
 import { describeExit, MAIN } from './processes.js';
 import { SharedPort } from './shared-port.js';
@@ -246,7 +246,7 @@ class WorkerGroup {
     this.#restarts.set(index, restarts);
     if (restarts > RESTARTS_MAX)
       return this.#abort(new CommandError('node-failed', `worker ${index} exits again after every restart`));
-    noteWithTime(`worker ${index} ${describeExit(code ?? 'a signal')}; starting it again`);
+    note(`worker ${index} ${describeExit(code ?? 'a signal')}; starting it again`);
     this.#restartSoon(index, onReady);
   }
 
