@@ -133,6 +133,6 @@ browserTest('the client in a page consists of modules from base/, wire/, reader/
   t.true(
     loaded
       .filter((path) => path.endsWith('.js'))
-      .every((path) => /^\/console\/(?:base|wire|reader|client)\//.test(path)),
+      .every((path) => /^\/console\/(?:base|wire|reader|writer|client)\//.test(path)),
   );
 });

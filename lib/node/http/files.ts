@@ -131,7 +131,7 @@ export class StaticFiles {
     await addClientScripts(files);
     if (this.#servesClientModules) {
       // the client's modules, and those that they import
-      for (const part of ['client', 'reader', 'wire', 'base'])
+      for (const part of ['client', 'reader', 'writer', 'wire', 'base'])
         await addDirectory(files, compiledPath(part), `/console/${part}`);
     }
     return files;
