@@ -276,6 +276,9 @@ class Halod:
 
     def _open(self, url: str, timeout: float, body: object = None, method: str | None = None) -> HTTPResponse:
         headers = {"Accept": "text/event-stream, application/json", "Content-Type": "application/json"}
+        if method == "PUT":
+            # a worker does not need its group's lag, which takes long to count
+            headers["Prefer"] = "return=minimal"
         key = self._key() if callable(self._key) else self._key
         if key:
             headers["Authorization"] = f"Bearer {key}"

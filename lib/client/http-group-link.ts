@@ -4,7 +4,7 @@ import { type ErrorBody, HalodError } from '../base/errors.js';
 import { ceilingMs } from '../base/retry.js';
 import { TIMEOUTS } from '../base/timeouts.js';
 import type { GroupLink, NextFields } from '../reader/group-link.js';
-import type { GroupBatch, GroupInfo, WhenFull } from '../wire/client/groups.js';
+import type { GroupBatch, GroupDefinition, WhenFull } from '../wire/client/groups.js';
 import type { WireMessage } from '../wire/messages.js';
 import { decodeData } from './transports/json.js';
 
@@ -40,9 +40,9 @@ export class HttpGroupLink implements GroupLink {
     return runtime.handlerScope;
   }
 
-  async put(settings: { whenFull?: WhenFull }): Promise<GroupInfo> {
+  async put(settings: { whenFull?: WhenFull }): Promise<GroupDefinition> {
     runtime ??= await import('./worker-runtime.js');
-    return this.#call<GroupInfo>('', settings).catch((error: HalodError) => {
+    return this.#call<GroupDefinition>('', settings).catch((error: HalodError) => {
       if (!isUnknownField(error, 'whenFull')) throw error;
       if (settings.whenFull === 'drop') return this.#call('', { ...settings, whenFull: undefined });
       throw new HalodError('not-upgraded', 'a node runs a release without whenFull; upgrade it');
@@ -84,7 +84,8 @@ export class HttpGroupLink implements GroupLink {
     const url = this.#nodes()[0]!;
     const silences = this.#silences.get(action) ?? 0;
     const timeout = waitMs + ceilingMs(TIMEOUTS.suspectMs, TIMEOUTS.queryMs, silences);
-    const options = { method: action === '' ? 'PUT' : 'POST', headers: this.#headers, timeout, signal };
+    const headers = action === '' ? { ...this.#headers, prefer: 'return=minimal' } : this.#headers;
+    const options = { method: action === '' ? 'PUT' : 'POST', headers, timeout, signal };
     try {
       const { status, text } = await send(url + this.#path + action, options, JSON.stringify(fields));
       this.#silences.delete(action);

@@ -355,7 +355,7 @@ export class Core {
   }
 
   /** `GroupCalls` describes this call and the other calls about groups. */
-  putGroup(group: string, settings: GroupSettings, answer: ResultCallback<void>, now: number): void {
+  putGroup(group: string, settings: GroupSettings, answer: ResultCallback<GroupSettings>, now: number): void {
     this.#runAppCall(now, () => this.#parts.groupCalls.put(group, settings, answer));
   }
 

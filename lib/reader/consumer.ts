@@ -12,8 +12,8 @@ import type {
   ConsumeOptions,
   GroupBatch,
   GroupChannels,
+  GroupDefinition,
   GroupGap,
-  GroupInfo,
   WorkHandler,
 } from '../wire/client/groups.js';
 import { hintAtPatterns } from '../wire/client/pattern-pages.js';
@@ -46,7 +46,7 @@ export class Consumer {
   readonly #name: string;
   readonly #link: GroupLink;
   readonly #options: ConsumeOptions;
-  readonly #groupCreated: Promise<GroupInfo>;
+  readonly #groupCreated: Promise<GroupDefinition>;
   readonly #ended: Promise<void>;
   readonly #abort = new AbortController();
   /** Null until the group exists. */
@@ -111,12 +111,12 @@ export class Consumer {
     return this.#batches.size === 0 && this.#pool?.isEmpty !== false;
   }
 
-  #create(reads: GroupChannels): Promise<GroupInfo> {
+  #create(reads: GroupChannels): Promise<GroupDefinition> {
     const { lease, whenFull } = this.#options;
     return this.#retry(() => this.#link.put({ lease, whenFull, ...reads }));
   }
 
-  async #run(group: GroupInfo, reads: GroupChannels, handler: WorkHandler): Promise<void> {
+  async #run(group: GroupDefinition, reads: GroupChannels, handler: WorkHandler): Promise<void> {
     const {
       limit = DEFAULTS.limit,
       concurrency = limit,

@@ -1,5 +1,5 @@
 /** What a worker needs from the publisher or the node that it runs in. */
-import type { GroupBatch, GroupInfo } from '../wire/client/groups.js';
+import type { GroupBatch, GroupDefinition } from '../wire/client/groups.js';
 
 export interface NextFields {
   readonly id: string;
@@ -11,7 +11,7 @@ export interface NextFields {
 
 /** The calls take the fields of their HTTP bodies, and reject with a HalodError. */
 export interface GroupLink {
-  put(settings: object): Promise<GroupInfo>;
+  put(settings: object): Promise<GroupDefinition>;
   next(request: NextFields, signal: AbortSignal): Promise<GroupBatch>;
   renew(request: { receipt: string; done?: number[]; failed?: number[]; returned?: number[] }): Promise<unknown>;
   ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;

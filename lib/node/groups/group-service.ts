@@ -5,6 +5,7 @@ import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { GroupStatus, WorkBatch } from '../../core/features/groups/calls.js';
+import type { GroupSettings } from '../../core/features/groups/storage.js';
 import { entryOf } from '../../core/features/patterns/items.js';
 import { Consumer, waitAtMost } from '../../reader/consumer.js';
 import type { GroupLink } from '../../reader/group-link.js';
@@ -13,6 +14,7 @@ import type {
   ConsumeOptions,
   GroupBatch,
   GroupChannels,
+  GroupDefinition,
   GroupGap,
   GroupInfo,
   WorkHandler,
@@ -40,9 +42,12 @@ export class GroupService {
     this.#context = context;
   }
 
-  put(name: string, fields: object): Promise<GroupInfo> {
-    const stored = this.#ask<void>((core, answer, now) => core.putGroup(name, settingsFrom(fields), answer, now));
-    return inTime(stored.then(() => this.#info(name)));
+  /** Counting the lag visits every waiting message, so workers that start do without it. */
+  put(name: string, fields: object, { withLag = false } = {}): Promise<GroupDefinition> {
+    const stored = this.#ask<GroupSettings>((core, answer, now) =>
+      core.putGroup(name, settingsFrom(fields), answer, now),
+    );
+    return inTime(stored.then((settings) => (withLag ? this.#info(name) : definitionOf(name, settings))));
   }
 
   delete(name: string): Promise<void> {
@@ -101,17 +106,9 @@ export class GroupService {
   }
 
   async #info(name: string): Promise<GroupInfo> {
-    const {
-      choice,
-      leaseMs,
-      whenFull = 'drop',
-      node,
-      lag,
-      leased,
-      setAside,
-    } = await this.#ask<GroupStatus>((core, answer, now) => core.groupStatus(name, answer, now));
-    const reads = choice.isLiteral ? { channels: choice.names } : { match: choice.names[0]! };
-    return { name, ...reads, lease: leaseMs / 1_000, whenFull, node, lag, leased, setAside };
+    const status = await this.#ask<GroupStatus>((core, answer, now) => core.groupStatus(name, answer, now));
+    const { node, lag, leased, setAside } = status;
+    return { ...definitionOf(name, status), node, lag, leased, setAside };
   }
 
   async #list(): Promise<GroupInfo[]> {
@@ -160,6 +157,11 @@ export class GroupService {
     if (this.#hasStopped) return Promise.reject(new HalodError('draining', 'the node was closed'));
     return query(this.#context(), call);
   }
+}
+
+function definitionOf(name: string, { choice, leaseMs, whenFull = 'drop' }: GroupSettings): GroupDefinition {
+  const reads = choice.isLiteral ? { channels: choice.names } : { match: choice.names[0]! };
+  return { name, ...reads, lease: leaseMs / 1_000, whenFull };
 }
 
 /** One deadline for a call of several steps, each of which has its own. */

@@ -37,7 +37,9 @@ export async function callGroups(
   const fields = parseObject((await readBody(response.req)) || '{}');
   if (method === 'PUT') {
     if (rights !== undefined) await checkMayCreate(groups, access, name, fields);
-    return JSON.stringify(await groups.put(name, fields));
+    return JSON.stringify(
+      await groups.put(name, fields, { withLag: response.req.headers['prefer'] !== 'return=minimal' }),
+    );
   }
   if (action === 'renew') return JSON.stringify(await groups.renew(name, fields));
   if (action === 'ack') return groups.ack(name, fields).then(() => '{}');

@@ -10,11 +10,14 @@ export type GroupChannels = { readonly match: string } | { readonly channels: re
 /** What happens when a group's waiting messages have used up their memory: the oldest are dropped, or publishers are refused. */
 export type WhenFull = 'drop' | 'refuse';
 
-export type GroupInfo = GroupChannels & {
+export type GroupDefinition = GroupChannels & {
   readonly name: string;
   /** In seconds. */
   readonly lease: number;
   readonly whenFull: WhenFull;
+};
+
+export type GroupInfo = GroupDefinition & {
   /** The id of the node that owns the group. */
   readonly node: string;
   /** Messages that are not acknowledged, including the `leased` ones that workers have now. */

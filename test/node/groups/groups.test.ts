@@ -39,7 +39,7 @@ test('the owner of a group has its metrics, and commands show its lag', async (t
   const nodes = (await startCluster(t, 2)) as [Node, Node];
   const metrics = async () =>
     (await Promise.all(nodes.map((node) => call(node, '/metrics')))).flatMap(
-      ({ body }) => body.match(/^halod_group.*/gm) ?? [],
+      ({ body }) => body.match(/^halod_group_(lag|leased|set_aside).*/gm) ?? [],
     );
   await put(nodes[0], { match: 'order:*' });
   await publish(nodes[0], 'a1', 'b1');

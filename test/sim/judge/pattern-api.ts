@@ -43,7 +43,7 @@ export class SimulatedPatternApi extends NodeApi implements PatternApi {
 
   putGroup({ match, ...plan }: GroupPlan, done: Answered<true>): void {
     const settings = { choice: matching(match), ...plan };
-    this.#ask<void, true>(
+    this.#ask<unknown, true>(
       (core, answer, now) => void core.putGroup(GROUP, settings, answer, now),
       () => true,
       done,

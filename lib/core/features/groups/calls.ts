@@ -84,7 +84,7 @@ export class GroupCalls {
   }
 
   /** Creates the group, which begins now. If it exists with the same channels, only the given settings change; a `leaseMs` of 0 is not given. */
-  put(group: string, { choice, leaseMs, whenFull }: GroupSettings, answer: ResultCallback<void>): void {
+  put(group: string, { choice, leaseMs, whenFull }: GroupSettings, answer: ResultCallback<GroupSettings>): void {
     checkGroupName(group);
     checkChoice(choice);
     const askedAt = this.#parts.slices.now;
@@ -105,7 +105,7 @@ export class GroupCalls {
           whenFull,
           after: parsePlace(page.value.position),
         } as const;
-        this.#call(this.#unlessStale(askedAt, request), withoutValue(answer));
+        this.#call(this.#unlessStale(askedAt, request), answer);
       });
     });
   }

@@ -10,14 +10,14 @@ import { entryJson, wireMessageOf } from '../../../wire/client/codec-json.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { isData } from '../../../wire/json.js';
-import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import { gapItem } from '../../../wire/peer/pattern-items.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
-import { entryOf, fieldsOf, isWork } from '../patterns/items.js';
+import { entryOf } from '../patterns/items.js';
 import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
@@ -69,6 +69,7 @@ export class Group {
   readonly #ledger: GroupLedger;
   readonly #deepChannels: DeepChannels;
   #lastPageAt = 0;
+  #hasBacklog = false;
   /** Calls that wait for messages or for the ledger to load. Invariant: a call is in only one of `#waiting`, `#unsaved` and `#saving`. */
   #waiting: Call[] = [];
   /** Calls whose answers wait for the next write, and for the write that is under way. */
@@ -96,7 +97,7 @@ export class Group {
     this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
     this.#settings = saved.settings;
-    this.#ledger = new GroupLedger(saved.ledger, saved.settings.leaseMs, (item) => this.#isWork(item));
+    this.#ledger = new GroupLedger(saved.ledger, saved.settings.leaseMs, this.#deadLetterChannel);
     this.#deepChannels = new DeepChannels(parts.patterns, this.#ledger, (result) =>
       result.ok ? this.#schedule() : this.#onReadFailed(result.error),
     );
@@ -317,7 +318,8 @@ export class Group {
 
   #read(): void {
     const mustCatchUp = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
-    const isWanted = this.#exhaustedAt !== null || this.isBusy;
+    // a backlog is read ahead while the workers are busy with their batches
+    const isWanted = this.#exhaustedAt !== null || this.isBusy || this.#hasBacklog;
     if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
     const mustNotWait = mustCatchUp || this.#waiting.some((call) => !this.#hasCaughtUpWith(call));
     const replacesRead = this.#currentRead?.waits && mustNotWait;
@@ -329,6 +331,7 @@ export class Group {
     const query = { choice: this.#settings.choice, after, limit: OPEN_TASKS_MAX, waitMs, isSoleReader: true };
     const cancel = this.#reads.read({ ...query, rereadUpTo: this.#ledger.handedOutUpTo }, (result) => {
       this.#currentRead = null;
+      this.#hasBacklog = result.ok && result.value.hasMore;
       if (!result.ok) return this.#onReadFailed(result.error);
       this.#onPage(result.value);
       const isFarBehind = !this.#ledger.hasRoom || (this.#ledger.isLoaded && this.#ledger.deferred.size > 0);
@@ -356,13 +359,6 @@ export class Group {
     const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
     if (hasMoved && this.#ledger.isEmpty) this.#needsSave = true;
     this.#schedule();
-  }
-
-  /** Workers get gaps, and the stored messages that users and apps have published. */
-  #isWork(item: PatternItem): boolean {
-    if (item.channel === this.#deadLetterChannel) return false;
-    const entry = fieldsOf(item);
-    return entry === undefined || isWork(entry);
   }
 
   #publishDeadLetters(): void {

@@ -53,7 +53,7 @@ export class Groups {
   }
 
   #put(
-    { req, group, choice, leaseMs, after, whenFull }: PatternMessageOf<'group-put'>,
+    { group, choice, leaseMs, after, whenFull }: PatternMessageOf<'group-put'>,
     storage: GroupStorage,
     reply: PatternReply,
   ): void {
@@ -66,7 +66,7 @@ export class Groups {
     const running = this.#groups.get(group);
     const isRunning = running?.isCurrent;
     const answer = (isHeld: boolean): void =>
-      isHeld ? this.onRequest({ type: 'group-status', req, group }, reply) : reply.refuse();
+      isHeld ? reply.send({ type: 'group-answer', ...settings, ...NO_STATUS, items: [] }) : reply.refuse();
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger: emptyLedger }), settings }, (result) => {
       if (result.ok) this.#parts.groupHolds.announce(group, answer);

@@ -9,7 +9,7 @@ import { idToDelete } from '../../../wire/entry/entry.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
-import { ALL_CHANNELS, bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
+import { ALL_CHANNELS, bytesOfItem, fieldsOf, isWork, slotOfPlace } from '../patterns/items.js';
 import type { PatternPage } from '../patterns/reads.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
 import { RecordsWriter, readRecords } from './open-records.js';
@@ -94,14 +94,13 @@ export class GroupLedger {
   #deadLetters: number;
   /** The cursor of each deferred channel. Invariant: no task of the channel is after it, and it is not after `#readUpTo` once loaded. */
   readonly #deferred: Map<string, PatternPlace>;
-  readonly #isWork: (item: PatternItem) => boolean;
+  readonly #deadLetterChannel: string;
 
-  /** `isWork` says which items workers get. */
-  constructor(stored: SavedLedger, leaseMs: number, isWork: (item: PatternItem) => boolean) {
+  constructor(stored: SavedLedger, leaseMs: number, deadLetterChannel: string) {
     const saved = stored.ahead ?? stored;
     const { upTo, open, leases, setAside } = saved;
     this.#deferred = new Map(stored.ahead?.skipped);
-    this.#isWork = isWork;
+    this.#deadLetterChannel = deadLetterChannel;
     this.#handedOutUpTo = upTo;
     this.#deadLetters = setAside;
     for (const lease of leases.map((each) => GroupLease.fromSaved<Task>(each, leaseMs)))
@@ -168,19 +167,25 @@ export class GroupLedger {
   add(items: readonly PatternItem[], end: PatternPlace): void {
     const { isLoaded } = this;
     for (const item of items) {
-      if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
+      const isForWorkers = this.#isForWorkers(item);
+      if (!isForWorkers && fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
       const cursor = this.#deferred.size === 0 ? undefined : this.#deferred.get(item.channel);
       if (cursor !== undefined && comparePlaces(item, cursor) > 0) continue;
       const isNew = isLoaded || comparePlaces(item, this.#handedOutUpTo) > 0;
       const record = isNew ? UNTRIED : this.#takeRecordOf(item);
       if (record === undefined) continue;
-      if (this.#isWork(item)) this.#addTask(item, record);
+      if (isForWorkers) this.#addTask(item, record);
       // a leased value that was deleted meanwhile is read again as the removal of its key, which is not work
       else if (record.lease !== null) this.#addPlaceholder(item, item.channel, record);
     }
     this.#readUpTo = end;
     if (this.isLoaded && this.#toFind.length > 0) this.#finishLoading();
     this.#advanceIfEmpty();
+  }
+
+  /** Workers get gaps, and the stored messages that users and apps have published. */
+  #isForWorkers(item: PatternItem): boolean {
+    return item.channel !== this.#deadLetterChannel && (item.gap !== undefined || isWork(fieldsOf(item)!));
   }
 
   /** Stands in for a leased message that is gone. */
@@ -303,7 +308,7 @@ export class GroupLedger {
     const taken = items.filter(isSkipped).slice(0, this.refillSizeOf(channel));
     for (const item of taken) {
       if (item.gap !== undefined) this.#addTask({ ...item, channel }, UNTRIED);
-      else if (this.#isWork(item)) this.#addTask(item, UNTRIED);
+      else if (this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
     }
     this.#tasks.sort(byPlace);
     for (const deletion of deletions) this.#dropDeleted(deletion);

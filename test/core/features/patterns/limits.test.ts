@@ -9,7 +9,7 @@ Object.assign(LIMITS, { groupsMax: 2, patternStreamsMax: 3 });
 test('one group too many is refused, until another is deleted', (t) => {
   const cluster = new PatternCluster(3);
   const settings = { choice: matching('order:*'), leaseMs: 0 };
-  const put = (name: string) => cluster.call<void>((core, answer, now) => core.putGroup(name, settings, answer, now));
+  const put = (name: string) => cluster.call((core, answer, now) => core.putGroup(name, settings, answer, now));
   for (const name of ['a', 'b', 'a']) put(name);
   t.throws(() => put('c'), { code: 'bad-request', message: /at most 2 groups/ });
   cluster.call<void>((core, answer, now) => core.deleteGroup('b', answer, now));
