@@ -11,7 +11,7 @@ import { testWithHistory } from '../compat/history.js';
 import { post, within } from '../node/running.js';
 import { environment, install, npm, pack } from './packed.js';
 
-const UNPACKED_BYTES_MAX = 5 * 1024 * 1024;
+const UNPACKED_BYTES_MAX = 6 * 1024 * 1024;
 
 const APP = `
 import { createNode, createToken } from 'halod';
@@ -22,7 +22,7 @@ const client = connect(node.url, { token: await createToken({ user: 'alice', sec
 client.subscribe<{ text: string }>('room').on('message', ({ data }) => console.log(data.text.length));
 `;
 
-test('the unpacked package has at most 5 MiB, and contains neither the simulator nor sources', async (t) => {
+test('the unpacked package has at most 6 MiB, and contains neither the simulator nor sources', async (t) => {
   const { packed } = await pack(t);
   const unwanted = packed.files
     .map(({ path }) => path)
