@@ -1,5 +1,5 @@
 /** `halod/client` for browsers, workers and any other platform with the standard WebSocket. The other entries build on it. */
-import type { Received } from '../wire/channel-types.js';
+import type { ReceivedData } from '../wire/channel-types.js';
 import { Client } from './client.js';
 import type { ClientOptions, PublisherOptions } from './options.js';
 import { WEB } from './platform.js';
@@ -9,7 +9,7 @@ import { Publisher } from './publisher.js';
  * Connects to a cluster through any of its nodes. Returns the client at once, whose `state` events report the progress. `T` is
  * the type of data in the user's own channel, `@<user>`.
  */
-export function connect<T = Received<`@${string}`>>(
+export function connect<T = ReceivedData<`@${string}`>>(
   urls: string | readonly string[],
   options?: ClientOptions,
 ): Client<T> {

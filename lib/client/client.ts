@@ -7,13 +7,13 @@ import { remember } from '../base/remember.js';
 import { gapError, warnUnheard } from '../reader/backlog.js';
 import { isRemoval, withEdit } from '../reader/edits.js';
 import type {
+  DataArgument,
   EndOption,
   KeyOption,
-  Payload,
-  PayloadOptions,
-  Received,
+  OptionsArgument,
+  ReceivedData,
   ReceivedFrom,
-  Sent,
+  SentData,
 } from '../wire/channel-types.js';
 import { hintAtPatterns } from '../wire/client/pattern-pages.js';
 import type { After, PublishedResult, WireMessage } from '../wire/messages.js';
@@ -225,7 +225,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   subscribe<D = unknown, C extends string = string>(
     channel: C,
     options?: SubscribeOptions,
-  ): Subscription<Received<C, D>, Received<C>, Sent<C, 'input', D>>;
+  ): Subscription<ReceivedData<C, D>, ReceivedData<C>, SentData<C, 'input', D>>;
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
   subscribe(channel: string, options?: SubscribeOptions): Subscription;
   subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
@@ -281,8 +281,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    */
   publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channel: C,
-    data: Payload<C, 'input', End, Key>,
-    options: PayloadOptions<PublishOptions, End, Key> = {},
+    data: DataArgument<C, 'input', End, Key>,
+    options: OptionsArgument<PublishOptions, End, Key> = {},
   ): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
       checkOptions(options, PUBLISH_OPTIONS);
@@ -304,7 +304,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   async history<D = unknown, C extends string = string>(
     channel: C,
     options: HistoryOptions = {},
-  ): Promise<History<Received<C, D>>> {
+  ): Promise<History<ReceivedData<C, D>>> {
     checkOptions(options, ['after', 'before', 'limit']);
     checkChannel(channel);
     return this.#query({ type: 'history', channel, ...options });

@@ -1,5 +1,5 @@
 /** `halod/client` for Node, Bun and Deno. */
-import type { Received } from '../wire/channel-types.js';
+import type { ReceivedData } from '../wire/channel-types.js';
 import { Client } from './client.js';
 import { NODE } from './node-platform.js';
 import type { ClientOptions, PublisherOptions } from './options.js';
@@ -9,7 +9,7 @@ import { ServerPublisher } from './server-publisher.js';
  * Connects to a cluster through any of its nodes. Returns the client at once, whose `state` events report the progress. `T` is
  * the type of data in the user's own channel, `@<user>`.
  */
-export function connect<T = Received<`@${string}`>>(
+export function connect<T = ReceivedData<`@${string}`>>(
   urls: string | readonly string[],
   options?: ClientOptions,
 ): Client<T> {

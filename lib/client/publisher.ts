@@ -6,7 +6,14 @@
 
 import { HalodError } from '../base/errors.js';
 import { warnUnheard } from '../reader/backlog.js';
-import type { Addressed, EndOption, KeyOption, Payload, PayloadOptions, Sent } from '../wire/channel-types.js';
+import type {
+  Addressed,
+  DataArgument,
+  EndOption,
+  KeyOption,
+  OptionsArgument,
+  SentData,
+} from '../wire/channel-types.js';
 import { checkKeyOptions } from '../wire/client/key-fields.js';
 import type { PublishedResult, PublishOutcome } from '../wire/messages.js';
 import { checkChannel, checkUser } from '../wire/names.js';
@@ -87,8 +94,8 @@ export class Publisher {
   /** Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError. */
   publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channel: C,
-    data: Payload<C, 'output', End, Key>,
-    options: PayloadOptions<Omit<OutgoingMessage, 'channel' | 'data'>, End, Key> = {},
+    data: DataArgument<C, 'output', End, Key>,
+    options: OptionsArgument<Omit<OutgoingMessage, 'channel' | 'data'>, End, Key> = {},
   ): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
       this.send({ channel, data, ...options }, (outcome) => {
@@ -141,7 +148,7 @@ export class Publisher {
    * readers get an error. If a user stops the stream, it fails with `ended`. It needs `apiKey`.
    * @throws HalodError `bad-channel`, `bad-request`
    */
-  writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<Sent<C, 'output'>> {
+  writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {
     checkChannel(channel);
     checkOptions(options, ['as']);
     return new WritableStream(new ChannelWriter(this.#linkTo(channel, checkUser(options.as ?? '') || undefined)));

@@ -14,7 +14,7 @@ import {
   useSyncExternalStore,
 } from 'react';
 import type { ChannelPattern, Client, ClientOptions, Message, Presence, PresenceState } from '../client/index.js';
-import type { Received, ReceivedFrom, Sent } from '../wire/channel-types.js';
+import type { ReceivedData, ReceivedFrom, SentData } from '../wire/channel-types.js';
 import type { ViewStatus } from './status.js';
 import type { View, ViewSource } from './view.js';
 import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
@@ -45,8 +45,8 @@ export function HalodProvider({ client, url = '/halod', children, ...options }: 
 }
 
 /** The provider's client, for event handlers and effects. */
-export function useClient(): Client<Received<`@${string}`>> {
-  return useChannels().forComponents as Client<Received<`@${string}`>>;
+export function useClient(): Client<ReceivedData<`@${string}`>> {
+  return useChannels().forComponents as Client<ReceivedData<`@${string}`>>;
 }
 
 // The last overload of a hook does not take null, because programs use `Parameters<typeof useChannel>[0]` as the name of a channel.
@@ -55,7 +55,7 @@ export function useClient(): Client<Received<`@${string}`>> {
 export function useChannel<T = unknown, C extends string = string>(
   channel: C | null,
   options?: ViewOptions,
-): ChannelView<Received<C, T>, Sent<C, 'input', T>>;
+): ChannelView<ReceivedData<C, T>, SentData<C, 'input', T>>;
 export function useChannel<T = unknown>(channel: string, options?: ViewOptions): ChannelView<T>;
 export function useChannel(channel: string | null, options: ViewOptions = {}): ChannelView {
   const create = (source: ViewSource): ViewedChannel => new ViewedChannel(source, options);
@@ -69,12 +69,12 @@ export function useStream<C extends string>(channel: TextChannel<C> | null): Str
 
 /** For a channel with other data, the compiler shows this text in its error. */
 type TextChannel<C extends string> =
-  Received<C, string> extends string | Uint8Array ? C : 'a channel of strings or bytes';
+  ReceivedData<C, string> extends string | Uint8Array ? C : 'a channel of strings or bytes';
 
 /** The newest value of each key of a channel, with functions that set and remove keys. `V` is the type of the values. */
 export function useChannelState<V = unknown, C extends string = string>(
   channel: C | null,
-): StateView<Received<C, V>, Sent<C, 'input', V>>;
+): StateView<ReceivedData<C, V>, SentData<C, 'input', V>>;
 /** The newest value of each key of all channels that match. */
 export function useChannelState<V = unknown, const P extends ChannelPattern = ChannelPattern>(
   pattern: P | null,

@@ -1,6 +1,6 @@
 /** What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of those components is mounted. */
 import { type Client, HalodError } from 'halod/client';
-import { Batch } from './batch.js';
+import { RenderBatch } from './render-batch.js';
 import { NO_CHANNEL, STARTING, type ViewedSubscription, type ViewStatus, watchStatus } from './status.js';
 
 export interface ViewSource {
@@ -12,7 +12,7 @@ export interface ViewSource {
 
 export abstract class View<Shown> {
   protected readonly source: ViewSource;
-  protected readonly batch = new Batch(() => this.#render());
+  protected readonly batch = new RenderBatch(() => this.#render());
   readonly #listeners = new Set<() => void>();
   #status: ViewStatus;
   #initial: Shown | undefined;

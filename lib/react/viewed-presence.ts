@@ -1,6 +1,6 @@
 /** The store behind one `usePresence` hook: the members of its channel, and the presence state that it sets for this user. */
 import type { Client, Presence, PresenceState, Subscription } from '../client/index.js';
-import { Batch } from './batch.js';
+import { RenderBatch } from './render-batch.js';
 import { NO_CHANNEL, type ViewStatus, watchStatus } from './status.js';
 import { ignore } from './view.js';
 
@@ -30,7 +30,7 @@ export class ViewedPresence {
     if (this.#channel === null) return ignore;
     let present = NO_READERS;
     let why: Omit<ViewStatus, 'status'> = {};
-    const batch = new Batch(() => {
+    const batch = new RenderBatch(() => {
       if (this.#subscription !== subscription) return;
       this.#present = { ...present, ...why };
       listener();

@@ -24,7 +24,7 @@ type Pattern = keyof Rules & string;
 type Side = 'input' | 'output';
 
 /** What readers of the channel get. It is `Otherwise` if the name is any `string`, as it is after an explicit type argument. */
-export type Received<Name extends string, Otherwise = unknown> = IsDeclared extends true
+export type ReceivedData<Name extends string, Otherwise = unknown> = IsDeclared extends true
   ? Or<AfterJson<DataOf<Name, 'output'>>, Otherwise>
   : Otherwise;
 
@@ -32,11 +32,14 @@ export type Received<Name extends string, Otherwise = unknown> = IsDeclared exte
 export type ReceivedFrom<Reads, Otherwise = unknown> = IsDeclared extends true
   ? Reads extends { readonly match: infer Match extends string }
     ? Or<AfterJson<DataOfMatch<Match>>, Otherwise>
-    : Received<Reads extends { readonly channels: readonly (infer Name extends string)[] } ? Name : string, Otherwise>
+    : ReceivedData<
+        Reads extends { readonly channels: readonly (infer Name extends string)[] } ? Name : string,
+        Otherwise
+      >
   : Otherwise;
 
 /** What may be published to the channel. If `Name` is a union, the data has to fit each of its channels. */
-export type Sent<Name extends string, S extends Side, Otherwise = unknown> = IsDeclared extends true
+export type SentData<Name extends string, S extends Side, Otherwise = unknown> = IsDeclared extends true
   ? (Name extends unknown ? (data: DataOf<Name, S>) => void : never) extends (data: infer Data) => void
     ? Or<Data, Otherwise>
     : never
@@ -45,26 +48,26 @@ export type Sent<Name extends string, S extends Side, Otherwise = unknown> = IsD
 export type EndOption = boolean | 'error' | undefined;
 export type KeyOption = string | undefined;
 
-/** Like `Sent`, but `null` may remove a key or end the channel, and `end: 'error'` takes a text. */
-export type Payload<Name extends string, S extends Side, End, Key> = IsDeclared extends true
+/** Like `SentData`, but `null` may remove a key or end the channel, and `end: 'error'` takes a text. */
+export type DataArgument<Name extends string, S extends Side, End, Key> = IsDeclared extends true
   ?
-      | Sent<Name, S>
+      | SentData<Name, S>
       | (End extends 'error' ? string | null : End extends true ? null : never)
       | (Key extends string ? null : never)
   : unknown;
 
-/** The options of a publish, from which the compiler infers `End` and `Key` for `Payload`. */
-export type PayloadOptions<Options, End, Key> = IsDeclared extends true
+/** The options of a publish, from which the compiler infers `End` and `Key` for `DataArgument`. */
+export type OptionsArgument<Options, End, Key> = IsDeclared extends true
   ? Options & { readonly end?: End; readonly key?: Key }
   : Options;
 
 /** A message of an app that has its channel, data and options in one object. */
 export type Addressed<Message, Name extends string, End, Key> = IsDeclared extends true
-  ? Omit<Message, 'channel' | 'data'> & PayloadOptions<{ readonly channel: Name }, End, Key> & Pairs<Name, End, Key>
+  ? Omit<Message, 'channel' | 'data'> & OptionsArgument<{ readonly channel: Name }, End, Key> & Pairs<Name, End, Key>
   : Message;
 
 type Pairs<Name extends string, End, Key> = Name extends infer One extends string
-  ? { readonly channel: One; readonly data: Payload<One, 'output', End, Key> }
+  ? { readonly channel: One; readonly data: DataArgument<One, 'output', End, Key> }
   : never;
 
 type Or<Data, Otherwise> = unknown extends Data ? Otherwise : Data;

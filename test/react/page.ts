@@ -20,7 +20,7 @@ export const { createRoot } = await import('react-dom/client');
 // React itself has `act` since version 18.3
 export const act = React.act ?? (await import('react-dom/test-utils')).act;
 
-export interface Room {
+export interface ShownRoom {
   readonly url: string;
   readonly node: Node;
   readonly client: Client;
@@ -35,7 +35,7 @@ export async function open(
   children: ReactNode,
   count = 0,
   options: CreateNodeOptions = {},
-): Promise<Room> {
+): Promise<ShownRoom> {
   const node = await createNode({ port: 0, history: 2_000, ...options });
   const client = connect(node.url, { user: 'alice' });
   for (let n = 0; n < count; n++) await client.publish('room', n);
@@ -53,7 +53,7 @@ export async function open(
 }
 
 /** Lets React render until the page shows this text. */
-export async function untilShows(t: ExecutionContext, { page }: Pick<Room, 'page'>, text: string): Promise<void> {
+export async function untilShows(t: ExecutionContext, { page }: Pick<ShownRoom, 'page'>, text: string): Promise<void> {
   const end = performance.now() + 15_000;
   while (textOf(page) !== text && performance.now() < end) {
     await act(() => new Promise((resolve) => setTimeout(resolve, 5)));

@@ -10,13 +10,13 @@ import type { Core } from '../../core/core.js';
 import { historyAnswer } from '../../core/delivery/history/history-answer.js';
 import type { Consumer } from '../../reader/consumer.js';
 import type {
+  DataArgument,
   EndOption,
   KeyOption,
-  Payload,
-  PayloadOptions,
-  Received,
+  OptionsArgument,
+  ReceivedData,
   ReceivedFrom,
-  Sent,
+  SentData,
 } from '../../wire/channel-types.js';
 import { checkMessageCount, wireMessageOf } from '../../wire/client/codec-json.js';
 import type { ConsumeOptions, GroupChannels, WorkHandler } from '../../wire/client/groups.js';
@@ -128,8 +128,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** Resolves once enough nodes have stored the message (the option `acks`). @throws HalodError */
   async publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channel: C,
-    data: Payload<C, 'output', End, Key>,
-    options: PayloadOptions<AppPublishOptions, End, Key> = {},
+    data: DataArgument<C, 'output', End, Key>,
+    options: OptionsArgument<AppPublishOptions, End, Key> = {},
   ): Promise<PublishedResult> {
     const draft = draftOf(channel, data, options);
     await this.#ready;
@@ -139,8 +139,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** One message to many channels. Resolves with a result or an `error` for each. @throws HalodError if the message is not valid */
   async publishToMany<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channels: readonly C[],
-    data: Payload<C, 'output', End, Key>,
-    options: PayloadOptions<AppPublishOptions, End, Key> = {},
+    data: DataArgument<C, 'output', End, Key>,
+    options: OptionsArgument<AppPublishOptions, End, Key> = {},
   ): Promise<PublishOutcome[]> {
     if (!Array.isArray(channels)) throw new HalodError('bad-request', 'channels must be a list of names');
     checkMessageCount(channels.length);
@@ -162,7 +162,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * the stream, it fails with `ended`.
    * @throws HalodError `bad-channel`, `bad-request`
    */
-  writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<Sent<C, 'output'>> {
+  writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
     return new WritableStream(
@@ -174,7 +174,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   async history<D = unknown, C extends string = string>(
     channel: C,
     { limit = LIMITS.historyMessagesDefault, ...afterOrBefore }: HistoryOptions = {},
-  ): Promise<History<Received<C, D>>> {
+  ): Promise<History<ReceivedData<C, D>>> {
     warnOfMisspellings(Object.keys(afterOrBefore), ['after', 'before', 'limit']);
     checkChannel(channel);
     if (!Number.isInteger(limit) || limit < 1)
@@ -187,7 +187,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** The value of each key of the channel. @throws HalodError */
-  async channelState<D = unknown, C extends string = string>(channel: C): Promise<Map<string, Received<C, D>>> {
+  async channelState<D = unknown, C extends string = string>(channel: C): Promise<Map<string, ReceivedData<C, D>>> {
     checkChannel(channel);
     await this.#ready;
     const { entries } = await readState(this.context, channel);
@@ -231,7 +231,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   subscribe<D = unknown, C extends string = string>(
     channel: C,
     options?: StartOptions,
-  ): AppSubscription<Received<C, D>, Received<C>>;
+  ): AppSubscription<ReceivedData<C, D>, ReceivedData<C>>;
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
   subscribe(channel: string, options?: StartOptions): AppSubscription;
   subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {

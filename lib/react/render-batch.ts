@@ -5,7 +5,7 @@ const BATCH_MS = 16;
  * Turns the changes that arrive together into one render. A microtask would be too soon, because a browser passes on each frame of a
  * WebSocket in a task of its own, and React renders an external store at once.
  */
-export class Batch {
+export class RenderBatch {
   readonly #render: () => void;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
