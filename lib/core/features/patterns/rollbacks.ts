@@ -55,9 +55,9 @@ export class Rollbacks {
   onRestored(): number {
     this.#writtenUpTo = this.#notes.stampOf(this.#ownNote);
     for (const [, stamp] of this.#notes.ofKind(CLOSED)) this.#raiseFloor(stamp + this.#slack);
-    // the directory of an earlier release has no closed stamps, and names its members
+    // the directory of an earlier release names its members, and has only the closed stamps of upgraded peers
     const isNewDirectory = this.#parts.ports.savedMembership?.read() === null;
-    this.#isFromBackup = this.#isImported && (isNewDirectory || this.#notes.ofKind(CLOSED).length > 0);
+    this.#isFromBackup = this.#isImported && (isNewDirectory || this.#writtenUpTo > 0);
     // all readers get the gap, because the position of a group has gone back with the history, and so proves nothing
     if (this.#isFromBackup) this.#notes.addGap();
     return this.#writtenUpTo && this.#writtenUpTo + this.#slack;

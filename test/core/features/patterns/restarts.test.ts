@@ -132,3 +132,15 @@ test('if the history is gone too, the reader gets a gap and goes on', (t) => {
   cluster.send('new', ORDER);
   t.deepEqual(shown([...page.items, ...cluster.readAll('order:*', page.position).items]), [GAP_OF_ALL, 'new']);
 });
+
+test('the files of an earlier release are not taken for a backup, although they have the notes of upgraded peers', (t) => {
+  const { cluster, position } = afterFirstMessage(3);
+  const node = cluster.nodes[2]!;
+  node.core.channels.store.closed.notes.delete(`closed ${node.core.id}`);
+  const files = importOf(cluster.backupOf(node));
+  cluster.kill(node);
+  cluster.run(1_000);
+  cluster.restart(node, files);
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.readAll('order:*', position).items), []);
+});
