@@ -15,7 +15,7 @@ export interface PatternPlace {
 
 const RANK_MAX = 0xf_ffff;
 
-/** A horizon has exactly 11 digits. The name of a stream has 13 to 21 characters, or is shorter than a horizon. */
+/** A horizon has exactly 11 digits. The name of a stream has 13 to 21 characters. */
 const HORIZON = /^[0-9a-z]{11}(?=$|.{13})/;
 const POSITION = /^m~([0-9a-z]{1,11})(?:\.([0-9a-z]{1,4}))?(?:~([\w-]{1,32}))?$/;
 
