@@ -15,7 +15,7 @@ import type { NoteParts, PatternNotes } from './notes.js';
 import type { PatternRequests } from './requests.js';
 import type { Selection } from './selection.js';
 
-/** `placed <slot> <hash of the channel> <own stamp> <later stamp>`, with the stamp at which the entry was known. */
+/** `placed <slot> <hash of the channel> <own stamp> <later stamp>`, with the stamp at which the entry was known. A gap's own stamp is 0. */
 const PLACED = 'placed';
 /** `late <node> <generation>`: up to this stamp, that process has given places that are in no note. */
 const LATE = 'late';
@@ -23,6 +23,8 @@ const LATE = 'late';
 const NOTES_MAX = 400;
 /** Beyond this number, the oldest become one gap for all channels. */
 const RECORDS_MAX = 10_000;
+/** Far too short for the other nodes to replace this one, and so to let a reader pass a gap without it. */
+const SAME_GAP_MS = 100;
 
 interface LateRecord extends Omit<LatePlace, 'own'> {
   /** Null if entries are missing, so that all readers get a gap. */
@@ -44,6 +46,8 @@ export class LateEntries {
   /** The records that have a note, by its name without the kind. */
   readonly #noted = new Map<string, LateRecord>();
   #sharedCount = 0;
+  /** The channels that have got a gap since the last read. For a moment it stands for further missing entries too. */
+  #newGaps = { until: 0, channels: new Set<string>() };
   /** Entries that have arrived before this process knew which slots the previous one had closed. */
   readonly #undecided: { readonly channel: Channel; readonly stamp: number }[] = [];
 
@@ -60,6 +64,7 @@ export class LateEntries {
     const rank = channel.slot.number;
     const own = address === undefined ? null : { stamp: entries.stampOf(address), rank };
     if (closed.isAssumed) return this.#decideLater(channel, own?.stamp ?? 0);
+    if (own === null && !this.#needsGap(channel.name)) return;
     // readers have the original of a duplicate, unless they changed sides during a partition, and then they get a gap
     if (address !== undefined && entries.at(address).isDuplicate) return;
     // if the publisher has retried the message at this node, readers have already received it at the retry's place
@@ -71,11 +76,19 @@ export class LateEntries {
     const place =
       retry === undefined ? { stamp: knownAt, rank: rank + RANKS.late } : { stamp: entries.stampOf(retry), rank };
     const record = { own, place, knownAt, channel: channel.name };
-    if (own === null || !this.#canShare(place)) return this.#addPrivate({ ...record, origin: 'private' });
-    const name = `${rank} ${hashOf(channel.name)} ${own.stamp} ${place.stamp}`;
+    if (!this.#canShare(record)) return this.#addPrivate({ ...record, origin: 'private' });
+    const name = `${rank} ${hashOf(channel.name)} ${own?.stamp ?? 0} ${place.stamp}`;
     this.#noted.set(name, { ...record, origin: 'shared' });
     this.#sharedCount++;
     this.#notes.raise(`${PLACED} ${name}`, knownAt);
+  }
+
+  #needsGap(channel: string): boolean {
+    const { now } = this.#parts.slices;
+    if (now >= this.#newGaps.until) this.#newGaps = { until: now + SAME_GAP_MS, channels: new Set() };
+    if (this.#newGaps.channels.has(channel)) return false;
+    this.#newGaps.channels.add(channel);
+    return true;
   }
 
   #decideLater(channel: Channel, stamp: number): void {
@@ -89,13 +102,14 @@ export class LateEntries {
       if (closed.of(channel.slot.number) > 0) this.add(channel, [...entries.between(channel, stamp, stamp)][0]);
   }
 
-  /** Until the note has reached the slot's owner, readers must get the entry from this node. */
-  #canShare(place: PatternPlace): boolean {
+  #canShare({ own, place }: Pick<LateRecord, 'own' | 'place'>): boolean {
     const { self, network, health, slices } = this.#parts;
     const owners = this.#requests.owners();
     if (this.#noted.size >= NOTES_MAX || this.#sharedCount >= NOTES_MAX / owners.length) return false;
     const areUpgraded = owners.every((id) => id === self || (network.wireOf(id) ?? 0) >= WIRE_WITH_LATE_PLACES);
-    return areUpgraded && owners.includes(self) && health.lease.isValid(slices.now) && this.#isHolderOf(place);
+    // until the note has reached the slot's owner, readers must get the entry from this node
+    const isAsked = owners.includes(self) && health.lease.isValid(slices.now);
+    return areUpgraded && (own === null || (isAsked && this.#isHolderOf(place)));
   }
 
   #addPrivate(record: LateRecord): void {
@@ -112,13 +126,15 @@ export class LateEntries {
       const [rank, channel, ownStamp, stamp] = name.split(' ').map(Number) as [number, number, number, number];
       if (rank >= this.#store.options.slots || ownStamp >= stamp || stamp > knownAt) continue;
       const place = { stamp, rank: stamp === knownAt ? rank + RANKS.late : rank };
-      this.#noted.set(name, { own: { stamp: ownStamp, rank }, place, knownAt, channel, origin: 'adopted' });
+      const own = ownStamp === 0 ? null : { stamp: ownStamp, rank };
+      this.#noted.set(name, { own, place, knownAt, channel, origin: 'adopted' });
     }
   }
 
   /** Only owners are asked for pages, so a reader would miss the private records of any other process. */
   onRead(): void {
     const notes = this.#notes;
+    this.#newGaps.until = 0;
     const isOwner = (process: string): boolean => this.#requests.owners().some((id) => notes.processOf(id) === process);
     for (const [process, upTo] of notes.ofKind(LATE))
       if (upTo > notes.missedUpTo && !isOwner(process)) notes.addGap(upTo);
@@ -146,9 +162,9 @@ export class LateEntries {
 
   /** The name of the record's channel; undefined if this node leaves the record to the slot's owner. */
   #channelIfServed(record: LateRecord): string | undefined {
-    const { channel, place, origin } = record;
+    const { channel, own, place, origin } = record;
     const slot = slotOfPlace(place);
-    if (origin === 'shared' && !this.#isHolderOf(place)) return undefined;
+    if (origin === 'shared' && own !== null && !this.#isHolderOf(place)) return undefined;
     if (origin === 'adopted' && !this.#parts.channels.serves(slot)) return undefined;
     if (typeof channel === 'string') return channel;
     const found = [...(this.#store.findSlot(slot)?.channels ?? [])].find(({ name }) => hashOf(name) === channel);

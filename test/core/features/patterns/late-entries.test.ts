@@ -163,3 +163,19 @@ test('late entries beyond those in notes keep their order too, and cause a gap o
   cluster.run(15_000);
   t.true(shown(cluster.readAll('order:*', position).items).includes(GAP_OF_ALL));
 });
+
+test('late entries that are older than the history cause a gap in their channel only, whichever nodes are left', (t) => {
+  const cluster = new PatternCluster(3, { history: { messages: 1, bytes: 100_000, ageMs: 3_600_000 } });
+  const owner = cluster.ownerOf('order:1');
+  const other = cluster.live.find((node) => node !== owner)!;
+  cluster.isolate(owner);
+  for (const n of [1, 2, 3]) cluster.publish(owner, 'order:1', n);
+  cluster.run(8_000);
+  for (const n of [4, 5]) cluster.send(n, { channel: 'order:1' }, other);
+  const { position } = cluster.read('order:*', 'now', other);
+  const heir = cluster.ownerOf('order:1');
+  cluster.rejoin();
+  cluster.kill(heir);
+  cluster.run(15_000);
+  t.deepEqual(shown(cluster.readAll('order:*', position).items), ['gap in order:1']);
+});
