@@ -103,7 +103,8 @@ export class JudgedUsers {
 
   /** Returns a function to call when the fault is over. */
   onOutage(kind: Outage['kind'], nodes: readonly string[]): () => Promise<void> {
-    const outage = { kind, nodes, from: performance.now(), to: NEVER };
+    const members = new Set([...this.#testbed.cluster.nodes.keys(), ...nodes]).size;
+    const outage = { kind, nodes, members, from: performance.now(), to: NEVER };
     this.#callers.history.outages.push(outage);
     const many = this.#many.at(-1)!;
     return async () => {
@@ -112,6 +113,18 @@ export class JudgedUsers {
       // it begins when the nodes have met, so no split excuses what it gets
       if (nodes.length > 1) setTimeout(() => many.addReader('start'), MEET_MS + 100);
     };
+  }
+
+  /** A node that starts takes connections before it answers them, so it no longer counts as known to be down. */
+  async whileStarting<T>(start: Promise<T>): Promise<T> {
+    const { outages } = this.#callers.history;
+    const outage: Outage = { ...outages.at(-1), kind: 'unsettled', nodes: [], from: performance.now(), to: NEVER };
+    outages.push(outage);
+    try {
+      return await start;
+    } finally {
+      outage.to = performance.now();
+    }
   }
 
   /**

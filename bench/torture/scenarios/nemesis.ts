@@ -122,7 +122,7 @@ export class Nemesis {
       // restart the node before the others can notice that it died, or long after
       await pause(this.#random.chance(0.4) ? this.#random.between(20, 300) : this.#random.between(1_000, 6_000));
       // on its old port, because clients cannot learn new addresses if all nodes were killed
-      await cluster.start(name, ['--port', `${process.port}`]);
+      await this.#users.whileStarting(cluster.start(name, ['--port', `${process.port}`]));
     });
     await Promise.all(restarts);
     this.#record('restarted', ...nodes);

@@ -332,7 +332,7 @@ export class StorageFaults {
 
   /** On its old port, because clients cannot learn new addresses if all nodes were killed. */
   #restart({ name, process }: TortureNode, options: readonly string[] = []): Promise<TortureNode> {
-    return this.#cluster.start(name, ['--port', `${process.port}`, ...options]);
+    return this.#users.whileStarting(this.#cluster.start(name, ['--port', `${process.port}`, ...options]));
   }
 
   #anyNode(): TortureNode {

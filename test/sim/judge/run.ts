@@ -333,7 +333,8 @@ class JudgeRun {
   }
 
   #begin(kind: Outage['kind'], hosts: readonly number[]): Outage {
-    const outage = { kind, nodes: hosts.map(String), from: this.#time, to: NEVER };
+    const members = new Set([...this.#members, ...hosts]).size;
+    const outage = { kind, nodes: hosts.map(String), members, from: this.#time, to: NEVER };
     this.#callers.history.outages.push(outage);
     return outage;
   }

@@ -24,7 +24,7 @@ interface Facts {
   readonly mayEvict: boolean;
 }
 
-export class Gaps {
+export class GapRules {
   readonly #facts: Facts;
 
   constructor(facts: Facts) {

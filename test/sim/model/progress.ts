@@ -17,7 +17,7 @@ const DELIVERY_MS = 2_000;
 /** docs/hooks.md: a message is reported after five seconds. The request takes some time too. */
 const UNREACHED_MS = 6_000;
 
-export class Progress {
+export class ProgressRules {
   readonly #history: UserHistory;
   readonly #timeline: Timeline;
 

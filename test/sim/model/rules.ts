@@ -9,7 +9,7 @@ import {
   RETURN_MS,
   removalsFillAt,
 } from './channel-model.js';
-import { Gaps } from './gaps.js';
+import { GapRules } from './gaps.js';
 import {
   describeRead,
   describeReading,
@@ -21,7 +21,7 @@ import {
   type UserHistory,
   type Write,
 } from './history.js';
-import { Progress } from './progress.js';
+import { ProgressRules } from './progress.js';
 import { Timeline } from './timeline.js';
 import type { Rule, Violation } from './violation.js';
 import { GroupWork } from './work.js';
@@ -69,8 +69,8 @@ class Judge {
       const limits = { ...settings.limitsOf(name), ...ofAll };
       this.#channels.set(name, new ChannelModel(own, readingsOf.get(name) ?? [], limits, this.#timeline));
     }
-    const progress = new Progress(history, this.#timeline);
-    const gaps = new Gaps({
+    const progress = new ProgressRules(history, this.#timeline);
+    const gaps = new GapRules({
       channels: [...this.#channels.values()],
       rollbacks,
       timeline: this.#timeline,

@@ -41,8 +41,7 @@ export class Timeline {
       ...spans.filter((span) => settings.nodes - this.#awayThrough(span) < acks),
     ];
     for (const span of spans) {
-      const joined = outages.filter(({ kind, from }) => kind === 'unsettled' && from <= span.from);
-      const members = settings.nodes + new Set(joined.flatMap(({ nodes }) => nodes)).size;
+      const members = outages.findLast(({ from }) => from <= span.from)?.members ?? settings.nodes;
       const absent = this.#awayThrough(span);
       if (absent >= acks && members - absent >= acks) this.#continued.push(span);
     }
@@ -71,7 +70,13 @@ export class Timeline {
   }
 
   hasOneFaultAtMost(from: number, to: number): boolean {
-    const faults = this.#outages.filter((outage) => overlaps(outage, from, to));
+    const current = this.#outages.filter((outage) => overlaps(outage, from, to));
+    // the start of a node belongs to the fault that has stopped it
+    const isPartOf = (part: Outage, whole: Outage) =>
+      whole.kind === 'down' && whole.from < part.from && whole.to >= part.to;
+    const faults = current.filter(
+      (part) => part.kind !== 'unsettled' || !current.some((whole) => isPartOf(part, whole)),
+    );
     return faults.length <= 1 && faults[0]?.kind !== 'suspended' && !this.isDivided(from, to);
   }
 
