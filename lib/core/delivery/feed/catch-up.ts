@@ -2,7 +2,14 @@
 
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
-import { coversPosition, intersectPositions, type Position } from '../../../wire/position/position.js';
+import {
+  coversPosition,
+  intersectPositions,
+  isLostName,
+  lastEntryOf,
+  originalName,
+  type Position,
+} from '../../../wire/position/position.js';
 import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
@@ -157,18 +164,31 @@ export class ReaderCatchUp {
    * reader and the live ones have reached, and each skips the entries that it already has.
    */
   #goLiveIfCaughtUp(feed: Feed, reader: FeedReader, at: Position): void {
-    const hasAll = feed.state.kind !== 'remote' || coversPosition(at, feed.cursor);
+    const hasAll = feed.state.kind !== 'remote' || coversPosition(withNamesOf(feed.cursor, at), feed.cursor);
     if (!hasAll) {
       const { now } = this.#parts.slices;
       const since = this.#ownerBehindSince.get(feed) ?? now;
       this.#ownerBehindSince.set(feed, since);
       if (now - since < FEED_TIMES.ownerBehindMs) return this.#feeds.revisit(feed);
-      feed.rewindTo(intersectPositions(feed.cursor, at));
+      feed.rewindTo(intersectPositions(withNamesOf(at, feed.cursor), withNamesOf(feed.cursor, at)));
     }
     this.#ownerBehindSince.delete(feed);
     feed.addLive(reader, at);
     if (!hasAll) this.#feeds.reopen(feed);
   }
+}
+
+/**
+ * Adds the original name of each lost log that `other` names so. Otherwise the two would seem to have nothing of that log in common,
+ * and a stream from its beginning would report its removed entries as a gap.
+ */
+function withNamesOf(other: Position, position: Position): Position {
+  const logs = [...position.keys()]
+    .filter(isLostName)
+    .map(originalName)
+    .filter((log) => other.has(log));
+  if (logs.length === 0) return position;
+  return new Map([...position, ...logs.map((log) => [log, lastEntryOf(position, log)] as const)]);
 }
 
 function nextRead({ after, attachedAt }: FeedReader, now: number): ReadRequest {

@@ -122,6 +122,14 @@ test('a reader does not wait forever for entries the new owner lacks: the stream
   );
 });
 
+test('a reader that has all of a log whose end is lost goes live, and the stream does not start again', (t) => {
+  const { harness, second } = feedWithTwoReaders();
+  const { streamId } = harness.lastSent('interest');
+  answerRead(harness, '1~AAAAAAAA-.5', [], 0);
+  t.is(second.state, 'live');
+  t.is(harness.lastSent('interest').streamId, streamId);
+});
+
 /** A node with many channels that a peer reads, and one that a client reads, loses them all. */
 function loseManyChannels() {
   const harness = new FeedHarness();
