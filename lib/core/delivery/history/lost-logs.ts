@@ -160,6 +160,8 @@ export class LostLogs {
       }
     }
     if (now - Math.max(search.since, this.#copies.changedAt) < lostLogSearchMs) return false;
+    // no new message can come until more nodes are back, and those may bring the log
+    if (this.#copies.refusesPublishes && !this.#health.expectsNoReturn) return false;
     const hasTimedOut = now - search.since >= SEARCH_MAX_FACTOR * lostLogSearchMs;
     return hasTimedOut || others.every((peer) => search.answered.has(peer.id));
   }
