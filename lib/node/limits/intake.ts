@@ -23,6 +23,9 @@ const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 /** While the cluster has no room, the intake looks again at this interval. */
 const RECHECK_MS = 1;
 
+/** Shared, so that a refusal does not pay for a stack trace. */
+const REFUSAL = new HalodError('overloaded', 'this node receives more than the cluster can store; try again later');
+
 export interface IntakeWaiter {
   /** Must not throw. */
   resume(): void;
@@ -128,7 +131,7 @@ export class Intake {
   /** Counts a refusal, and returns its error. */
   refusal(): HalodError {
     this.#ports.stats.refusedOverload++;
-    return new HalodError('overloaded', 'this node receives more than the cluster can store; try again later');
+    return REFUSAL;
   }
 
   get #hasRoom(): boolean {
