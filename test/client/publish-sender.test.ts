@@ -51,6 +51,17 @@ function answer(
 
 const seqsOf = (frame: Frame): number[] => frame.messages.map((item) => item.seq!);
 
+test('large messages wait until earlier ones are answered, also in other channels', (t) => {
+  const { s, connection } = connected();
+  for (let i = 0; i < 100; i++) s.publish(`room:${i}`, 'x'.repeat(60_000));
+  const first = takeFrames(s);
+  for (const frame of first) answer(s, connection, frame, stored);
+  t.deepEqual(
+    [first, takeFrames(s)].map((frames) => frames.flatMap(({ messages }) => messages).length),
+    [67, 33],
+  );
+});
+
 test('messages published in one turn of the event loop are sent in one frame, and each channel has its own numbers', (t) => {
   const { s, connection } = connected();
   const results = [s.publish('a', '1'), s.publish('b', '2'), s.publish('a', '3')];
