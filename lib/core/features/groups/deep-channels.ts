@@ -25,8 +25,8 @@ export class DeepChannels {
     this.#onRead = onRead;
   }
 
-  get isReading(): boolean {
-    return this.#reads.size > 0;
+  get needsRefill(): boolean {
+    return [...this.#ledger.deferred.keys()].some((channel) => this.#ledger.refillSizeOf(channel) > 0);
   }
 
   /** Reads the deferred channels that are running low. @throws HalodError `bad-position` */
@@ -47,7 +47,7 @@ export class DeepChannels {
 
   /** Takes the items of the group's own read. */
   onItems(items: readonly PatternItem[]): void {
-    if (!this.isReading) return;
+    if (this.#reads.size === 0) return;
     for (const item of items) if (fieldsOf(item)?.isDeletion) this.#reads.get(item.channel)?.deletions.push(item);
   }
 

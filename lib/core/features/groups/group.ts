@@ -245,7 +245,7 @@ export class Group {
       if (this.#unsaved.length > unsavedBefore && this.#repeat(call, time)) continue;
       // once a worker has got nothing, the later ones need not try
       gotLease &&= this.#lease(call.request, workers.length - i, time);
-      const isWaitOver = this.#now >= call.arrivedAt + call.request.waitMs && !this.#deepChannels.isReading;
+      const isWaitOver = this.#now >= call.arrivedAt + call.request.waitMs && !this.#deepChannels.needsRefill;
       if (gotLease) this.#unsaved.push(call);
       else if (isWaitOver && (this.#hasCaughtUpWith(call) || !this.#ledger.hasRoom)) this.#answer(call);
       else this.#waiting.push(call);
@@ -284,7 +284,7 @@ export class Group {
     const tasks = request.type === 'group-next' ? lease.tasks : [];
     // a repeated batch must keep its indexes, but not a message that was deleted meanwhile
     const items = tasks.map(({ item, isGone }) =>
-      isGone ? gapItem(item.stamp, item.rank, item.channel, 'size') : item,
+      isGone && lease.isRepeated ? gapItem(item.stamp, item.rank, item.channel, 'size') : item,
     );
     const batch = { receipt: lease.receipt, attempts: tasks.map(({ tries }) => tries + 1) };
     reply.send({ ...answer, items, leaseMs: lease.durationMs, batch });
