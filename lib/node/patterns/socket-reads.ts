@@ -59,7 +59,13 @@ export class SocketReads {
     if (connection.isInDebt) throw rateError();
     const since = this.#readingSince.get(`${match}\n${after}`) ?? Date.now();
     this.#readingSince.delete(`${match}\n${after}`);
-    const reading = { context: connection.context, client: this.#session, match, pendingReads: this.#pendingReads };
+    const reading = {
+      context: connection.context,
+      client: this.#session,
+      match,
+      pendingReads: this.#pendingReads,
+      since,
+    };
     const page = await readPageOrState(reading, after, Math.min(wait, PATTERN_WAIT_S) * 1_000, limit);
     const chargedBytes = bytesPublishedBefore(page, since);
     // one frame may ask for many pages, which together would exceed the client's limits or its queue
