@@ -1,10 +1,11 @@
 /** Patterns over HTTP, and which of their channels a client gets. */
+import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { type CreateNodeOptions, createNode, createToken, type Node } from '../../lib/index.js';
 import { run } from '../cli/running.js';
-import { call, startNode, TestStream, until } from './running.js';
+import { call, startCluster, startNode, TestStream, until } from './running.js';
 
 const SECRET = 'a secret of the tests that is long enough';
 
@@ -153,4 +154,16 @@ test('halod subscribe --match prints the messages of all matching channels', asy
   ]);
   t.is(code, 0);
   t.deepEqual(stdout.match(/\S+ \S+$/gm)?.sort(), ['order:1 order:1', 'order:2 order:2']);
+});
+
+test('a node with too few peers ends the streams of patterns, and notifies the readers in its app', async (t) => {
+  const [node, ...others] = await startCluster(t, 3);
+  const inApp = node!.subscribe({ match: 'order:*' });
+  await once(inApp, 'subscribed');
+  const unavailable = once(inApp, 'unavailable');
+  const stream = await fetch(`${node!.url}/v1/subscribe?match=order:*`, { headers: { accept: 'text/event-stream' } });
+  await Promise.all(others.map((other) => other.close({ drain: false })));
+  t.regex((await unavailable)[0].message, /too few nodes|cut off/);
+  t.regex(await stream.text(), /too few nodes|cut off/);
+  t.false(inApp.closed);
 });
