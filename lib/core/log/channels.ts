@@ -87,7 +87,10 @@ export class Channels {
     this.#ports = ports;
     this.copies = new Copies(options, self, ports);
     this.lease = new Lease(this.copies, options.leaseMs, {
-      onLapsed: () => this.#delivery.onLeaseLapsed(),
+      onLapsed: () => {
+        this.#delivery.onLeaseLapsed();
+        this.#workRelease.expectLateEntries(ports.slices.now);
+      },
       onLost: () => {
         this.#owner.expireQueued();
         ports.onLeaseLost?.();
@@ -168,6 +171,7 @@ export class Channels {
     // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
     if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
     noteLossIfUnrepairable(this.store, this.copies, now);
+    this.#workRelease.onTable(this.copies.failedMembers, now);
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
@@ -187,6 +191,7 @@ export class Channels {
 
   onPeerUp(id: NodeId, generation: Generation, now: number, wire: number = WIRE_VERSIONS.wire): void {
     this.#formerSlots.finishDiscarding();
+    if (!this.copies.isMember) this.#workRelease.expectLateEntries(now);
     this.lease.onPeerUp(now);
     const peer = this.copies.connect(id, generation, wire, now);
     this.#takeover.onPeerUp(peer);

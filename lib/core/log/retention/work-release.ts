@@ -1,5 +1,6 @@
 /** Trims the messages that were kept only for a group, once it has acknowledged them, and warns of those that groups have lost. */
 
+import type { NodeId } from '../../../wire/ids.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { ChannelStore } from '../storage/store.js';
@@ -9,6 +10,11 @@ const INTERVAL_MS = 250;
 /** With very many channels that have work, passes become rarer, so that they take about 2 % of a processor core. */
 const CHANNELS_PER_MS = 40;
 const WARNING_INTERVAL_MS = 10 * 60_000;
+/**
+ * A failed node may return with entries from the last `beforeMs`, and no entry can be stored before one that was trimmed. So trimming
+ * waits for `afterMs`, but only while new messages take less than this share of the memory, because they may push out other history.
+ */
+const FAILURE = { beforeMs: 90_000, afterMs: 60_000, share: 1 / 8 } as const;
 
 type Ports = Pick<ChannelsPorts, 'slices' | 'timers' | 'warn'>;
 
@@ -17,6 +23,7 @@ export class WorkRelease {
   readonly #ports: Ports;
   readonly #pass: (budget: number) => void;
   #nextPassAt = 0;
+  #failed: readonly NodeId[] = [];
   readonly #lastWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly lost: number }>();
 
   constructor(store: ChannelStore, ports: Ports) {
@@ -28,6 +35,18 @@ export class WorkRelease {
       if (isNeeded() && now >= this.#nextPassAt) this.#pass(COST_PER_SHARE);
     };
     ports.timers.every(INTERVAL_MS, check, isNeeded);
+  }
+
+  onTable(failed: readonly NodeId[], now: number): void {
+    if (failed.some((id) => !this.#failed.includes(id))) this.expectLateEntries(now);
+    this.#failed = failed;
+  }
+
+  /** Another node has failed, or this one is cut off or has restarted. */
+  expectLateEntries(now: number): void {
+    const store = this.#store;
+    const [from, until] = [store.stampAt(now - FAILURE.beforeMs), store.stampAt(now + FAILURE.afterMs)];
+    for (const backlog of store.holds.backlogs) backlog.delayTrimming(from, until, store.addedBytes);
   }
 
   /** Does a whole pass at once, while the journal is restored. */
@@ -49,6 +68,7 @@ export class WorkRelease {
       store.updateOverLimit(channel);
     }
     for (const backlog of store.holds.backlogs) {
+      backlog.expireDelay(store.addedBytes - store.options.historyBytesPerNode * FAILURE.share);
       backlog.countLossesOfGainedSlots();
       this.#warnOfLoss(backlog, slices.now);
     }

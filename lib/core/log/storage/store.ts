@@ -293,7 +293,7 @@ export class ChannelStore {
         this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, ASKED_ELSEWHERE);
-      if (this.#isLate(channel, address, entry.stamp)) this.#ports.onLate?.(channel, address);
+      if (this.#isLate(channel, address, entry.stamp)) this.#onLate(channel, address, now);
       return channel;
     }
     log.skipTo(entry.s);
@@ -305,6 +305,15 @@ export class ChannelStore {
     if (isClearing) this.deletions.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
+  }
+
+  #onLate(channel: Channel, address: number, now: number): void {
+    this.#ports.onLate?.(channel, address);
+    if (!this.holds.hasGroups) return;
+    const afterNewPlace = this.nextStamp(this.slot(channel.slot.number), now);
+    for (const backlog of this.holds.of(channel))
+      backlog.delayTrimming(this.entries.stampOf(address), afterNewPlace, this.#addedBytes);
+    this.work.include(channel);
   }
 
   /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
@@ -467,9 +476,9 @@ export class ChannelStore {
     return this.#exceeds(channel, limits) && !this.isFirstWork(channel);
   }
 
-  /** Whether a group has not acknowledged the oldest entry of the channel, which must have one. No limit of the channel applies to it. */
+  /** Whether a group may still need the oldest entry of the channel, which must have one. No limit of the channel applies to it. */
   isFirstWork(channel: Channel): boolean {
-    return this.holds.hasGroups && this.entries.stampOf(channel.at(0)!) >= this.holds.keptFrom(channel);
+    return this.holds.hasGroups && this.entries.stampOf(channel.at(0)!) >= this.holds.untrimmedFrom(channel);
   }
 
   #exceeds(channel: Channel, limits: KeptLimits): boolean {

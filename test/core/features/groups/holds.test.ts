@@ -168,6 +168,24 @@ test('a long job holds back only its own slot, and causes no gap at the next own
   t.deepEqual(cluster.workOff(), ['long']);
 });
 
+test('jobs that a cut-off owner could not commit reach the worker late, although later ones are done', (t) => {
+  const cluster = new WorkCluster(3, { history: { ...SHORT.history, ageMs: HOUR } });
+  cluster.put('work', 'job:*');
+  const channel = upTo(20)
+    .map((i) => `job:${i}`)
+    .find((name) => cluster.ownerOf(name) === cluster.live[2])!;
+  cluster.isolate(cluster.live[2]!);
+  cluster.publish(cluster.live[2]!, channel, 'late');
+  cluster.run(8_000);
+  cluster.burst(channel, upTo(20));
+  t.deepEqual(cluster.workOff(), upTo(20));
+  cluster.run(2_000);
+  cluster.rejoin();
+  t.deepEqual(cluster.workOff(), ['late']);
+  for (const _ of upTo(5)) cluster.next(1, 25_000);
+  t.deepEqual(cluster.lengths(channel), [5, 5, 5]);
+});
+
 test('a message stays until the last group is done with it, or is deleted', (t) => {
   const cluster = new WorkCluster(3, SHORT);
   for (const group of ['work', 'audit']) cluster.put(group, 'job:*');

@@ -37,6 +37,8 @@ export class GroupBacklog {
   #hold: Hold;
   /** Invariant: the same as `#hold.earlier`. */
   #earlier: ReadonlyMap<Slot, number>;
+  /** See `delayTrimming`. */
+  #delay: { readonly from: number; readonly until: number; readonly addedBytes: number } | null = null;
   #lost = 0;
   /** What this node has removed as a copy. The owner may still have it, so it only counts if this node takes the slot over. */
   readonly #lostOnCopy = new Map<ParentSlot, { readonly count: number; readonly upTo: number }>();
@@ -71,6 +73,27 @@ export class GroupBacklog {
   /** The group needs the entries of its channels in this slot from this stamp on. */
   from(slot: Slot): number {
     return this.#earlier.get(slot) ?? this.#hold.from;
+  }
+
+  /** Like `from`, for the entries that the limits of their channels do not remove. */
+  untrimmedFrom(slot: Slot): number {
+    const from = this.from(slot);
+    return this.#delay === null || from > this.#delay.until ? from : Math.min(from, this.#delay.from);
+  }
+
+  /**
+   * A late entry has a stamp that the hold has passed, but the group gets it at a later place. So entries from the stamp `from` on are
+   * not trimmed until the group has passed `until`. They do not count as work. `addedBytes` is that of the store.
+   */
+  delayTrimming(from: number, until: number, addedBytes: number): void {
+    const earlier = this.#delay ?? { from, until, addedBytes };
+    this.#delay = { ...earlier, from: Math.min(from, earlier.from), until: Math.max(until, earlier.until) };
+  }
+
+  /** Ends the delay if the group has passed it, or if it began before the store had added this many bytes. */
+  expireDelay(addedBytes: number): void {
+    if (this.#delay !== null && (this.oldestStamp > this.#delay.until || this.#delay.addedBytes < addedBytes))
+      this.#delay = null;
   }
 
   /** The needed messages that this process has removed from slots that it serves. */

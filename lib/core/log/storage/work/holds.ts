@@ -124,6 +124,14 @@ export class Holds {
     return from;
   }
 
+  /** The channel's limits do not apply from this stamp on. It is `keptFrom`, except around a node's failure. */
+  untrimmedFrom(channel: Channel): number {
+    let from = Number.POSITIVE_INFINITY;
+    for (const backlog of this.of(channel))
+      if (backlog.isKept) from = Math.min(from, backlog.untrimmedFrom(channel.slot.number));
+    return Math.max(from, channel.clearedStamp);
+  }
+
   /** No entry with a lower stamp is kept for a group. */
   get oldestStamp(): number {
     let oldest = Number.POSITIVE_INFINITY;

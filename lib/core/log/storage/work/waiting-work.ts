@@ -61,7 +61,7 @@ export class WaitingWork {
   // counting
 
   onAdded(channel: Channel, stamp: number, length: number): void {
-    if (stamp < this.#holds.keptFrom(channel)) return;
+    if (stamp < this.#holds.untrimmedFrom(channel)) return;
     const isFirst = !this.#channels.has(channel);
     if (isFirst) this.#channels.set(channel, this.#recountNumber);
     this.#add(channel, stamp, length + ENTRY_OVERHEAD_BYTES + (isFirst ? this.#channelBytes : 0));
@@ -101,7 +101,11 @@ export class WaitingWork {
 
   /** The channel may have work that was stored before its hold arrived. The next recount finds it. */
   include(channel: Channel): void {
-    if (channel.lastStamp >= this.#holds.keptFrom(channel)) this.#channels.set(channel, this.#recountNumber);
+    if (!this.#channels.has(channel) && this.#isSpared(channel)) this.#channels.set(channel, this.#recountNumber);
+  }
+
+  #isSpared(channel: Channel): boolean {
+    return channel.length > 0 && channel.lastStamp >= this.#holds.untrimmedFrom(channel);
   }
 
   /** Yields each channel that had work, so that the caller can trim it. Only one recount may run at a time. */
@@ -130,7 +134,7 @@ export class WaitingWork {
     }
     this.#ofAll.addToRecount(ofAll);
     this.#ofRefusing.addToRecount(ofRefusing);
-    if (ofAll > 0) this.#channels.set(channel, this.#recountNumber);
+    if (this.#isSpared(channel)) this.#channels.set(channel, this.#recountNumber);
     else this.#channels.delete(channel);
   }
 
