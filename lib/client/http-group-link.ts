@@ -89,6 +89,10 @@ export class HttpGroupLink implements GroupLink {
     try {
       const { status, text } = await send(url + this.#path + action, options, JSON.stringify(fields));
       this.#silences.delete(action);
+      if (!text.startsWith('{'))
+        throw new Error(
+          `HTTP status ${status}, not from a node; in an app's server, the URL needs its path, such as /halod`,
+        );
       const answer = JSON.parse(text) as T & { error?: ErrorBody };
       if (status === 200) return answer;
       const { code, message } = answer.error ?? {};

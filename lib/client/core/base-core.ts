@@ -96,7 +96,10 @@ export abstract class BaseCore {
     this.onHeard?.(m, now);
     if (m.type === 'published') return void this.sender.onAnswer(m.ref, m.results, now);
     if (m.type === 'error' && this.#tryHandleError(c, m, now)) return;
-    if (m.type === 'connected') this.token.onAccepted();
+    if (m.type === 'connected') {
+      this.token.onAccepted();
+      this.sender.connectionProblem = undefined;
+    }
     this.handle(c, m, now);
   }
 
@@ -104,6 +107,7 @@ export abstract class BaseCore {
     const c = this.connections.get(conn);
     if (!c) return;
     this.#remove(c);
+    this.sender.connectionProblem = `the connection to ${c.url} failed (${code}${reason && `: ${reason}`})`;
     this.onLost(c, code, reason, now);
   }
 
@@ -142,6 +146,7 @@ export abstract class BaseCore {
   /** Gives up a connection that has not answered in time. */
   expire(c: Connection, now: number): void {
     c.onTimeout();
+    this.sender.connectionProblem = `${c.url} does not answer`;
     this.disconnect(c, CLOSE.timeout, 'no answer in time');
     this.onLost(c, c.phase === 'ready' ? CLOSE.timeout : CLOSED_ABNORMALLY, 'no answer in time', now);
   }

@@ -34,6 +34,8 @@ const NOWHERE = 0;
 const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
+  /** What went wrong last, unless a node has accepted a connection since. It explains a publish that was never sent. */
+  connectionProblem: string | undefined;
   readonly #ports: ConnectionPorts;
   /** The application's deadline, which is strict. The default one is extended while earlier publishes succeed. */
   readonly #deadlineMs: number | undefined;
@@ -365,7 +367,8 @@ export class PublishSender {
       if (queue.isIdle || now < queue.extendedTo) continue;
       for (const publish of queue.takeOverdue(now)) {
         this.#queuedCount--;
-        publish.end(failureOf(publish, 'it was not sent in time'));
+        const cause = this.connectionProblem === undefined ? '' : `: ${this.connectionProblem}`;
+        publish.end(failureOf(publish, `it was not sent in time${cause}`));
       }
       for (const publish of [...queue.window]) {
         if (publish.deadlineAt > now) break;
