@@ -286,9 +286,11 @@ test('why names a reader that came after the last message, however old its conne
   const [a, b] = (await startCluster(t, 2)) as [Node, Node];
   const [ann, bob] = [await read(t, b, 'user=ann'), await read(t, b, 'user=bob')];
   await a.publish('room', 1);
-  ann.send({ type: 'subscribe', channel: 'room' });
   bob.send({ type: 'subscribe', channel: 'room', after: 'last-5' });
-  await Promise.all([ann.waitFor('subscribed', 2), bob.waitFor('message')]);
+  // a publish can be acknowledged before it is delivered, and ann would then still get it
+  await bob.waitFor('message');
+  ann.send({ type: 'subscribe', channel: 'room' });
+  await ann.waitFor('subscribed', 2);
   t.regex(
     sentence(await a.why('ann', 'room')),
     /^nothing-published: "ann" subscribed to "room" after its last message, .* the option last or after\.$/,
