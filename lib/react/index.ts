@@ -13,9 +13,17 @@ import {
   useRef,
   useSyncExternalStore,
 } from 'react';
-import type { ChannelPattern, Client, ClientOptions, Message, Presence, PresenceState } from '../client/index.js';
+import type {
+  ChannelPattern,
+  Client,
+  ClientOptions,
+  Message,
+  Presence,
+  PresenceState,
+  Subscription,
+} from '../client/index.js';
 import type { ReceivedData, ReceivedFrom, SentData } from '../wire/channel-types.js';
-import type { ViewStatus } from './status.js';
+import { subscribeWhenPossible, type ViewStatus } from './status.js';
 import type { View, ViewSource } from './view.js';
 import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
 import { ViewedChannels } from './viewed-channels.js';
@@ -105,10 +113,17 @@ export function useMessages(channel: string | ChannelPattern | null, onMessage: 
   // biome-ignore lint/correctness/useExhaustiveDependencies: a pattern is a new object in each render
   useEffect(() => {
     if (channel === null) return;
-    // both kinds of subscription have what is used here
-    const subscription = channels.client().subscribe(channel as string);
-    subscription.on('message', (message) => latest.current(message));
-    return () => subscription.close();
+    let subscription: Subscription | undefined;
+    const subscribe = (): void => {
+      // both kinds of subscription have what is used here
+      subscription = channels.client().subscribe(channel as string);
+      subscription.on('message', (message) => latest.current(message));
+    };
+    const stopTrying = subscribeWhenPossible(subscribe, ({ reason }) => console.warn('halod: %s', reason));
+    return () => {
+      stopTrying();
+      subscription?.close();
+    };
   }, [channels, JSON.stringify(channel)]);
 }
 

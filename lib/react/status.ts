@@ -1,5 +1,5 @@
 /** Whether a hook is connected, and if not, why. */
-import type { Client } from '../client/index.js';
+import type { Client, HalodError } from '../client/index.js';
 
 export interface ViewStatus {
   /** `closed`: nothing more follows, because the channel has ended or because of `error`, such as missing access. */
@@ -19,7 +19,29 @@ export interface ViewedSubscription {
 
 export const CONNECTED: ViewStatus = { status: 'connected' };
 export const STARTING: ViewStatus = { status: 'connecting', reason: 'starting' };
-export const NO_CHANNEL: ViewStatus = { status: 'connecting', reason: 'the channel is null' };
+export const NO_CHANNEL: ViewStatus = { status: 'connecting', reason: 'no channel yet' };
+
+const RETRY_MS = 250;
+
+/**
+ * Calls `subscribe`, and reports what it throws, because React would unmount the whole page. At the client's limit of channels it
+ * tries again until the returned function is called: a chat with many finished answers needs each channel only for a moment.
+ */
+export function subscribeWhenPossible(subscribe: () => void, report: (status: ViewStatus) => void): () => void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const attempt = (): void => {
+    try {
+      subscribe();
+    } catch (thrown) {
+      const error = thrown as HalodError;
+      if (error.code !== 'too-many') return report({ status: 'closed', reason: error.message, error });
+      if (timer === undefined) report({ status: 'connecting', reason: error.message });
+      timer = setTimeout(attempt, RETRY_MS);
+    }
+  };
+  attempt();
+  return () => clearTimeout(timer);
+}
 
 /** Reports each status but `connected`, which depends on what the hook has to load. */
 export function watchStatus(

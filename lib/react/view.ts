@@ -1,7 +1,14 @@
 /** What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of those components is mounted. */
 import { type Client, HalodError } from 'halod/client';
 import { RenderBatch } from './render-batch.js';
-import { NO_CHANNEL, STARTING, type ViewedSubscription, type ViewStatus, watchStatus } from './status.js';
+import {
+  NO_CHANNEL,
+  STARTING,
+  subscribeWhenPossible,
+  type ViewedSubscription,
+  type ViewStatus,
+  watchStatus,
+} from './status.js';
 
 export interface ViewSource {
   /** A channel's name, or a pattern's `match`. With null, the view stays empty, and does not connect. */
@@ -18,6 +25,8 @@ export abstract class View<Shown> {
   #initial: Shown | undefined;
   #shown: Shown | undefined;
   #subscription: ViewedSubscription | undefined;
+  /** Undefined while the view is not shown. */
+  #stopTrying: (() => void) | undefined;
   /** Where to continue when the channel is shown again. */
   #position: string | undefined;
 
@@ -39,7 +48,11 @@ export abstract class View<Shown> {
   readonly listen = (listener: () => void): (() => void) => {
     this.#listeners.add(listener);
     this.source.onShownChange(true);
-    if (this.#subscription === undefined && this.source.channel !== null) this.#open();
+    if (this.source.channel !== null)
+      this.#stopTrying ??= subscribeWhenPossible(
+        () => this.#open(),
+        (status) => this.setStatus(status),
+      );
     return () => {
       this.#listeners.delete(listener);
       // not immediately, because StrictMode and hot reload unmount and mount again in the same turn
@@ -51,7 +64,7 @@ export abstract class View<Shown> {
 
   /** @throws HalodError `bad-channel` */
   protected get channel(): string {
-    if (this.source.channel === null) throw new HalodError('bad-channel', 'the channel of this hook is null');
+    if (this.source.channel === null) throw new HalodError('bad-channel', 'this hook has no channel yet');
     return this.source.channel;
   }
 
@@ -78,6 +91,8 @@ export abstract class View<Shown> {
 
   #close(): void {
     this.source.onShownChange(false);
+    this.#stopTrying?.();
+    this.#stopTrying = undefined;
     const subscription = this.#subscription;
     if (subscription === undefined) return;
     this.#subscription = undefined;

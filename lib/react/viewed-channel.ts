@@ -72,12 +72,12 @@ export class ViewedChannel extends View<ChannelView> {
 
   protected subscribe(after: string | undefined): Subscription {
     const client = this.source.client();
+    const subscription = client.subscribe(this.channel, after === undefined ? this.#options : { after });
     this.#client = client;
     const onPending = (): void => this.#onChange();
     client.on('pending', onPending);
     if (client.pending.length > 0) onPending();
-    return client
-      .subscribe(this.channel, after === undefined ? this.#options : { after })
+    return subscription
       .on('message', (message) => this.#onMessage(message))
       .on('edited', (edit) => this.#onEdited(edit))
       .on('deleted', ({ id }) => this.#onDeleted(id))

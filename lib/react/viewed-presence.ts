@@ -1,7 +1,7 @@
 /** The store behind one `usePresence` hook: the members of its channel, and the presence state that it sets for this user. */
 import type { Client, Presence, PresenceState, Subscription } from '../client/index.js';
 import { RenderBatch } from './render-batch.js';
-import { NO_CHANNEL, type ViewStatus, watchStatus } from './status.js';
+import { CONNECTED, NO_CHANNEL, subscribeWhenPossible, type ViewStatus, watchStatus } from './status.js';
 import { ignore } from './view.js';
 
 type Shown = Presence & Omit<ViewStatus, 'status'>;
@@ -27,38 +27,42 @@ export class ViewedPresence {
   readonly snapshot = (): Shown => this.#present;
 
   readonly listen = (listener: () => void): (() => void) => {
-    if (this.#channel === null) return ignore;
+    const channel = this.#channel;
+    if (channel === null) return ignore;
+    let isMounted = true;
     let present = NO_READERS;
     let why: Omit<ViewStatus, 'status'> = {};
     const batch = new RenderBatch(() => {
-      if (this.#subscription !== subscription) return;
+      if (!isMounted) return;
       this.#present = { ...present, ...why };
       listener();
     });
-    const subscription = this.#client().subscribe(this.#channel, { presence: true });
-    this.#subscription = subscription
-      .on('presence', (newest) => {
-        if (!subscription.closed) present = newest;
-        batch.renderSoon();
-      })
-      .on('subscribed', () => {
-        why = {};
-        batch.renderSoon();
-      })
-      .on('message', ignore)
-      .on('gap', ignore);
-    watchStatus(this.#client(), subscription, ({ status, ...rest }) => {
+    const report = ({ status, ...rest }: ViewStatus): void => {
       if (status === 'closed') present = NO_READERS;
       why = rest;
       batch.renderSoon();
-    });
+    };
+    const stopTrying = subscribeWhenPossible(() => {
+      const subscription = this.#client().subscribe(channel, { presence: true });
+      this.#subscription = subscription
+        .on('presence', (newest) => {
+          if (!subscription.closed) present = newest;
+          batch.renderSoon();
+        })
+        .on('subscribed', () => report(CONNECTED))
+        .on('message', ignore)
+        .on('gap', ignore);
+      watchStatus(this.#client(), subscription, report);
+      if (Object.keys(this.#state).length > 0) this.show(this.#state);
+    }, report);
     return () => {
+      isMounted = false;
+      stopTrying();
       // other subscriptions may keep the user in the channel
       if (Object.keys(this.#state).length > 0) this.show({});
       mounted.delete(this);
-      this.#subscription = undefined;
       this.#present = NO_READERS;
-      subscription.close();
+      this.#subscription?.close();
     };
   };
 

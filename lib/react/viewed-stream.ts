@@ -1,13 +1,13 @@
 /** The text of a channel that a `writable` writes, shared by all components that show it. */
-import type { HalodError, Message, Subscription } from '../client/index.js';
+import { HalodError, type Message, type Subscription } from 'halod/client';
 import { MessageList } from './message-list.js';
 import { CONNECTED, type ViewStatus } from './status.js';
-import { View } from './view.js';
+import { ignore, View } from './view.js';
 
 export interface StreamView extends Omit<ViewStatus, 'status'> {
   /** All chunks so far. Bytes are read as UTF-8, and other data becomes a line of JSON. */
   readonly text: string;
-  /** `streaming` includes the wait for the first chunk. `failed` comes with `error`: the writer has failed or died, or access is refused. */
+  /** `streaming` includes the wait for the first chunk. `failed` comes with `error`: the writer has failed or died, the stream has expired, or access is refused. */
   readonly status: 'connecting' | 'streaming' | 'done' | 'stopped' | 'failed';
   /** A part of the text is missing, because the channel's history is too short for it. */
   readonly gap?: true;
@@ -24,6 +24,8 @@ export class ViewedStream extends View<StreamView> {
   #text = '';
   #hasGap = false;
   #hasEnded = false;
+  /** Set if the history had chunks, and has lost them all. A writer that was only idle may still go on. */
+  #expired: Error | undefined;
   /** Resolves at the first chunk, or when the subscription closes. Undefined after that. */
   #untilBegun: Promise<void> | undefined;
 
@@ -49,13 +51,14 @@ export class ViewedStream extends View<StreamView> {
       .on('message', (message) => this.#onMessage(message))
       .on('edited', (edit) => change(() => this.#chunks.edit(edit)))
       .on('deleted', ({ id }) => change(() => (id === null ? this.#chunks.trim(0) : this.#chunks.delete(id))))
-      .on('gap', () => change(() => (this.#hasGap = true)))
+      .on('gap', () => this.#onGap(subscription))
       .on('subscribed', () => this.setStatus(CONNECTED))
       .on('close', () => (this.#hasEnded = client.state.state !== 'closed'));
   }
 
   protected show({ status, ...why }: ViewStatus): StreamView {
     const shown = { text: this.#text, stop: this.#stop, ...(this.#hasGap && { gap: true as const }) };
+    if (this.#expired) return { ...shown, status: 'failed', reason: this.#expired.message, error: this.#expired };
     if (status !== 'closed') return { ...shown, ...why, status: status === 'connected' ? 'streaming' : status };
     if (why.error?.message === STOPPED) return { ...shown, status: 'stopped' };
     if (this.#hasEnded && !why.error) return { ...shown, status: 'done' };
@@ -77,8 +80,21 @@ export class ViewedStream extends View<StreamView> {
     });
   };
 
+  /** An expired stream has lost its end too, so it would look like one that goes on. */
+  #onGap(subscription: Subscription): void {
+    this.#hasGap = true;
+    this.batch.renderSoon();
+    const { length } = this.#chunks.messages;
+    subscription.history({ limit: 1 }).then(({ messages }) => {
+      if (messages.length > 0 || this.#chunks.messages.length > length) return;
+      this.#expired = new HalodError('gap', 'the nodes no longer have this stream');
+      this.batch.renderSoon();
+    }, ignore);
+  }
+
   #onMessage(message: Message): void {
     if (message.keep === false || message.key !== undefined) return;
+    this.#expired = undefined;
     this.#chunks.push(message);
     this.#text += this.#textOf(message);
     this.batch.renderSoon();

@@ -17,6 +17,7 @@ import {
   usePresence,
   useStream,
 } from '../../lib/react/index.js';
+import { until } from '../node/running.js';
 import { act, open, textOf, untilShows } from './page.js';
 
 /** What `useStream` returned to the most recently rendered `Answer`. */
@@ -70,6 +71,26 @@ test.serial('a stream says that its beginning is gone, and drops deleted text', 
   await untilShows(t, room, 'streaming c');
 });
 
+test.serial('a stream that has left the history fails, instead of seeming to go on', async (t) => {
+  const room = await open(t, null, 0, { historyAgeMs: 1_000 });
+  await room.node.publish('answer', 'a', { end: true });
+  await until(() => room.node.core.channels.store.channel('answer')?.hasEnded === false, 'the end to expire');
+  await room.show(answer('answer'));
+  await untilShows(t, room, 'failed the nodes no longer have this stream');
+});
+
+test.serial(
+  'a page shows more finished streams than a client reads at once, and survives an invalid name',
+  async (t) => {
+    const room = await open(t, answer(''));
+    await untilShows(t, room, `failed ${t.throws(() => room.client.subscribe('')).message}`);
+    const channels = Array.from({ length: 150 }, (_, i) => `answer:${i}`);
+    await room.node.publishToMany(channels, 'a', { end: true });
+    await room.show(channels.map((channel) => createElement(Answer, { key: channel, channel })));
+    await untilShows(t, room, channels.map(() => 'done a').join(' / '));
+  },
+);
+
 const lengths = new Set<number>();
 
 function Count(): ReactNode {
@@ -111,7 +132,7 @@ function Reasons({ channel }: { readonly channel: string | null }): ReactNode {
 test.serial('each hook says why it is not connected', async (t) => {
   const reasons = (channel: string | null): ReactNode => createElement(Reasons, { channel });
   const room = await open(t, reasons(null), 0, { authorize: (_who, _action, channel) => channel === 'room' });
-  t.is(textOf(room.page), 'the channel is null');
+  t.is(textOf(room.page), 'no channel yet');
   await room.show(reasons('room'));
   await untilShows(t, room, 'none');
   await room.show(reasons('secret'));
