@@ -6,7 +6,7 @@ export const channels = {
   'questions:*': { schema: z.object({ text: z.string().min(1).max(2_000) }), historyAge: '1d' },
   /** `replies:USER` has a key for each question, whose value names the stream of its answer. */
   'replies:*': { schema: z.object({ stream: z.string() }), keyAge: '1d' },
-  /** `answer:USER:ID` has a message for each token. */
+  /** `answer:USER:QUESTION:ATTEMPT` has a message for each token. */
   'answer:*': { schema: z.string(), history: 20_000, historyAge: '1d' },
 };
 

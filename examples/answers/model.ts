@@ -10,7 +10,7 @@ const TOKEN_DELAY_MS = 50;
 export const model: LanguageModel = new MockLanguageModelV3({
   async doStream({ prompt }) {
     const question = JSON.stringify(prompt);
-    if (question.includes('fail')) throw new Error('the model has failed, as it was asked to');
+    if (question.includes('fail')) throw new Error('asked to fail');
     const length = Number(/\d{1,4}/.exec(question)?.[0] ?? 100);
     const id = 'text';
     const tokens = Array.from({ length }, (_, i) => ({ type: 'text-delta' as const, id, delta: `${i + 1} ` }));

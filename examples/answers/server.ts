@@ -31,8 +31,9 @@ const node = await createNode({
   use: session,
   authenticate: ({ session }) => (session.user ? { user: session.user } : null),
   authorize: ({ user }, _action, channel) => user !== '' && channel.split(':')[1] === user,
-  onPublish: (_who, channel, _data, { stop }) => {
-    if (!stop && !channel.startsWith('questions:')) throw new Error('users may only ask, and stop an answer');
+  onPublish: (_who, channel, _data, { stop, key, replaces }) => {
+    const isQuestion = channel.startsWith('questions:') && !key && !replaces;
+    if (!stop && !isQuestion) throw new Error('users may only ask, and stop an answer');
   },
 });
 process.once('SIGTERM', () => node.close().then(() => process.exit()));

@@ -79,9 +79,19 @@ testWithChromium(
     await answerTo(laptop, short, 'streaming');
     worker.kill('SIGKILL');
     await phone.getByRole('alert').getByText('the writer of this stream has died').waitFor();
-    await startWorker(t, instances);
+    const successor = await startWorker(t, instances);
     for (const page of [laptop, phone]) t.is(await answerTo(page, short, 'done'), countTo(120));
     t.is(await answerTo(phone, long, 'stopped'), text);
+
+    const frozen = 'Count to 8888';
+    await ask(laptop, frozen);
+    await answerTo(laptop, frozen, 'streaming');
+    successor.kill('SIGKILL');
+    await laptop.getByRole('button', { name: 'Stop' }).click();
+    await startWorker(t, instances);
+    await ask(laptop, 'Count to 5');
+    await answerTo(laptop, 'Count to 5', 'done');
+    t.truthy(await answerTo(laptop, frozen, 'stopped'), 'a stop after the death of the worker holds for the next one');
 
     const other = await login(browser, instances[1]!, 'bob');
     await ask(other, 'Please fail');
