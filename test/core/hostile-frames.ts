@@ -7,6 +7,7 @@ import type { Core } from '../../lib/core/core.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { encodeMembership } from '../../lib/wire/peer/membership.js';
+import { encodePattern } from '../../lib/wire/peer/patterns.js';
 import { decodeFrame } from '../../lib/wire/peer/peer-frame.js';
 import { encodePresence } from '../../lib/wire/peer/presence.js';
 import { encodeReplication } from '../../lib/wire/peer/replication.js';
@@ -59,6 +60,13 @@ function rareFrames(target: NodeId): Uint8Array[] {
     encodeSurvey({ type: 'survey-answer', req: 1, channels: [['room:1', 2]] }),
     encodeSurvey({ type: 'inspect', req: 1, question: '["trend",0]' }),
     encodeSurvey({ type: 'report', req: 1, report: '{}' }),
+    encodePattern({ type: 'pattern-close', stream: 1 }),
+    encodePattern({
+      type: 'pattern-relay',
+      from: target,
+      to: target,
+      message: encodePattern({ type: 'pattern-wake', stream: 1 }),
+    }),
   ].map((message) => frameOf('', '', [message]));
 }
 

@@ -1,6 +1,8 @@
 /** A reader that keeps up is served through changes of the table and of links, or learns why not. */
+
 import test from 'ava';
-import { follow, PatternCluster, shown } from './cluster.js';
+import { TestCluster } from '../../cluster.js';
+import { follow, matching, PatternCluster, shown } from './cluster.js';
 
 const CHANNELS = Array.from({ length: 12 }, (_, i) => `order:${i}`);
 const keeping = (messages: number) => ({ history: { messages, bytes: 100_000, ageMs: 3_600_000 } });
@@ -85,4 +87,20 @@ test('a waiting read fails within 10 s if its node is cut off, or too few nodes 
     cluster.run(5_000);
     t.throws(() => cluster.read('order:*', reader.position, here, 1, 25_000), { code });
   }
+});
+
+test('a pattern waits only a few round trips for a node that takes thousands of slots over', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(2, { slots: 16_384 });
+  cluster.start({ seeds: [0], slots: 16_384 });
+  const { core } = cluster.nodes[0]!;
+  cluster.runUntil(() => core.placement.table.members.length === 3, 20_000);
+  const answers: boolean[] = [];
+  core.readPattern(
+    { choice: matching('order:*'), after: 'now', limit: 1, waitMs: 0 },
+    ({ ok }) => void answers.push(ok),
+    cluster.now,
+  );
+  cluster.run(20 * cluster.delayMs);
+  t.deepEqual(answers, [true]);
 });
