@@ -229,6 +229,8 @@ class FastConnection {
     this.#stopListening();
     this.#parent.ports.handOver(socket);
     socket.resume();
+    // Asks for more data now. Otherwise the stream would ask in the next tick, and so undo a pause that `unread` has caused.
+    socket.read(0);
     if (unread.length > 0) socket.unshift(unread);
   }
 

@@ -1,4 +1,6 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { request as httpRequest } from 'node:http';
+import { connect, type Socket } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { LIMITS } from '../../../lib/base/limits.js';
 import type { Node } from '../../../lib/node/node.js';
@@ -22,6 +24,23 @@ async function dataIn(node: Node, channel: string): Promise<unknown[]> {
   return (await call(node, `/v1/history/${channel}?limit=1000`, { headers: AS_APP })).body.messages.map(
     ({ data }: { data: unknown }) => data,
   );
+}
+
+/** Sends a batch in one write, and resolves with how much of it the node has read once it has seen the request. */
+async function bytesReadOfBatch(t: ExecutionContext, node: Node): Promise<number> {
+  let accepted: Socket | undefined;
+  const onSocket = (event: unknown): void => {
+    accepted = (event as { socket: Socket }).socket;
+  };
+  subscribe('net.server.socket', onSocket);
+  const seen = node.stats.httpRequests;
+  const socket = connect(Number(new URL(node.url).port), '127.0.0.1').on('error', () => undefined);
+  t.teardown(() => void socket.destroy());
+  const headers = `Host: 127.0.0.1\r\nAuthorization: Bearer ${KEY}\r\nContent-Length: ${BATCH.length}`;
+  socket.write(`POST /v1/publish HTTP/1.1\r\n${headers}\r\n\r\n${BATCH}`);
+  await until(() => node.stats.httpRequests > seen);
+  unsubscribe('net.server.socket', onSocket);
+  return accepted!.bytesRead;
 }
 
 test.serial('in an overload requests are refused, other publishers wait, and readers are served', async (t) => {
@@ -61,24 +80,30 @@ test.serial('in an overload requests are refused, other publishers wait, and rea
   t.deepEqual((await dataIn(node, 'room')).sort(), ['centrifugo', 'embedded', 'socket']);
 });
 
-test.serial('large bodies beyond the budget are refused, and the budget is free again afterwards', async (t) => {
-  const node = await startNode(t, { apiKey: KEY });
-  const send = async () => (await post(node, '/v1/publish', BATCH, AS_APP)).status;
-  const end = overload(t, node);
-  let arrived = 0;
-  const { intake } = node['context'];
-  const pass = intake.pass.bind(intake);
-  intake.pass = (bytes) => {
-    arrived++;
-    return pass(bytes);
-  };
-  const admitted = Array.from({ length: BATCHES_IN_BUDGET }, send);
-  await until(() => arrived === BATCHES_IN_BUDGET);
-  t.deepEqual(await Promise.all([send(), send()]), [503, 503]);
-  end();
-  t.deepEqual(new Set(await Promise.all(admitted)), new Set([200]));
-  t.is(await send(), 200);
-});
+test.serial(
+  'large bodies beyond the budget stay unread until they are refused, and the budget is free again afterwards',
+  async (t) => {
+    const node = await startNode(t, { apiKey: KEY });
+    const send = async () => (await post(node, '/v1/publish', BATCH, AS_APP)).status;
+    const end = overload(t, node);
+    let arrived = 0;
+    const { intake } = node['context'];
+    const pass = intake.pass.bind(intake);
+    intake.pass = (bytes) => {
+      arrived++;
+      return pass(bytes);
+    };
+    const admitted = Array.from({ length: BATCHES_IN_BUDGET }, send);
+    await until(() => arrived === BATCHES_IN_BUDGET);
+    const refused = send();
+    await until(() => node.stats.httpRequests > BATCHES_IN_BUDGET);
+    t.true((await bytesReadOfBatch(t, node)) < BATCH.length / 4);
+    t.is(await refused, 503);
+    end();
+    t.deepEqual(new Set(await Promise.all(admitted)), new Set([200]));
+    t.is(await send(), 200);
+  },
+);
 
 test.serial('senders that stop within a body keep no one out, and count towards --client-memory', async (t) => {
   const node = await startNode(t, { apiKey: KEY, clientMemory: 8 * 2 ** 20 });
