@@ -25,9 +25,9 @@ const CHANGES: Record<string, (cluster: TortureCluster) => Promise<unknown>> = {
   join: (cluster) => cluster.start('n4'),
   drain: (cluster) => cluster.drain('n4').then(() => cluster.remove('n4')),
   'rolling restart': async (cluster) => {
-    for (const name of [...cluster.nodes.keys()]) {
+    for (const [name, { url }] of [...cluster.nodes]) {
       await cluster.drain(name);
-      await cluster.start(name);
+      await cluster.start(name, ['--port', new URL(url).port]);
       await cluster.untilAgreed();
     }
   },
