@@ -134,7 +134,7 @@ export class Nemesis {
     const stoppedMs = this.#random.chance(0.5)
       ? this.#random.between(200, 1_500)
       : this.#random.between(3_000, LONG_MS);
-    this.#begin('unreachable', 'stop', node);
+    this.#begin('stalled', 'stop', node);
     node.signal('SIGSTOP');
     await pause(stoppedMs);
     node.signal('SIGCONT');

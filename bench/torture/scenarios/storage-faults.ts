@@ -122,7 +122,7 @@ export class StorageFaults {
   async #slowDisk(): Promise<string> {
     const node = this.#anyNode();
     const delayMs = this.#random.between(20, 400);
-    const endOutage = this.#users.onOutage('unreachable', [node.name]);
+    const endOutage = this.#users.onOutage('stalled', [node.name]);
     this.#diskOf(node).setDelays({ writeMs: delayMs, syncMs: delayMs });
     await pause(this.#random.between(3_000, 8_000));
     this.#diskOf(node).setDelays(USUAL_DELAYS);

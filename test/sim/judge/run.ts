@@ -12,6 +12,7 @@ import { describeHistory, NEVER, type Outage, textsIn, type UserHistory } from '
 import { ManyReaders } from '../model/many-readers.js';
 import { OutboxUsers, TABS } from '../model/outbox-users.js';
 import { judge } from '../model/rules.js';
+import { isAway } from '../model/timeline.js';
 import { USERS } from '../model/workload.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
@@ -218,7 +219,7 @@ class JudgeRun {
       for (const host of fault.nodes) world.start(host);
       this.#end(outage);
     } else if (fault.kind === 'cut' || fault.kind === 'stall') {
-      const outage = this.#begin('unreachable', fault.nodes);
+      const outage = this.#begin(fault.kind === 'cut' ? 'unreachable' : 'stalled', fault.nodes);
       world.at(world.now + fault.forMs, () => this.#end(outage));
       if (fault.kind === 'cut') this.#cut(fault.nodes, fault.forMs, fault.how);
       else for (const host of fault.nodes) world.stall(host, fault.forMs);
@@ -311,7 +312,7 @@ class JudgeRun {
       };
       if (cores.length === 0 || !cores.every(agrees)) return this.#end(outage);
       outage.to = this.#time;
-      if (outage.kind === 'down' || outage.kind === 'unreachable') this.#probeAfter(outage);
+      if (isAway(outage)) this.#probeAfter(outage);
     });
   }
 

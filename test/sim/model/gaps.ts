@@ -14,6 +14,8 @@ import type { GroupWork } from './work.js';
 
 /** A reader that has begun or resumed is up to date after this time. */
 const CONNECT_MS = 1_000;
+/** docs/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
+const LATE_WORK_MS = 60_000;
 
 interface Facts {
   readonly channels: readonly ChannelModel[];
@@ -64,6 +66,8 @@ export class GapRules {
     const got = textsOf(reading.events.slice(0, reading.events.indexOf(gap)));
     if (gap.reason === 'reset')
       return channel.writes.some((w) => (w.kind === 'clear' || w.kind === 'delete') && isRecent(channel, w));
+    const isKeptForGroup = ({ calledAt, returnedAt }: Write): boolean =>
+      isGroup && calledAt > reading.subscribedAt && !timeline.hasOutageOf(LATE_WORK_MS, calledAt, returnedAt);
     // a reader that keeps up gets even the messages that are not kept
     const keepsUpWith = ({ calledAt }: Write): boolean =>
       calledAt > reading.subscribedAt + CONNECT_MS &&
@@ -73,7 +77,11 @@ export class GapRules {
     return channel.writes.some((write) => {
       const mayBeMissed = isRecent(channel, write) && (!got.has(write.text) || channel.mayBeStoredTwice(write));
       if (!(mayBeMissed || channel.mayBeRewritten(write, gap.at)) || keepsUpWith(write)) return false;
-      return isStray(write) || (!isGroup && !channel.isRetained(write, gap.at)) || channel.mayBeCleared(write, gap.at);
+      return (
+        isStray(write) ||
+        (!isKeptForGroup(write) && !channel.isRetained(write, gap.at)) ||
+        channel.mayBeCleared(write, gap.at)
+      );
     });
   }
 

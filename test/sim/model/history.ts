@@ -91,12 +91,12 @@ export interface ReaderRecord {
 }
 
 /**
- * `down`: the nodes do not run. `unreachable`: they are stalled or cut off; of a split, these are the smaller side.
+ * `down`: the nodes do not run. `stalled`: they are frozen. `unreachable`: they are cut off or leave; of a split, these are the smaller side.
  * `unsettled`: they are new, a single link is broken, or the app's hook is slow. `suspended`: all clocks were put forward.
  * It lasts until all running nodes agree on the members again.
  */
 export interface Outage {
-  readonly kind: 'down' | 'unreachable' | 'unsettled' | 'suspended';
+  readonly kind: 'down' | 'stalled' | 'unreachable' | 'unsettled' | 'suspended';
   readonly nodes: readonly string[];
   readonly from: number;
   to: number;

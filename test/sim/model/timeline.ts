@@ -3,6 +3,8 @@ import { NEVER, type Outage, type Period, type ReaderRecord, type Settings } fro
 
 /** docs/guarantees.md: callers and readers are served within this time after a fault. */
 export const SOON_MS = 10_000;
+/** docs/faults.md: for 30 s after a stall, and until the next heartbeat, a client takes a silent node for a slow link. */
+const PATIENT_MS = 34_000;
 /** A node that was down spends the end of its outage joining, so tables change then. */
 const REJOIN_MS = 1_000;
 
@@ -12,7 +14,7 @@ export class Timeline {
   readonly #divided: Period[] = [];
   /** The divided periods in which `acks` nodes or more have gone on without the others. */
   readonly #continued: Period[] = [];
-  /** Each restarts the time within which a write is answered: a fault begins or ends, or too few nodes are up. */
+  /** Each restarts the time within which a write is answered: a fault begins or ends, a stall follows another, or too few nodes are up. */
   readonly #delays: Period[];
 
   constructor(outages: readonly Outage[], settings: Settings) {
@@ -35,9 +37,11 @@ export class Timeline {
       .slice(1)
       .map((to, i) => ({ from: edges[i]!, to }))
       .filter(({ from, to }) => from < to);
+    const stalls = outages.filter(({ kind }) => kind === 'stalled');
     this.#delays = [
       ...edges.map((at) => ({ from: at, to: at })),
       ...outages.filter(({ kind }) => kind === 'suspended'),
+      ...stalls.filter(({ from }) => stalls.some((other) => other.from < from && other.to + PATIENT_MS > from)),
       ...spans.filter((span) => settings.nodes - this.#awayThrough(span) < acks),
     ];
     for (const span of spans) {
@@ -154,6 +158,6 @@ function afterFree(from: number, periods: readonly Period[]): number {
   return start + SOON_MS;
 }
 
-const isAway = ({ kind }: Outage): boolean => kind === 'down' || kind === 'unreachable';
+export const isAway = ({ kind }: Outage): boolean => kind !== 'unsettled' && kind !== 'suspended';
 
 const overlaps = (period: Period, from: number, to: number): boolean => period.from <= to && period.to >= from;
