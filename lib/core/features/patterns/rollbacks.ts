@@ -20,6 +20,10 @@ const WITHOUT = 'without';
 export const FORGOT = 'forgot';
 /** `rollback <stamp>`: positions after that stamp which were given out before the note's stamp get a gap. */
 const ROLLBACK = 'rollback';
+/** A node has read a backup at this stamp. That loses nothing if the other nodes of its cluster have kept running. */
+const RESTORED = 'restored';
+/** At this stamp, nodes that knew of no closed stamp have closed their first. */
+const BEGAN = 'began';
 /** After a restart of all nodes, patterns wait this long for the last ones, which may have closed the latest stamps. */
 const RETURN_WAIT_MS = 5_000;
 const CLOCKS_DIFFER = 1_000 * STAMPS_PER_MS;
@@ -32,8 +36,8 @@ export class Rollbacks {
   readonly #slack: number;
   /** The journal begins with a backup, or with the files of an earlier release. */
   readonly #isImported: boolean;
-  /** Readers are yet to get their gap for a restored backup. */
-  #isFromBackup = false;
+  /** The last closed stamp in the backup that this process has read, until it closes one itself. */
+  #closedInBackup: number | null = null;
   #writtenUpTo = 0;
   #isStarting = true;
   #waitsUntil: number | undefined;
@@ -57,10 +61,15 @@ export class Rollbacks {
     for (const [, stamp] of this.#notes.ofKind(CLOSED)) this.#raiseFloor(stamp + this.#slack);
     // the directory of an earlier release names its members, and has only the closed stamps of upgraded peers
     const isNewDirectory = this.#parts.ports.savedMembership?.read() === null;
-    this.#isFromBackup = this.#isImported && (isNewDirectory || this.#writtenUpTo > 0);
-    // all readers get the gap, because the position of a group has gone back with the history, and so proves nothing
-    if (this.#isFromBackup) this.#notes.addGap();
+    if (this.#isImported && (isNewDirectory || this.#writtenUpTo > 0)) {
+      this.#closedInBackup = this.#lastClosed;
+      this.#notes.raise(RESTORED, this.#notes.takeStamp());
+    }
     return this.#writtenUpTo && this.#writtenUpTo + this.#slack;
+  }
+
+  get #lastClosed(): number {
+    return Math.max(0, ...this.#notes.ofKind(CLOSED).map(([, stamp]) => stamp));
   }
 
   onNewNotes(notes: readonly Note[], isPeerStarting: boolean): void {
@@ -79,14 +88,17 @@ export class Rollbacks {
 
   /** Ends `isStarting`, unless members are still awaited. Call it when all channels are readable: by then the owners' notes are here. */
   check(owners: readonly NodeId[], now: number): void {
-    const stamps = this.#notes.ofKind(CLOSED).map(([, stamp]) => stamp);
-    if (stamps.length > 0 && this.#awaitsMembers(owners, now)) return;
+    const lastClosed = this.#lastClosed;
+    if (lastClosed > 0 && this.#awaitsMembers(owners, now)) return;
     this.#isStarting = false;
-    if (this.#slack > 0 || Math.max(...stamps) <= this.#notes.missedUpTo) return;
+    // all readers get this gap, because the position of a group has gone back with the history, and so proves nothing
+    if (this.#notes.stampOf(RESTORED) > lastClosed) this.#notes.addGap(this.#notes.stampOf(RESTORED));
+    else if (lastClosed === 0) this.#notes.raise(BEGAN, this.#notes.takeStamp());
+    if (this.#slack > 0 || lastClosed <= this.#notes.missedUpTo) return;
     const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.#closedBy(id));
     // an entry is lost only if all its copies are
     const lowest = ofLastOwners.sort((a, b) => a - b).slice(0, this.#parts.channels.store.options.copies);
-    this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? Math.max(...stamps)}`, this.#notes.takeStamp());
+    this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? lastClosed}`, this.#notes.takeStamp());
   }
 
   #awaitsMembers(owners: readonly NodeId[], now: number): boolean {
@@ -108,8 +120,8 @@ export class Rollbacks {
   /** This node has closed its first stamp under a table with these owners. */
   onNewOwners(owners: readonly NodeId[], stamp: number): void {
     // empty nodes may have served readers before this one joined them
-    if (this.#isFromBackup) this.#notes.addGap();
-    this.#isFromBackup = false;
+    if (this.#closedInBackup !== null && this.#notes.stampOf(BEGAN) > this.#closedInBackup) this.#notes.addGap();
+    this.#closedInBackup = null;
     this.#notes.raise(this.#ownNote, stamp);
     for (const { id } of this.#parts.membership.members())
       if (!owners.includes(id) && this.#closedBy(id) > 0) this.#notes.raise(`${WITHOUT} ${id}`, stamp + CLOCKS_DIFFER);

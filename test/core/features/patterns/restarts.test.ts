@@ -144,3 +144,19 @@ test('the files of an earlier release are not taken for a backup, although they 
   cluster.rejoin();
   t.deepEqual(shown(cluster.readAll('order:*', position).items), []);
 });
+
+test('a node that is restored beside running ones causes a gap only if those have begun empty', (t) => {
+  for (const areEmptied of [false, true]) {
+    const { cluster, position } = afterFirstMessage(3);
+    const [last, ...others] = cluster.nodes.toReversed();
+    const backup = importOf(cluster.backupOf(last!));
+    for (const node of areEmptied ? cluster.nodes : [last!]) cluster.kill(node);
+    cluster.run(1_000);
+    for (const node of areEmptied ? others : []) cluster.restart(node, []);
+    cluster.rejoin();
+    const during = cluster.readAll('order:*', position);
+    cluster.restart(last!, backup);
+    cluster.rejoin();
+    t.is(shown(cluster.readAll('order:*', during.position).items).includes(GAP_OF_ALL), areEmptied);
+  }
+});
