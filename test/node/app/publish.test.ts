@@ -14,7 +14,8 @@ function refusing(...codes: ErrorCode[]): NodeContext {
     now += 5_000;
     done(refusal(codes.shift()!));
   };
-  return { now: () => now, core: { publish: answer } } as unknown as NodeContext;
+  const ownPublishes = { run: (_bytes: number, attempt: () => unknown) => attempt() };
+  return { now: () => now, ownPublishes, core: { publish: answer } } as unknown as NodeContext;
 }
 
 for (const [first, second, code] of [
