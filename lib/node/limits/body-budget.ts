@@ -15,7 +15,7 @@ const RESERVATION = { checks: 10, checkMs: 25 } as const;
 /** Each waiting request keeps the first read of its body in memory. Further ones are refused at once. */
 const WAITING_MAX = 1_024;
 /** A refused body must still be read. While others wait, refusals are spaced out, to leave most of the time for storing messages. */
-const REFUSAL_INTERVAL_MS = 20;
+const REFUSAL_INTERVAL = { checks: 4, checkMs: 5 } as const;
 const REFUSAL_BYTES = 512 * 1024;
 
 interface WaitingBody {
@@ -37,6 +37,7 @@ export class BodyBudget {
   readonly #overdue: WaitingBody[] = [];
   /** It exceeds the limit when slow bodies have arrived in full. No other body is then begun. */
   #bytes = 0;
+  #refusalChecks = 0;
   #refusalTimer: NodeJS.Timeout | null = null;
 
   constructor(ports: BodyBudgetPorts) {
@@ -115,13 +116,14 @@ export class BodyBudget {
       } else this.#overdue.push(body);
     }
     if (this.#waiting.size + this.#overdue.length === 0) return;
-    const delayMs = this.#waiting.size > 0 ? REFUSAL_INTERVAL_MS : 0;
+    const delayMs = this.#waiting.size > 0 ? REFUSAL_INTERVAL.checkMs : 0;
     this.#refusalTimer ??= setTimeout(this.#refuseOverdue, delayMs).unref();
   }
 
   readonly #refuseOverdue = (): void => {
     this.#refusalTimer = null;
-    for (let bytes = 0; bytes < REFUSAL_BYTES && this.#overdue.length > 0; ) {
+    const isDue = this.#waiting.size === 0 || ++this.#refusalChecks % REFUSAL_INTERVAL.checks === 0;
+    for (let bytes = 0; isDue && bytes < REFUSAL_BYTES && this.#overdue.length > 0; ) {
       const body = this.#overdue.shift()!;
       bytes += body.bytes;
       body.decide(false);
