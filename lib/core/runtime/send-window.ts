@@ -3,8 +3,8 @@
  * in order, so this is about how long a probe or a lease request waits behind messages, whatever the speed of the link or the peer.
  */
 
-/** Well below the timeout of a probe. A window only grows if the round trip is shorter than this. */
-const QUEUE_MS = 200;
+/** Below the default timeout of a probe. A window only grows if the round trip is shorter than this. */
+const QUEUE_MS = 100;
 export const WINDOW_BYTES_MIN = 1024 * 1024;
 
 export class SendWindow {

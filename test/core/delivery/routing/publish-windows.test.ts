@@ -12,7 +12,7 @@ test('a window follows the rate of acknowledgements, within its bounds', (t) => 
     for (let i = 0; i < 1_000; i++) window.onAcknowledged(bytesPerMs, ++now);
     return window.bytes;
   };
-  t.deepEqual([100_000, 10_000, 100].map(sizeAt), [8_000_000, 2_000_000, WINDOW_BYTES_MIN]);
+  t.deepEqual([100_000, 20_000, 100].map(sizeAt), [8_000_000, 2_000_000, WINDOW_BYTES_MIN]);
 });
 
 test('a few large messages fill the window of an owner, and so do many empty ones', (t) => {
