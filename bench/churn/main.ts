@@ -14,7 +14,7 @@ import { Progress } from '../harness/progress.js';
 import { type Remote, startRemote } from '../harness/remote.js';
 import { ResultFiles } from '../harness/report.js';
 import { median } from '../harness/stats.js';
-import type { ChurnNode, MemorySample } from './node.js';
+import type { ChurnNode, ChurnSample } from './node.js';
 import { SkippingClock } from './skipping-clock.js';
 import { churn, PER_HOUR, SECRETS } from './visitors.js';
 
@@ -36,10 +36,10 @@ interface Options {
 
 interface Hour {
   readonly hour: number;
-  readonly nodes: readonly MemorySample[];
+  readonly nodes: readonly ChurnSample[];
 }
 
-type Lines = Readonly<Record<string, (sample: MemorySample) => number>>;
+type Lines = Readonly<Record<string, (sample: ChurnSample) => number>>;
 
 /** These must be level. */
 const DATA_LINES: Lines = {
@@ -48,15 +48,15 @@ const DATA_LINES: Lines = {
 };
 const LINES: Lines = { 'heap and buffers': ({ heap, buffers }) => heap + buffers, ...DATA_LINES };
 
-function meanMiB({ nodes }: Hour, bytesOf: (sample: MemorySample) => number): number {
+function meanMiB({ nodes }: Hour, bytesOf: (sample: ChurnSample) => number): number {
   return nodes.reduce((sum, sample) => sum + bytesOf(sample), 0) / nodes.length / MiB;
 }
 
 /** Compares the second halves of the last two days. */
 function figuresOf(hours: readonly Hour[], days: number): Figure[] {
-  const onDay = (day: number, bytesOf: (sample: MemorySample) => number): number =>
+  const onDay = (day: number, bytesOf: (sample: ChurnSample) => number): number =>
     median(hours.filter(({ hour }) => Math.ceil(hour / 12) === 2 * day).map((hour) => meanMiB(hour, bytesOf)));
-  return Object.entries({ ...LINES, resident: ({ resident }: MemorySample) => resident }).flatMap(([name, bytesOf]) => [
+  return Object.entries({ ...LINES, resident: ({ resident }: ChurnSample) => resident }).flatMap(([name, bytesOf]) => [
     { name: `${name}, on day ${days}`, value: onDay(days, bytesOf), unit: 'MiB' },
     {
       name: `${name}, growth since day ${days - 1}`,

@@ -7,7 +7,7 @@ import { exposeToParent } from '../harness/remote.js';
 import { SkippingClock } from './skipping-clock.js';
 
 /** In bytes, after a garbage collection. */
-export interface MemorySample {
+export interface ChurnSample {
   readonly heap: number;
   /** The part of the heap that is compiled code. It grows for as long as V8 finds functions to optimize. */
   readonly code: number;
@@ -20,7 +20,7 @@ export interface MemorySample {
 export interface ChurnNode {
   url(): string;
   skip(ms: number, at: number): void;
-  sample(): MemorySample;
+  sample(): ChurnSample;
   writeHeap(file: string): void;
 }
 
