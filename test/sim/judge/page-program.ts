@@ -71,7 +71,8 @@ export class PageProgram extends ConnectedProgram implements Program, Page {
     this.#world.stop(this.ports.host, 'kill');
   }
 
+  /** In whole ms, like `Date.now`. */
   get #time(): number {
-    return this.#world.now + this.#world.jumpedMs;
+    return Math.floor(this.#world.now + this.#world.jumpedMs);
   }
 }
