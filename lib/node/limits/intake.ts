@@ -15,7 +15,7 @@ const MS_PER_TURN = 25;
  * Node.js accepts one connection in a turn. With long turns, new publishers, peers and health checks would queue unseen in the system
  * for many seconds. So while each turn accepts a connection, publishers pause after this many bytes for this many turns.
  */
-const ACCEPTING = { bytes: 256 * 1024, turns: 32, msMax: 50 } as const;
+const ACCEPTING = { bytes: 256 * 1024, turns: 32 } as const;
 /** A resumed publisher may pass this much before the next one, because a pause costs as much as a small message. */
 const BYTES_PER_RESUME = 64 * 1024;
 /** If the bodies of waiting requests are this large, further requests are refused at once. */
@@ -57,7 +57,6 @@ export class Intake {
   #hasAccepted = false;
   #bytesWhileAccepting = 0;
   #turnsForAccepting = 0;
-  #acceptingEndsAt = 0;
   /** The waiter whose `resume` is running. It may pass until `#bytesInTurn` reaches `#resumedUpTo`. */
   #resumed: IntakeWaiter | null = null;
   #resumedUpTo = 0;
@@ -156,13 +155,11 @@ export class Intake {
 
   #countAcceptingTurn(): void {
     this.#bytesWhileAccepting = this.#hasAccepted ? this.#bytesWhileAccepting + this.#bytesInTurn : 0;
-    const goesOn = this.#hasAccepted && this.#ports.now() < this.#acceptingEndsAt;
-    this.#turnsForAccepting = goesOn ? Math.max(0, this.#turnsForAccepting - 1) : 0;
+    this.#turnsForAccepting = this.#hasAccepted ? Math.max(0, this.#turnsForAccepting - 1) : 0;
     this.#hasAccepted = false;
     if (this.#bytesWhileAccepting < ACCEPTING.bytes) return;
     this.#bytesWhileAccepting = 0;
     this.#turnsForAccepting = ACCEPTING.turns;
-    this.#acceptingEndsAt = this.#ports.now() + ACCEPTING.msMax;
   }
 
   readonly #onNextTurn = (): void => {
