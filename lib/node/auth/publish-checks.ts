@@ -146,7 +146,12 @@ export class PublishChecks {
   /** @throws HalodError */
   async #markIfStop(batch: Batch, end: PublishItem): Promise<PublishItem> {
     const isStop = await this.#mayBeStopped(end.channel).catch((error) => failBatchIfRetryable(batch, error));
-    return isStop ? { ...end, stopsStream: true } : end;
+    if (!isStop) return end;
+    // no schema checks the reason, so readers of the history must not be able to take it for the app's data
+    const isTextOrNull = typeof end.data === 'string' && (end.data === 'null' || end.data.startsWith('"'));
+    if (end.kind === 'failure' && !isTextOrNull)
+      throw new HalodError('bad-request', 'the reason for stopping a stream must be a string or null');
+    return { ...end, stopsStream: true };
   }
 
   /** @throws HalodError unless the app allows the channel */

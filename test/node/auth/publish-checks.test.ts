@@ -6,19 +6,20 @@ import { ALL_GRANTS } from '../../../lib/core/delivery/grants.js';
 import { PublishChecks } from '../../../lib/node/auth/publish-checks.js';
 import type { Turns } from '../../../lib/node/auth/turns.js';
 
+const context = {
+  core: { permissions: { mayPublish: () => true } },
+  publishHook: { appliesTo: () => false },
+  now: () => 0,
+};
+const atOnce = { run: (_: string, call: () => unknown) => call() } as Turns;
+
 test('a failed message holds back the next one, even when the verdict on its first attempt expires', async (t) => {
   mock.timers.enable({ apis: ['setTimeout'] });
   t.teardown(() => mock.timers.reset());
-  const context = {
-    core: { permissions: { mayPublish: () => true } },
-    publishHook: { appliesTo: () => false },
-    now: () => 0,
-  };
   const checks = new PublishChecks(
     () => context as never,
     async () => false,
   );
-  const atOnce = { run: (_: string, call: () => unknown) => call() } as Turns;
   const client = { user: 'ann', grants: ALL_GRANTS, firstConnectedAt: 0 };
   const message = { channel: 'room', data: '1', publisher: 'publisher' };
   for (let attempt = 0; attempt < 2; attempt++) {
@@ -27,4 +28,19 @@ test('a failed message holds back the next one, even when the verdict on its fir
   }
   const [next] = await checks.check(client, [{ ...message, seq: 2 }], atOnce);
   t.is(next!.error?.code, 'order');
+});
+
+test('a user cannot store objects or bytes past the schema as the reason of a stop', async (t) => {
+  const checks = new PublishChecks(
+    () => context as never,
+    async () => true,
+  );
+  const client = { user: 'ann', grants: ALL_GRANTS, firstConnectedAt: 0 };
+  const reasons = ['"stopped"', 'null', '{"text":"forged"}', new Uint8Array(1)];
+  const stops = reasons.map((data) => ({ channel: 'answer', data, kind: 'failure' as const }));
+  const checked = await checks.check(client, stops, atOnce);
+  t.deepEqual(
+    checked.map(({ error }) => error?.code),
+    [undefined, undefined, 'bad-request', 'bad-request'],
+  );
 });
