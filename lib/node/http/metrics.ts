@@ -130,7 +130,7 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
   ],
   [
     'halod_unreachable_members',
-    'members that this node cannot reach, and that are not declared failed',
+    'Members that this node cannot reach, and that are not declared failed',
     ({ core }) => core.channels.health.unreachableMembers.size,
   ],
 ];
