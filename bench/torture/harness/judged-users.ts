@@ -104,10 +104,11 @@ export class JudgedUsers {
   /** Returns a function to call when the fault is over. */
   onOutage(kind: Outage['kind'], nodes: readonly string[]): () => Promise<void> {
     const members = new Set([...this.#testbed.cluster.nodes.keys(), ...nodes]).size;
-    const outage = { kind, nodes, members, from: performance.now(), to: NEVER };
+    const outage: Outage = { kind, nodes, members, from: performance.now(), to: NEVER };
     this.#callers.history.outages.push(outage);
     const many = this.#many.at(-1)!;
     return async () => {
+      outage.healedAt = performance.now();
       await this.#testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
       outage.to = performance.now();
       // it begins when the nodes have met, so no split excuses what it gets

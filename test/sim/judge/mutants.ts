@@ -43,7 +43,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
         replace: 'true',
       },
     },
-    seeds: [41, 75],
+    seeds: [3, 41],
   },
   {
     name: 'requests that waited through a stall are applied',
@@ -80,7 +80,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'a slot summary also removes entries that its sender has never had',
     edit: inLog('storage/keys/slot-summary', 'wasSeen && ', ''),
-    seeds: [6, 72],
+    seeds: [72],
   },
   {
     name: 'a backup includes slots that the node has handed over',
@@ -120,7 +120,8 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'a new owner of a group forgets its leases',
     edit: { file: 'core/features/groups/ledger', find: 'byIndex[record.lease] ?? null', replace: 'null' },
-    seeds: [45],
+    profile: 'progress',
+    seeds: [2],
   },
   {
     name: 'an outbox sends the messages of every user',
@@ -193,7 +194,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     edit: { file: 'core/features/groups/group', find: 'lease.renew(time);', replace: '' },
     profile: 'progress',
     rule: 'lease-is-kept',
-    seeds: [],
+    seeds: [2],
   },
   {
     name: 'a dead worker keeps its job for the lease of the group',
@@ -203,8 +204,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
       replace: 'this.#settings.leaseMs',
     },
     profile: 'progress',
-    rule: 'served-soon',
-    seeds: [],
+    seeds: [1],
   },
   {
     name: 'the limits of a channel apply to waiting work',

@@ -298,6 +298,7 @@ class JudgeRun {
   /** The outage ends as soon as all running nodes have one table, in which exactly they are alive. */
   #end(outage: Outage): void {
     outage.to = NEVER;
+    outage.healedAt ??= this.#time;
     this.#world.at(this.#world.now + POLL_MS, () => {
       const cores = this.#cores;
       const ids = cores

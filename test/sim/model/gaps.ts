@@ -16,6 +16,8 @@ import type { GroupWork } from './work.js';
 const CONNECT_MS = 1_000;
 /** docs/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
 const LATE_WORK_MS = 60_000;
+/** docs/faults.md: a node looks for the lost messages of a channel until the cluster has been calm for this long. */
+const SEARCH_MS = 10_000;
 
 interface Facts {
   readonly channels: readonly ChannelModel[];
@@ -46,7 +48,11 @@ export class GapRules {
       if (reading.by === 'group' && to === 'journals') continue;
       const texts = textsOf(reading.events.filter((event) => event.at < at));
       const lost = channel.all.find((w) => w.calledAt > lostFrom && w.returnedAt < at && texts.has(w.text));
-      const time = timeline.deliveryDueAt(at, reading.pauses);
+      const isOfMany = reading.by === 'pattern' || reading.by === 'group';
+      const time = timeline.deliveryDueAt(
+        isOfMany ? at : timeline.afterCalm(at, SEARCH_MS),
+        timeline.pausesOf(reading),
+      );
       if (lost !== undefined && reading.endedAt > time && !gaps.some((gap) => gap.at > at))
         yield { rule: 'rollback-is-noticed', time, what: `${describeReading(reading)} keeps ${describeWrite(lost)}` };
     }
@@ -57,11 +63,12 @@ export class GapRules {
     const since = this.#wasCurrentAt(reading, gap.at);
     const isGroup = reading.by === 'group';
     if (mayEvict && (!isGroup || (!reading.refuses && work.mayBeFull(since, gap.at)))) return true;
-    if (rollbacks.some(({ at }) => at >= since && at <= gap.at)) return true;
+    if (rollbacks.some(({ at }) => at <= gap.at && (at >= since || isFirstLossSince(at, reading, gap)))) return true;
     if (timeline.wentOnDivided(since, gap.at) || timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at)) return true;
     const isRecent = (of: ChannelModel, write: Write) => write.calledAt <= gap.at && of.placedBy(write) >= since;
     // nodes that were away may have stored such a write alone
     const isStray = ({ calledAt, returnedAt }: Write) => timeline.isDivided(calledAt, returnedAt);
+    if (gap.isOfAll && timeline.hasReturnAmidChange(since, gap.at)) return true;
     if (gap.isOfAll) return channels.some((of) => of.all.some((w) => isRecent(of, w) && isStray(w)));
     const got = textsOf(reading.events.slice(0, reading.events.indexOf(gap)));
     if (gap.reason === 'reset')
@@ -91,6 +98,11 @@ export class GapRules {
     const since = timeline.lastCalm(at, SOON_MS, timeline.pausesOf(reading));
     return since > reading.subscribedAt ? since : Number.NEGATIVE_INFINITY;
   }
+}
+
+function isFirstLossSince(at: number, { calledAt, events }: ReaderRecord, gap: GapEvent): boolean {
+  const first = events.find((e) => e.type === 'gap' && e.at >= at && (e.reason === 'lost' || e.reason === 'unknown'));
+  return calledAt < at && !gap.isOfAll && gap === first;
 }
 
 function textsOf(events: ReaderRecord['events']): Set<string> {

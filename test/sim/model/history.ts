@@ -100,6 +100,8 @@ export interface Outage {
   readonly nodes: readonly string[];
   readonly from: number;
   to: number;
+  /** When the fault itself was over. */
+  healedAt?: number;
   /** The size of the cluster from now on, with absent and new nodes; by default the one that it began with. */
   readonly members?: number;
   /** Of a join or a drain: the channels that have kept their owner. */

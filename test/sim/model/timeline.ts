@@ -73,6 +73,17 @@ export class Timeline {
     return this.#continued.some((period) => overlaps(period, from, to));
   }
 
+  /** A node came back just as another failed, joined or left, so no node may have been there to see what it brought. */
+  hasReturnAmidChange(from: number, to: number): boolean {
+    const changes = this.#outages.filter((outage) => outage.kind !== 'suspended' && overlaps(outage, from, to));
+    const isDuringReturn = (back: Outage, other: Outage): boolean =>
+      other.nodes.some((node) => !back.nodes.includes(node)) &&
+      other.from > back.from &&
+      other.from >= (back.healedAt ?? back.to) - REJOIN_MS / 2 &&
+      other.from <= back.to + this.#settings.meetMs;
+    return changes.some((back) => isAway(back) && changes.some((other) => isDuringReturn(back, other)));
+  }
+
   hasOneFaultAtMost(from: number, to: number): boolean {
     const current = this.#outages.filter((outage) => overlaps(outage, from, to));
     // the start of a node belongs to the fault that has stopped it
