@@ -119,7 +119,8 @@ export class Node extends AppCalls {
   #sources: Sources | null = null;
   #failure: Error | null = null;
   #startedAt = 0;
-  #hasStartedOver = false;
+  /** The first core of a node that had to start over. */
+  #abandonedCore: Core | null = null;
   #wasReplaced = false;
   #draining: Promise<void> | null = null;
   /** When a graceful stop began. If this is null, the node stops without waiting for its pending webhooks. */
@@ -191,6 +192,7 @@ export class Node extends AppCalls {
 
   get state(): NodeState {
     if (this.#stopping !== null) return 'left';
+    if (this.#core === this.#abandonedCore) return 'starting';
     return (this.#core as Core | undefined)?.state ?? 'starting';
   }
 
@@ -591,15 +593,17 @@ export class Node extends AppCalls {
   #onLaterGeneration(generation: Generation): void {
     if (this.#stopping !== null) return;
     // a second report means that another process with this identity is running, and raises its generation too
-    if (this.#hasStartedOver || this.#scheduler.now() - this.#startedAt > GENERATION_CHECK_MS)
+    if (this.#abandonedCore !== null || this.#scheduler.now() - this.#startedAt > GENERATION_CHECK_MS)
       return this.#onReplaced(generation);
-    this.#hasStartedOver = true;
     this.#log('node', `starting over above generation ${generation}`);
     this.#pinger.shutDown();
     this.#links.stop();
     this.#linkWarnings.stop();
     this.#settings.stop();
     this.#scheduler.stop();
+    // answers the requests that wait in the old core, which would otherwise keep their share of the intake for ever
+    this.#core.stop();
+    this.#abandonedCore = this.#core;
     this.#identity
       .raiseGeneration(generation)
       .then((identity) => {
