@@ -191,8 +191,9 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     const isByOwner = !isRetryable;
     this.#router.onAttemptEnded(this, isByOwner);
     if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
-    // `copies` would tell the publisher that no node has stored the message
-    this.finish(this.hasLostAnswer && !result.ok && result.code === 'copies' ? TIMED_OUT : result);
+    // these codes would tell the publisher that no node has stored the message
+    const deniesStoring = !result.ok && (result.code === 'copies' || result.code === 'order');
+    this.finish(this.hasLostAnswer && deniesStoring ? TIMED_OUT : result);
   }
 
   /** Gives the final result to the publisher, or to the node that forwarded the publish. */
