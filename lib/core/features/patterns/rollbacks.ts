@@ -27,6 +27,8 @@ const BEGAN = 'began';
 /** After a restart of all nodes, patterns wait this long for the last ones, which may have closed the latest stamps. */
 const RETURN_WAIT_MS = 5_000;
 const CLOCKS_DIFFER = 1_000 * STAMPS_PER_MS;
+/** How far lost positions are assumed to reach beyond the last stamp on disk, if the clock cannot tell. */
+const LOST_STAMPS = 5_000 * STAMPS_PER_MS;
 
 export class Rollbacks {
   readonly #parts: NoteParts;
@@ -91,8 +93,12 @@ export class Rollbacks {
     const lastClosed = this.#lastClosed;
     if (lastClosed > 0 && this.#awaitsMembers(owners, now)) return;
     this.#isStarting = false;
+    // a clock that is behind the stamps has not passed the lost ones either, and the gap must follow those
+    const isClockBehind = lastClosed > this.#parts.channels.store.stampAt(now);
+    if (isClockBehind) this.#raiseFloor(lastClosed + LOST_STAMPS);
+    const restoredAt = this.#notes.stampOf(RESTORED);
     // all readers get this gap, because the position of a group has gone back with the history, and so proves nothing
-    if (this.#notes.stampOf(RESTORED) > lastClosed) this.#notes.addGap(this.#notes.stampOf(RESTORED));
+    if (restoredAt > lastClosed) this.#notes.addGap(isClockBehind ? this.#notes.takeStamp() : restoredAt);
     else if (lastClosed === 0) this.#notes.raise(BEGAN, this.#notes.takeStamp());
     if (this.#slack > 0 || lastClosed <= this.#notes.missedUpTo) return;
     const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.#closedBy(id));
