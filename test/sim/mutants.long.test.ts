@@ -21,6 +21,8 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   ],
   judge: [
     'a lease never lapses',
+    'a node that is cut off keeps its clients',
+    'a renewal does not extend the lease',
     'requests that waited through a stall are applied',
     'the ids of a channel stay taken after it was cleared',
     'a clearing is not passed on once its entry is removed',

@@ -121,7 +121,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     name: 'a new owner of a group forgets its leases',
     edit: { file: 'core/features/groups/ledger', find: 'byIndex[record.lease] ?? null', replace: 'null' },
     profile: 'progress',
-    seeds: [2],
+    seeds: [8],
   },
   {
     name: 'an outbox sends the messages of every user',
@@ -208,7 +208,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'the limits of a channel apply to waiting work',
-    edit: { file: 'core/log/storage/work/holds', find: 'if (!this.hasGroups)', replace: 'if (true)' },
+    edit: { file: 'core/log/storage/work/holds', find: 'backlog.untrimmedFrom(channel.slot.number)', replace: 'from' },
     profile: 'progress',
     rule: 'work-is-kept',
     seeds: [27, 32],

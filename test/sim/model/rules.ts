@@ -191,7 +191,12 @@ class Judge {
     if (kind === 'state') return this.#checkState(channel, read, shown, earlier, report);
     const messages = shown.filter((write) => write.kind === 'publish');
     for (const [i, write] of messages.entries()) {
-      const twin = messages.slice(0, i).find((other) => other === write || hasSameId(other, write));
+      // docs/faults.md: a group keeps a message beyond its age, but after a split not always its id
+      const isFreed = (other: Write) =>
+        this.#isDivided(write) && write.returnedAt - other.calledAt > this.#settings.limitsOf(write.channel).ageMs;
+      const twin = messages
+        .slice(0, i)
+        .find((other) => other === write || (hasSameId(other, write) && !isFreed(other)));
       if (twin !== undefined) report('stored-once', 'has both', twin, write);
       const previous = messages[i - 1];
       if (previous && channel.isBefore(write, previous)) report('in-order', 'has in this order', previous, write);
