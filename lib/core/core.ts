@@ -40,6 +40,9 @@ import { PeerInbox } from './peer-inbox.js';
 import { Contradiction, InvariantBroken, JournalError } from './runtime/errors.js';
 import type { ResultCallback } from './runtime/result.js';
 
+/** A frame of this size shows that messages queue on its link. */
+const BULK_FRAME_BYTES = 64 * 1024;
+
 /** For this long after the start, publishes wait while this node looks for its cluster. */
 const CLUSTER_SEARCH_MS = 1_000;
 const STARTING = refusal('starting', 'this node waits for the other nodes of its cluster');
@@ -266,6 +269,7 @@ export class Core {
       const hasSameTable = frame.iteration === this.placement.table.iteration;
       for (const message of frame.messages) this.#inbox.onMessage(peer, message, hasSameTable, now);
       this.membership.onDigest(peer, frame.viewDigest, now);
+      if (bytes.length >= BULK_FRAME_BYTES) this.membership.onBulkData(peer, now);
       if (hasSameTable) {
         this.#sharedIteration = frame.iteration;
         this.channels.onSameTable(peer, now);

@@ -309,6 +309,12 @@ export class Membership {
     if (this.#antiEntropy.dueAt < this.#tickAt) this.#tickAt = this.#antiEntropy.dueAt;
   }
 
+  /** A peer has sent a large frame, so its acks may be late. */
+  onBulkData(from: NodeId, now: number): void {
+    const entry = this.#view.get(from);
+    if (entry) this.#prober.onBulkData(entry, now);
+  }
+
   /** A peer uses a different table. If its view differs too, the views are compared, at most a few times per second and peer. */
   compareViews(peer: NodeId, digest: string, now: number): void {
     if (this.#isStopped) return;

@@ -20,6 +20,11 @@ const PROBES_MAX = 64;
 const INDIRECT_PINGS_MAX = 256;
 /** A helper sends its nack after this share of `probeTimeoutMs`, so that it arrives before the probe has failed. */
 const NACK_SHARE = 0.8;
+/**
+ * Pings and acks queue behind the messages on their link. So a probe waits while its target has sent bulk data within `quietMs`,
+ * but at most for `waitMs`, because a link may also be broken in one direction.
+ */
+const BUSY = { quietMs: 1_000, waitMs: 3_000 } as const;
 
 interface Probe {
   readonly target: MemberEntry;
@@ -27,6 +32,7 @@ interface Probe {
   readonly generation: number;
   /** This is the one probe of its interval, not an extra one. */
   readonly isRegular: boolean;
+  readonly beganAt: number;
   /** When to ask helpers for indirect probes, and when the probe counts as failed. */
   helpersAt: number;
   deadline: number;
@@ -77,6 +83,8 @@ export class Prober {
   /** Both maps are by the `seq` of the ping that this node sent. No ping is in both, and none goes to this node itself. */
   readonly #probes = new Map<number, Probe>();
   readonly #indirectPings = new Map<number, IndirectPing>();
+  /** When each member last sent bulk data. */
+  readonly #busyAt = new WeakMap<MemberEntry, number>();
   #seq = 0;
   #restOfRound: MemberEntry[] = [];
   #regularProbeCount = 0;
@@ -131,6 +139,10 @@ export class Prober {
     }
     if (this.#probes.size >= PROBES_MAX) return;
     this.#probe(entry, now, linkClosed ? 'link-closed' : 'extra');
+  }
+
+  onBulkData(from: MemberEntry, now: number): void {
+    this.#busyAt.set(from, now);
   }
 
   onPing(from: NodeId, seq: number): void {
@@ -209,6 +221,7 @@ export class Prober {
     const probe: Probe = {
       target,
       generation: target.record.generation,
+      beganAt: now,
       isRegular: kind === 'regular',
       helpersAt: now + this.#timing.probeTimeoutMs * factor,
       deadline: now + this.#timing.probeIntervalMs * factor,
@@ -244,6 +257,8 @@ export class Prober {
       else due = Math.min(due, indirect.nacked ? indirect.deadline : indirect.nackAt);
     }
     for (const [seq, probe] of this.#probes) {
+      if (now >= probe.deadline && this.#waitsForBusyTarget(probe, now))
+        probe.deadline = now + this.#timing.probeTimeoutMs;
       if (!probe.target.live || probe.target.record.generation !== probe.generation) {
         this.#probes.delete(seq);
       } else if (now >= probe.deadline) {
@@ -256,6 +271,11 @@ export class Prober {
       }
     }
     this.#timeoutsDueAt = due;
+  }
+
+  #waitsForBusyTarget({ target, beganAt }: Probe, now: number): boolean {
+    const busyAt = this.#busyAt.get(target);
+    return busyAt !== undefined && now - busyAt < BUSY.quietMs && now - beganAt < BUSY.waitMs;
   }
 
   #onTimeout(probe: Probe, now: number): void {
