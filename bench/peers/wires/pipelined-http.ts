@@ -66,6 +66,12 @@ export class PipelinedHttp<T> {
     return socket;
   }
 
+  /** The next request opens a new connection. */
+  #close(): void {
+    this.#socket!.removeAllListeners('close').destroy();
+    this.#socket = undefined;
+  }
+
   #read(chunk: Buffer): void {
     const data = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     let at = 0;
@@ -74,6 +80,8 @@ export class PipelinedHttp<T> {
       const body = bodyOf(head, data, headEnd + END_OF_HEAD.length);
       if (body === undefined) break;
       at = body.end;
+      const isLast = this.#answeredCount === this.#unanswered.length - 1;
+      if (isLast && /^connection: close/im.test(head)) this.#close();
       this.#onAnswer(this.#unanswered[this.#answeredCount++]!, Number(head.slice(9, 12)), body.text);
     }
     this.#rest = Buffer.from(data.subarray(at));

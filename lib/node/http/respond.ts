@@ -35,6 +35,7 @@ export function sendError(response: ServerResponse, error: HalodError): void {
   sendJson(response, error.status, errorJson(error));
 }
 
+const UNREAD_LINGER_MS = 500;
 /** How much of a body that is too large is still read and thrown away. */
 const LINGER_MAX = { ms: 2_000, bytes: 32 * 1024 * 1024 } as const;
 
@@ -53,6 +54,15 @@ export function sendErrorAndLinger(response: ServerResponse, error: HalodError):
     if (bytes > LINGER_MAX.bytes) response.end();
   };
   response.req.on('data', discard).on('end', () => response.end());
+}
+
+/** Answers without reading the body. The sender has a moment to read the answer before the connection is reset. */
+export async function sendErrorUnread(response: ServerResponse, error: HalodError): Promise<void> {
+  const json = errorJson(error);
+  // `end` would make `node:http` read the rest of the body
+  response.writeHead(error.status, { ...jsonHeaders(json), ...errorHeaders(error), connection: 'close' }).write(json);
+  await new Promise((resolve) => setTimeout(resolve, UNREAD_LINGER_MS));
+  response.destroy();
 }
 
 /** The JSON that answers a publish, or the error if its single message has failed. */

@@ -122,7 +122,9 @@ export class Router {
     const { ofApps, ofClients } = this.#context.bodies;
     const bodies = admitted.access.grants.isApp ? ofApps : ofClients;
     // other calls may wait long for their answer, but do not keep their body
-    return bodies.run(request, name === 'publish' ? 'handled' : 'read', () => route.handle(admitted, this.#context));
+    return bodies.run(call.response, name === 'publish' ? 'handled' : 'read', () =>
+      route.handle(admitted, this.#context),
+    );
   }
 
   #findRoutes(path: string): { methods: ReadonlyMap<string, CallName>; rest: string | null } | undefined {

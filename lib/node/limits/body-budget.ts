@@ -3,8 +3,10 @@
  * stays in the buffers of the network. A slow sender soon loses its reservation, and what it has sent counts towards
  * `--client-memory` instead, so it cannot keep others waiting.
  */
-import type { IncomingMessage } from 'node:http';
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { LIMITS } from '../../base/limits.js';
+import { sendErrorUnread } from '../http/respond.js';
 import type { ClientBacklog, ClientBacklogs } from '../transports/backlog.js';
 import type { Intake } from './intake.js';
 
@@ -14,9 +16,9 @@ export const SMALL_BODY_BYTES = 64 * 1024;
 const RESERVATION = { checks: 10, checkMs: 25 } as const;
 /** Each waiting request keeps the first read of its body in memory. Further ones are refused at once. */
 const WAITING_MAX = 1_024;
-/** A refused body must still be read. While others wait, refusals are spaced out, to leave most of the time for storing messages. */
-const REFUSAL_INTERVAL = { checks: 4, checkMs: 5 } as const;
-const REFUSAL_BYTES = 512 * 1024;
+const OVERDUE_CHECK_MS = 20;
+/** Reading a refused body keeps its connection usable, but takes time from storing messages. Beyond this rate, connections are closed. */
+const DISCARD = { bytesPerMs: 4 * 1024, burstMs: 4_000 } as const;
 
 interface WaitingBody {
   readonly bytes: number;
@@ -33,11 +35,10 @@ export interface BodyBudgetPorts {
 export class BodyBudget {
   readonly #ports: BodyBudgetPorts;
   readonly #waiting = new Set<WaitingBody>();
-  /** They have waited too long, and are about to be refused. */
-  readonly #overdue: WaitingBody[] = [];
   /** It exceeds the limit when slow bodies have arrived in full. No other body is then begun. */
   #bytes = 0;
-  #refusalChecks = 0;
+  /** When the refused bodies so far will have been read, at the rate of `DISCARD`. */
+  #discardedAt = 0;
   #refusalTimer: NodeJS.Timeout | null = null;
 
   constructor(ports: BodyBudgetPorts) {
@@ -48,25 +49,24 @@ export class BodyBudget {
    * Calls `handle`, which reads the body, when there is room. The body counts until it is `read`, or until it is `handled`.
    * @throws HalodError `overloaded`
    */
-  run<T>(request: IncomingMessage, until: 'read' | 'handled', handle: () => T | Promise<T>): T | Promise<T> {
+  run<T>(response: ServerResponse, until: 'read' | 'handled', handle: () => T | Promise<T>): T | Promise<T> {
+    const request = response.req;
     const { 'content-length': length = 0, 'transfer-encoding': encoding } = request.headers;
     const bytes = encoding === undefined ? Number(length) : LIMITS.clientFrameBytesMax;
     // `handle` refuses a body that is too large without reading it
     const needsRoom = bytes > SMALL_BODY_BYTES && bytes <= LIMITS.bodiesBytesMax && !request.complete;
-    return needsRoom ? this.#runLarge(request, bytes, until, handle) : handle();
+    return needsRoom ? this.#runLarge(response, bytes, until, handle) : handle();
   }
 
   async #runLarge<T>(
-    request: IncomingMessage,
+    response: ServerResponse,
     bytes: number,
     until: 'read' | 'handled',
     handle: () => T | Promise<T>,
   ): Promise<T> {
     const { backlog, intake } = this.#ports;
-    if (!(await this.#reserve(bytes))) {
-      await discardBody(request);
-      throw intake.refusal();
-    }
+    const request = response.req;
+    if (!(await this.#reserve(bytes))) return this.#refuse(response, bytes);
     let counted = bytes;
     const count = (newBytes: number): void => {
       this.#bytes += newBytes - counted;
@@ -97,9 +97,20 @@ export class BodyBudget {
     }
   }
 
+  async #refuse(response: ServerResponse, bytes: number): Promise<never> {
+    const error = this.#ports.intake.refusal();
+    const now = this.#ports.now();
+    if (this.#discardedAt > now + DISCARD.burstMs) await sendErrorUnread(response, error);
+    else {
+      this.#discardedAt = Math.max(this.#discardedAt, now) + bytes / DISCARD.bytesPerMs;
+      await discardBody(response.req);
+    }
+    throw error;
+  }
+
   #reserve(bytes: number): Promise<boolean> {
     return new Promise((decide) => {
-      if (this.#waiting.size + this.#overdue.length >= WAITING_MAX) return decide(false);
+      if (this.#waiting.size >= WAITING_MAX) return decide(false);
       this.#waiting.add({ bytes, refuseAt: this.#ports.now() + LIMITS.overloadWaitMs, decide });
       this.#admitWaiting();
     });
@@ -110,24 +121,14 @@ export class BodyBudget {
       const hasRoom = this.#bytes + body.bytes <= LIMITS.bodiesBytesMax;
       if (!hasRoom && body.refuseAt > this.#ports.now()) break;
       this.#waiting.delete(body);
-      if (hasRoom) {
-        this.#bytes += body.bytes;
-        body.decide(true);
-      } else this.#overdue.push(body);
+      if (hasRoom) this.#bytes += body.bytes;
+      body.decide(hasRoom);
     }
-    if (this.#waiting.size + this.#overdue.length === 0) return;
-    const delayMs = this.#waiting.size > 0 ? REFUSAL_INTERVAL.checkMs : 0;
-    this.#refusalTimer ??= setTimeout(this.#refuseOverdue, delayMs).unref();
+    if (this.#waiting.size > 0) this.#refusalTimer ??= setTimeout(this.#refuseOverdue, OVERDUE_CHECK_MS);
   }
 
   readonly #refuseOverdue = (): void => {
     this.#refusalTimer = null;
-    const isDue = this.#waiting.size === 0 || ++this.#refusalChecks % REFUSAL_INTERVAL.checks === 0;
-    for (let bytes = 0; isDue && bytes < REFUSAL_BYTES && this.#overdue.length > 0; ) {
-      const body = this.#overdue.shift()!;
-      bytes += body.bytes;
-      body.decide(false);
-    }
     this.#admitWaiting();
   };
 }

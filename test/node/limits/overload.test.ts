@@ -99,6 +99,13 @@ test.serial(
     await until(() => node.stats.httpRequests > BATCHES_IN_BUDGET);
     t.true((await bytesReadOfBatch(t, node)) < BATCH.length / 4);
     t.is(await refused, 503);
+    const flood = await Promise.allSettled(Array.from({ length: 60 }, () => post(node, '/v1/publish', BATCH, AS_APP)));
+    const answers = flood.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+    t.deepEqual(
+      new Set(answers.map(({ body, headers }) => `${body.error.code} ${headers.get('connection')}`)),
+      new Set(['overloaded keep-alive', 'overloaded close']),
+      'of many refused bodies, only the first are read',
+    );
     end();
     t.deepEqual(new Set(await Promise.all(admitted)), new Set([200]));
     t.is(await send(), 200);

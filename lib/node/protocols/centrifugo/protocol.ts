@@ -81,7 +81,7 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
       const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
       context.authenticator.checkCaller(access, API_CALLERS);
-      await context.bodies.ofApps.run(request, 'handled', async () => {
+      await context.bodies.ofApps.run(response, 'handled', async () => {
         // Centrifugo ignores the type, so backends send any. Pages of other sites are refused by their origin.
         delete request.headers['content-type'];
         const body = await readBody(request, [], hasKey ? LIMITS.serverApiBodyBytesMax : LIMITS.clientFrameBytesMax);
