@@ -76,10 +76,12 @@ export class Timeline {
   /** A node came back just as another failed, joined or left, so no node may have been there to see what it brought. */
   hasReturnAmidChange(from: number, to: number): boolean {
     const changes = this.#outages.filter((outage) => outage.kind !== 'suspended' && overlaps(outage, from, to));
+    // a node that joins waits until it has noticed that a member does not answer
+    const lengthOf = ({ kind }: Outage): number => (kind === 'unsettled' ? this.#settings.noticeMs : REJOIN_MS / 2);
     const isDuringReturn = (back: Outage, other: Outage): boolean =>
       other.nodes.some((node) => !back.nodes.includes(node)) &&
       other.from > back.from &&
-      other.from >= (back.healedAt ?? back.to) - REJOIN_MS / 2 &&
+      other.from >= (back.healedAt ?? back.to) - lengthOf(other) &&
       other.from <= back.to + this.#settings.meetMs;
     return changes.some((back) => isAway(back) && changes.some((other) => isDuringReturn(back, other)));
   }
