@@ -5,7 +5,7 @@
 
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
-import { formatPlace, type PatternPlace } from '../../../wire/position/pattern-position.js';
+import { comparePlaces, formatPlace, type PatternPlace } from '../../../wire/position/pattern-position.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { fieldsOf } from '../patterns/items.js';
 import type { Patterns } from '../patterns/patterns.js';
@@ -18,6 +18,8 @@ export class DeepChannels {
   readonly #onRead: ResultCallback<void>;
   /** By channel: its read, and the deletions that the page may not know of. */
   readonly #reads = new Map<string, { readonly cancel: () => void; readonly deletions: PatternItem[] }>();
+  /** By a channel's cursor: the gap that follows it. The ledger only takes a gap that the group's read has reached. */
+  readonly #gapsAhead = new WeakMap<PatternPlace, PatternPlace>();
 
   constructor(patterns: Pick<Patterns, 'reads' | 'questions'>, ledger: GroupLedger, onRead: ResultCallback<void>) {
     this.#patterns = patterns;
@@ -26,19 +28,28 @@ export class DeepChannels {
   }
 
   get needsRefill(): boolean {
-    return [...this.#ledger.deferred.keys()].some((channel) => this.#ledger.refillSizeOf(channel) > 0);
+    return [...this.#ledger.deferred].some(([channel, cursor]) => this.#refillSizeOf(channel, cursor) > 0);
+  }
+
+  #refillSizeOf(channel: string, cursor: PatternPlace): number {
+    const gap = this.#gapsAhead.get(cursor);
+    const isBlocked = gap !== undefined && !this.#ledger.hasRoom && comparePlaces(gap, this.#ledger.readUpTo) > 0;
+    return isBlocked ? 0 : this.#ledger.refillSizeOf(channel);
   }
 
   /** Reads the deferred channels that are running low. @throws HalodError `bad-position` */
   refill(): void {
     for (const [channel, cursor] of this.#ledger.deferred) {
-      const limit = this.#reads.has(channel) ? 0 : this.#ledger.refillSizeOf(channel);
+      const limit = this.#reads.has(channel) ? 0 : this.#refillSizeOf(channel, cursor);
       if (limit === 0) continue;
       const query = { choice: only(channel), after: formatPlace(cursor), limit, waitMs: 0, isSoleReader: true };
       const deletions: PatternItem[] = [];
       const cancel = this.#patterns.reads.read(query, (result) => {
         this.#reads.delete(channel);
         if (result.ok) this.#ledger.refill(channel, cursor, result.value, deletions);
+        const [first] = result.ok ? result.value.items : [];
+        const newCursor = this.#ledger.deferred.get(channel);
+        if (first?.gap !== undefined && newCursor !== undefined) this.#gapsAhead.set(newCursor, first);
         this.#onRead(result.ok ? { ok: true, value: undefined } : result);
       });
       this.#reads.set(channel, { cancel, deletions });

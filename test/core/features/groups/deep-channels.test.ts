@@ -1,5 +1,6 @@
 /** A channel with more messages than a ledger holds. */
 import test from 'ava';
+import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { SeededRandom } from '../../../sim/world-random.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
@@ -55,3 +56,27 @@ for (const seed of [1, 3]) {
     t.deepEqual([open.size, cluster.status().lag], [0, 0]);
   });
 }
+
+test('a worker gets its answer while the gap of a deep channel lies beyond a full ledger, and the gap later', (t) => {
+  const cluster = withBacklog(1);
+  for (let n = 0; n < 2 * DEPTH; n++) cluster.publish(cluster.live[0]!, `order:${1 + (n % 100)}`, n);
+  cluster.run(1_000);
+  cluster.send('last', { channel: 'order:0' });
+  const takeAll = (): WorkBatch[] => {
+    const batch = cluster.next(1_000, 1_000);
+    return batch.items.length === 0 ? [] : [batch, ...takeAll()];
+  };
+  const ofDeep = cluster.next(100);
+  let batches = takeAll();
+  const { store } = cluster.ownerOf('order:0').core.channels;
+  const channel = store.channel('order:0')!;
+  while (channel.length > 0) store.removeFirst(channel, 'size', cluster.now);
+  cluster.ack(ofDeep);
+  t.deepEqual(takeAll(), []);
+  const got = new Set<unknown>();
+  for (; batches.length > 0; batches = takeAll()) {
+    for (const data of shown(batches.flatMap(({ items }) => items))) got.add(data);
+    for (const batch of batches) cluster.ack(batch);
+  }
+  t.deepEqual([got.has('gap in order:0'), got.size], [true, 2 * DEPTH + 1]);
+});
