@@ -73,10 +73,6 @@ export class PeerNetwork {
     return this.#lastFaultAt > time || this.#parts.membership.members().some(isSilent);
   }
 
-  get unreachable(): Iterable<NodeId> {
-    return this.#unreachable.keys();
-  }
-
   #urlIfMember(peer: NodeId): string | undefined {
     return this.#parts.membership.get(peer)?.record.url;
   }
