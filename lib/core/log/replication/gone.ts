@@ -50,6 +50,9 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
     store.reportMissedIfLate(channel, removed.removedStamp);
   }
   store.deduplicator.learnRemoved(channel, removed.producers, now);
+  // the sender may have room for its idle channels only because they are packed
+  const isIdle = Math.max(channel.lastStamp, channel.removedStamp) < store.stampAt(now - store.options.idTtlMs);
+  if (isIdle && !slot.isServed) store.tryToPack(channel);
 }
 
 /** Writes a summary of the slot (slot-summary.ts). `followsAllValues`: the peer has been sent all kept values of the slot. */
