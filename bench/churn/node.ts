@@ -42,10 +42,10 @@ exposeToParent(async (options: CreateNodeOptions): Promise<ChurnNode> => {
       collectGarbage();
       collectGarbage();
       const { heapUsed, external, rss } = process.memoryUsage();
-      const { bytes, channels } = node.core.channels.stats();
+      const { totalBytes, channels } = node.core.channels.stats();
       const compiled = getHeapCodeStatistics();
       const code = compiled.code_and_metadata_size + compiled.bytecode_and_metadata_size;
-      return { heap: heapUsed, code, buffers: external, resident: rss, history: bytes, channels };
+      return { heap: heapUsed, code, buffers: external, resident: rss, history: totalBytes, channels };
     },
     writeHeap: (file) => void writeHeapSnapshot(file),
   };

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { call, startNode } from './running.js';
 
-test('a node whose memory for history is full warns once, and its metric is at the limit', async (t) => {
+test('a node whose memory for history is full warns once, and stays at the limit', async (t) => {
   const historyMemory = 16 * 2 ** 20;
   const node = await startNode(t, { historyMemory });
   const warnings: string[] = [];
@@ -12,7 +12,8 @@ test('a node whose memory for history is full warns once, and its metric is at t
   for (let i = 300; i < 400; i++) await node.publish(`answer:${i}`, data);
   t.is(warnings.length, 1);
   t.regex(warnings[0]!, /history-?memory.* is full/i);
-  const bytes = Number(/^halod_history_bytes (\d+)$/m.exec((await call(node, '/metrics')).body)![1]);
+  const { bytes, totalBytes } = node.core.channels.stats();
+  t.is(Number(/^halod_history_bytes (\d+)$/m.exec((await call(node, '/metrics')).body)![1]), totalBytes);
   t.true(bytes <= historyMemory && bytes > 0.99 * historyMemory, `${bytes} bytes`);
   t.like(await node.history('answer:0'), { messages: [], gap: true });
 });

@@ -3,7 +3,7 @@ import { HoldIndex } from '../../core/features/groups/hold-index.js';
 import { CHANNEL_BYTES } from '../../core/log/storage/channel.js';
 import { KEY_BYTES, KEYED_CHANNEL_BYTES } from '../../core/log/storage/keys/keys.js';
 import { PRODUCER_BYTES } from '../../core/log/storage/producers.js';
-import { DELETION_BYTES, LOG_BYTES, SLOT_BYTES } from '../../core/log/storage/store.js';
+import { DELETION_BYTES } from '../../core/log/storage/store.js';
 import { Holds } from '../../core/log/storage/work/holds.js';
 import { bufferOver } from '../../wire/bytes.js';
 import { STAMPS_PER_MS } from '../../wire/entry/entry-bytes.js';
@@ -113,7 +113,6 @@ export class BackupContent {
   /** Returns false if entry number `s` of the log was already counted. */
   #markCounted(log: string, s: number): boolean {
     const words = this.#counted.get(log) ?? new Map<number, number>();
-    if (words.size === 0) this.#memoryBytes += SLOT_BYTES + LOG_BYTES;
     this.#counted.set(log, words);
     const [index, bit] = [Math.floor(s / BITS_PER_WORD), 1 << (s % BITS_PER_WORD)];
     const word = words.get(index) ?? 0;

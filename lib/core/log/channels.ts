@@ -426,6 +426,7 @@ export class Channels {
     return {
       ...this.store.sizes,
       ...this.#delivery.counters,
+      totalBytes: this.store.totalBytes,
       underReplicated: this.#sender.unconfirmed(),
       evictedEarly: this.#eviction.evictedCount,
       twoOwners: this.#receiver.twoOwners,

@@ -4,8 +4,9 @@ export interface ChannelStats {
   readonly underReplicated: number;
   /** Publishes that are not answered yet. */
   readonly inFlight: number;
-  /** The memory that history takes. */
+  /** What counts towards the memory for history, and all that history takes. */
   readonly bytes: number;
+  readonly totalBytes: number;
   readonly channels: number;
   /** Publisher sessions. */
   readonly producers: number;

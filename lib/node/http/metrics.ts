@@ -57,7 +57,7 @@ const CHANNEL_GAUGES: readonly ChannelRow[] = [
     'underReplicated',
   ],
   ['halod_publishes_in_flight', 'Publishes that this node received as owner and has not answered yet', 'inFlight'],
-  ['halod_history_bytes', 'Memory that history takes, as --history-memory counts it, copies included', 'bytes'],
+  ['halod_history_bytes', 'Memory that history takes, copies included', 'totalBytes'],
   ['halod_history_channels', 'Channels in memory', 'channels'],
   ['halod_publishers', 'Publisher sessions in memory', 'producers'],
 ];

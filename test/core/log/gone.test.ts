@@ -302,12 +302,12 @@ for (const [how, empty] of Object.entries({
       codes.add(codeOf(cluster.set('key', '.'.repeat(2_000), { channel: `room${i}`, explicitId: 'value' })));
       empty(cluster, `room${i}`);
       cluster.run(20);
-      bytesMax = Math.max(bytesMax, store.bytes - store.slotBytes);
+      bytesMax = Math.max(bytesMax, store.bytes);
     }
     t.deepEqual([...codes], ['ok']);
     t.true(bytesMax <= historyBytesPerNode, `${bytesMax} bytes`);
     cluster.run(180_000);
-    t.deepEqual([store.keys.bytes, store.bytes - store.slotBytes], [0, 0]);
+    t.deepEqual([store.keys.bytes, store.bytes], [0, 0]);
   });
 }
 

@@ -22,12 +22,12 @@ function withIdleRoom(nodes: number) {
 test('an idle channel takes under 150 bytes, also after it was read, and nothing once it is forgotten', (t) => {
   const { cluster, store, last } = withIdleRoom(1);
   const { bytes } = store;
-  t.true(bytes > store.slotBytes && bytes < store.slotBytes + 150);
+  t.true(bytes > 0 && bytes < 150);
   cluster.page(cluster.live[0]!, last);
   cluster.run(2_000);
   t.like(store.sizes, { channels: 1, bytes });
   cluster.run(60_000);
-  t.like(store.sizes, { channels: 0, bytes: store.slotBytes });
+  t.like(store.sizes, { channels: 0, bytes: 0 });
 });
 
 const CHANGES: Record<string, (cluster: PatternCluster) => void> = {
@@ -61,3 +61,20 @@ test('the reader of a pattern gets the gap of an idle channel', (t) => {
   const { items } = cluster.readAll('ro*', ofPattern);
   t.deepEqual([shown(items), items[0]!.gap], [['gap in room'], 'age']);
 });
+
+for (const how of ['starts from its files', 'joins']) {
+  test(`idle channels push no messages out of a node that ${how}`, (t) => {
+    const history = { ...OPTIONS.history, ageMs: 20_000 };
+    const options = { ...OPTIONS, history, emptyChannelTtlMs: 3_600_000, historyBytesPerNode: 100_000 };
+    const cluster = new PatternCluster(1, options);
+    const first = cluster.live[0]!;
+    for (let i = 1; i <= 400; i++) {
+      cluster.send(i, { channel: `room${i}` });
+      if (i % 50 === 0) cluster.run(23_000);
+    }
+    cluster.send('kept');
+    const records = how === 'joins' ? undefined : cluster.backupOf(first);
+    if (records !== undefined) cluster.kill(first);
+    t.like(cluster.add(records).core.channels.store.sizes, { channels: 401, entries: 1 });
+  });
+}

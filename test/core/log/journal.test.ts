@@ -153,8 +153,7 @@ test('a full node has its newest messages after a restart, and goes on evicting 
   const node = restart(first);
   const missingOf = (ids: string[], has = new Set(idsOf(node))): string[] => ids.filter((id) => !has.has(id));
   t.deepEqual(missingOf(newest(held)), []);
-  // with the logs of the new process, these take half of the room
-  for (let i = 0; i < held * 0.45; i++) {
+  for (let i = 0; i < held / 2; i++) {
     node.publish(`room:${i % 300}`, 1_000);
     node.turn();
   }

@@ -236,8 +236,7 @@ test('old removals are forgotten, and with the last one the channel', (t) => {
   cluster.set('a', 1);
   cluster.set('a', null);
   cluster.run(120_000);
-  const { store } = cluster.nodes[0]!.core.channels;
-  t.is(store.bytes, store.slotBytes);
+  t.is(cluster.nodes[0]!.core.channels.store.bytes, 0);
 });
 
 for (const [what, isPartial, ageMs] of [

@@ -1,4 +1,5 @@
 /** A node whose memory for history is full has to make room for each new message. */
+import { BYTES_ON_TOP } from '../../../../lib/core/log/storage/store.js';
 import type { ScaleBed } from '../bed.js';
 import type { Outcome, ScaleCase } from '../case.js';
 import { type FillerMessage, KILOBYTE, metric, peakMemoryMiB, publishAll, SHORT_TEXT } from '../history.js';
@@ -20,9 +21,13 @@ async function publishToFullNode(
   const next = (): FillerMessage => messageOf(sent++);
   while ((await metric(bed, 'halod_evicted_total')) === 0) await publishAll(bed, FILL_STEP, next);
   const measurement = await bed.measure(async () => (await publishAll(bed, MESSAGES, next, 100)).length);
+  // the metric includes what comes on top of the limit, here for at most all slots
+  const { slot, log, channel, producer } = BYTES_ON_TOP;
+  const [channels, producers] = [await metric(bed, 'halod_history_channels'), await metric(bed, 'halod_publishers')];
+  const onTopMiB = (16_384 * (slot + log) + channels * channel + producers * producer) / 2 ** 20;
   const historyMiB = (await metric(bed, 'halod_history_bytes')) / 2 ** 20;
   const figures = [
-    { name: 'history', value: historyMiB, unit: 'MiB', goalMax: sizeMiB * 1.01 },
+    { name: 'history', value: historyMiB, unit: 'MiB', goalMax: sizeMiB * 1.01 + onTopMiB },
     { name: 'memory of the process', value: peakMemoryMiB(bed), unit: 'MiB', goalMax: memoryMaxMiB(sizeMiB) },
   ];
   return { ...measurement, figures };

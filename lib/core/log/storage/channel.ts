@@ -21,8 +21,8 @@ import { NO_STAMP, type Producer, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 import type { ChannelGroups } from './work/backlog.js';
 
-/** Heap bytes of a channel with one message, including its share of lists and maps. */
-export const CHANNEL_BYTES = 620;
+/** What a channel counts for in `ChannelStore.bytes`. */
+export const CHANNEL_BYTES = 420;
 
 /** The `askedAt` of a deletion that another process has stored, whose clock may differ. No publish counts as tried before such a deletion. */
 export const ASKED_ELSEWHERE = Number.NEGATIVE_INFINITY;

@@ -11,8 +11,8 @@ import { identityOf } from '../../../wire/entry/identity.js';
  */
 export const NO_STAMP = -0;
 
-/** Heap bytes of a producer, including its names and its share of the map. */
-export const PRODUCER_BYTES = 200;
+/** What a producer counts for in `ChannelStore.bytes`. */
+export const PRODUCER_BYTES = 90;
 
 /** What is remembered of one publisher session in one channel. */
 export interface Producer {

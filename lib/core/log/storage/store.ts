@@ -32,12 +32,10 @@ import { type SlotPorts, SlotState } from './slot.js';
 import { Holds } from './work/holds.js';
 import { WaitingWork } from './work/waiting-work.js';
 
-/** Heap bytes of each such object, including its share of lists and maps. */
+/** Heap bytes of a deletion, including its share of lists and maps. */
 export const DELETION_BYTES = 150;
-export const SLOT_BYTES = 450;
-export const LOG_BYTES = 450;
-/** Slots and logs cannot be evicted. They count up to this share of the memory, so that a very small one still has room for messages. */
-const SLOTS_SHARE_MAX = 1 / 8;
+/** Heap bytes of each such object that do not count towards the memory for history. */
+export const BYTES_ON_TOP = { slot: 450, log: 450, channel: 200, producer: 110 } as const;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
 const ID_BYTES = 18;
@@ -126,7 +124,7 @@ export class ChannelStore {
       holds: this.holds,
       entries: this.entries,
       memoryBytes: options.historyBytesPerNode,
-      fixedBytes: () => this.keys.bytes + this.slotBytes,
+      fixedBytes: () => this.keys.bytes,
     });
   }
 
@@ -182,19 +180,23 @@ export class ChannelStore {
     return this.#channelCount;
   }
 
-  /** The memory that history takes. Eviction, the metric and the number of wanted nodes all use this measure. */
+  /**
+   * What counts towards the memory for history. Eviction and the number of wanted nodes use this measure. No release may count more for
+   * the same content, or a full node would evict messages when it is upgraded.
+   */
   get bytes(): number {
     const { entries, deduplicator, deletions } = this;
     const ofEntries = entries.heldBytes + this.#entryCount * ADDRESS_BYTES + entries.idIndexBytes;
     const ofDeduplicator = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
     const ofChannels = this.#channelBytes + this.keys.bytes;
-    return ofEntries + ofDeduplicator + deletions.count * DELETION_BYTES + ofChannels + this.slotBytes;
+    return ofEntries + ofDeduplicator + deletions.count * DELETION_BYTES + ofChannels;
   }
 
-  /** The part of `bytes` that slots and their logs take. It stays when their channels are gone. */
-  get slotBytes(): number {
-    const bytes = this.#slots.length * SLOT_BYTES + this.#logCount * LOG_BYTES;
-    return Math.min(bytes, Math.floor(this.options.historyBytesPerNode * SLOTS_SHARE_MAX));
+  /** All memory that history takes, for the metric. */
+  get totalBytes(): number {
+    const { slot, log, channel, producer } = BYTES_ON_TOP;
+    const ofSlots = this.#slots.length * slot + this.#logCount * log;
+    return this.bytes + ofSlots + this.#channelCount * channel + this.deduplicator.producers * producer;
   }
 
   /** Roughly the bytes of all entries and channels that were ever added. It never falls. */
