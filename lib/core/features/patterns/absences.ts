@@ -39,6 +39,11 @@ export class Absences {
   readonly #partitioned = new Set<NodeId>();
   /** Members that were down while too few were left to store anything, and since which stamp. */
   readonly #downInOutage = new Map<NodeId, number>();
+  /**
+   * The only absent member, if it was seen to be unable to store messages. In a cluster of two, that means it refused connections.
+   * `wasReadOnReturn`: a pattern was read while that member had a link again, but no slots yet.
+   */
+  #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
 
@@ -59,9 +64,33 @@ export class Absences {
     const absent = copies.failedMembers;
     if (absent.length === 0) return;
     this.#checkAbsences({ isRead: true });
-    if (!health.mayBeSplit && absent.length < store.options.copies) return;
+    this.#rememberStopped();
+    if (absent.length < store.options.copies) {
+      if (!health.mayBeSplit) return;
+      const stopped = this.#stopped;
+      if (stopped !== null && absent.every((id) => id === stopped.id && !this.#parts.network.isUnreachable(id))) {
+        stopped.wasReadOnReturn = true;
+        return;
+      }
+    }
     for (const id of absent) this.#partitioned.add(id);
     for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
+  }
+
+  #rememberStopped(): void {
+    const [member, other] = this.#absent;
+    if (member === undefined || other !== undefined || this.#parts.channels.health.mayBeSplit) return;
+    if (this.#stopped?.id === member.id) return;
+    this.#settleStopped();
+    this.#stopped = { id: member.id, generation: member.record.generation, wasReadOnReturn: false };
+  }
+
+  /** If the same process has returned, it was a firewall that refused the connections, so the member may have stored messages. */
+  #settleStopped(): void {
+    const stopped = this.#stopped;
+    this.#stopped = null;
+    if (stopped?.wasReadOnReturn && this.#parts.membership.get(stopped.id)?.record.generation === stopped.generation)
+      this.#partitioned.add(stopped.id);
   }
 
   /** Too few nodes are up to store messages. Readers wait, so they need no gap if the others return with their data. */
@@ -74,6 +103,8 @@ export class Absences {
   /** This node has closed its first stamp under a table with these owners. */
   onNewOwners(owners: readonly NodeId[], stamp: number): void {
     const notes = this.#notes;
+    if (this.#stopped !== null && owners.includes(this.#stopped.id)) this.#settleStopped();
+    this.#rememberStopped();
     const returned = owners.filter((id) => this.#partitioned.delete(id));
     const isGone = ([id, since]: [NodeId, number]): boolean =>
       this.#parts.membership.get(id) === undefined || notes.stampOf(`${FORGOT} ${id}`) > since;

@@ -47,6 +47,26 @@ test('nodes that are killed in turn and restarted cause no gap', (t) => {
   }
 });
 
+test('one node of two that is killed and returns while messages flow causes no gap', (t) => {
+  const { cluster } = afterFirstMessage(2);
+  const survivor = cluster.nodes[0]!;
+  const reader = follow(cluster, survivor);
+  const sent: number[] = [];
+  for (const apartMs of [1, 30]) {
+    const other = cluster.live.find((node) => node !== survivor)!;
+    cluster.kill(other);
+    cluster.run(3_000);
+    cluster.restart(other);
+    for (let i = 0; i < 20; i++) {
+      cluster.publish(survivor, ORDER.channel, sent.length);
+      sent.push(sent.length);
+      cluster.run(apartMs);
+    }
+    cluster.run(3_000);
+  }
+  t.deepEqual(reader.got, sent);
+});
+
 test('nodes without disks that are killed and replaced in turn cause no gap', (t) => {
   for (const nodes of [2, 3]) {
     const cluster = new PatternCluster(nodes);
