@@ -34,6 +34,8 @@ export function startOf(context: NodeContext, channel: string, request: Request)
   if (epoch === null) return null;
   const position = positionAt(offset, epoch);
   if (position !== null) return formatPosition(position);
+  const unreachable = context.core.channels.health.whyCannotRead(channel);
+  if (unreachable !== null) throw unreachable;
   return readNewestPosition(context, channel).then((newest) => {
     const found = positionAt(offset, epoch, newest.keys());
     return found && formatPosition(found);

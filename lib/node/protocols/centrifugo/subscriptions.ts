@@ -158,7 +158,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
 
   #subscribe(id: number, channel: string, request: Request, expiry: SubscribeResult): void {
     const host = this.#host;
-    const { boundary, options } = host.context;
+    const { boundary, core, options } = host.context;
     const succeed = (result: SubscribeResult): void => {
       host.reply({ id, subscribe: { ...expiry, ...result } });
       this.goLive(channel);
@@ -167,6 +167,8 @@ export class ClientSubscriptions implements ParentOfSubscription {
       const hasTooMany = refusal.code === 'too-many' && this.#byChannel.size > options.clientChannels;
       this.#end(channel);
       host.reply({ id, error: hasTooMany ? ERROR.limitExceeded : errorOf(refusal) });
+      // the client would try again on this connection, but only another node can serve it
+      if (refusal.retry && core.channels.health.whyCannotRead(channel) !== null) host.dismiss(DISCONNECT.shutdown);
     };
     const old = this.#byChannel.get(channel);
     if (request.recover && old?.continuesAt(request)) return succeed(old.recoveredResult(request.offset ?? 0));

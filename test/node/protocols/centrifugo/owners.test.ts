@@ -1,6 +1,7 @@
 /** What offsets and epochs say when a channel has had several owners, and so has messages in several logs. */
 import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
+import { HalodError } from '../../../../lib/base/errors.js';
 import type { Node } from '../../../../lib/node/node.js';
 import {
   epochOf,
@@ -168,4 +169,22 @@ test('clients stay when a node joins, and a drain lets them go as the other node
   await t.throwsAsync(new PlainClient(t, leaving.url).ask({ connect: {} }), { message: 'closed with 1006' });
   await drained;
   for (const client of clients) t.is(await client.waitForClose(), 3001);
+});
+
+test('a client that recovers at a node without a link to the owner is sent away', async (t) => {
+  const node = await startNode(t, OPTIONS);
+  const channel = 'room';
+  const first = new PlainClient(t, node.url);
+  // the epoch of an empty channel names no log, so a recovery has to ask the owner
+  const { epoch } = (await first.ask({ connect: {} }, { subscribe: { channel } })).subscribe!;
+  await node.publish(channel, 1);
+  await until(() => first.publications().length > 0, 'the message');
+  const { offset } = first.publications()[0]!;
+  node.core.channels.health.whyCannotRead = () => new HalodError('unavailable', 'no link to the owner');
+
+  const second = new PlainClient(t, node.url);
+  const { error } = await second.ask({ connect: {} }, { subscribe: { channel, recover: true, epoch, offset } });
+
+  t.true(error?.temporary);
+  t.is(await second.waitForClose(), 3001);
 });
