@@ -21,6 +21,11 @@ const BYTES_MAX = 32 * 1024 * 1024;
 const ANSWER_BYTES = 2 * 1024 * 1024;
 /** After this many tries a message is handed out alone, so that one which crashes its worker takes no others with it. */
 const ALONE_FROM_TRIES = 2;
+/**
+ * That is not enough for a worker that runs many batches at once. So a message whose lease runs out in this try or a later one is
+ * suspected of crashing its worker, and the group leases one suspect at a time.
+ */
+const SUSPECT_FROM_TRIES = 3;
 /** The wait after a worker has reported a failure. It doubles with each try. */
 const BACKOFF_MS = 1_000;
 /** Up to `channels` channels with more than `from` tasks can be deferred (deep-channels.ts). Each then has room for `tasks`. */
@@ -84,6 +89,8 @@ export class GroupLedger {
   readonly #leases = new Map<string, BatchLease>();
   /** The tasks that have had their last try, and that no worker has. */
   readonly #exhausted = new Set<Task>();
+  /** See `SUSPECT_FROM_TRIES`. They are not saved, because the next crash shows them to a new owner. */
+  readonly #suspects = new Set<Task>();
   /** The tasks that stand in for leased messages which are gone. */
   readonly #placeholders = new Set<Task>();
   /** The place of the last message that was handed out, or up to which there is nothing to hand out. */
@@ -245,7 +252,10 @@ export class GroupLedger {
       assert(!task.isRemoved && task.lease === null, 'a task is removed once, and not while a worker has it');
       task.isRemoved = true;
       this.#bytes -= bytesOfItem(item);
-      if (task.tries > 0) this.#exhausted.delete(task);
+      if (task.tries > 0) {
+        this.#exhausted.delete(task);
+        this.#suspects.delete(task);
+      }
       if (task.isGone) this.#placeholders.delete(task);
       if (queue.tasks[0] === task) queue.tasks.shift();
       else queue.tasks.splice(queue.tasks.lastIndexOf(task), 1);
@@ -337,9 +347,11 @@ export class GroupLedger {
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
     const reserved = [...this.#deferred.keys()].reduce((sum, channel) => sum + this.#unusedRoomOf(channel), 0);
     const firstBeyond = this.#tasks[OPEN_TASKS_MAX - reserved];
+    const isSuspectLeased = [...this.#suspects].some(({ lease }) => lease !== null);
     const isDue = (task: Task): boolean =>
       task.dueAt <= time &&
       task.tries < LIMITS.groupTriesMax &&
+      !(isSuspectLeased && this.#suspects.has(task)) &&
       (firstBeyond === undefined || byPlace(task, firstBeyond) < 0);
     const queues = this.#freeQueues().filter(({ tasks }) => isDue(tasks[0]!));
     const lease = new GroupLease<Task>(terms, time + terms.durationMs);
@@ -414,6 +426,7 @@ export class GroupLedger {
       this.#leases.delete(receipt);
       for (const task of tasks) {
         task.tries++;
+        if (task.tries >= SUSPECT_FROM_TRIES) this.#suspects.add(task);
         this.#release(task);
       }
       this.#remove(tasks.filter(({ isGone }) => isGone));

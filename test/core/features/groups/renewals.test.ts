@@ -144,3 +144,24 @@ test('a group is the same with its channels in another order, and keeps `whenFul
   put(['b', 'a'], { whenFull: 'drop' });
   t.like(cluster.status(), { whenFull: 'drop' });
 });
+
+for (const poison of ['a1', 'b1', 'c1']) {
+  test(`if ${poison} crashes each worker, the jobs that run beside it in other batches are still done`, (t) => {
+    const messages = ['a1', 'b1', 'c1'];
+    const cluster = new WorkCluster(...messages);
+    const done: unknown[] = [];
+    for (let round = 0; round < 8; round++) {
+      const batches = messages.map(() => cluster.take({ concurrency: 1 })).filter(({ items }) => items.length > 0);
+      const running = batches.flatMap(({ items }) => shown(items));
+      if (running.includes(poison)) cluster.run(LEASE_MS + 1_000);
+      else {
+        for (const batch of batches) cluster.ack(batch);
+        done.push(...running);
+      }
+    }
+    t.deepEqual(
+      done,
+      messages.filter((text) => text !== poison),
+    );
+  });
+}
