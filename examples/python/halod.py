@@ -339,6 +339,9 @@ class _GroupLink:
             failure = HalodError("not-upgraded", "a node runs a release without when_full; upgrade it")
         if action == "/renew" and failure.code == "not-found" and not str(failure).startswith("there is no group"):
             failure = HalodError("unavailable", f"the node at {url} is too old to renew", retry=True)
+        # the address has worked for the group's creation, so a proxy's refusal may pass, such as a 404 during a deployment
+        if action and failure.code == "http":
+            failure.retry = True
         if failure.retry:
             self._halod._move_on(url)
         raise failure

@@ -95,10 +95,12 @@ export class HttpGroupLink implements GroupLink {
         );
       const answer = JSON.parse(text) as T & { error?: ErrorBody };
       if (status === 200) return answer;
-      const { code, message } = answer.error ?? {};
+      const { code, message, retry } = answer.error ?? {};
       if (action === '/renew' && status === 404 && !message?.startsWith('there is no group'))
         throw new Error('it is too old to renew');
-      throw code && message ? new HalodError(code, message) : new Error(`status ${status}`);
+      // a gateway's error may have a code and a message too, but only a node's refusal is final
+      const isFromNode = code && message && retry !== undefined;
+      throw isFromNode ? new HalodError(code, message) : new Error(`HTTP status ${status}, not from a node`);
     } catch (thrown) {
       const { message, code } = thrown as NodeJS.ErrnoException;
       if (message === SILENT) this.#silences.set(action, silences + 1);

@@ -29,11 +29,13 @@ const headers = { 'content-type': 'application/json' };
 
 /** An address of the node that can fail. It passes on only calls about groups, so that a worker learns of no other. */
 async function entranceTo(t: ExecutionContext, node: Node) {
-  const entrance = { url: '', renewals: 0, isSilent: false, losesBatches: false };
+  const entrance = { url: '', renewals: 0, isSilent: false, losesBatches: false, proxyErrors: [] as number[] };
   const server = createServer(async (request, response) => {
     const { url = '', method = '' } = request;
     if (!url.startsWith(PATH)) return response.writeHead(503).end();
     if (entrance.isSilent) return;
+    const code = url.endsWith('/next') && entrance.proxyErrors.shift();
+    if (code) return response.writeHead(code, headers).end(JSON.stringify({ error: { code, message: 'no backend' } }));
     const reply = await text(request)
       .then((body) => call(node, url, { method, headers, body }))
       .catch(() => null);
@@ -142,6 +144,13 @@ const SITUATIONS: Record<string, (given: Awaited<ReturnType<typeof stage>>) => P
     const said = start({ concurrency: 1, lease: 300 }, [first, second]);
     await hears(said, 'a1#1');
     t.deepEqual(said, ['a1#1']);
+  },
+
+  async "a proxy's errors do not stop a worker"({ t, first, send, start, hears }) {
+    first.proxyErrors.push(503, 404, 403);
+    await send('a1');
+    await hears(start({ concurrency: 1 }), 'a1#1');
+    t.deepEqual(first.proxyErrors, []);
   },
 
   async 'a worker leaves a stalled node, and keeps its job'({

@@ -89,7 +89,7 @@ export const overHttp: WorkerKind = (t, urls, { concurrency, lease = 8, timeout 
     while (!end.signal.aborted) {
       const asked = post({ url: urls[failures % urls.length]! }, `/v1/groups/work/${action}`, fields);
       const reply = await Promise.race([asked.catch(() => pause(50)), pause(3_000, undefined, { ref: false })]);
-      if (reply && !reply.body.error?.retry) return reply.body;
+      if (reply && (reply.status === 200 || reply.body.error?.retry === false)) return reply.body;
       failures++;
     }
     return { error: { code: 'aborted' } };
