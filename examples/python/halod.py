@@ -441,6 +441,8 @@ class _Lane:
     rest: list[int]
     # the message whose handler is running, until its outcome is settled
     job: tuple[int, WorkContext] | None = None
+    # the job is a coroutine that the event loop has not begun
+    is_queued: bool = False
     arrived_at: float = dataclasses.field(default_factory=time.monotonic)
     began_at: float = dataclasses.field(default_factory=time.monotonic)
 
@@ -498,7 +500,7 @@ class _Worker:
         self._is_closed = True
 
     def _is_closing(self) -> bool:
-        if self._options.stop and self._options.stop.is_set():
+        if (self._options.stop and self._options.stop.is_set()) or (self._loop and self._loop.is_closed()):
             self.close()
         return self._is_closed
 
@@ -608,7 +610,7 @@ class _Worker:
                 message, context = lane.batch.messages[index], WorkContext(lane.batch.attempts[index])
                 lane.job, lane.began_at = (index, context), time.monotonic()
             try:
-                self._finish(self._handler(message, context), context)
+                self._finish(self._handler(message, context), lane)
                 self._end_job(lane, "done")
             except Exception as error:
                 if self._end_job(lane, "failed"):
@@ -618,7 +620,7 @@ class _Worker:
                 self._end_job(lane, "returned" if isinstance(error, KeyboardInterrupt) else "failed")
                 raise
 
-    def _finish(self, result: object, context: WorkContext | None = None) -> None:
+    def _finish(self, result: object, lane: _Lane | None = None) -> None:
         """Waits for the work that a callback has only described by returning `result`."""
         if inspect.isgenerator(result) or inspect.isasyncgen(result):
             raise TypeError("a handler must not be a generator, because nothing would run it")
@@ -626,9 +628,25 @@ class _Worker:
             return
         with self._lock:
             self._loop = self._loop or _start_loop(self._ended)
-        error = asyncio.run_coroutine_threadsafe(_outcome_of(result, context), self._loop).result()
+            if lane:
+                lane.is_queued = inspect.iscoroutine(result)
+        work = self._run_job(result, lane) if lane else result
+        error = asyncio.run_coroutine_threadsafe(_outcome_of(work), self._loop).result()
         if error:
             raise error
+
+    async def _run_job(self, work: Awaitable[object], lane: _Lane) -> None:
+        """Other handlers may block the event loop before and after this one. That time does not count towards its timeout."""
+        loop, task = asyncio.get_running_loop(), cast("asyncio.Task[object]", asyncio.current_task())
+        with self._lock:
+            lane.is_queued, lane.began_at = False, time.monotonic()
+            if not lane.job:
+                asyncio.ensure_future(work).cancel()
+                return
+            _, context = lane.job
+            context._can_stop, context._cancel = True, lambda: loop.call_soon_threadsafe(task.cancel)
+        await work
+        self._end_job(lane, "done")
 
     def _may_begin(self, lane: _Lane, within: float) -> bool:
         return not self._is_closing() and not lane.batch.loss and time.monotonic() - lane.arrived_at <= within
@@ -715,7 +733,9 @@ class _Worker:
         # a handler that cannot be stopped would go on anyway, and its acknowledgement may still count
         elif now > batch.held_until and context._can_stop:
             error = error or HalodError("lease-lost", "no node has renewed the lease in time")
-        if error:
+        if error and lane.is_queued:
+            self._end_job(lane, "returned")
+        elif error:
             self._end_job(lane, "failed")
             context._signal.set()
             # the app may have closed its event loop
@@ -751,13 +771,8 @@ def _takes_context(handler: Callable[..., object]) -> bool:
     return sum(p.kind <= p.POSITIONAL_OR_KEYWORD and p.default is p.empty for p in parameters) == 2
 
 
-async def _outcome_of(work: Awaitable[object], context: WorkContext | None) -> BaseException | None:
+async def _outcome_of(work: Awaitable[object]) -> BaseException | None:
     """Returns what the work raises, because SystemExit would otherwise end the event loop."""
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
-    if context and task:
-        context._cancel = lambda: loop.call_soon_threadsafe(task.cancel)
-        if context.signal.is_set():
-            task.cancel()
     try:
         await work
     except asyncio.CancelledError:

@@ -87,3 +87,39 @@ say([str(error), error.retry])`;
   ]);
   t.like((await call(node, '/v1/groups/async')).body, { lag: 0, whenFull: 'refuse' });
 });
+
+/** The group `work` has one message in each of `count` channels. */
+const withJobs = (count: number): string => `
+import asyncio, threading
+halod._open(f"{urls[0]}/v1/groups/work", 10, {"match": "job:*"}, "PUT").close()
+for i in range(${count}): halod.publish(f"job:{i}", i)
+stop = threading.Event()
+options = dict(match="job:*", stop=stop, on_error=lambda error, _: say(repr(error)))
+`;
+
+testWithPython('async handlers that block the event loop do not use up the timeouts of others', async (t) => {
+  const code = `${withJobs(20)}
+got = []
+async def handle(message):
+    time.sleep(0.2)
+    got.append(message["data"])
+    if len(got) == 20: stop.set()
+asyncio.run(halod.consume_async("work", handle, timeout=2, **options))
+say(sorted(got))`;
+  const node = await startNode(t);
+  t.deepEqual(await python(t, [node.url], code).ended(), [[...Array(20).keys()]]);
+  t.like((await call(node, '/v1/groups/work')).body, { lag: 0 });
+});
+
+testWithPython('a worker ends with its event loop, and fails no message', async (t) => {
+  const code = `${withJobs(0)}
+async def handle(_): pass
+loop = asyncio.new_event_loop()
+loop.set_exception_handler(lambda *_: None)
+loop.create_task(halod.consume_async("work", handle, **options))
+loop.run_until_complete(asyncio.sleep(0))
+loop.close()
+halod.publish("job:1", 1)
+while threading.active_count() > 1: time.sleep(0.01)`;
+  t.deepEqual(await python(t, [(await startNode(t)).url], code).ended(), []);
+});
