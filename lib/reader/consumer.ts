@@ -69,6 +69,8 @@ export class Consumer {
   ) {
     if (typeof handler !== 'function' || typeof reads !== 'object' || reads === null || Array.isArray(reads))
       throw new HalodError('bad-request', 'call it as consume(name, { match } or { channels }, handler)');
+    if (Object.prototype.toString.call(handler).endsWith('GeneratorFunction]'))
+      throw new HalodError('bad-request', 'a handler must not be a generator, because nothing would run it');
     checkOptions(options);
     if ('channels' in reads && Array.isArray(reads.channels))
       for (const name of reads.channels) hintAtPatterns(`${name}`);
@@ -244,7 +246,7 @@ export class Consumer {
 
   #report(thrown: unknown, message?: WireMessage): void {
     const { onError } = this.#options;
-    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+    const error = errorOf(thrown);
     // in a task of its own, so that a callback which throws cannot end the worker
     if (onError) return queueMicrotask(() => onError(error, message));
     const where = message ? `, message ${message.id} of ${message.channel}` : '';
@@ -254,6 +256,14 @@ export class Consumer {
       error instanceof HalodError ? escapeControls(error.message) : error,
     );
   }
+}
+
+/** Some libraries throw plain objects, which may not even convert to a string. */
+function errorOf(thrown: unknown): Error {
+  if (thrown instanceof Error) return thrown;
+  if (typeof thrown !== 'object' || thrown === null) return new Error(String(thrown));
+  const { message } = thrown as Partial<Error>;
+  return new Error(typeof message === 'string' ? message : 'an object was thrown', { cause: thrown });
 }
 
 function checkOptions(options: ConsumeOptions): void {

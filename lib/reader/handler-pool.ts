@@ -38,14 +38,20 @@ interface Lane {
 /** The signal is created on demand, because it costs more than all else that a worker does for a message. */
 class JobContext implements WorkContext {
   readonly attempt: number;
+  declare readonly signal: AbortSignal;
   #controller: AbortController | undefined;
+
+  /** A getter of the class would be missing from `{ ...context }`. */
+  static readonly #SIGNAL = {
+    enumerable: true,
+    get(this: JobContext): AbortSignal {
+      return JobContext.controllerOf(this).signal;
+    },
+  };
 
   constructor(attempt: number) {
     this.attempt = attempt;
-  }
-
-  get signal(): AbortSignal {
-    return JobContext.controllerOf(this).signal;
+    Object.defineProperty(this, 'signal', JobContext.#SIGNAL);
   }
 
   static controllerOf(context: JobContext): AbortController {

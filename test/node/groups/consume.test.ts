@@ -94,6 +94,28 @@ test.serial('a batch that takes longer than the lease is handled once, also with
   t.deepEqual(got, texts);
 });
 
+test('a copy of the context has the signal', async (t) => {
+  const node = await withWork(t, ['a1']);
+  const signal = await new Promise((resolve) => node.consume('work', ORDERS, (_, { ...copy }) => resolve(copy.signal)));
+  t.true(signal instanceof AbortSignal);
+});
+
+test('a generator is refused as a handler', async (t) => {
+  const node = await withWork(t, []);
+  for (const handler of [function* () {}, async function* () {}])
+    t.throws(() => node.consume('work', ORDERS, handler), { message: /generator/ });
+});
+
+test('a plain object that a handler throws is the cause of the error', async (t) => {
+  const node = await withWork(t, ['a1', 'b1']);
+  const [declined, bare, errors] = [{ message: 'declined' }, Object.create(null), [] as Error[]];
+  node.consume('work', ORDERS, ({ data }) => Promise.reject(data === 'a1' ? declined : bare), {
+    onError: (error) => errors.push(error),
+  });
+  await until(() => errors.length >= 2);
+  t.deepEqual([errors[0]!.message, errors[0]!.cause, errors[1]!.cause], ['declined', declined, bare]);
+});
+
 test('a handler may wait for the close of its own worker', async (t) => {
   const node = await withWork(t, ['a1', 'a2']);
   const { opened, open } = latch();
