@@ -459,14 +459,15 @@ class _Worker:
         settings: dict[str, Any],
         loop: asyncio.AbstractEventLoop | None = None,
     ) -> None:
-        default = options.limit if inspect.iscoroutinefunction(handler) else 1
+        is_async = any(map(inspect.iscoroutinefunction, (handler, type(handler).__call__)))
+        default = options.limit if is_async else 1
         self._concurrency = default if options.concurrency is None else options.concurrency
         if not all(isinstance(count, int) and count > 0 for count in (options.limit, self._concurrency)):
             raise HalodError("bad-request", "limit and concurrency must be whole numbers above 0")
         if options.timeout is not None and not options.timeout > 0:
             raise HalodError("bad-request", "timeout must be a number of seconds above 0")
         self._name, self._options, self._loop = name, options, loop
-        self._handler: Callable[..., object] = handler if _takes_context(handler) else lambda message, _: handler(message)
+        self._handler = _with_context(handler)
         self._settings = {**settings, **({"whenFull": options.when_full} if options.when_full else {})}
         self._link = _GroupLink(halod, name, lambda error: self._guarded(self._report, error))
         # the lock guards all below; it is never held during a call to a node or to the app
@@ -756,6 +757,14 @@ def _lanes_of(batch: _Batch) -> list[_Lane]:
     for i, message in enumerate(batch.messages):
         channels.setdefault(message["channel"], []).append(i)
     return [_Lane(batch, indexes) for indexes in channels.values()]
+
+
+def _with_context(handler: Callable[..., object]) -> Callable[[Message, WorkContext], object]:
+    with suppress(ValueError, KeyError):
+        parameter = inspect.signature(handler, follow_wrapped=False).parameters["context"]
+        if parameter.kind == parameter.KEYWORD_ONLY and parameter.default is parameter.empty:
+            return lambda message, context: handler(message, context=context)
+    return handler if _takes_context(handler) else lambda message, _: handler(message)
 
 
 def _takes_context(handler: Callable[..., object]) -> bool:

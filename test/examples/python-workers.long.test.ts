@@ -123,3 +123,16 @@ halod.publish("job:1", 1)
 while threading.active_count() > 1: time.sleep(0.01)`;
   t.deepEqual(await python(t, [(await startNode(t)).url], code).ended(), []);
 });
+
+testWithPython('an object may be an async handler, and take the context by keyword', async (t) => {
+  const code = `${withJobs(2)}
+class Handler:
+    begun = 0
+    async def __call__(self, message, *, context):
+        self.begun += 1
+        while self.begun < 2: await asyncio.sleep(0.01)
+        say(context.attempt)
+        stop.set()
+halod.consume("work", Handler(), **options)`;
+  t.deepEqual(await python(t, [(await startNode(t)).url], code).ended(), [1, 1]);
+});
