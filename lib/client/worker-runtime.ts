@@ -20,17 +20,24 @@ export interface StandbyOrder {
 /** It is text, because an app's bundler would leave a file behind. */
 const PROGRAM = `import('node:worker_threads').then(({ parentPort }) => {
   const timers = new Map();
-  parentPort.on('message', ({ receipt, urls, headers, everyMs, forMs }) => {
-    clearInterval(timers.get(receipt));
+  parentPort.on('message', ([{ receipt, urls, headers, everyMs, forMs }, orderedAt]) => {
+    clearTimeout(timers.get(receipt));
     if (forMs === 0) return timers.delete(receipt);
     const endsAt = performance.now() + forMs;
-    const renew = async () => {
-      for (const url of performance.now() < endsAt ? urls : []) {
+    const renewAfter = (waitMs, failures) => {
+      const timer = setTimeout(async () => {
+        const askedAt = performance.now();
+        if (askedAt >= endsAt) return;
         const request = { method: 'POST', headers, body: JSON.stringify({ receipt }), signal: AbortSignal.timeout(Math.ceil(everyMs / 2)) };
-        if (await fetch(url, request).then((answer) => answer.json()).then(({ lease }) => lease, () => 0)) return;
-      }
+        const body = await fetch(urls[failures % urls.length], request).then((answer) => answer.json()).catch(() => null);
+        if (timers.get(receipt) !== timer || body?.error?.code === 'lease-lost') return;
+        if (body?.lease) renewAfter(askedAt + everyMs - performance.now(), failures);
+        else renewAfter(askedAt + everyMs / 10 - performance.now(), failures + 1);
+      }, Math.max(0, waitMs));
+      timers.set(receipt, timer);
     };
-    timers.set(receipt, setInterval(renew, everyMs));
+    // the first order has waited for the start of this thread
+    renewAfter(everyMs - Math.max(0, Date.now() - orderedAt), 0);
   });
 });`;
 
@@ -39,12 +46,14 @@ let thread: Worker | null | undefined;
 
 export function standBy(order: StandbyOrder): void {
   if (thread === undefined) thread = startThread();
-  thread?.postMessage(order);
+  thread?.postMessage([order, Date.now()]);
 }
 
 function startThread(): Worker | null {
   try {
-    const started = new Worker(PROGRAM, { eval: true, execArgv: [] });
+    // The app's preloaded modules must not run again in the thread. Deno would need a permission to read the environment.
+    const env = 'Deno' in globalThis ? undefined : { ...process.env, NODE_OPTIONS: '' };
+    const started = new Worker(PROGRAM, { eval: true, execArgv: [], env });
     started.on('error', () => (thread = null)).unref();
     return started;
   } catch {

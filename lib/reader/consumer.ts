@@ -54,6 +54,8 @@ export class Consumer {
   /** From their arrival until they are acknowledged. */
   readonly #batches = new Set<LeasedBatch>();
   #isTicking = false;
+  /** When the event loop last ran again after being blocked. The time before that is not the nodes' fault. */
+  #unblockedAt = 0;
   #isClosing = false;
   /** Resolve the promises of `#until`. */
   readonly #waiters: (() => void)[] = [];
@@ -190,7 +192,10 @@ export class Consumer {
 
   #tick(pool: HandlerPool, dueAt: number): void {
     const now = performance.now();
-    if (now - dueAt > BLOCKED_MS) for (const batch of this.#batches) batch.onBlocked(now);
+    if (now - dueAt > BLOCKED_MS) {
+      this.#unblockedAt = now;
+      for (const batch of this.#batches) batch.onBlocked(now);
+    }
     pool.onTick(now);
     for (const batch of this.#batches) batch.onTick(now);
     this.#isTicking = !this.#isIdle;
@@ -224,7 +229,7 @@ export class Consumer {
       isReported = true;
       this.#report(failure);
     };
-    const reportAt = performance.now() + REPORT_AFTER.ms;
+    const beganAt = performance.now();
     let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       for (let failures = 1; ; failures++) {
@@ -235,6 +240,7 @@ export class Consumer {
         }
         if (!failure.retry || (this.#isClosing && performance.now() > closingDeadlineAt)) throw failure;
         if (failures === REPORT_AFTER.failures) reportOnce();
+        const reportAt = Math.max(beganAt, this.#unblockedAt) + REPORT_AFTER.ms;
         timer ??= setTimeout(reportOnce, Math.max(0, reportAt - performance.now()));
         const waitMs = Math.random() * ceilingMs(RETRY_BASE_MS, RETRY_CAP_MS, failures);
         await new Promise((resolve) => setTimeout(resolve, waitMs));

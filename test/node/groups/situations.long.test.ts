@@ -1,4 +1,5 @@
 /** One table of situations, for every kind of worker. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -6,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import type { Node } from '../../../lib/node/node.js';
 import { testWithHistory } from '../../compat/history.js';
@@ -29,11 +31,19 @@ const headers = { 'content-type': 'application/json' };
 
 /** An address of the node that can fail. It passes on only calls about groups, so that a worker learns of no other. */
 async function entranceTo(t: ExecutionContext, node: Node) {
-  const entrance = { url: '', renewals: 0, isSilent: false, losesBatches: false, proxyErrors: [] as number[] };
+  const entrance = {
+    url: '',
+    renewals: 0,
+    isSilent: false,
+    losesBatches: false,
+    proxyErrors: [] as number[],
+    renewalsToFail: 0,
+  };
   const server = createServer(async (request, response) => {
     const { url = '', method = '' } = request;
     if (!url.startsWith(PATH)) return response.writeHead(503).end();
     if (entrance.isSilent) return;
+    if (url.endsWith('/renew') && entrance.renewalsToFail-- > 0) return response.writeHead(502).end();
     const code = url.endsWith('/next') && entrance.proxyErrors.shift();
     if (code) return response.writeHead(code, headers).end(JSON.stringify({ error: { code, message: 'no backend' } }));
     const reply = await text(request)
@@ -199,6 +209,34 @@ for (const [title, run] of Object.entries(SITUATIONS)) {
     await Promise.all([PLAIN_PYTHON, ASYNC_PYTHON].map(async (kind) => run(await stage(t, kind))));
   });
 }
+
+test.serial(
+  'a blocked event loop keeps its job despite failed renewals and a preloaded module, and blames no node',
+  async (t) => {
+    const { node, first, send } = await stage(t, inTypeScript);
+    const preload = join(await emptyFolder(t), 'preload.cjs');
+    await writeFile(preload, `require('node:assert')(require('node:worker_threads').isMainThread);`);
+    first.renewalsToFail = 2;
+    await send('a1');
+    const program = `
+    import { setTimeout } from 'node:timers/promises';
+    import { publisher } from '${new URL('../../../lib/client/index.js', import.meta.url)}';
+    const app = publisher('${first.url}');
+    app.consume('work', { match: 'job:*' }, async () => {
+      // the call for the next batch is under way before and after
+      await setTimeout(200);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 12_000);
+      await setTimeout(200);
+      app.close();
+    }, { lease: 10, onError: console.log });`;
+    const env = { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(preload)}` };
+    const ended = promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { env });
+    while (ended.child.exitCode === null && (await call(node, PATH)).body.leased === 0);
+    node.consume('work', JOBS, () => t.fail('the message came again'));
+    t.is((await ended).stdout, '');
+    t.true(first.renewals > 0);
+  },
+);
 
 testWithHistory('workers and nodes work with those of the release before renewals', async (t) => {
   const folder = await buildRelease(RELEASES.find(({ version }) => version === '1.0.0-rc.3')!);
