@@ -443,6 +443,8 @@ class _Lane:
     job: tuple[int, WorkContext] | None = None
     # the job is a coroutine that the event loop has not begun
     is_queued: bool = False
+    # a message that has timed out stays leased until the lane ends, so that its next try does not run beside this one
+    timed_out: int | None = None
     arrived_at: float = dataclasses.field(default_factory=time.monotonic)
     began_at: float = dataclasses.field(default_factory=time.monotonic)
 
@@ -581,7 +583,7 @@ class _Worker:
                 self._return_rest(lane)
                 # a runner that was abandoned counts again
                 self._runners += lane not in self._running
-                self._running.discard(lane)
+                self._free(lane)
                 is_quick = time.monotonic() - lane.arrived_at < _SLOT_WAIT_S / 2
                 self._prefetch = self._prefetch + 1 if is_quick else self._prefetch // 2
                 self._changed.notify_all()
@@ -660,9 +662,14 @@ class _Worker:
             job, lane.job = lane.job, None
             if outcome != "done":
                 self._return_rest(lane)
-            if job:
+            if job and lane.timed_out is None:
                 self._settle(lane.batch, outcome, [job[0]])
             return job is not None
+
+    def _free(self, lane: _Lane) -> None:
+        if lane in self._running and lane.timed_out is not None:
+            self._settle(lane.batch, "failed", [lane.timed_out])
+        self._running.discard(lane)
 
     def _return_rest(self, lane: _Lane) -> None:
         rest, lane.rest = lane.rest, []
@@ -722,7 +729,7 @@ class _Worker:
         batch = lane.batch
         if not lane.job:
             if now > lane.began_at + timeout + _ABANDON_S:
-                self._running.remove(lane)
+                self._free(lane)
                 self._runners -= 1
                 self._add([])
             return
@@ -737,6 +744,8 @@ class _Worker:
         if error and lane.is_queued:
             self._end_job(lane, "returned")
         elif error:
+            if error.code == "timeout" and not batch.loss:
+                lane.timed_out = index
             self._end_job(lane, "failed")
             context._signal.set()
             # the app may have closed its event loop

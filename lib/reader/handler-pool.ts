@@ -29,8 +29,10 @@ interface Lane {
   readonly arrivedAt: number;
   /** The indexes of the messages that have not begun. */
   readonly rest: number[];
-  /** The message whose handler is running; null once its outcome is settled. */
+  /** The message whose handler is running; null once it has failed. */
   job: { readonly index: number; readonly context: JobContext } | null;
+  /** The index of a message that has timed out. It stays leased until the slot is free, so that its next try does not run beside this one. */
+  timedOut: number | null;
   /** When its last handler began. */
   beganAt: number;
 }
@@ -103,7 +105,8 @@ export class HandlerPool {
       else channels.set(channel, [i]);
     }
     const arrivedAt = performance.now();
-    for (const rest of channels.values()) this.#waiting.push({ batch, arrivedAt, rest, job: null, beganAt: arrivedAt });
+    for (const rest of channels.values())
+      this.#waiting.push({ batch, arrivedAt, rest, job: null, timedOut: null, beganAt: arrivedAt });
     this.#prefetch = Math.min(this.#prefetch, channels.size);
     this.#fill();
   }
@@ -177,7 +180,8 @@ export class HandlerPool {
   }
 
   #abort(lane: Lane, error: HalodError): void {
-    const { context } = lane.job!;
+    const { index, context } = lane.job!;
+    if (error.code === 'timeout' && lane.batch.loss === null) lane.timedOut = index;
     this.#fail(lane, error);
     JobContext.controllerOf(context).abort(error);
   }
@@ -187,12 +191,12 @@ export class HandlerPool {
     if (job === null) return;
     lane.job = null;
     returnRest(lane);
-    batch.settle('failed', job.index);
+    if (lane.timedOut === null) batch.settle('failed', job.index);
     this.#settings.onError(error, batch.content.messages[job.index]!);
   }
 
   #free(lane: Lane): void {
-    this.#running.delete(lane);
+    if (this.#running.delete(lane) && lane.timedOut !== null) lane.batch.settle('failed', lane.timedOut);
     this.#fill();
     this.#settings.onSlotFree();
   }

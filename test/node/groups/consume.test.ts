@@ -140,8 +140,8 @@ test('a handler that ignores its timeout still counts towards the concurrency', 
   await timedOut.opened;
   const others: unknown[] = [];
   node.consume('work', ORDERS, ({ data }) => others.push(data));
-  await until(() => others.length === 2);
-  t.deepEqual(got, ['a1']);
+  await until(() => others.length > 0);
+  t.deepEqual([got, others], [['a1'], ['b1']]);
   open();
 });
 

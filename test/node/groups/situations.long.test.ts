@@ -129,6 +129,18 @@ const SITUATIONS: Record<string, (given: Awaited<ReturnType<typeof stage>>) => P
     t.deepEqual(said.toSorted(), ['a1 aborted', 'a1#1', 'a1#2', 'timeout']);
   },
 
+  async 'a job that has timed out comes again only after its handler has cleaned up'({ t, first, send, start, hears }) {
+    const file = join(await emptyFolder(t), 'clean');
+    await send('a1', { waitsFor: file, cleansUntil: file });
+    const said = start({ concurrency: 2, timeout: 1 });
+    await hears(said, 'a1 aborted');
+    const { renewals } = first;
+    await until(() => first.renewals > renewals + 1 || said.includes('a1#2'));
+    t.false(said.includes('a1#2'));
+    await writeFile(file, '');
+    await hears(said, 'a1#2');
+  },
+
   async 'the job of a worker that is cut off is aborted, and goes on elsewhere'({
     t,
     first,

@@ -11,11 +11,12 @@ import { publisher, type WorkContext } from '../../../lib/client/index.js';
 import { python } from '../../examples/python.js';
 import { post } from '../running.js';
 
-/** `fails` and `waitsFor`, which is a file, only concern the first attempt. */
+/** `fails` and `waitsFor`, which is a file, only concern the first attempt. Once aborted, a handler waits for the file `cleansUntil`. */
 export interface TestJob {
   readonly name: string;
   readonly fails?: boolean;
   readonly waitsFor?: string;
+  readonly cleansUntil?: string;
 }
 
 export interface KindOptions {
@@ -39,6 +40,7 @@ async function handle(
   if (job.fails) throw new Error('no database');
   while (job.waitsFor && !existsSync(job.waitsFor) && !signal.aborted && !ended.aborted) await pause(10);
   if (signal.aborted) said.push(`${job.name} aborted`);
+  while (job.cleansUntil && !existsSync(job.cleansUntil) && !ended.aborted) await pause(10);
 }
 
 export const inTypeScript: WorkerKind = (t, urls, options) => {
@@ -62,15 +64,21 @@ def begin(job, context):
     say(f"{job['name']}#{context.attempt}")
     if context.attempt == 1 and job.get("fails"): raise ValueError("no database")
     return lambda: context.attempt == 1 and not os.path.exists(job.get("waitsFor", "/"))
+def is_cleaning(job): return not os.path.exists(job.get("cleansUntil", "/"))
 def plain(message, context):
     must_wait = begin(message["data"], context)
     while must_wait():
-        if context.signal.wait(0.01): return say(message["data"]["name"] + " aborted")
+        if context.signal.wait(0.01):
+            say(message["data"]["name"] + " aborted")
+            while is_cleaning(message["data"]): time.sleep(0.01)
+            return
 async def awaiting(message, context):
     must_wait = begin(message["data"], context)
     try:
         while must_wait(): await asyncio.sleep(0.01)
-    except asyncio.CancelledError: say(message["data"]["name"] + " aborted")
+    except asyncio.CancelledError:
+        say(message["data"]["name"] + " aborted")
+        while is_cleaning(message["data"]): await asyncio.sleep(0.01)
 options = dict(match="job:*", on_error=lambda error, _: say(getattr(error, "code", "thrown")))
 `;
 
