@@ -196,6 +196,7 @@ export class Consumer {
       this.#unblockedAt = now;
       for (const batch of this.#batches) batch.onBlocked(now);
     }
+    if (this.#link.hasStopped?.()) pool.abandonAll(new HalodError('lease-lost', 'the node was closed'));
     pool.onTick(now);
     for (const batch of this.#batches) batch.onTick(now);
     this.#isTicking = !this.#isIdle;

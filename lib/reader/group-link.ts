@@ -17,6 +17,8 @@ export interface GroupLink {
   ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;
   /** Renews the lease from another thread, for up to `forMs`, if this is not called again within `everyMs`. */
   standBy?(receipt: string, everyMs: number, forMs: number): void;
+  /** True once the node that the worker runs in has stopped, so that no call can succeed again. */
+  hasStopped?(): boolean;
   /** An `AsyncLocalStorage`, which tells `close` that a handler is calling it. */
   readonly handlerScope: { run<R>(store: object, callback: () => R): R; getStore(): object | undefined };
 }

@@ -119,6 +119,14 @@ export class HandlerPool {
     return caller !== undefined && this.#running.has(caller);
   }
 
+  /** Aborts the running handlers, and waits for them no longer. */
+  abandonAll(error: HalodError): void {
+    for (const lane of this.#running) {
+      if (lane.job !== null) this.#abort(lane, error);
+      this.#free(lane);
+    }
+  }
+
   onTick(now: number): void {
     const { timeoutMs } = this.#settings;
     for (const lane of this.#running) {

@@ -128,6 +128,7 @@ export class GroupService {
     const link: GroupLink = {
       put: (settings) => untilNodeServes().then(() => this.put(name, settings)),
       handlerScope,
+      hasStopped: () => this.#hasStopped,
       renew: (request) => this.renew(name, request),
       // unlike a worker over HTTP, this one has no other node to try
       ack: (request) =>

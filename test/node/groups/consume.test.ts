@@ -7,7 +7,7 @@ import type { HalodError } from '../../../lib/base/errors.js';
 import { publisher } from '../../../lib/client/index.js';
 import type { Node } from '../../../lib/node/node.js';
 import { GROUP_PREFIX, type GroupGap } from '../../../lib/wire/client/groups.js';
-import { call, startCluster, startNode, until } from '../running.js';
+import { call, startCluster, startNode, until, within } from '../running.js';
 import { startWithGap } from './group-with-gap.js';
 
 const apiKey = 'a key that is long enough';
@@ -197,6 +197,18 @@ test('a node that closes lets its workers finish and acknowledge', async (t) => 
   open();
   await closed;
   t.like(await infoOf(other), { lag: 0 });
+});
+
+test('a worker ends with its node, although a handler hangs', async (t) => {
+  const node = await withWork(t, ['a1']);
+  const signals: AbortSignal[] = [];
+  const worker = node.consume('work', ORDERS, (_, { signal }) => signals.push(signal) && latch().opened, {
+    onError: () => {},
+  });
+  await until(() => signals.length > 0);
+  await node.close({ drain: false });
+  await within(worker.close(), 'the end of the worker');
+  t.like(signals[0]!.reason, { code: 'lease-lost' });
 });
 
 for (const how of ['killed', 'drained'] as const) {
