@@ -19,6 +19,8 @@ export interface StandbyOrder {
 
 /** It is text, because an app's bundler would leave a file behind. */
 const PROGRAM = `import('node:worker_threads').then(({ parentPort }) => {
+  // loading fetch takes long on a busy machine, and must not use up the time for the first renewal
+  fetch('data:,').catch(() => {});
   const timers = new Map();
   parentPort.on('message', ([{ receipt, urls, headers, everyMs, forMs }, orderedAt]) => {
     clearTimeout(timers.get(receipt));
