@@ -11,11 +11,14 @@ const CHECK_MS = 1_000;
  * is not blamed for a stall of this node, a step of its clock, or a time in which the cluster could not store heartbeats.
  */
 const SILENT_CHECKS_MAX = 8;
+/** In a split, the heartbeats may be going to the other side. But that side may also be dead, so the wait has to end. */
+const SILENT_CHECKS_IN_SPLIT = 60;
 const REASON = 'the writer of this stream has died, or cannot reach the nodes';
 
 interface Silence {
   /** The version of the writer's last heartbeat. */
   readonly version: string;
+  /** A check during a split counts as a fraction. */
   checks: number;
   isBeingEnded: boolean;
 }
@@ -54,7 +57,7 @@ export class SilentWriters {
         const known = previous.get(channel);
         const silence = known?.version === version ? known : { version, checks: 0, isBeingEnded: false };
         this.#silences.set(channel, silence);
-        silence.checks++;
+        silence.checks += channels.health.mayBeSplit ? SILENT_CHECKS_MAX / SILENT_CHECKS_IN_SPLIT : 1;
         if (silence.checks > SILENT_CHECKS_MAX && !silence.isBeingEnded) void this.#end(channel, silence);
       }
     }

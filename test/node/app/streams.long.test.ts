@@ -1,4 +1,5 @@
 /** One table of situations for the `writable` of a node and that of a publisher. */
+import { setTimeout as delay } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { type Client, connect, publisher } from '../../../lib/client/index.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../../lib/index.js';
@@ -112,6 +113,19 @@ for (const kind of ['node', 'publisher'] as const) {
     await t.notThrowsAsync(nodes[0]!.publish('reopened', 'again'));
   });
 }
+
+test('a node that may be split off waits longer for a silent writer, which may be writing on the other side', async (t) => {
+  const [split, whole] = await Promise.all([setUp(t, 'publisher'), setUp(t, 'publisher')]);
+  Object.defineProperty(split.nodes[0]!.core.channels.health, 'mayBeSplit', { value: true });
+  await split.open('answer').write('a');
+  await split.kill();
+  // the second writer begins later, so the first has been silent for longer when the second is found dead
+  await delay(2_000);
+  await whole.open('answer').write('a');
+  await whole.kill();
+  t.regex(await read(whole.login('bob'), 'answer'), /has died/);
+  await t.notThrowsAsync(split.nodes[0]!.publish('answer', 'b'));
+});
 
 test('`onPublish` sees a stop and may refuse it, but the schema does not', async (t) => {
   const { open, login } = await setUp(t, 'node', 1, {
