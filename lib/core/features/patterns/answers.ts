@@ -13,6 +13,7 @@ import { Selection } from './selection.js';
 
 const NAMES_PER_ANSWER = 100;
 const ENTRIES_PER_STEP = 256;
+const SLOTS_PER_STEP = 256;
 
 export function* answerQuestion(
   { channels, placement, slices }: Pick<NoteParts, 'channels' | 'placement' | 'slices'>,
@@ -67,9 +68,11 @@ function* listWithKeys(
   const names: string[] = [];
   let slot = fromSlot;
   for (; slot < channels.store.options.slots && names.length < NAMES_PER_ANSWER; slot++) {
-    const ofSlot = channels.serves(slot) ? [...channels.store.keys.inSlot(slot)] : [];
+    if (slot % SLOTS_PER_STEP === 0) yield SLOTS_PER_STEP * COST.glance;
+    if (!channels.serves(slot)) continue;
+    const ofSlot = [...channels.store.keys.inSlot(slot)];
     for (const { channel, count } of ofSlot) if (count > 0 && selection.includes(channel)) names.push(channel);
-    yield COST.glance + ofSlot.length * COST.check;
+    if (ofSlot.length > 0) yield ofSlot.length * COST.check;
   }
   return { names, toSlot: slot };
 }
