@@ -17,6 +17,8 @@ import { checkGroupName, GROUP_PREFIX, mismatchOf } from './names.js';
 import type { GroupSettings } from './storage.js';
 
 const ALL_GROUPS: ChannelChoice = { names: [`${GROUP_PREFIX}*`], isLiteral: false };
+/** The present is the same for all channels. A stream of the group's own would have to read its whole backlog to get there. */
+const NO_MESSAGES: ChannelChoice = { names: [GROUP_PREFIX], isLiteral: true };
 /** A long wait is made of several requests of this length, so that a silent owner is noticed within `TIMEOUTS.groupCallMs`. */
 const OWNER_WAIT_MS = 3_000;
 const OLD_OWNER = new HalodError(
@@ -94,7 +96,7 @@ export class GroupCalls {
         const error = new HalodError('bad-request', `a cluster has at most ${LIMITS.groupsMax} groups; delete one`);
         return answer(failure(error));
       }
-      this.#patterns.reads.read({ choice, after: 'now', limit: 1, waitMs: 0 }, (page) => {
+      this.#patterns.reads.read({ choice: NO_MESSAGES, after: 'now', limit: 1, waitMs: 0 }, (page) => {
         if (!page.ok) return answer(page);
         // the read has found the present position, at which a new group begins
         const request = {

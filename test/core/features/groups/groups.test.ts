@@ -218,3 +218,22 @@ test('each call about a group is answered if its node stops in the same turn', (
   core.stop();
   t.deepEqual(answered.sort(), ['delete', 'next', 'put', 'status']);
 });
+
+test('a worker that starts does not make the nodes read the waiting messages', (t) => {
+  const cluster = withGroup([]);
+  // more than an owner buffers for a stream, so they could only come from the history
+  for (let i = 0; i < 50; i++) cluster.send('.'.repeat(50_000), { channel: 'order:a' });
+  let reads = 0;
+  for (const { core } of cluster.live) {
+    const { store } = core.channels;
+    const entryAt = store.entryAt.bind(store);
+    store.entryAt = (channel, address) => {
+      if (channel.name === 'order:a') reads++;
+      return entryAt(channel, address);
+    };
+  }
+  cluster.putGroup('order:*');
+  t.is(reads, 0);
+  cluster.next();
+  t.true(reads >= 50);
+});
