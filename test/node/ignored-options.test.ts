@@ -28,12 +28,12 @@ test.serial(
   async (t) => {
     const node = await startNode(t);
     const warnings = captureWarnings(t);
-    const worker = node.consume('work', { channels: ['order:*'] }, () => {}, { concurrency: 1 } as object);
+    const worker = node.consume('work', { channels: ['order:*'] }, () => {}, { priority: 1 } as object);
     await worker.ready();
     await worker.close();
     t.regex(
       warnings.join('\n'),
-      /^the option concurrency is ignored; consume takes .*\n"order:\*" is read as the name of one/,
+      /^the option priority is ignored; consume takes .*\n"order:\*" is read as the name of one/,
     );
     t.throws(() => node.consume('work', { match: 'order:*' }, () => {}, { limit: 0 }), { code: 'bad-request' });
     t.throws(() => node.consume('work', ['order:1'] as never, () => {}), { message: /{ channels }/ });

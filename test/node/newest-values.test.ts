@@ -1,17 +1,21 @@
 /** What a slow reader gets of messages with a key and `keep: false`. */
+
 import test from 'ava';
+import { draftOf } from '../../lib/node/app/publish.js';
+import { append } from '../../lib/node/core-queries.js';
 import type { Node } from '../../lib/node/node.js';
 import type { WireMessage } from '../../lib/wire/messages.js';
 import { call, startNode, TestSocket, TestStream, until } from './running.js';
 
 const COUNT = 900;
 
-/** Publishes more in one turn than any reader has room for. */
+/** Publishes more in one turn than any reader has room for. `node.publish` would spread that over many turns. */
 function flood(node: Node): Promise<unknown> {
   const padding = 'x'.repeat(8_000);
-  return Promise.all(
-    Array.from({ length: COUNT }, (_, n) => node.publish('room', { n, padding }, { key: `k${n % 3}`, keep: false })),
-  );
+  const context = node['context'];
+  const draft = (n: number) =>
+    draftOf('room', { n, padding }, { key: `k${n % 3}`, keep: false, id: node.core.newId() });
+  return Promise.all(Array.from({ length: COUNT }, (_, n) => append(context, draft(n), context.now())));
 }
 
 const numbersOf = (messages: readonly WireMessage[]) =>
