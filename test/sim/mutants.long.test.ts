@@ -25,6 +25,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
     'a renewal does not extend the lease',
     'requests that waited through a stall are applied',
     'the ids of a channel stay taken after it was cleared',
+    'a node that has missed removed entries keeps the older ones',
     'a clearing is not passed on once its entry is removed',
     'a slot summary also removes entries that its sender has never had',
     'a backup includes slots that the node has handed over',

@@ -38,12 +38,17 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   mutants: JUDGE_MUTANTS.map((mutant) => ({ ...mutant, detect: () => detect(mutant) })),
 };
 
-/** Tries the seeds that have detected the mutant before, and then others, because any change of the product's timing changes each run. */
-function detect({ seeds: known, profile = 'swarm', rule }: JudgeMutant): string | undefined {
-  for (const seed of new Set([...known, ...Array.from({ length: SEARCHED_SEEDS }, (_, i) => i + 1)])) {
-    const { violations } = runJudge(makeJudgeScenario(seed, profile));
-    const first = violations.find((violation) => rule === undefined || violation.rule === rule);
-    if (first !== undefined) return `seed ${seed}, ${first.rule}: ${first.what.slice(0, 140)}`;
+function detect(mutant: JudgeMutant): string | undefined {
+  for (const scenario of mutant.scripted ?? randomScenarios(mutant)) {
+    const first = runJudge(scenario).violations.find(({ rule }) => mutant.rule === undefined || rule === mutant.rule);
+    if (first !== undefined)
+      return `${scenario.profile}, seed ${scenario.seed}, ${first.rule}: ${first.what.slice(0, 140)}`;
   }
   return undefined;
+}
+
+/** The seeds that have detected the mutant before, and then others, because any change of the product's timing changes each run. */
+function* randomScenarios({ seeds = [], profile = 'swarm' }: JudgeMutant): Generator<JudgeScenario> {
+  for (const seed of new Set([...seeds, ...Array.from({ length: SEARCHED_SEEDS }, (_, i) => i + 1)]))
+    yield makeJudgeScenario(seed, profile);
 }

@@ -3,6 +3,7 @@ import test from 'ava';
 import { sweep } from '../driver.js';
 import { withEdit } from '../edited.js';
 import type { Family } from '../family.js';
+import { MISSED_EDIT } from './missed-edit.js';
 import { runJudge } from './run.js';
 import { makeJudgeScenario } from './scenario.js';
 import { SMALL_STEPS } from './small-steps.js';
@@ -46,6 +47,10 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
   for (const seed of [1, 3, 21, 43, 47, 60, 142, 160, 174, 422, 478, 650, 2_402, 2_862, 3_098])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'progress')).violations, [], `seed ${seed}`);
+});
+
+test.serial('a node that has missed an edit does not serve the old text', (t) => {
+  for (const scenario of MISSED_EDIT) t.deepEqual(runJudge(scenario).violations, []);
 });
 
 test.serial('no rule is broken if copies and journals are written in many small steps', async (t) => {

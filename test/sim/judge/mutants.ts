@@ -1,6 +1,8 @@
 /** Deliberate bugs in how the core keeps what is gone away, how an owner learns that it is replaced, and how clients get on after a fault. */
 import type { Edit } from '../edited.js';
 import type { Rule } from '../model/violation.js';
+import { MISSED_EDIT } from './missed-edit.js';
+import type { JudgeScenario } from './steps.js';
 
 export interface JudgeMutant {
   readonly name: string;
@@ -10,7 +12,9 @@ export interface JudgeMutant {
   /** Only this rule counts as detecting it. */
   readonly rule?: Rule;
   /** Seeds that have detected it, and so are tried first. */
-  readonly seeds: readonly number[];
+  readonly seeds?: readonly number[];
+  /** For a bug that random faults hardly ever show: these run instead of seeds. */
+  readonly scripted?: readonly JudgeScenario[];
 }
 
 const inLog = (file: string, find: string, replace: string): Edit => ({
@@ -60,7 +64,8 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
       ...inLog('replication/gone', 'hasMissed = true;', ''),
       alsoEdit: inLog('storage/store', '!slot.hasSeen(entry)', 'false'),
     },
-    seeds: [216],
+    rule: 'gone-is-gone',
+    scripted: MISSED_EDIT,
   },
   {
     name: 'a clearing is not passed on once its entry is removed',
