@@ -45,7 +45,7 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     124_051_840, 126_003_532,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
-  for (const seed of [1, 3, 21, 43, 47, 60, 142, 160, 174, 422, 478, 650, 2_402, 2_862, 3_098])
+  for (const seed of [1, 3, 21, 43, 47, 60, 142, 160, 174, 422, 478, 650, 2_402, 2_662, 2_862, 3_098])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'progress')).violations, [], `seed ${seed}`);
 });
 

@@ -40,6 +40,8 @@ export class Rollbacks {
   readonly #isImported: boolean;
   /** The last closed stamp in the backup that this process has read, until it closes one itself. */
   #closedInBackup: number | null = null;
+  /** The highest stamp, closed or of an entry, in the journal or backup that this process has read. */
+  #lastOnDisk = 0;
   #writtenUpTo = 0;
   #isStarting = true;
   #waitsUntil: number | undefined;
@@ -61,6 +63,7 @@ export class Rollbacks {
   onRestored(): number {
     this.#writtenUpTo = this.#notes.stampOf(this.#ownNote);
     for (const [, stamp] of this.#notes.ofKind(CLOSED)) this.#raiseFloor(stamp + this.#slack);
+    this.#lastOnDisk = Math.max(this.#lastClosed, this.#parts.channels.store.closed.highestStored);
     // the directory of an earlier release names its members, and has only the closed stamps of upgraded peers
     const isNewDirectory = this.#parts.ports.savedMembership?.read() === null;
     if (this.#isImported && (isNewDirectory || this.#writtenUpTo > 0)) {
@@ -93,18 +96,22 @@ export class Rollbacks {
     const lastClosed = this.#lastClosed;
     if (lastClosed > 0 && this.#awaitsMembers(owners, now)) return;
     this.#isStarting = false;
-    // a clock that is behind the stamps has not passed the lost ones either, and the gap must follow those
-    const isClockBehind = lastClosed > this.#parts.channels.store.stampAt(now);
-    if (isClockBehind) this.#raiseFloor(lastClosed + LOST_STAMPS);
     const restoredAt = this.#notes.stampOf(RESTORED);
+    this.#skipLostStamps(Math.max(lastClosed, restoredAt, this.#lastOnDisk));
     // all readers get this gap, because the position of a group has gone back with the history, and so proves nothing
-    if (restoredAt > lastClosed) this.#notes.addGap(isClockBehind ? this.#notes.takeStamp() : restoredAt);
+    if (restoredAt > lastClosed) this.#notes.addGap();
     else if (lastClosed === 0) this.#notes.raise(BEGAN, this.#notes.takeStamp());
     if (this.#slack > 0 || lastClosed <= this.#notes.missedUpTo) return;
     const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.#closedBy(id));
     // an entry is lost only if all its copies are
     const lowest = ofLastOwners.sort((a, b) => a - b).slice(0, this.#parts.channels.store.options.copies);
     this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? lastClosed}`, this.#notes.takeStamp());
+  }
+
+  /** A clock that is behind the last stamp that was kept has not passed the lost ones either, and a gap must follow those. */
+  #skipLostStamps(lastKept: number): void {
+    const { channels, slices } = this.#parts;
+    if (lastKept >= channels.store.stampAt(slices.now) + STAMPS_PER_MS) this.#raiseFloor(lastKept + LOST_STAMPS);
   }
 
   #awaitsMembers(owners: readonly NodeId[], now: number): boolean {
@@ -126,7 +133,10 @@ export class Rollbacks {
   /** This node has closed its first stamp under a table with these owners. */
   onNewOwners(owners: readonly NodeId[], stamp: number): void {
     // empty nodes may have served readers before this one joined them
-    if (this.#closedInBackup !== null && this.#notes.stampOf(BEGAN) > this.#closedInBackup) this.#notes.addGap();
+    if (this.#closedInBackup !== null && this.#notes.stampOf(BEGAN) > this.#closedInBackup) {
+      this.#skipLostStamps(this.#lastOnDisk);
+      this.#notes.addGap();
+    }
     this.#closedInBackup = null;
     this.#notes.raise(this.#ownNote, stamp);
     for (const { id } of this.#parts.membership.members())

@@ -37,6 +37,10 @@ export class ClosedStamps {
     if (stamp > this.#floor) this.#floor = stamp;
   }
 
+  get highestStored(): number {
+    return this.#highestStored;
+  }
+
   onStored(stamp: number): void {
     if (stamp > this.#highestStored) this.#highestStored = stamp;
   }

@@ -144,6 +144,27 @@ test('a reader misses nothing after the clock has gone back, also on a node that
   }
 });
 
+test('a reader gets the gap of a rollback if the clock goes back to between the last read and the last entry', (t) => {
+  for (const to of ['backup', 'journals']) {
+    const { cluster, position } = afterFirstMessage(3);
+    cluster.run(60_000);
+    cluster.send('kept', { channel: 'other' });
+    cluster.run(500);
+    const files =
+      to === 'backup'
+        ? [importOf(cluster.backupOf(cluster.nodes[0]!)), [], []]
+        : cluster.nodes.map((node) => structuredClone(cluster.filesOf(node)));
+    cluster.send('lost', ORDER);
+    const ahead = cluster.readAll('order:*', position).position;
+    cluster.clockSkewMs = -30_000;
+    restartAll(cluster, files);
+    cluster.send('new', ORDER);
+    // the position is no longer in the future when its reader returns
+    cluster.run(40_000);
+    t.deepEqual(shown(cluster.readAll('order:*', ahead).items), [GAP_OF_ALL, 'new'], to);
+  }
+});
+
 test('if the history is gone too, the reader gets a gap and goes on', (t) => {
   const { cluster, position } = afterFirstMessage(1);
   cluster.clockSkewMs = -300_000;
