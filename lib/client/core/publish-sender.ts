@@ -247,7 +247,8 @@ export class PublishSender {
     publish.lastError = error;
     // a node that serves everything else may refuse a repeated id for as long as many nodes are away
     if (error.code === 'copies' && publish.hasExplicitId && !publish.isReported) {
-      publish.isReported = now - publish.firstSentAt >= TIMEOUTS.commitMs;
+      const calledAt = publish.deadlineAt - (this.#deadlineMs ?? TIMEOUTS.publishDeadlineMs);
+      publish.isReported = now - calledAt >= TIMEOUTS.commitMs;
       if (publish.isReported) this.#ports.onProblem?.(error);
     }
     const isStuck = error.code === 'order' && publish === queue.window[0];
