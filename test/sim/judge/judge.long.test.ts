@@ -26,8 +26,9 @@ for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST) {
   });
 }
 
-test.serial('seeds that have found rare faults break no rule', (t) => {
-  for (const seed of [
+/** The seeds that have found rare faults, by profile. */
+const KEPT_SEEDS: Readonly<Record<string, readonly number[]>> = {
+  swarm: [
     171, 193, 321, 1_832, 3_605, 900_135, 900_387, 900_832, 900_987, 901_304, 901_481, 902_477, 1_000_165, 31_000_616,
     52_000_505, 60_001_586, 60_001_640, 61_001_240, 61_001_331, 61_001_440, 61_001_703, 62_000_538, 62_003_288,
     63_000_004, 63_002_829, 64_000_139, 65_002_568, 65_004_716, 71_000_221, 71_000_472, 71_001_274, 72_000_613,
@@ -37,17 +38,23 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     97_004_470, 97_005_349, 99_000_522, 99_002_605, 100_003_381, 102_002_402, 103_001_138, 104_002_889, 105_003_981,
     106_000_426, 108_001_273, 114_001_551, 115_003_594, 116_002_975, 122_001_538, 124_017_267, 125_001_175, 125_003_185,
     128_000_421, 303_435_789,
-  ])
-    t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
-  for (const seed of [
+  ],
+  chain: [
     572, 82_000_395, 82_000_454, 82_000_513, 88_002_796, 92_000_100, 96_001_508, 96_003_148, 97_005_932, 101_000_076,
     107_002_832, 111_001_112, 112_003_144, 117_001_848, 119_002_892, 120_000_852, 124_005_516, 124_005_724, 124_024_164,
     124_051_840, 126_003_532,
-  ])
-    t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
-  for (const seed of [1, 3, 21, 43, 47, 60, 142, 160, 174, 422, 478, 650, 2_402, 2_662, 2_862, 3_098])
-    t.deepEqual(runJudge(makeJudgeScenario(seed, 'progress')).violations, [], `seed ${seed}`);
-});
+  ],
+  progress: [1, 3, 21, 43, 47, 60, 142, 160, 174, 422, 478, 650, 2_402, 2_662, 2_862, 3_098],
+};
+
+for (const [profile, seeds] of Object.entries(KEPT_SEEDS)) {
+  for (const seed of seeds) {
+    test.serial(`seed ${seed} of ${profile} breaks no rule`, async (t) => {
+      await letAvaReport();
+      t.deepEqual(runJudge(makeJudgeScenario(seed, profile)).violations, []);
+    });
+  }
+}
 
 test.serial('a node that has missed an edit does not serve the old text', (t) => {
   for (const scenario of MISSED_EDIT) t.deepEqual(runJudge(scenario).violations, []);
