@@ -2,8 +2,9 @@
  * Collects the byte ranges that make up one push (a frame with entries that a peer lacks), or one record of the journal. Entries
  * stay where they are stored, and adjacent ranges are merged, so usually nothing is copied.
  */
-import type { Hold } from '../../../wire/peer/holds.js';
+
 import type { Slot } from '../../../wire/ids.js';
+import type { Hold } from '../../../wire/peer/holds.js';
 import {
   PartWriter,
   type Removed,
