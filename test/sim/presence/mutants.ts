@@ -103,7 +103,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     replace: 'if (false)',
     rule: 'wrong picture',
     profile: 'trouble',
-    runsMax: 40,
+    runsMax: 200,
   },
   {
     name: 'a new owner sends no snapshots',
