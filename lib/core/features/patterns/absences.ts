@@ -46,6 +46,8 @@ export class Absences {
   #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
+  /** This node's `back` note in the journal. A later failure is that of its previous process. */
+  #backBeforeRestart = 0;
 
   constructor(parts: NoteParts, notes: PatternNotes) {
     this.#parts = parts;
@@ -54,6 +56,11 @@ export class Absences {
 
   get #absent(): Member[] {
     return this.#parts.channels.copies.failedMembers.flatMap((id) => this.#parts.membership.get(id) ?? []);
+  }
+
+  /** The journal has been read. */
+  onRestored(): void {
+    this.#backBeforeRestart = this.#notes.stampOf(`${BACK} ${this.#parts.self}`);
   }
 
   /** This node is about to close a stamp for a reader. */
@@ -200,10 +207,10 @@ export class Absences {
     return this.#failedAt(at).filter((id) => at > this.#notes.stampOf(`${BACK} ${id}`));
   }
 
-  /** The slots that this node owned in place of the `failed` nodes at a stamp. None if the members have changed, or others took over. */
-  slotsInheritedFrom(failed: readonly NodeId[], stamp: number): Slot[] {
+  /** The slots that the previous process owned in place of the `failed` nodes. None if the members have changed, or others took over. */
+  slotsInheritedFrom(failed: readonly NodeId[]): Slot[] {
     const { self, placement } = this.#parts;
-    if (this.#lastFailureOf(self) > stamp) return [];
+    if (this.#lastFailureOf(self) > this.#backBeforeRestart) return [];
     const { table } = placement;
     const hash = hashOf(table.members.map(({ id }) => id).filter((id) => !failed.includes(id)));
     if (!failed.some((id) => this.#notes.stampOf(`${FAILED} ${id} ${hash}`) > 0)) return [];

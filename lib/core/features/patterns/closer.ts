@@ -43,6 +43,7 @@ export class StampCloser {
   onRestored(): void {
     const closedUpTo = this.rollbacks.onRestored();
     this.late.adoptNotes();
+    this.#absences.onRestored();
     this.#failedBeforeRestart = this.#absences.lastFailed;
     if (this.#failedBeforeRestart.length > 0) this.#parts.channels.store.closed.assumeClosed(closedUpTo);
   }
@@ -97,9 +98,7 @@ export class StampCloser {
     const { channels } = this.#parts;
     this.#hasClosedUnderTable = true;
     if (channels.store.closed.isAssumed) {
-      channels.store.closed.confirmAssumed((stamp) =>
-        this.#absences.slotsInheritedFrom(this.#failedBeforeRestart, stamp),
-      );
+      channels.store.closed.confirmAssumed(this.#absences.slotsInheritedFrom(this.#failedBeforeRestart));
       this.late.placeUndecided();
     }
     const stamp = channels.closeStamps(0, now);

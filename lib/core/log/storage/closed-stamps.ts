@@ -79,9 +79,9 @@ export class ClosedStamps {
   }
 
   /** Call it before the first `close`. */
-  confirmAssumed(slotsOwnedAt: (stamp: number) => readonly Slot[]): void {
+  confirmAssumed(owned: readonly Slot[]): void {
     this.#earlier = new Float64Array(this.#slotCount);
-    for (const slot of slotsOwnedAt(this.#assumed)) this.#earlier[slot] = this.#assumed;
+    for (const slot of owned) this.#earlier[slot] = this.#assumed;
     this.#assumed = 0;
   }
 

@@ -95,6 +95,21 @@ test('an entry that only a failed node had is delivered after a restart of all n
   t.deepEqual(shown(cluster.readAll('order:*', passed).items), ['late']);
 });
 
+test('a node that returns while another stays down does not take what was stored meanwhile for late entries', (t) => {
+  const { cluster } = afterFirstMessage(4, { fsync: 'always' });
+  const reader = follow(cluster, cluster.nodes[0]!);
+  cluster.kill(cluster.nodes[3]!);
+  cluster.run(10_000);
+  cluster.read('order:*', 'now');
+  cluster.kill(cluster.nodes[2]!);
+  const channels = Array.from({ length: 40 }, (_, i) => `order:${i}`);
+  for (const channel of channels) cluster.send(channel, { channel });
+  cluster.run(2_000);
+  cluster.restart(cluster.nodes[2]!);
+  cluster.rejoin();
+  t.deepEqual(reader.got, channels);
+});
+
 test('if all journals lose their ends, only the readers that were in those ends get a gap', (t) => {
   for (const nodes of [1, 3, 5]) {
     const { cluster, position } = afterFirstMessage(nodes);
