@@ -14,6 +14,8 @@ import {
 import { eventsOf, gapOf, type SeenItem } from '../../../test/sim/model/seen-items.js';
 
 const WAIT_S = WAIT_MS / 1_000;
+/** A lease also ends with its group. The worker learns of that when it asks for its next batch. */
+const LEASE_ENDED = ['lease-lost', 'not-found'];
 
 function seen(item: ReturnType<typeof itemsOf>[number]): SeenItem {
   const events = 'reason' in item ? gapOf(item.channel, item.reason) : eventsOf(item);
@@ -41,21 +43,22 @@ export class HttpPatternApi implements PatternApi {
     this.#call('PUT', this.#group, { ...plan, lease: leaseMs / 1_000 }).then((answer) => done(answer && true));
   }
 
-  next(limit: number, terms: RenewalTerms | undefined, done: Answered<SeenBatch>): void {
+  next(limit: number, terms: RenewalTerms | undefined, done: Answered<SeenBatch | 'not-found'>): void {
     const body = { limit, wait: WAIT_S, ...(terms && { id: terms.id, lease: terms.leaseMs / 1_000 }) };
-    this.#call<GroupBatch>('POST', `${this.#group}/next`, body).then((batch) => {
+    this.#call<GroupBatch>('POST', `${this.#group}/next`, body, ['not-found']).then((batch) => {
       if (batch === undefined) return done();
+      if ('error' in batch) return done('not-found');
       const gaps = (batch.gaps ?? []).map(({ channel, reason }) => ({ channel: channel ?? '', reason, position: '' }));
       done({ items: [...gaps, ...batch.messages].map(seen), receipt: batch.receipt });
     });
   }
 
   acknowledge(receipt: string, done: Answered<true>): void {
-    this.#call('POST', `${this.#group}/ack`, { receipt }).then((answer) => done(answer && true));
+    this.#call('POST', `${this.#group}/ack`, { receipt }, LEASE_ENDED).then((answer) => done(answer && true));
   }
 
   renew({ receipt }: SeenBatch, done: Answered<'renewed' | 'lost'>): void {
-    this.#call('POST', `${this.#group}/renew`, { receipt }).then((answer) =>
+    this.#call('POST', `${this.#group}/renew`, { receipt }, LEASE_ENDED).then((answer) =>
       done(answer && ('error' in answer ? 'lost' : 'renewed')),
     );
   }
@@ -64,13 +67,18 @@ export class HttpPatternApi implements PatternApi {
     this.#abort.abort();
   }
 
-  /** Resolves with undefined after any failure but a lost lease, because the caller then asks another node. */
-  #call<T extends object>(method: string, path: string, body?: object): Promise<T | undefined> {
+  /** Resolves with undefined after any failure but the `expected` errors, because the caller then asks another node. */
+  #call<T extends object>(
+    method: string,
+    path: string,
+    body?: object,
+    expected: readonly string[] = [],
+  ): Promise<T | undefined> {
     const content = body && { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
     return fetch(`${this.#url}/v1/${path}`, { method, ...content, signal: this.#abort.signal })
       .then(async (response) => {
         const answer = (await response.json()) as T & { readonly error?: ErrorBody };
-        return response.ok || answer.error?.code === 'lease-lost' ? answer : undefined;
+        return response.ok || expected.includes(answer.error?.code ?? '') ? answer : undefined;
       })
       .catch(() => undefined);
   }

@@ -62,6 +62,8 @@ export class GapRules {
     const { channels, rollbacks, timeline, work, mayEvict } = this.#facts;
     const since = this.#wasCurrentAt(reading, gap.at);
     const isGroup = reading.by === 'group';
+    if (isGroup && isCreatedAgain(gap))
+      return rollbacks.some((back) => back.at >= since && back.at <= gap.at && mayLoseGroup(back, reading));
     if (mayEvict && (!isGroup || (!reading.refuses && work.mayBeFull(since, gap.at)))) return true;
     if (rollbacks.some(({ at }) => at <= gap.at && (at >= since || isFirstLossSince(at, reading, gap)))) return true;
     if (timeline.wentOnDivided(since, gap.at) || timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at)) return true;
@@ -98,6 +100,19 @@ export class GapRules {
     const since = timeline.lastCalm(at, SOON_MS, timeline.pausesOf(reading));
     return since > reading.subscribedAt ? since : Number.NEGATIVE_INFINITY;
   }
+}
+
+function isCreatedAgain(event: ReaderRecord['events'][number]): boolean {
+  return event.type === 'gap' && event.reason === 'reset' && event.isOfAll === true;
+}
+
+/** A rollback only loses a group that was created in the time that it has undone. */
+function mayLoseGroup(
+  { at, lostFrom, doubtedFrom = lostFrom }: Rollback,
+  { events, subscribedAt }: ReaderRecord,
+): boolean {
+  const createdAt = events.findLast((event) => event.at < at && isCreatedAgain(event))?.at ?? subscribedAt;
+  return createdAt >= doubtedFrom;
 }
 
 function isFirstLossSince(at: number, { calledAt, events }: ReaderRecord, gap: GapEvent): boolean {

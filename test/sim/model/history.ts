@@ -112,6 +112,8 @@ export interface Outage {
 export interface Rollback {
   readonly to: 'backup' | 'journals';
   readonly lostFrom: number;
+  /** See `UserHistory.addRollback`. */
+  readonly doubtedFrom?: number;
   readonly at: number;
 }
 
@@ -171,7 +173,7 @@ export class UserHistory {
 
   /** `doubtedFrom`: what was acknowledged since may be gone too, because a backup takes time. */
   addRollback(rollback: Rollback, doubtedFrom = rollback.lostFrom): void {
-    this.rollbacks.push(rollback);
+    this.rollbacks.push({ ...rollback, doubtedFrom });
     for (const write of this.writes)
       if (write.outcome === 'stored' && write.returnedAt >= doubtedFrom) write.outcome = 'unknown';
   }

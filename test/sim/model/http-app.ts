@@ -32,7 +32,8 @@ export interface RenewalTerms {
 export interface PatternApi {
   readPattern(match: string, after: string, done: Answered<SeenPage>): void;
   putGroup(plan: GroupPlan, done: Answered<true>): void;
-  next(limit: number, terms: RenewalTerms | undefined, done: Answered<SeenBatch>): void;
+  /** `not-found`: the group does not exist. */
+  next(limit: number, terms: RenewalTerms | undefined, done: Answered<SeenBatch | 'not-found'>): void;
   renew(batch: SeenBatch, done: Answered<'renewed' | 'lost'>): void;
   acknowledge(receipt: string, done: Answered<true>): void;
   hangUp(): void;

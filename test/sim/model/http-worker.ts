@@ -1,8 +1,8 @@
 /** A worker with plain HTTP that crashes now and then. One that renews its leases also has long jobs, and loses answers. */
 import type { SeededRandom } from '../world-random.js';
 import { type Job, NEVER, type WorkerLease } from './history.js';
-import { type HttpApp, type ManyPorts, type SeenBatch, WAIT_MS } from './http-app.js';
-import { record } from './seen-items.js';
+import { type GroupPlan, type HttpApp, type ManyPorts, type SeenBatch, WAIT_MS } from './http-app.js';
+import { gapOf, record } from './seen-items.js';
 
 /** The lease of a worker that does not renew, and the default of `consume`. */
 export const LEASE_MS = { fixed: 4_000, renewed: 8_000 } as const;
@@ -15,6 +15,7 @@ const GROUP_STALE_MS = 1_000;
 export interface WorkerSetup {
   readonly ports: ManyPorts;
   readonly random: SeededRandom;
+  readonly plan: GroupPlan;
   readonly jobs: Job[];
   readonly renews: boolean;
   /** The worker no longer crashes, and ends its long job. */
@@ -36,8 +37,9 @@ export class HttpWorker {
   work(id = this.#setup.random.name(12)): void {
     const { ports, random, renews } = this.#setup;
     const terms = renews ? { id, leaseMs: this.#leaseMs } : undefined;
-    const onBatch = (batch: SeenBatch, askedAt: number): void => {
-      if (batch.items.length === 0) this.work(id);
+    const onBatch = (batch: SeenBatch | 'not-found', askedAt: number): void => {
+      if (batch === 'not-found') this.#createAgain(id);
+      else if (batch.items.length === 0) this.work(id);
       else if (renews && this.#happens(0.05)) {
         // the answer is lost on its way
         this.#app.moveOn();
@@ -48,6 +50,16 @@ export class HttpWorker {
       } else this.#handle(batch, askedAt);
     };
     this.#app.ask((api, done) => api.next(random.pick([1, 3, 100]), terms, done), onBatch, WAIT_MS);
+  }
+
+  /** docs/workers.md: `consume` creates a group again that is gone, and reports the gap `reset`. */
+  #createAgain(id: string): void {
+    const { ports, plan } = this.#setup;
+    const onCreated = (): void => {
+      record(this.#app.readings, '', gapOf('', 'reset'), { at: ports.now() });
+      this.work(id);
+    };
+    this.#app.ask<true>((api, done) => api.putGroup(plan, done), onCreated);
   }
 
   #handle(batch: SeenBatch, askedAt: number): void {

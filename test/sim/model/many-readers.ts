@@ -57,7 +57,7 @@ export class ManyReaders {
     const [ports, random] = [this.#ports, this.#random];
     const readings = this.#begin({ user: 'a group', by: 'group', refuses: whenFull === 'refuse' });
     const plan = { match: this.#match, leaseMs: renews ? GROUP_LEASE_MS : LEASE_MS.fixed, whenFull };
-    const setup = { ports, random, renews, jobs: this.#history.jobs, isCalm: () => this.#isCalm };
+    const setup = { ports, random, plan, renews, jobs: this.#history.jobs, isCalm: () => this.#isCalm };
     const startWorkers = (): void => {
       for (const reading of readings) reading.beganAt = ports.now();
       for (let i = 0; i < WORKERS; i++) new HttpWorker(this.#newApp(readings), setup).work();
