@@ -130,11 +130,13 @@ export class TestCluster {
       records?: Iterable<Uint8Array>;
       damage?: JournalDamage;
       journal?: MemoryJournal;
+      /** The address of a killed node, which this one replaces. */
+      url?: string;
     } = {},
     index = this.nodes.length,
   ): TestNode {
     const key = keyOfNumber(index);
-    const url = `http://node${index}:7400`;
+    const url = options.url ?? `http://node${index}:7400`;
     const channels = { ...CHANNELS_DEFAULTS, ...options.channels };
     if (this.hasDisks) this.#disks[index] ??= { options, files: [], members: null };
     const disk = this.#disks[index];
@@ -338,7 +340,7 @@ export class TestCluster {
     const disk = this.#disks[index];
     const self = () => this.nodes[index]!;
     const open = (url: string): void => {
-      const other = this.nodes.find((n) => n.url === url);
+      const other = this.nodes.findLast((n) => n.url === url);
       this.#after(this.delayMs, () => {
         const reachable = other?.alive === true && !this.#cut.has(linkKey(index, other.index));
         if (!self().alive) return;

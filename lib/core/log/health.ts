@@ -131,6 +131,12 @@ export class ClusterHealth {
     return this.#mayCommitAlone(this.#copies.failedMembers, this.#copies.requiredHolders);
   }
 
+  /** Like `mayBeSplit`, if these members are known to have stopped. */
+  mayBeSplitWithout(stopped: readonly NodeId[]): boolean {
+    const others = this.#copies.failedMembers.filter((id) => !stopped.includes(id));
+    return this.#mayCommitAlone(others, this.#copies.requiredHolders);
+  }
+
   /** Like `mayBeSplit`, but suspected members count too, because the other side may already have declared this side failed. */
   get mayBeSplitting(): boolean {
     return this.#mayCommitAlone(this.#silentMembers(), Math.max(2, this.#options.acks));

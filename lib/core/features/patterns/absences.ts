@@ -46,6 +46,8 @@ export class Absences {
   #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
+  /** The absences during which a new node has taken the member's address. That node may be down too by now. */
+  #replaced: readonly string[] = [];
   /** This node's `back` note in the journal. A later failure is that of its previous process. */
   #backBeforeRestart = 0;
 
@@ -72,6 +74,7 @@ export class Absences {
     if (absent.length === 0) return;
     this.#checkAbsences({ isRead: true });
     this.#rememberStopped();
+    let partitioned = absent;
     if (absent.length < store.options.copies) {
       if (!health.mayBeSplit) return;
       const stopped = this.#stopped;
@@ -79,9 +82,16 @@ export class Absences {
         stopped.wasReadOnReturn = true;
         return;
       }
+      // a member that was replaced does not turn the absence of another into a partition, unless it returns after all
+      const replaced = this.#absent.filter((one) => this.#isReplaced(one) && this.#isRepaired(one)).map(({ id }) => id);
+      if (!health.mayBeSplitWithout(replaced)) partitioned = replaced;
     }
-    for (const id of absent) this.#partitioned.add(id);
+    for (const id of partitioned) this.#partitioned.add(id);
     for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
+  }
+
+  #isReplaced(member: Member): boolean {
+    return this.#replaced.includes(absenceOf(member)) || this.#parts.membership.isReplaced(member.id);
   }
 
   #rememberStopped(): void {
@@ -112,6 +122,7 @@ export class Absences {
     const notes = this.#notes;
     if (this.#stopped !== null && owners.includes(this.#stopped.id)) this.#settleStopped();
     this.#rememberStopped();
+    this.#replaced = this.#absent.filter((member) => this.#isReplaced(member)).map(absenceOf);
     const returned = owners.filter((id) => this.#partitioned.delete(id));
     const isGone = ([id, since]: [NodeId, number]): boolean =>
       this.#parts.membership.get(id) === undefined || notes.stampOf(`${FORGOT} ${id}`) > since;

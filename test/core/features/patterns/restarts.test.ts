@@ -110,6 +110,32 @@ test('a node that returns while another stays down does not take what was stored
   t.deepEqual(reader.got, channels);
 });
 
+test('a member that was replaced does not make the absence of one more node a partition', (t) => {
+  for (const [fault, isSuccessor] of [
+    ['kill', false],
+    ['kill', true],
+    ['isolate', false],
+  ] as const) {
+    const { cluster } = afterFirstMessage(3);
+    const reader = follow(cluster, cluster.nodes[0]!);
+    const replaced = cluster.nodes[1]!;
+    cluster.kill(replaced);
+    cluster.run(2_000);
+    const successor = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16, url: replaced.url });
+    const other = isSuccessor ? successor : cluster.nodes[2]!;
+    cluster.rejoin();
+    cluster[fault](other);
+    cluster.run(8_000);
+    cluster.send('meanwhile', ORDER);
+    cluster.run(500);
+    if (fault === 'kill') cluster.restart(other);
+    cluster.rejoin();
+    cluster.send('afterwards', ORDER);
+    cluster.run(500);
+    t.deepEqual(reader.got, ['meanwhile', 'afterwards'], `${fault} node ${other.index}`);
+  }
+});
+
 test('if all journals lose their ends, only the readers that were in those ends get a gap', (t) => {
   for (const nodes of [1, 3, 5]) {
     const { cluster, position } = afterFirstMessage(nodes);
