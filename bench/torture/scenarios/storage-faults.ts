@@ -25,7 +25,7 @@ const LITTLE_ROOM_BYTES = 4 * 2 ** 20;
 const STAYS_UP_MS = 2_000;
 /** An fsync that hangs must show in the metrics after this time. */
 const HANG_SEEN_MS = 5_000;
-/** With `--fsync always`, a node stops after an fsync of 10 s (docs/storage.md). It outlasts a short hang, but not a long one. */
+/** With `--fsync always`, a node stops after an fsync of 8 s (docs/storage.md). It outlasts a short hang, but not a long one. */
 const HANG_MS = { short: 7_000, long: 40_000 } as const;
 /** With `--fsync second`, what is older than this is on the disk. */
 const SYNCED_MS = 2_500;

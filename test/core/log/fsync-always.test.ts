@@ -75,12 +75,12 @@ test('one fsync on each node serves all messages that have arrived before it', (
   t.is(answers.filter(({ result }) => result?.ok).length, 300);
 });
 
-test('a node whose fsync hangs stops, so that the others take over', (t) => {
+test('a node whose fsync hangs stops in time for the others to take over within 10 s', (t) => {
   const { cluster, journals } = startCluster(3, 2);
   for (const journal of journals.slice(1)) journal.isSlow = false;
   for (let i = 0; i < 10; i++) cluster.publish(cluster.nodes[0]!, `room:${i}`, i);
-  cluster.run(9_000);
-  t.throws(() => cluster.run(4_000), { instanceOf: JournalError, message: /^fsync has not finished in 10 s/ });
+  cluster.run(7_900);
+  t.throws(() => cluster.run(1_200), { instanceOf: JournalError, message: /^fsync has not finished in 8 s/ });
 });
 
 test('a single node whose fsync hangs refuses publishes, and goes on when it finishes', (t) => {

@@ -8,8 +8,11 @@ import type { ChannelsPorts, JournalPort } from '../ports.js';
 import type { SlotLog } from '../storage/log.js';
 import { NO_REQUEST, type Peer } from './peer.js';
 
-/** A node stops after this many calls of `failIfStuck` without a finished fsync, if other nodes can take over. */
-const STUCK_CHECKS_MAX = 10;
+/**
+ * A node stops after this many calls of `failIfStuck` without a finished fsync, if other nodes can take over. The next call and the
+ * takeover must fit into the 10 s within which clients are served (docs/faults.md).
+ */
+const STUCK_CHECKS_MAX = 8;
 
 interface Waiting {
   /** The value of `JournalPort.appended` that `synced` has to reach. */
