@@ -97,9 +97,7 @@ export class HistoryQueries {
   ): void {
     if (this.#queries.size >= QUERIES_IN_FLIGHT_MAX) return answer(failure(plainError('overloaded')));
     // throws here if `after` is malformed, because the owner would close the link over which such a read came
-    const before = parseBefore(after);
-    if (before !== null) parsePosition(before);
-    else if (after !== LATEST && parseState(after) === null) parseAfter(after);
+    checkAfter(after);
     const query: HistoryQuery = {
       channel,
       cursor: after,
@@ -120,6 +118,8 @@ export class HistoryQueries {
   }
 
   onRead(from: NodeId, m: Read, now: number): void {
+    // an error now closes the peer's link, but in a delayed read it would stop this node
+    checkAfter(m.after);
     const { channels, placement, network, requests } = this.#parts;
     channels.prioritize(placement.slotOf(m.channel), now);
     const reply = requests.replyTo(from, (result: ReadResult) => network.sendRouting(from, answerTo(m, result)));
@@ -256,6 +256,13 @@ export class HistoryQueries {
     const [oldest] = result.entries;
     return { ...result, position: parsePosition(oldest === undefined ? before : positionAfter(oldest)) };
   }
+}
+
+/** @throws HalodError `bad-position` */
+function checkAfter(after: string): void {
+  const before = parseBefore(after);
+  if (before !== null) parsePosition(before);
+  else if (after !== LATEST && parseState(after) === null) parseAfter(after);
 }
 
 function retryLater(query: HistoryQuery, now: number): void {
