@@ -52,7 +52,7 @@ export class ChannelWriter {
     await this.#link.ready?.();
     this.#timer = setInterval(() => this.#sendHeartbeat(), HEARTBEAT_MS);
     // only Node has `unref`
-    this.#timer.unref?.();
+    (this.#timer as { unref?(): void }).unref?.();
     await briefly(this.#sendHeartbeat());
   }
 
