@@ -71,7 +71,11 @@ test('if the app is down and two of three holders die, the third repeats only th
   for (const node of [first!, second!]) setup.cluster.kill(node);
   setup.answer = answer;
   setup.accepted.length = 0;
-  setup.run(15_000);
+  // a node that is left alone sends its clients away once, and they come back
+  for (let ms = 0; ms < 15_000; ms += 100) {
+    setup.run(100);
+    if ([...last!.core.sessions.admitted].length === 0) for (const user of ['stays', 'comes']) setup.enter(last!, user);
+  }
   t.deepEqual(setup.accepted.toSorted(), ['connect comes', 'disconnect leaves', 'join comes', 'leave leaves']);
   t.deepEqual(setup.errors('stays', 'comes'), []);
 });
