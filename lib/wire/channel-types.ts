@@ -83,12 +83,23 @@ type DataOf<Name extends string, S extends Side> = string extends Name
 /** `chat:*` reads the channels of its own rule, and those of a narrower rule such as `chat:admin:*`. */
 type DataOfMatch<Match extends string> =
   | DataOf<Match, 'output'>
-  | DataOfRule<Rules[Extract<Pattern, NamesOf<Match>>], 'output'>;
+  | DataOfRule<Rules[Extract<HeadOf<Match> extends '*' ? Pattern : WithHead<HeadOf<Match>>, NamesOf<Match>>], 'output'>;
 
 /** `chat:*` becomes `chat:${string}`. */
 type NamesOf<P extends string> = P extends `${infer Start}*${infer Rest}` ? `${Start}${string}${NamesOf<Rest>}` : P;
 
-type Matching<Name, P extends Pattern = Pattern> = P extends unknown ? (Name extends NamesOf<P> ? P : never) : never;
+/** `chat` for `chat:*` and for `chat:1`. It is `*` if there is no colon, or a star comes before it. */
+type HeadOf<Name> = Name extends `${infer Head}:${string}` ? (Head extends `${string}*${string}` ? '*' : Head) : '*';
+
+/** An index, so that the compiler need not compare each name with each pattern. */
+type PatternsByHead = { [P in Pattern as HeadOf<P>]: P };
+type WithHead<Head extends string> = PatternsByHead extends Record<Head, infer P extends Pattern> ? P : never;
+
+type Matching<Name, P extends Pattern = WithHead<HeadOf<Name>> | WithHead<'*'>> = P extends unknown
+  ? Name extends NamesOf<P>
+    ? P
+    : never
+  : never;
 
 /**
  * A node takes the first pattern that matches, but the keys of a type have no order. The narrowest one is the same, because a node
