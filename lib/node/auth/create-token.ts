@@ -7,6 +7,7 @@ import { duration, SECOND, YEAR } from '../../config/kinds.js';
 import { readValue } from '../../config/values.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
+import { loadJose } from './load-jose.js';
 
 export interface NewToken {
   readonly user: string;
@@ -46,7 +47,7 @@ export async function createToken(token: NewToken): Promise<string> {
   const infoJson = info === undefined ? '' : encodeJson(info, 'the info of the user', LIMITS.userInfoBytesMax);
   const checkedInfo: unknown = infoJson === '' ? undefined : JSON.parse(infoJson);
   const validMs = readValue({ kind: duration(SECOND, YEAR) }, expires, 'expires') as number;
-  const { SignJWT } = await import('jose');
+  const { SignJWT } = await loadJose();
   // claims that are undefined do not appear in the token's JSON
   return new SignJWT({ channels, sockets, info: checkedInfo, aud: audience, iss: issuer } as JWTPayload)
     .setProtectedHeader({ alg: 'HS256', typ: 'JWT' })

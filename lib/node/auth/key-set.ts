@@ -9,6 +9,7 @@ import { HalodError } from '../../base/errors.js';
 import { OptionError } from '../../config/options.js';
 import { decodeText, parseJsonText } from '../../config/text.js';
 import { readText } from '../read-text.js';
+import { loadJose } from './load-jose.js';
 
 export interface VerificationKey {
   /** The key's thumbprint, or `idOfSecret` for a secret. It is not `kid`, which an issuer may reuse for a new key. */
@@ -129,7 +130,7 @@ export class KeySet {
   }
 
   async #replace(set: JSONWebKeySet): Promise<void> {
-    const { createLocalJWKSet, calculateJwkThumbprint } = await import('jose');
+    const { createLocalJWKSet, calculateJwkThumbprint } = await loadJose();
     if (!Array.isArray(set?.keys)) throw new Error('it has no list "keys"');
     const find = createLocalJWKSet(set);
     // an empty set is surely the issuer's mistake, and must not lock out all clients
@@ -145,7 +146,7 @@ export class KeySet {
 
   async #find(header: JWSHeaderParameters): Promise<VerificationKey[]> {
     if (this.#keys === null) return [];
-    const { errors } = await import('jose');
+    const { errors } = await loadJose();
     const found: CryptoKey[] = [];
     try {
       found.push(await this.#keys.find(header));
@@ -159,7 +160,7 @@ export class KeySet {
   async #thumbprintOf(key: CryptoKey): Promise<string> {
     const known = this.#thumbprints.get(key);
     if (known !== undefined) return known;
-    const { calculateJwkThumbprint, exportJWK } = await import('jose');
+    const { calculateJwkThumbprint, exportJWK } = await loadJose();
     const id = await calculateJwkThumbprint(await exportJWK(key));
     this.#thumbprints.set(key, id);
     return id;

@@ -16,6 +16,7 @@ import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
 import type { Rights } from './limited-key.js';
+import { loadJose } from './load-jose.js';
 
 /** An identified client or app, and what it may do. */
 export interface Principal {
@@ -161,7 +162,7 @@ export class Tokens {
   }
 
   async #check(token: string): Promise<Principal> {
-    const { decodeProtectedHeader, errors } = await import('jose');
+    const { decodeProtectedHeader, errors } = await loadJose();
     try {
       checkForm(token);
       const header = decodeProtectedHeader(token) as { alg: string; kid?: string };
@@ -200,7 +201,7 @@ export class Tokens {
 
   /** null if none of the keys has signed the token. */
   async #verifyWithAny(keys: readonly VerificationKey[], token: string): Promise<Principal | null> {
-    const { jwtVerify, errors } = await import('jose');
+    const { jwtVerify, errors } = await loadJose();
     const { tokenIssuer, tokenLifetimeMs, centrifugo } = this.#options;
     for (const { id, key } of keys) {
       const isSymmetric = key.type === 'secret';
