@@ -30,7 +30,8 @@ testWithVenv('the installed client has types, and works with the token of its ma
   const version = await python('-c', 'from importlib.metadata import version; print(version("halod"))');
   t.is(version.trim(), VERSION.replace('-rc.', 'rc'));
 
-  const manual = await readFile(join(ROOT, 'docs/python.md'), 'utf8');
+  const pages = ['docs/python.md', 'docs/python-workers.md', 'docs/streams.md'];
+  const manual = (await Promise.all(pages.map((page) => readFile(join(ROOT, page), 'utf8')))).join('\n');
   const blocks = Array.from(manual.matchAll(/```python\n(.*?)```/gs), ([, code]) => code!);
   const files = blocks.map((_, i) => `block${i}.py`);
   for (const [i, file] of files.entries()) await writeFile(join(cwd, file), blocks[i]!);
