@@ -6,12 +6,12 @@ export const HISTORY_OPTIONS = [
   option('history', {
     kind: integer(1, 1_000_000),
     default: 1_000,
-    help: 'messages kept for each channel',
+    help: 'maximum messages kept per channel',
   }),
   option('historyBytes', {
     kind: { type: 'bytes', min: KiB, max: 1_024 * MiB },
     default: 1 * MiB,
-    help: 'bytes kept for each channel: its data, and about 60 for each message',
+    help: 'maximum bytes kept per channel; a message counts as its data plus about 60 bytes',
   }),
   option('historyAgeMs', {
     kind: duration(SECOND, YEAR),
@@ -21,34 +21,34 @@ export const HISTORY_OPTIONS = [
   option('keys', {
     kind: integer(0, LIMITS.keysMax),
     default: 10_000,
-    help: 'keys kept for each channel, whatever their age; one more is refused',
+    help: 'maximum keys per channel; further keys are refused',
   }),
   option('channels', {
     placeholder: 'JSON',
     kind: { type: 'channels' },
     default: {},
-    help: 'other history limits, or a keyAge, for channels whose names match a pattern, such as {"typing:*":{"history":0}}',
+    help: 'retention and keyAge by channel pattern, such as {"typing:*":{"history":0}}',
   }),
   option('historyMemory', {
     kind: { type: 'bytes', min: 16 * MiB, max: 64 * 1_024 * MiB },
     default: 256 * MiB,
-    help: 'bytes kept for all channels on this node, copies included; the oldest messages are deleted first',
+    help: 'memory for all history on this node, including copies; when it is full, the oldest messages are evicted',
   }),
   option('fillRate', {
     kind: { type: 'bytes', min: MiB, max: 1_024 * MiB },
     default: 16 * MiB,
-    help: 'history a second that all nodes together send to one that joins, besides recent messages; set it on all nodes',
+    help: 'total bytes per second at which a joining node receives older history; set it on all nodes',
   }),
   option('data', {
     placeholder: 'DIR',
     kind: text(4 * KiB),
     default: '',
-    help: 'keep history and the identity of the node in this directory; without it history is in memory only',
+    help: "directory for the node's history and identity; without it, history is in memory only",
   }),
   option('fsync', {
     placeholder: 'WHEN',
     kind: { type: 'choice', choices: ['second', 'always'] },
     default: 'second',
-    help: 'with always, a message is acknowledged only once it is on the disks of --acks nodes; set it on all nodes',
+    help: 'flush to disk every second, or before every acknowledgement; set it on all nodes',
   }),
 ];

@@ -6,47 +6,47 @@ export const LIMIT_OPTIONS = [
   option('connectRate', {
     kind: integer(1, 100_000),
     default: 6_000,
-    help: 'clients a second that this node accepts; the others wait in a queue',
+    help: 'new clients per second that this node accepts; the rest wait in a queue',
   }),
   option('userConnections', {
     kind: integer(0, LIMITS.connectionsMax),
     default: 1_000,
-    help: 'open connections of one user on this node; 0 sets no limit',
+    help: 'open connections per user; 0 for no limit',
   }),
   option('userConnectRate', {
     kind: integer(0, LIMITS.connectionsMax),
     default: 100,
-    help: 'new connections a second from one user, with bursts of ten times as many; 0 sets no limit',
+    help: 'new connections per second from one user; 0 for no limit',
   }),
   option('userMessageRate', {
     kind: integer(0, 1_000_000),
     default: 1_000,
-    help: 'messages and requests a second from one user, with bursts of twice as many; 0 sets no limit',
+    help: 'messages and requests per second from one user; 0 for no limit',
   }),
   option('userByteRate', {
     kind: { type: 'bytes', min: 0, max: 1_024 * MiB },
     default: 2 * MiB,
-    help: 'bytes a second from one user, with bursts of twice as many; 0 sets no limit',
+    help: 'bytes per second from one user; 0 for no limit',
   }),
   option('addressConnections', {
     kind: integer(0, LIMITS.connectionsMax),
     default: 5_000,
-    help: 'open connections of one address on this node; 0 sets no limit',
+    help: 'open connections per IP address; 0 for no limit',
   }),
   option('addressConnectRate', {
     kind: integer(0, LIMITS.connectionsMax),
     default: 500,
-    help: 'new connections a second from one address, with bursts of ten times as many; 0 sets no limit',
+    help: 'new connections per second from one IP address; 0 for no limit',
   }),
   option('addressMessageRate', {
     kind: integer(0, 1_000_000),
     default: 10_000,
-    help: 'messages and requests a second from one address, with bursts of twice as many; 0 sets no limit',
+    help: 'messages and requests per second from one IP address; 0 for no limit',
   }),
   option('addressByteRate', {
     kind: { type: 'bytes', min: 0, max: 1_024 * MiB },
     default: 16 * MiB,
-    help: 'bytes a second from one address, with bursts of twice as many; 0 sets no limit',
+    help: 'bytes per second from one IP address; 0 for no limit',
   }),
   option('trustProxy', {
     placeholder: 'NETWORK',
@@ -57,11 +57,11 @@ export const LIMIT_OPTIONS = [
   option('clientChannels', {
     kind: integer(1, LIMITS.clientChannelsMax),
     default: LIMITS.channelsPerSession,
-    help: `channels that one connection may read besides its user's own, up to ${LIMITS.clientChannelsMax}; raise clientChannels of connect() too`,
+    help: `subscriptions per connection, up to ${LIMITS.clientChannelsMax}; also raise clientChannels in connect()`,
   }),
   option('clientMemory', {
     kind: { type: 'bytes', min: 8 * MiB, max: 64 * 1_024 * MiB },
     default: 256 * MiB,
-    help: 'memory for data that clients have not read yet or not finished sending; when it is used up, those that use most of it are disconnected',
+    help: 'memory for all client buffers; when it is full, the clients that use the most are disconnected',
   }),
 ];

@@ -199,19 +199,19 @@ const ADDRESS_OPTIONS = [
     placeholder: 'PORT',
     kind: integer(0, 65_535),
     default: DEFAULT_PORT,
-    help: 'port for clients, apps and peers alike; 0 picks a free one',
+    help: 'port for clients, backends and other nodes; 0 picks a free one',
   }),
   option('advertise', {
     placeholder: 'URL',
     kind: text(2 * KiB),
     default: '',
-    help: 'the URL that clients and other nodes use for this node, if it differs from the address it listens on',
+    help: 'URL at which clients and other nodes reach this node, if not its listening address',
   }),
   option('adminPort', {
     placeholder: 'PORT',
     kind: integer(0, 65_535),
     default: null,
-    help: 'separate port for operators: metrics, console, drain, disconnect, kick and revoke are then served only there; 0 picks a free one',
+    help: 'move metrics, the console and administrative calls to this port; 0 picks a free one',
   }),
   option('adminHost', {
     placeholder: 'HOST',
@@ -222,7 +222,7 @@ const ADDRESS_OPTIONS = [
   option('relay', {
     kind: flag,
     default: false,
-    help: 'serve clients of other nodes here instead of redirecting them; for nodes that share one public address',
+    help: 'serve every client here instead of redirecting it; use this behind a load balancer',
   }),
 ];
 
@@ -237,7 +237,7 @@ const CLUSTER_OPTIONS = [
   option('bootstrap', {
     kind: flag,
     default: false,
-    help: 'start alone if no seed and no member of the former cluster can be reached; without it the node waits for them',
+    help: 'start alone, instead of waiting, if no seed or former member can be reached',
   }),
   option('cluster', {
     placeholder: 'NAME',
@@ -261,13 +261,13 @@ const CLUSTER_OPTIONS = [
   option('weight', {
     kind: integer(1, LIMITS.weightMax),
     default: 1,
-    help: 'share of the slots relative to other nodes, limited to eight times the median weight',
+    help: "this node's relative share of the channels, capped at eight times the median weight",
   }),
   option('zone', {
     placeholder: 'NAME',
     kind: text(LIMITS.zoneBytesMax),
     default: '',
-    help: 'location of this node, such as a data centre; a message is in two zones before it is acknowledged, while another zone can be reached',
+    help: "this node's rack or availability zone; copies of a message go to different zones",
   }),
   option('preset', {
     placeholder: 'NAME',
@@ -282,27 +282,27 @@ const DELIVERY_OPTIONS = [
     kind: integer(1, 8),
     default: 3,
     clusterWide: true,
-    help: 'number of nodes that store each slot',
+    help: 'replication factor: the number of nodes that store each message',
   }),
   option('acks', {
     placeholder: 'K',
     kind: integer(1, 8),
     default: 2,
     clusterWide: true,
-    help: 'number of copies that must be stored before a publish is acknowledged; the others follow within 20 ms',
+    help: 'number of nodes that must store a message before it is acknowledged',
   }),
   option('whenShort', {
     placeholder: 'POLICY',
     kind: { type: 'choice', choices: ['auto', 'accept', 'refuse'] },
     default: 'auto',
-    help: 'whether to accept or refuse publishes while fewer than --acks nodes are up; auto accepts them in clusters of one or two',
+    help: 'what to do with publishes while fewer than --acks nodes are up; auto accepts them only in clusters of one or two nodes',
   }),
   ...HISTORY_OPTIONS,
   option('sources', {
     placeholder: 'JSON',
     kind: { type: 'sources' },
     default: [],
-    help: 'PostgreSQL tables, Redis streams and Kafka topics whose entries become messages; set it on all nodes',
+    help: 'PostgreSQL tables, Redis streams and Kafka topics to publish from; set it on all nodes',
   }),
 ];
 
@@ -311,50 +311,50 @@ const OPERATION_OPTIONS = [
     kind: duration(SECOND, DAY),
     // Caddy keeps idle connections for 120 s, Traefik for 90 s, and nginx and AWS's load balancer for 60 s
     default: 125 * SECOND,
-    help: 'how long an HTTP connection stays open between requests; it must be longer than at a load balancer in front',
+    help: "how long an idle HTTP connection stays open; must be longer than the load balancer's idle timeout",
   }),
   option('drainTimeoutMs', {
     kind: duration(0, DAY),
     default: 60 * SECOND,
-    help: 'how long a leaving node may take to hand over its slots and move its clients',
+    help: 'how long a node may take to hand over its data and clients when it shuts down',
   }),
   option('moveRate', {
     kind: integer(1, 100_000),
     default: 2_000,
-    help: 'the most clients a second that other nodes move to this node',
+    help: 'maximum clients per second that other nodes move to this node',
   }),
   option('targetClients', {
     kind: integer(1, LIMITS.connectionsMax),
     default: 10_000,
-    help: 'clients that a node should serve at most; if the average is higher, the cluster asks for another node',
+    help: 'autoscaling target for the average number of clients per node',
   }),
   option('targetCpu', {
     placeholder: 'PERCENT',
     kind: integer(1, 100),
     default: 60,
-    help: 'CPU load that a node should have at most, in percent of one core; if the average is higher, the cluster asks for another node',
+    help: 'autoscaling target for the average CPU load per node, in percent of one core',
   }),
   option('targetTraffic', {
     kind: { type: 'bytes', min: KiB, max: 64 * 1_024 * MiB },
     default: 64 * MiB,
-    help: 'bytes a second that a node should send at most; if the average is higher, the cluster asks for another node',
+    help: 'autoscaling target for the average outgoing bytes per second and node',
   }),
   option('eventsUrl', {
     placeholder: 'URL',
     kind: text(4 * KiB),
     default: '',
-    help: 'send signed requests to this address when users connect, join and leave; set it on all nodes',
+    help: 'send webhooks to this URL when users connect, join and leave; set it on all nodes',
   }),
   option('eventsSecret', {
     placeholder: 'S',
     kind: secrets,
     default: [],
-    help: 'signs the requests to --events-url as described at standardwebhooks.com; repeatable, to replace it without downtime',
+    help: 'secret that signs webhooks, as specified by Standard Webhooks; repeatable',
   }),
   option('workers', {
     kind: integer(1, 64),
     default: 1,
-    help: 'nodes to run on this host behind one shared port, each a process with its own port',
+    help: 'number of nodes to run on this machine behind one shared port',
   }),
   option('console', {
     kind: flag,
@@ -371,13 +371,13 @@ const OPERATION_OPTIONS = [
     placeholder: 'NAME=HOST:PORT',
     kind: { type: 'list', itemsMax: 64 },
     default: [],
-    help: 'clients may open a byte stream to this address, such as a message broker, at /v1/socket/NAME; over TLS: NAME=tls://HOST:PORT, with ?ca=FILE for a private authority; repeatable',
+    help: 'TCP service that clients may reach at /v1/socket/NAME; for TLS, use NAME=tls://HOST:PORT[?ca=FILE]; repeatable',
   }),
   option('assets', {
     placeholder: 'DIR',
     kind: text(4 * KiB),
     default: '',
-    help: 'serve the files in this directory to browsers, such as a page that uses the cluster',
+    help: 'serve the static files in this directory',
   }),
 ];
 

@@ -22,12 +22,12 @@ const TABLES: Readonly<Record<string, Table>> = {
     Object.entries(ERRORS).map(([name, { status, retry }]) => [
       code(name),
       String(status),
-      retry ? 'yes' : 'no',
-      ERROR_MEANINGS[name as ErrorCode],
+      retry ? 'Yes' : 'No',
+      prose(ERROR_MEANINGS[name as ErrorCode]),
     ]),
   'close-codes': (old) =>
     Object.entries(CLOSE).map(([name, number]) => [String(number), code(name), lastCell(old, String(number))]),
-  metrics: async (old) => (await servedMetrics()).map(([name, help]) => [name, help, lastCell(old, name)]),
+  metrics: async (old) => (await servedMetrics()).map(([name, help]) => [name, prose(help), lastCell(old, name)]),
   // the page chooses the limits that concern users, by their names in the last column
   limits: (old) => old.map(([what, , name]) => [what!, limitOf(name!.replaceAll('`', '')), name!]),
 };
@@ -59,6 +59,11 @@ function code(text: string): string {
   return `\`${text}\``;
 }
 
+/** Turns a help text into Markdown, with a capital letter, and with flags, JSON and URLs as code. */
+function prose(help: string): string {
+  return help.replace(/^[a-z]/, (letter) => letter.toUpperCase()).replace(/--[a-z-]+|\{.*\}|\S+:\/\/[^\s;]+/g, code);
+}
+
 function lastCell(rows: readonly Row[], firstCell: string): string {
   return rows.find(([first]) => first === firstCell)?.at(-1) ?? '';
 }
@@ -68,7 +73,7 @@ function optionRow(spec: OptionSpec): Row {
   const flag = isOn ? `--no-${spec.name}` : `--${spec.name} ${spec.placeholder}`.trim();
   const choices = spec.kind.type === 'choice' ? ` (${spec.kind.choices.map(code).join(', ')})` : '';
   const help = isOn ? `do not ${spec.help}` : spec.help;
-  return [code(flag), code(isOn ? `${spec.key}: false` : spec.key), defaultOf(spec), help + choices];
+  return [code(flag), code(isOn ? `${spec.key}: false` : spec.key), defaultOf(spec), prose(help) + choices];
 }
 
 function defaultOf(spec: OptionSpec): string {

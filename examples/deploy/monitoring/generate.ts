@@ -6,24 +6,24 @@ interface Metric {
   readonly name: string;
   readonly labels: readonly string[];
   readonly help: string;
-  /** Completes the sentence "Investigate when …"; empty if there is nothing to investigate. */
-  readonly investigateWhen: string;
+  /** The values that need attention; empty if there are none. */
+  readonly warningSign: string;
 }
 
 /** In cells of Grafana's grid, which has 24 columns. */
 const PANEL = { width: 8, height: 7, perRow: 3 };
 const SOURCE = { type: 'prometheus', uid: '$source' };
 
-export function readMetrics(operations: string): Metric[] {
-  const rows = operations.split('\n').filter((line) => line.startsWith('| `halod_'));
+export function readMetrics(page: string): Metric[] {
+  const rows = page.split('\n').filter((line) => line.startsWith('| `halod_'));
   return rows.flatMap((row) => {
-    const [, names, help, investigateWhen] = row.split('|').map((cell) => cell.trim());
+    const [, names, help, warningSign] = row.split('|').map((cell) => cell.trim());
     return [...names!.matchAll(/`(\w+)(?:\{(\w+)\})?`/g)].map(([, name, label]) => ({
       name: name!,
       // the table is made from a node without groups, which does not show their label
       labels: name!.startsWith('halod_group_') ? ['group'] : label === undefined ? [] : [label],
       help: help!.replaceAll('`', ''),
-      investigateWhen: investigateWhen!.replaceAll('`', ''),
+      warningSign: warningSign!.replaceAll('`', '').replace(/\[(.*?)\]\(.*?\)/g, '$1'),
     }));
   });
 }
@@ -53,13 +53,13 @@ export function dashboard(metrics: readonly Metric[]): string {
   return `${JSON.stringify(board, null, 2)}\n`;
 }
 
-function panel({ name, labels, help, investigateWhen }: Metric, index: number): object {
+function panel({ name, labels, help, warningSign }: Metric, index: number): object {
   const [title, expr] = queryOf(name, ['instance', ...labels].join(', '));
   return {
     id: index + 1,
     type: 'timeseries',
     title,
-    description: investigateWhen === '' ? help : `${help}\n\nInvestigate when ${investigateWhen}`,
+    description: warningSign === '' ? help : `${help}\n\nWarning sign: ${warningSign}`,
     datasource: SOURCE,
     gridPos: {
       x: (index % PANEL.perRow) * PANEL.width,

@@ -9,15 +9,15 @@ const WAIT_MS = 2_000;
 
 /** Only the owner of a group reports these. */
 const OF_OWNER = [
-  ['halod_group_lag', 'Messages of the group that are not acknowledged', 'lag'],
-  ['halod_group_leased', 'Messages of the group that workers have now', 'leased'],
-  ['halod_group_set_aside_total', 'Messages of the group that kept failing, and were set aside', 'setAside'],
+  ['halod_group_lag', 'Messages that the group has not acknowledged', 'lag'],
+  ['halod_group_leased', "Messages that the group's workers are processing", 'leased'],
+  ['halod_group_set_aside_total', "Messages moved to the group's dead-letter channel", 'setAside'],
 ] as const;
 /** Every node reports these, for all groups. */
 const LOST = ['halod_group_lost_total', 'Messages that this node removed before the group acknowledged them'] as const;
 const MEMORY = [
   'halod_group_memory_ratio',
-  "Memory of the group's unacknowledged messages on this node, divided by the group's share",
+  "Fraction of the group's memory on this node that its backlog uses",
 ] as const;
 
 export const GROUP_METRICS = [...OF_OWNER, LOST, MEMORY] as const;

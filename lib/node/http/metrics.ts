@@ -29,7 +29,7 @@ const COUNTERS: readonly CounterRow[] = [
     'closedSilent',
     { why: 'silent' },
   ],
-  ['halod_bad_frames_total', 'Frames of clients that could not be read', 'badFrames'],
+  ['halod_bad_frames_total', 'Malformed frames received from clients', 'badFrames'],
   ['halod_refused_total', 'Requests refused', 'refusedOrigins', { why: 'origin' }],
   ['halod_refused_total', 'Requests refused', 'refusedTokens', { why: 'token' }],
   ['halod_refused_total', 'Requests refused', 'refusedKeys', { why: 'key' }],
@@ -42,32 +42,33 @@ const COUNTERS: readonly CounterRow[] = [
   ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesOut', { direction: 'out' }],
   ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesIn', { direction: 'in' }],
   ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesOut', { direction: 'out' }],
-  ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesIn', { direction: 'in' }],
-  ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesOut', { direction: 'out' }],
-  ['halod_service_failures_total', 'Connections to the services of sockets that failed or broke', 'tunnelFailures'],
+  ['halod_service_bytes_total', 'Bytes exchanged with the services of --socket', 'tunnelBytesIn', { direction: 'in' }],
+  [
+    'halod_service_bytes_total',
+    'Bytes exchanged with the services of --socket',
+    'tunnelBytesOut',
+    { direction: 'out' },
+  ],
+  ['halod_service_failures_total', 'Failed or broken connections to the services of --socket', 'tunnelFailures'],
   ['halod_disk_written_bytes_total', 'Bytes of history written to disk', 'diskWritten'],
 ];
 
 type ChannelRow = readonly [name: string, help: string, from: keyof ChannelStats];
 
 const CHANNEL_GAUGES: readonly ChannelRow[] = [
-  [
-    'halod_under_replicated',
-    'Messages that fewer nodes than --acks have confirmed, in slots of this node',
-    'underReplicated',
-  ],
+  ['halod_under_replicated', "Messages in this node's channels that are on fewer than --acks nodes", 'underReplicated'],
   ['halod_publishes_in_flight', 'Publishes that this node received as owner and has not answered yet', 'inFlight'],
-  ['halod_history_bytes', 'Memory that history takes, copies included', 'totalBytes'],
+  ['halod_history_bytes', 'Memory used by history, including copies and overhead', 'totalBytes'],
   ['halod_history_channels', 'Channels in memory', 'channels'],
   ['halod_publishers', 'Publisher sessions in memory', 'producers'],
 ];
 const CHANNEL_COUNTERS: readonly ChannelRow[] = [
-  ['halod_committed_total', 'Messages committed in slots of this node', 'committed'],
+  ['halod_committed_total', 'Messages committed in the channels that this node owns', 'committed'],
   ['halod_evicted_total', 'Messages that retention deleted', 'removed'],
   ['halod_evicted_early_total', 'Messages that were evicted because --history-memory was full', 'evictedEarly'],
   ['halod_gaps_total', 'Gaps reported to readers and workers', 'gaps'],
-  ['halod_hedges_total', 'How often a slot got one more copy because the others did not confirm in time', 'hedges'],
-  ['halod_two_owners_total', 'Batches from another node that believed it owned a slot of this node', 'twoOwners'],
+  ['halod_hedges_total', 'Times that a slot got an extra copy because its replicas were slow to confirm', 'hedges'],
+  ['halod_two_owners_total', "Batches received from another node that claimed one of this node's slots", 'twoOwners'],
 ];
 
 type ReadGauge = (context: NodeContext, cluster: ClusterInfo) => number;
@@ -77,7 +78,7 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
   ['halod_disk_bytes', 'Size of the history files on disk', ({ stats }) => stats.diskBytes],
   [
     'halod_disk_budget_bytes',
-    'The most that the history files may take; 0 without --data',
+    'Maximum size of the history files; 0 without --data',
     ({ options }) => (options.data === '' ? 0 : options.historyMemory * DISK_BUDGET_FACTOR),
   ],
   [
@@ -87,35 +88,35 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
   ],
   [
     'halod_disk_sync_seconds',
-    'Duration of the last fsync, or of one that has taken longer by now',
+    'Duration of the last fsync, or of the running one if that is longer',
     ({ stats }) => stats.diskSyncMs / 1_000,
   ],
   [
     'halod_sockets',
-    'TCP connections on the port, including those of other nodes and of HTTP requests',
+    'Open TCP connections, including those from other nodes and for HTTP requests',
     ({ stats }) => stats.sockets,
   ],
   ['halod_slots', 'Slots that this node owns', (_, { nodes, self }) => nodes.find(({ id }) => id === self)?.slots ?? 0],
   ['halod_keys', 'Keys with a value on this node, copies included', ({ core }) => core.channels.store.keys.count],
   [
     'halod_keys_memory_ratio',
-    'Share of the memory for keys that their values take; from 0.75 the heaviest users are refused, and at 1 all new keys',
+    'Fraction of the memory for keys that is in use',
     ({ core }) => core.channels.store.keys.reservedBytes / core.channels.store.keys.reservedBytesMax,
   ],
   [
     'halod_copies_missing',
-    'How many nodes the cluster lacks to keep each message on --copies nodes',
+    'Additional nodes needed to reach --copies',
     (_, { copies, nodes }) =>
       Math.max(0, copies - nodes.filter(({ state }) => state !== 'failed' && state !== 'left').length),
   ],
   [
     'halod_members_lost',
-    'Nodes that failed in the last three days, have lost their place in the table, and have no successor at their URL',
+    'Failed nodes that were dropped from the cluster and not replaced, in the last three days',
     countLostMembers,
   ],
   [
     'halod_certificate_valid_seconds',
-    'Time until the certificate of --tls-cert, or the last one of --tls-ca, expires; NaN without them',
+    'Time until --tls-cert or --tls-ca expires; NaN if neither is set',
     ({ certificate }) => Math.round((certificate.expiresAt - Date.now()) / 1_000),
   ],
   [
@@ -130,7 +131,7 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
   ],
   [
     'halod_unreachable_members',
-    'Members that this node cannot reach, and that are not declared failed',
+    'Members that this node cannot reach, although they are not declared failed',
     ({ core }) => core.channels.health.unreachableMembers.size,
   ],
 ];
@@ -142,11 +143,7 @@ function countLostMembers({ core: { membership } }: NodeContext): number {
 }
 
 const HISTOGRAMS = [
-  [
-    'halod_publish_duration_seconds',
-    'Time from when this node accepts a publish until it has the answer',
-    'publishLatency',
-  ],
+  ['halod_publish_duration_seconds', 'Time from accepting a publish until its result is known', 'publishLatency'],
   [
     'halod_delivery_duration_seconds',
     "Time from a message's arrival at its owner until this node queues it for a client",
@@ -163,7 +160,7 @@ const FROM_SOURCES: readonly (readonly [name: string, help: string, from: ReadSo
   ],
   ['halod_source_lag', 'Entries of the source that are not published yet', (s) => s.lag],
   ['halod_source_skipped_total', 'Entries of the source that could not become messages', (s) => s.skipped],
-  ['halod_source_losses_total', 'How often the source had dropped entries that were not read', (s) => s.losses],
+  ['halod_source_losses_total', 'Times that the source dropped entries before halod had read them', (s) => s.losses],
 ];
 
 const TABLES = [COUNTERS, CHANNEL_GAUGES, CHANNEL_COUNTERS, GAUGES, HISTOGRAMS, FROM_SOURCES, GROUP_METRICS];
