@@ -13,7 +13,7 @@ x-node: &node
     HALOD_CLUSTER_SECRET_FILE: /secrets/cluster
     HALOD_API_KEY_FILE: /secrets/api
     HALOD_TOKEN_SECRET_FILE: /secrets/tokens
-  # Enough for a full node with the default options: see docs/operations.md.
+  # Enough for a full node with the default options: see docs/sizing.md.
   mem_limit: 2g
   restart: unless-stopped
   # The drain takes up to a minute; by default, Docker would kill the node after 10 s.

@@ -1,4 +1,4 @@
-/** The dashboard and the alert rules in `examples` agree with the table of metrics in docs/metrics.md. */
+/** The dashboard and the alert rules in `examples` agree with docs/metrics.md and docs/alerts.md. */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { dashboard, readMetrics } from '../../examples/deploy/monitoring/generate.js';
@@ -16,4 +16,18 @@ test('the alert rules use existing metrics, and each says what to do', async (t)
   const rules = await readFile('examples/deploy/monitoring/alerts.yaml', 'utf8');
   for (const name of rules.match(/halod_\w+/g)!) t.true(METRIC_NAMES.includes(name), name);
   for (const rule of rules.split('- alert: ').slice(1)) t.regex(rule, /summary: .+\n +description: /);
+});
+
+test('the runbook has a section for each alert and no other, with its severity and what to do', async (t) => {
+  const rules = await readFile('examples/deploy/monitoring/alerts.yaml', 'utf8');
+  const runbook = await readFile('docs/alerts.md', 'utf8');
+  const alerts = rules.matchAll(/- alert: (\w+).*?severity: (\w+)/gs);
+  // a heading, a paragraph that begins with the severity, and at least one more paragraph
+  const sections = runbook.matchAll(/^### (\w+)\n\n\*\*(\w+)\.\*\* .+\n\n[^#\n]/gm);
+  const expected = Array.from(alerts, ([, name, severity]) => `${name} ${severity}`);
+  t.is(expected.length, rules.match(/- alert: /g)!.length);
+  t.deepEqual(
+    Array.from(sections, ([, name, severity]) => `${name} ${severity!.toLowerCase()}`).sort(),
+    expected.sort(),
+  );
 });

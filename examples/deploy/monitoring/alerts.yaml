@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. Scrape each node, and give each cluster a job of its own, with any name.
+# docs/alerts.md explains each alert.
 groups:
   - name: halod
     rules:

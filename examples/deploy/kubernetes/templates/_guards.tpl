@@ -7,7 +7,7 @@
 {{- $before := .args | default list }}
 
 {{- if and (dig "status" "replicas" 0 $installed) (or $.Values.autoscaling.enabled (int $.Values.replicas)) }}
-{{- $stopFirst := "needs all nodes to be stopped first. See \"Stopping all nodes\" in docs/deploy.md." }}
+{{- $stopFirst := "needs all nodes to be stopped first. See \"Stopping all nodes\" in docs/kubernetes.md." }}
 {{- if ne (include "halod.quorum" $before) (include "halod.quorum" $args) }}
 {{- fail (print "A change of copies or acks " $stopFirst) }}
 {{- end }}
@@ -19,7 +19,7 @@
 {{- $needed := include "halod.diskNeeded" $args | int }}
 {{- $size := include "halod.volumeInstalled" $ }}
 {{- if and $size (gt $needed (max (include "halod.diskNeeded" $before) (include "halod.mebibytes" (list $size 1000)) | int)) }}
-{{- fail (printf "This history-memory needs volumes of %dMi, and they have %s. See \"Larger volumes\" in docs/deploy.md." $needed $size) }}
+{{- fail (printf "This history-memory needs volumes of %dMi, and they have %s. See \"Larger volumes\" in docs/kubernetes.md." $needed $size) }}
 {{- end }}
 
 {{- end }}

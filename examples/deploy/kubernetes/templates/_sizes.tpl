@@ -28,7 +28,7 @@
 {{- end }}
 
 {{- /*
-`resources`, with the memory of a full node by the formula in docs/operations.md. The limit allows for twice the clients, because
+`resources`, with the memory of a full node by the formula in docs/sizing.md. The limit allows for twice the clients, because
 a node takes over those of others.
 */}}
 {{- define "halod.resources" -}}
