@@ -1,18 +1,18 @@
-/** The comparison as a page: ratios, all figures, estimated resources for more users, and how each system was configured. */
-import { type Cell, type Comparison, figuresOf, ratioOf } from './comparison.js';
+/** The comparison as a page: ratios, all figures, and how each system was configured. */
+import { type Cell, type Comparison, cellOf, faultsOf, figuresOf, ratioOf } from './comparison.js';
 import { summaryOf } from './comparison-summary.js';
 import type { Chart } from './harness/chart.js';
 import { type Report, type ResultFiles, table } from './harness/report.js';
 import { median, printed, printedRuns } from './harness/stats.js';
 import { SYSTEMS } from './peers/registry.js';
-import { scalingSection } from './scaling.js';
+import { capacityReport } from './workloads/capacity/report.js';
 import { WORKLOADS } from './workloads/registry.js';
 import type { Workload } from './workloads/workload.js';
 
 const OTHER_CORES = { key: 'otherCores', title: 'cores used by other processes' } as const;
 
-function cellOf({ cells }: Comparison, workload: Workload, variant: string, system: string): Cell | undefined {
-  return cells.find((cell) => cell.workload === workload.name && cell.variant === variant && cell.peer === system);
+function variantNames({ variants }: Workload): string[] {
+  return [...new Set(variants.map(({ name }) => name))];
 }
 
 function titleOf(name: string): string {
@@ -26,7 +26,7 @@ function ratios(comparison: Comparison): string {
   const others = measured.filter((system) => system !== base);
   const rows = WORKLOADS.flatMap((workload) =>
     workload.headlines.flatMap((key) =>
-      workload.variants.flatMap(({ name }) => {
+      variantNames(workload).flatMap((name) => {
         const own = figuresOf(cellOf(comparison, workload, name, base.name), key);
         const ratiosToOthers = others
           .map((system) => ratioOf(own, figuresOf(cellOf(comparison, workload, name, system.name), key)))
@@ -40,15 +40,6 @@ function ratios(comparison: Comparison): string {
   return table([`${base.title} ÷`, 'better is', ...others.map(({ title }) => title)], rows);
 }
 
-/** Lost, repeated, reordered and wrong messages of all runs together; 'none' if there were none. */
-function faultsOf({ runs }: Cell): string {
-  const counts = new Map<string, number>();
-  for (const { faults } of runs)
-    for (const [name, count] of Object.entries(faults)) counts.set(name, (counts.get(name) ?? 0) + count);
-  const found = [...counts].filter(([, count]) => count > 0);
-  return found.length === 0 ? 'none' : found.map(([name, count]) => `${count} ${name}`).join(', ');
-}
-
 /** Failed runs have no figures. Problems are unexpected events, such as a closed connection. */
 function runsOf({ runs, failures }: Cell): string {
   const failed = failures.length > 0 ? `, ${failures.length} failed` : '';
@@ -60,7 +51,7 @@ function section(comparison: Comparison, workload: Workload, files: ResultFiles)
   const columns = [...workload.columns, OTHER_CORES];
   const cells = comparison.cells.filter((cell) => cell.workload === workload.name);
   const measuredWith = new Set(cells.map(({ origin }) => origin));
-  const tables = workload.variants.flatMap(({ name }) => {
+  const tables = variantNames(workload).flatMap((name) => {
     const variantCells = SYSTEMS.flatMap((system) => cellOf(comparison, workload, name, system.name) ?? []);
     const rows = variantCells.map((cell) => [
       titleOf(cell.peer),
@@ -111,21 +102,20 @@ export function comparisonReport(comparison: Comparison, files: ResultFiles): Re
     system.configuration,
     versions(system.name).join(', '),
   ]);
-  const summary = summaryOf(comparison);
+  const capacity = capacityReport(comparison);
   const page = [
     '# halod compared with other systems',
     'Servers and generator share the cores; everything is on 127.0.0.1. Figures are the median (smallest..largest) of the runs. How they are measured: [benchmarks](../../docs/benchmarks.md).',
-    ...(summary === undefined ? [] : ['## Summary', summary.text, files.chartLink('summary')]),
+    '## Summary',
+    ...Object.values(capacity?.sections ?? {}),
+    ...summaryOf(comparison).map(({ text }) => text),
     '## Ratios',
     'The ratio is computed for each round of runs; shown is the median of all rounds.',
     ratios(comparison),
     ...measured.map((workload) => section(comparison, workload, files)),
-    ...(comparison.versions['halod']
-      ? ['## Estimated resources for 10⁶ and 10⁷ users', scalingSection(comparison)]
-      : []),
     '## Configuration',
     table(['', 'guarantee', 'configuration', 'versions'], configuration),
   ].join('\n\n');
   const charts = Object.fromEntries(measured.map((workload) => [workload.name, chartOf(comparison, workload)]));
-  return { page, charts: summary === undefined ? charts : { summary: summary.chart, ...charts } };
+  return { page, charts: { ...charts, ...(capacity && { capacity: capacity.chart }) } };
 }

@@ -13,10 +13,10 @@ import type { Variant, Workload, WorkloadOptions } from './workloads/workload.js
 export interface Cell {
   readonly workload: string;
   readonly variant: string;
-  /** Name of the system. The result files in the repository call it `peer`. */
+  /** Name of the system. */
   readonly peer: string;
   /** Command, date and machine of the measurement. */
-  readonly origin: string;
+  origin: string;
   readonly runs: RunOutcome[];
   readonly failures: string[];
 }
@@ -39,6 +39,34 @@ export function figuresOf(cell: Cell | undefined, key: string): number[] {
   return values.filter((value): value is number => Number.isFinite(value));
 }
 
+/** Lost, repeated, reordered and wrong messages of all runs together; 'none' if there were none. */
+export function faultsOf({ runs }: Cell): string {
+  const counts = new Map<string, number>();
+  for (const { faults } of runs)
+    for (const [name, count] of Object.entries(faults)) counts.set(name, (counts.get(name) ?? 0) + count);
+  const found = [...counts].filter(([, count]) => count > 0);
+  return found.length === 0 ? 'none' : found.map(([name, count]) => `${count} ${name}`).join(', ');
+}
+
+export function cellOf({ cells }: Comparison, workload: Workload, variant: string, system: string): Cell | undefined {
+  return cells.find((cell) => cell.workload === workload.name && cell.variant === variant && cell.peer === system);
+}
+
+/** Of a system's ways to use this many machines, the one with the highest first headline figure. */
+export function bestCell(
+  comparison: Comparison,
+  workload: Workload,
+  system: string,
+  machines: number,
+): Cell | undefined {
+  const score = (cell: Cell) => median(figuresOf(cell, workload.headlines[0]!));
+  return workload.variants
+    .filter((variant) => variant.machines === machines)
+    .flatMap(({ name }) => cellOf(comparison, workload, name, system) ?? [])
+    .filter(({ runs }) => runs.length > 0)
+    .sort((a, b) => score(b) - score(a))[0];
+}
+
 /** Median of the ratios of all rounds. In each round, all systems ran once, within minutes of each other. NaN if there is none. */
 export function ratioOf(own: readonly number[], other: readonly number[]): number {
   // if a run has failed, nobody knows in which round, so compare the medians
@@ -50,7 +78,9 @@ export function ratioOf(own: readonly number[], other: readonly number[]): numbe
 export function jobsOf(workloads: readonly Workload[], systems: readonly ComparedSystem[]): ComparisonJob[] {
   return workloads.flatMap((workload) =>
     workload.variants.flatMap((variant) =>
-      systems.filter((system) => canRun(workload, system)).map((system) => ({ workload, variant, system })),
+      systems
+        .filter((system) => canRun(workload, system) && (variant.system ?? system.name) === system.name)
+        .map((system) => ({ workload, variant, system })),
     ),
   );
 }
@@ -59,7 +89,15 @@ function canRun(workload: Workload, system: ComparedSystem): boolean {
   return (workload.fits?.(system) ?? true) && (system.workloads?.includes(workload.name) ?? true);
 }
 
-/** Replaces the earlier results of these jobs in `comparison`, and calls `save` after each run. */
+/** Whether a job has to run in this round: its results lack that run, and no alternative has proved better. */
+export function isDue(comparison: Comparison, { workload, variant, system }: ComparisonJob, round: number): boolean {
+  const cell = cellOf(comparison, workload, variant.name, system.name);
+  if ((cell?.runs.length ?? 0) >= round) return false;
+  if (round === 1 || variant.machines === undefined) return true;
+  return cell === (bestCell(comparison, workload, system.name, variant.machines) ?? cell);
+}
+
+/** Adds to `comparison` the runs of these jobs that it lacks, and calls `save` after each. */
 export async function runAll(
   jobs: readonly ComparisonJob[],
   { runs, origin, ...options }: WorkloadOptions & { readonly runs: number; readonly origin: string },
@@ -67,29 +105,27 @@ export async function runAll(
   progress: Progress,
   save: () => void,
 ): Promise<void> {
-  const isCellOf = (cell: Cell, { workload, variant, system }: ComparisonJob) =>
-    cell.workload === workload.name && cell.variant === variant.name && cell.peer === system.name;
-  comparison.cells = comparison.cells.filter((cell) => !jobs.some((job) => isCellOf(cell, job)));
-  for (const variant of new Set(jobs.map((job) => job.variant))) {
-    const group = jobs.filter((job) => job.variant === variant);
-    const cells = group.map(({ workload, system }): Cell => {
-      return { workload: workload.name, variant: variant.name, peer: system.name, origin, runs: [], failures: [] };
-    });
-    comparison.cells.push(...cells);
-    for (let run = 1; run <= runs; run++) {
-      for (const [index, job] of group.entries()) {
-        const label = `${job.workload.name}, ${variant.name}, ${job.system.name}, run ${run}`;
-        progress.show(label);
-        try {
-          const outcome = await runOnce(job, options);
-          cells[index]!.runs.push(outcome);
-          progress.done(`${label}: ${progressLine(job.workload, outcome)}`);
-        } catch (error) {
-          cells[index]!.failures.push((error as Error).message);
-          progress.done(`${label}: FAILED: ${(error as Error).message}`);
-        }
-        save();
+  for (let round = 1; round <= runs; round++) {
+    for (const job of jobs) {
+      if (!isDue(comparison, job, round)) continue;
+      const { workload, variant, system } = job;
+      let cell = cellOf(comparison, workload, variant.name, system.name);
+      if (cell === undefined) {
+        cell = { workload: workload.name, variant: variant.name, peer: system.name, origin, runs: [], failures: [] };
+        comparison.cells.push(cell);
       }
+      cell.origin = origin;
+      const label = `${workload.name}, ${variant.name}, ${system.name}, run ${round}`;
+      progress.show(label);
+      try {
+        const outcome = await runOnce(job, options);
+        cell.runs.push(outcome);
+        progress.done(`${label}: ${progressLine(workload, outcome)}`);
+      } catch (error) {
+        cell.failures.push((error as Error).message);
+        progress.done(`${label}: FAILED: ${(error as Error).message}`);
+      }
+      save();
     }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:churn`: whether memory levels off while users, patterns, groups, keys and channels come and go for days. Three
+ * `npm run bench -- churn`: whether memory levels off while users, patterns, groups, keys and channels come and go for days. Three
  * processes get an hour's traffic at once, and then all clocks skip an hour. So every lifetime in the nodes keeps its real value.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -96,7 +96,7 @@ async function startNodes(): Promise<{ nodes: Remote<ChurnNode>[]; urls: string[
   return { nodes, urls };
 }
 
-const command = new Command('npm run bench:churn --')
+const command = new Command('npm run bench -- churn')
   .description('draw the memory of three nodes over days of churn, with a faster clock')
   .option('--days <N>', 'each takes one to three minutes', wholeNumber(3), 3)
   .option('--heaps', "save one node's heap after each day, to find what grows");

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:earlier`: the CPU time of a delivery, beside that of an earlier release. Both clusters run at the same time,
+ * `npm run bench -- earlier`: the CPU time of a delivery, beside that of an earlier release. Both clusters run at the same time,
  * because the speed of a shared machine changes from second to second by more than two releases differ.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -17,7 +17,7 @@ interface Options {
   readonly seconds: number;
 }
 
-const SETUP = oneUserPerChannel({ users: 1_000, bytes: 128, seconds: 0 });
+const SETUP = oneUserPerChannel({ users: 1_000, bytes: 128 });
 
 /** Microseconds of CPU time for a delivery: of this build, and of the earlier one. @throws Error if a message was missed */
 async function measure(nodes: number, seconds: number): Promise<number[]> {
@@ -38,7 +38,7 @@ async function measure(nodes: number, seconds: number): Promise<number[]> {
   }
 }
 
-const command = new Command('npm run bench:earlier --')
+const command = new Command('npm run bench -- earlier')
   .description('compare the CPU time of a delivery with that of the release which is built in the folder EARLIER_HALOD')
   .option('--runs <N>', 'runs for each number of nodes', wholeNumber(1), 3)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 20);

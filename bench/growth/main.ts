@@ -1,5 +1,5 @@
 /**
- * `npm run bench:growth`: `halod cluster --min 1 --max 6` under a load that grows tenfold and falls again, with real processes
+ * `npm run bench -- growth`: `halod cluster --min 1 --max 6` under a load that grows tenfold and falls again, with real processes
  * and clients. The checkers of the torture test check what the clients record.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -30,7 +30,7 @@ const SHRINK_TIMEOUT_MS = 300_000;
 const MESSAGES_PER_SECOND_AND_CHANNEL = 5;
 const LAST_DELIVERY_TIMEOUT_MS = 5_000;
 
-const command = benchmark('bench:growth', 'Lets a cluster grow and shrink by itself under load.').option(
+const command = benchmark('bench -- growth', 'Lets a cluster grow and shrink by itself under load.').option(
   '--seconds <N>',
   'how long the high load lasts',
   wholeNumber(30),

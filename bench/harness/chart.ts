@@ -33,10 +33,7 @@ export function drawChart(chart: Chart): string {
   const scale = categories === undefined ? { type: 'value' } : { type: 'category', data: categories };
   const categoryAxis = { ...scale, name: chart.categoryName ?? '' };
   const nameInMiddle = { nameLocation: 'middle', nameGap: 28 };
-  const drawing = echarts.init(null, null, { renderer: 'svg', ssr: true, width: WIDTH, height });
-  drawing.setOption({
-    animation: false,
-    backgroundColor: '#ffffff',
+  return renderSvg(height, {
     color: COLOURS,
     title: { text: title, subtext: subtitle, left: 12, top: 6, textStyle: { fontSize: 15 } },
     legend: { show: series.length > 1, bottom: 4 },
@@ -51,7 +48,12 @@ export function drawChart(chart: Chart): string {
       lineStyle: { type: isDashed ? 'dashed' : 'solid' },
       label: { show: isBars, position: 'right', formatter: ({ value }: { value: number }) => printed(value) },
     })),
-  } as echarts.EChartsCoreOption);
+  });
+}
+
+export function renderSvg(height: number, option: echarts.EChartsCoreOption): string {
+  const drawing = echarts.init(null, null, { renderer: 'svg', ssr: true, width: WIDTH, height });
+  drawing.setOption({ animation: false, backgroundColor: '#ffffff', ...option });
   const svg = drawing.renderToSVGString();
   drawing.dispose();
   // Style names contain the number of charts drawn so far. It is removed, so that the same data always gives the same file.

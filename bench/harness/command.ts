@@ -5,7 +5,7 @@ import { reportFailure } from '../../lib/cli/output.js';
 import { describeMachine } from './machine.js';
 
 export function benchmark(script: string, description: string): Command {
-  return new Command(`npm run ${script} --`)
+  return new Command(script.includes(' -- ') ? `npm run ${script}` : `npm run ${script} --`)
     .description(description)
     .option('--extend', 'keep the results of earlier runs in bench/out that this one does not measure again');
 }
@@ -32,9 +32,9 @@ export function oneOrMore<T extends string>(names: readonly T[]) {
 
 /** The origin of a result: the command as it was called, the date, and the machine. */
 export function originOf(command: Command): string {
-  const args = process.argv.slice(2).filter((arg) => arg !== '--extend');
+  const args = process.argv.slice(2).filter((arg) => !['--extend', '--resume'].includes(arg));
   // without arguments, the `--` at the end of the name is left out
-  const commandLine = `${command.name()} ${args.join(' ')}`.replace(/ -- $/, '');
+  const commandLine = `${command.name()} ${args.join(' ')}`.replace(/( --)? $/, '');
   return `\`${commandLine}\`, ${new Date().toISOString().slice(0, 10)}, ${describeMachine()}`;
 }
 

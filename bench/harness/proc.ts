@@ -25,11 +25,6 @@ export function cpuMsOf(pids: readonly number[]): number {
   }, 0);
 }
 
-/** The system calls that have written something, to a socket or elsewhere. Unlike CPU time, they hardly depend on the machine. */
-export function writesOf(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => sum + Number(/^syscw: (\d+)/m.exec(read(`${pid}/io`))?.[1] ?? 0), 0);
-}
-
 /** Time for which the machine's cores were busy, including the time that the hypervisor gave to other machines (`steal`). */
 export function machineBusyMs(): number {
   const [, user, nice, system, , , irq, softirq, steal] = read('stat').split('\n', 1)[0]!.split(/\s+/).map(Number);

@@ -16,25 +16,23 @@ import { percentile, percentiles } from './stats.js';
 export interface PublisherSetup extends ReadersSetup {
   readonly payloadBytes: number;
   readonly wantsAcks: boolean;
-  /** Connects to every node instead of the first, for `route`, and floods with these sizes instead of `WINDOW` and `BATCH`. */
-  readonly apps?: { readonly window: number; readonly batch: number } | undefined;
 }
 
 /** Maximum in flight: deliveries to readers in a flood, unacknowledged messages in a burst. */
 const WINDOW = 8_192;
 const BATCH = 256;
 const SEND_INTERVAL_MS = 1;
-/** A flood's messages have all arrived after this time. */
-const UNDER_WAY_MS = 1_000;
+const SWEEP_INTERVAL_MS = 20;
+/** A prime, so that steps of this size visit every channel. */
+const CHANNEL_STRIDE = 7_919;
 const PROBLEMS_MAX = 20;
 
 export class LoadPublisher {
   readonly #setup: PublisherSetup;
-  /** By node. */
+  /** By app. */
   readonly #wires: readonly PublisherWire[];
-  readonly #unflushed = new Set<PublisherWire>();
-  /** By channel, the node at which it is published; the first if it has none. */
-  #nodes: readonly number[] = [];
+  readonly #sentPerApp: number[];
+  readonly #deliveredPerApp: number[];
   readonly #channelNames: readonly string[];
   readonly #sentPerChannel: Int32Array;
   readonly #readersPerChannel: number;
@@ -53,35 +51,39 @@ export class LoadPublisher {
   #refused = 0;
   #lastAckAt = 0;
   #longestSilenceMs = 0;
-  #delivered = 0;
   #roundRobinIndex = 0;
   #mode: 'flood' | 'pace' | undefined;
   #afterAck: ((id: number) => void) | undefined;
 
   constructor(setup: PublisherSetup, ready: () => void) {
     this.#setup = setup;
-    this.#sentPerChannel = new Int32Array(setup.channels);
+    const { endpoints } = setup;
+    const apps = setup.apps === undefined ? 1 : endpoints.length;
+    this.#sentPerApp = Array(apps).fill(0);
+    this.#deliveredPerApp = Array(apps).fill(0);
+    this.#sentPerChannel = new Int32Array(setup.channels * apps);
     this.#readersPerChannel = setup.readers / setup.channels;
     this.#payload = paddedPayload(setup.payloadBytes);
-    // the readers keep sending their total number of deliveries, as a double; only the newest matters
+    // the readers keep sending the number of deliveries from each app, as doubles; only the newest report matters
     createServer((socket) => {
       let rest = Buffer.alloc(0);
       socket.on('error', () => {});
       socket.on('data', (data) => {
         rest = Buffer.concat([rest, data]);
-        const whole = rest.length - (rest.length % 8);
-        if (whole > 0) this.#delivered = rest.readDoubleLE(whole - 8);
+        const whole = rest.length - (rest.length % (8 * apps));
+        for (let app = 0; whole > 0 && app < apps; app++)
+          this.#deliveredPerApp[app] = rest.readDoubleLE(whole - 8 * (apps - app));
         rest = rest.subarray(whole);
         this.#fillWindow();
       });
     }).listen(setup.progressPath);
     this.#channelNames = Array.from({ length: setup.channels }, (_, channel) => channelName(setup.kind, channel));
-    const endpoints = setup.apps === undefined ? setup.endpoints.slice(0, 1) : setup.endpoints;
-    let connecting = endpoints.length;
+    let connecting = apps;
     const link = {
       kind: setup.kind,
       channels: this.#channelNames,
       wantsAcks: setup.wantsAcks,
+      shards: setup.shards,
       ready: () => void (--connecting === 0 && ready()),
       acked: (id: number) => this.#onAcked(id),
       flushAcked: () => {
@@ -94,24 +96,19 @@ export class LoadPublisher {
       },
       reportProblem: (why: string) => this.#problem(`publisher: ${why}`),
     };
-    this.#wires = endpoints.map((_, node) => WIRES[setup.wire].publisher(link, setup.endpoints.slice(node)));
+    this.#wires = Array.from({ length: apps }, (_, app) =>
+      WIRES[setup.wire].publisher(link, [...endpoints.slice(app), ...endpoints.slice(0, app)]),
+    );
   }
 
-  /** Stops a flood, and publishes each channel at this node from then on. A channel's messages keep their order. */
-  async route(nodes: readonly number[]): Promise<void> {
-    this.stop();
-    await pause(UNDER_WAY_MS);
-    this.#nodes = nodes;
-  }
-
-  /** Publishes to random channels, as fast as the window allows, until `stop`. */
+  /** Publishes as fast as the window allows, until `stop`. */
   flood(): void {
     this.#mode = 'flood';
     this.#fillWindow();
   }
 
-  /** Publishes `rate` messages per second until `stop`, to random channels or to each in turn. */
-  pace(rate: number, order: 'random' | 'round-robin' = 'random'): void {
+  /** Publishes `rate` messages per second until `stop`, to the first `channels` channels at random or in turn. */
+  pace(rate: number, order: 'random' | 'round-robin' = 'random', channels = this.#setup.channels): void {
     this.#mode = 'pace';
     this.#lateMs = [];
     const startedAt = performance.now();
@@ -121,13 +118,24 @@ export class LoadPublisher {
       const now = performance.now();
       this.#lateMs.push(now - dueAt);
       for (const target = Math.floor(((now - startedAt) * rate) / 1e3); sent < target; sent++) {
-        this.#send(order === 'random' ? this.#randomChannel() : this.#nextChannel());
+        this.#send(order === 'random' ? this.#randomChannel(channels) : this.#nextChannel(channels));
         if (sent % BATCH === BATCH - 1) this.#flush();
       }
       this.#flush();
       setTimeout(tick, SEND_INTERVAL_MS, now + SEND_INTERVAL_MS);
     };
     tick(startedAt);
+  }
+
+  /** Publishes one message to each of the channels `from` to `to` (exclusive), at `rate` messages per second. */
+  async sweep(from: number, to: number, rate: number): Promise<void> {
+    const startedAt = performance.now();
+    for (let channel = from; channel < to; ) {
+      await pause(SWEEP_INTERVAL_MS);
+      const due = Math.min(to, from + ((performance.now() - startedAt) * rate) / 1e3);
+      while (channel < due) this.#send(channel++);
+      this.#flush();
+    }
   }
 
   stop(): void {
@@ -205,38 +213,42 @@ export class LoadPublisher {
     return true;
   }
 
-  #send(channel: number): void {
-    const sequence = this.#sentPerChannel[channel]!++;
-    fillPayload(this.#payload, sequence, channel, nowMicros());
-    if (this.#setup.wantsAcks) this.#unacked.set(this.#sent, { channel, sequence });
-    const wire = this.#wires[this.#nodes[channel] ?? 0]!;
-    this.#unflushed.add(wire);
-    wire.add(this.#sent++, channel, this.#payload);
+  #send(channel: number, app = 0): void {
+    const checkedChannel = app * this.#setup.channels + channel;
+    const sequence = this.#sentPerChannel[checkedChannel]!++;
+    fillPayload(this.#payload, sequence, checkedChannel, nowMicros());
+    if (this.#setup.wantsAcks) this.#unacked.set(this.#sent, { channel: checkedChannel, sequence });
+    this.#sentPerApp[app]!++;
+    this.#wires[app]!.add(this.#sent++, channel, this.#payload);
   }
 
-  #flush(): void {
+  #flush(app = 0): void {
     if (this.#flushed === this.#sent) return;
     this.#flushed = this.#sent;
     if (this.#setup.wantsAcks) this.#flushEnds.push(this.#sent);
-    for (const wire of this.#unflushed) wire.flush();
-    this.#unflushed.clear();
+    this.#wires[app]!.flush();
   }
 
-  #randomChannel(): number {
-    return Math.floor(Math.random() * this.#setup.channels);
+  #randomChannel(channels = this.#setup.channels): number {
+    return Math.floor(Math.random() * channels);
   }
 
-  #nextChannel(): number {
-    return this.#roundRobinIndex++ % this.#setup.channels;
+  #nextChannel(channels = this.#setup.channels): number {
+    return this.#roundRobinIndex++ % channels;
   }
 
   #fillWindow(): void {
-    const { window, batch: batchMax } = this.#setup.apps ?? { window: WINDOW, batch: BATCH };
+    if (this.#mode !== 'flood') return;
+    const { apps, channels } = this.#setup;
+    const { window, batch: batchMax } = apps ?? { window: WINDOW, batch: BATCH };
     // at most half the window, so that the next batch can go out before this one is fully delivered
     const batch = Math.max(1, Math.min(batchMax, Math.floor(window / this.#readersPerChannel / 2)));
-    while (this.#mode === 'flood' && (this.#sent + batch) * this.#readersPerChannel - this.#delivered <= window) {
-      for (let index = 0; index < batch; index++) this.#send(this.#randomChannel());
-      this.#flush();
+    for (const [app, delivered] of this.#deliveredPerApp.entries()) {
+      while ((this.#sentPerApp[app]! + batch) * this.#readersPerChannel - delivered <= window) {
+        for (let index = 0; index < batch; index++)
+          this.#send(apps ? (this.#sent * CHANNEL_STRIDE) % channels : this.#randomChannel(), app);
+        this.#flush(app);
+      }
     }
   }
 

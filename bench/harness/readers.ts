@@ -3,18 +3,20 @@
  * every payload and records times. With every system, a reader that loses its connection waits up to half a second, then
  * connects to another node.
  */
+
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { WIRES, type WireName } from '../peers/wires/registry.js';
 import { type ChannelKind, channelName, type Endpoint, type ReaderLink, type ReaderWire } from '../peers/wires/wire.js';
 import { Checker } from './checker.js';
 import { nowMicros } from './clock.js';
+import { tokenOf } from './credentials.js';
 import { channelAt, findPayload, microsAt, PAYLOAD_BYTES_MIN, sequenceAt } from './payload.js';
 import { exposeToParent } from './remote.js';
 import { percentiles } from './stats.js';
 import { LeanWebSocket } from './websocket.js';
 
-export interface ReadersSetup {
+export interface ReadersSetup extends Pick<ReaderLink, 'isBehindBalancer' | 'shards'> {
   readonly wire: WireName;
   readonly endpoints: readonly Endpoint[];
   readonly kind: ChannelKind;
@@ -23,9 +25,16 @@ export interface ReadersSetup {
   readonly channels: number;
   /** Path of the socket that tells the publisher how much has arrived. */
   readonly progressPath: string;
+  /**
+   * There is an app at every node instead of only the first, and each floods with these sizes. Order is only defined among the
+   * messages of one app, so channel c of app a is numbered and checked as channel a × channels + c.
+   */
+  readonly apps?: { readonly window: number; readonly batch: number };
 }
 
 const RECONNECT_DELAY_MAX_MS = 500;
+/** With more handshakes at once, this one process would answer so late that servers give up on its connections. */
+const RECONNECTING_MAX = 1_000;
 const REDIRECTS_MAX = 10;
 /** Slows down a loop of redirects. */
 const REDIRECT_LOOP_PAUSE_MS = 100;
@@ -51,6 +60,11 @@ export class Readers {
   readonly #readers: Reader[];
   readonly #problems: string[] = [];
   readonly #progress: Socket;
+  readonly #deliveredPerApp: Float64Array;
+  readonly #reconnecting = new Set<Reader>();
+  readonly #dueToReconnect: Reader[] = [];
+  /** The nodes that new connections go to. */
+  #endpoints: readonly Endpoint[];
   #latenciesMs: number[] = [];
   #sampling: 'each-reader' | 'last-reader' | undefined;
   /** By message, the number of readers that have it; only messages that some readers still lack. */
@@ -64,12 +78,23 @@ export class Readers {
 
   constructor(setup: ReadersSetup) {
     this.#setup = setup;
-    this.#checker = new Checker(Int32Array.from({ length: setup.readers }, (_, reader) => reader % setup.channels));
+    const { readers, channels, endpoints } = setup;
+    const apps = setup.apps === undefined ? 1 : endpoints.length;
+    const channelOf = (index: number) => Math.floor(index / readers) * channels + ((index % readers) % channels);
+    this.#checker = new Checker(Int32Array.from({ length: readers * apps }, (_, index) => channelOf(index)));
+    this.#deliveredPerApp = new Float64Array(apps);
+    this.#endpoints = endpoints;
     this.#progress = connect(setup.progressPath).on('error', () => {});
     this.#readers = Array.from({ length: setup.readers }, (_, index) => this.#create(index));
     setInterval(() => {
       for (const reader of this.#readers) if (reader.socket?.isOpen) reader.wire.everySecond?.();
     }, 1_000);
+  }
+
+  /** Spreads all further connections over these nodes only, as a load balancer would. */
+  useNodes(nodes: readonly number[]): void {
+    this.#endpoints = nodes.map((node) => this.#setup.endpoints[node]!);
+    for (const reader of this.#readers) reader.endpoint = this.#endpoints[reader.index % nodes.length]!;
   }
 
   /** Connects readers `from` to `to` (exclusive), `atOnce` at a time. Resolves when all are attached. */
@@ -154,15 +179,18 @@ export class Readers {
   }
 
   #create(index: number): Reader {
-    const { wire, endpoints, kind, channels } = this.#setup;
+    const { wire, endpoints, kind, channels, isBehindBalancer, shards } = this.#setup;
     const link: ReaderLink = {
       reader: index,
       kind,
       channel: channelName(kind, index % channels),
+      token: endpoints[0]!.isSecure ? tokenOf(channelName('own', index)) : undefined,
+      isBehindBalancer,
+      shards,
       send: (text) => reader.socket?.send(text),
       ready: () => this.#attached(reader),
       deliver: (data, start, end) => this.#deliver(index, data, start, end),
-      redirect: (host, port) => this.#redirect(reader, { host, port }),
+      redirect: (host, port) => this.#redirect(reader, { ...reader.endpoint, host, port }),
       reportProblem: (why) => this.#problem(`reader ${index}: ${why}`),
     };
     const reader: Reader = {
@@ -186,7 +214,7 @@ export class Readers {
   #dial(reader: Reader): void {
     const { wire, endpoint } = reader;
     const socket = new LeanWebSocket(
-      { host: endpoint.host, port: endpoint.port, ...wire.upgrade() },
+      { ...endpoint, ...wire.upgrade() },
       {
         onOpen: () => wire.opened(),
         onMessage: (data, start, end) => wire.message(data, start, end),
@@ -201,6 +229,7 @@ export class Readers {
     if (!reader.isAttached) this.#lastAttachedMicros = nowMicros();
     reader.isAttached = true;
     reader.onAttached();
+    if (this.#reconnecting.delete(reader)) this.#reconnectDue();
   }
 
   #redirect(reader: Reader, endpoint: Endpoint): void {
@@ -213,14 +242,26 @@ export class Readers {
 
   #closed(reader: Reader, why: string): void {
     this.#detach(reader);
+    if (this.#reconnecting.delete(reader)) this.#reconnectDue();
     if (!reader.shouldConnect) return;
     // no server is killed before `startRecoveryTimer`, so until then no connection should close
     if (this.#recoveryStartMicros === 0) this.#problem(`reader ${reader.index}: connection closed: ${why}`);
-    const { endpoints } = this.#setup;
+    const endpoints = this.#endpoints;
     const failed = endpoints.findIndex(({ port }) => port === reader.endpoint.port);
     reader.endpoint = endpoints[(failed + 1) % endpoints.length]!;
-    const redial = () => reader.shouldConnect && reader.socket === undefined && this.#dial(reader);
-    setTimeout(redial, Math.random() * RECONNECT_DELAY_MAX_MS);
+    setTimeout(() => {
+      this.#dueToReconnect.push(reader);
+      this.#reconnectDue();
+    }, Math.random() * RECONNECT_DELAY_MAX_MS);
+  }
+
+  #reconnectDue(): void {
+    while (this.#dueToReconnect.length > 0 && this.#reconnecting.size < RECONNECTING_MAX) {
+      const reader = this.#dueToReconnect.shift()!;
+      if (!reader.shouldConnect || reader.socket !== undefined) continue;
+      this.#reconnecting.add(reader);
+      this.#dial(reader);
+    }
   }
 
   #detach(reader: Reader): LeanWebSocket | undefined {
@@ -235,7 +276,10 @@ export class Readers {
     const now = nowMicros();
     for (let at = findPayload(data, start, end); at >= 0; ) {
       const sequence = sequenceAt(data, at);
-      if (this.#checker.recordDelivery(reader, channelAt(data, at), sequence)) {
+      const channel = channelAt(data, at);
+      const app = Math.floor(channel / this.#setup.channels);
+      if (this.#checker.recordDelivery(app * this.#setup.readers + reader, channel, sequence)) {
+        this.#deliveredPerApp[app]!++;
         const sentMicros = microsAt(data, at);
         if (this.#sampling !== undefined) this.#recordLatency(reader, sequence, (now - sentMicros) / 1e3);
         if (this.#servedMicros[reader] === 0 && sentMicros > this.#recoveryStartMicros)
@@ -263,8 +307,8 @@ export class Readers {
 
   #reportProgress(): void {
     this.#isReportScheduled = false;
-    const bytes = Buffer.allocUnsafe(8);
-    bytes.writeDoubleLE(this.#checker.delivered);
+    const bytes = Buffer.allocUnsafe(this.#deliveredPerApp.byteLength);
+    for (const [app, count] of this.#deliveredPerApp.entries()) bytes.writeDoubleLE(count, 8 * app);
     this.#progress.write(bytes);
   }
 

@@ -10,8 +10,8 @@ import { printed } from './stats.js';
 export interface Report {
   /** Markdown, which shows a chart with `ResultFiles.chartLink`. */
   readonly page: string;
-  /** By name. */
-  readonly charts?: Readonly<Record<string, Chart>>;
+  /** By name. A string is a finished SVG. */
+  readonly charts?: Readonly<Record<string, Chart | string>>;
 }
 
 export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
@@ -45,7 +45,8 @@ export class ResultFiles {
     mkdirSync(this.directory, { recursive: true });
     this.#write('.json', formatData(data));
     this.#write('.md', `${page.trim()}\n`);
-    for (const [chart, content] of Object.entries(charts)) this.#write(`-${chart}.svg`, drawChart(content));
+    for (const [chart, content] of Object.entries(charts))
+      this.#write(`-${chart}.svg`, typeof content === 'string' ? content : drawChart(content));
   }
 
   chartLink(chart: string): string {

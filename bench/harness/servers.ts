@@ -15,9 +15,14 @@ const READY_TIMEOUT_MS = 20_000;
 const RETRY_DELAY_MS = 30;
 const LOG_LINES_KEPT = 10;
 
+/** A cluster picks all its ports before any server listens, so a port that is still free may already be taken. */
+const givenPorts = new Set<number>();
+
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN));
+    if (givenPorts.has(port)) continue;
+    givenPorts.add(port);
     const server = createServer().listen(port, '127.0.0.1');
     const isFree = await once(server, 'listening').then(
       () => true,

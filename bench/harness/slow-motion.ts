@@ -3,11 +3,13 @@
  * of their speed (libfaketime), and a quarter of a core stands for a whole one (own-cores.ts). This is time dilation, as in
  * "DieCast: Testing Distributed Systems with an Accurate Scale Model" (Gupta, Vishwanath and Vahdat, 2008).
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { accessSync, constants, mkdtempSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
+import { accessSync, constants, mkdtempSync, readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { ownGroup } from './cpu-quota.js';
 import { outputOf } from './machine.js';
 
 export const SLOWDOWN = 4;
@@ -48,11 +50,6 @@ export async function runInSlowMotion(args: readonly string[]): Promise<boolean>
     await remove(group);
     process.off('SIGINT', ignore);
   }
-}
-
-function ownGroup(): string {
-  const path = /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
-  return join(CPU_CONTROLLER, path ?? '');
 }
 
 async function remove(group: string): Promise<void> {

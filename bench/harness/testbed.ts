@@ -1,30 +1,32 @@
 /**
- * The environment of one run: a new cluster, the two processes of the load generator (one publishes, one reads), and a temporary
+ * The environment of one run: a new cluster, the processes of the load generator (one publishes, one reads), and a temporary
  * directory. `mark` and `since` measure deliveries and the CPU time of servers, generator and other processes.
  */
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { killChildren, type RunningProcess } from '../../lib/cli/start/processes.js';
-import type { ComparedSystem, StartedCluster } from '../peers/system.js';
+import type { ClusterLayout, ComparedSystem, StartedCluster } from '../peers/system.js';
 import type { ChannelKind } from '../peers/wires/wire.js';
 import { type Faults, missingOf } from './checker.js';
-import { cpuMsOf, machineBusyMs, pssBytesOf, writesOf } from './proc.js';
+import { cpuMsOf, machineBusyMs, pssBytesOf } from './proc.js';
 import type { LoadPublisher, PublisherSetup } from './publisher.js';
 import type { Readers } from './readers.js';
 import { type Remote, type RemoteProcess, startRemote } from './remote.js';
 import { killTree, pidsOf, removeDirectory, temporaryDirectory } from './servers.js';
 import { sum } from './stats.js';
 
-export interface TestbedSetup {
+export interface TestbedSetup extends ClusterLayout, Pick<PublisherSetup, 'apps' | 'isBehindBalancer'> {
   readonly kind: ChannelKind;
   readonly readers: number;
   /** By default one for each reader. */
   readonly channels?: number;
   readonly payloadBytes: number;
   readonly wantsAcks?: boolean;
-  readonly apps?: PublisherSetup['apps'];
-  /** Extra command-line options for halod's nodes. */
-  readonly options?: readonly string[];
+  /** This many of the first readers run in a process of their own, where the work of the others does not delay them. */
+  readonly bystanders?: number;
+  /** Environment variables for the servers. */
+  readonly environment?: Readonly<Record<string, string>>;
   /** Options of Node.js itself, for servers that run on it. */
   readonly nodeJsOptions?: string;
 }
@@ -42,22 +44,55 @@ export interface RunOutcome {
 interface Mark {
   readonly delivered: number;
   readonly atMicros: number;
-  /** By node. */
+  /** By process. */
   readonly nodesMs: readonly number[];
-  readonly brokerMs: number;
-  readonly writes: number;
-  readonly generatorMs: number;
+  readonly brokersMs: readonly number[];
+  readonly generatorsMs: readonly number[];
   readonly machineMs: number;
 }
 
+type Generator = readonly [
+  publisher: RemoteProcess<LoadPublisher>,
+  readers: RemoteProcess<Readers>,
+  ...bystanders: RemoteProcess<Readers>[],
+];
+
+const CONNECT_TIMEOUT = { baseMs: 30_000, perReaderMs: 10 } as const;
 const CONNECT_AT_ONCE = 50;
 const LAST_DELIVERY_TIMEOUT_MS = 3_000;
+
+/** Every process that `start` runs inherits these variables. */
+async function withEnvironment<T>(variables: Readonly<Record<string, string>>, start: () => Promise<T>): Promise<T> {
+  const before = { ...process.env };
+  Object.assign(process.env, variables);
+  try {
+    return await start();
+  } finally {
+    for (const name of Object.keys(variables)) delete process.env[name];
+    Object.assign(process.env, before);
+  }
+}
+
+async function startGenerator(setup: PublisherSetup & TestbedSetup): Promise<Generator> {
+  const starting = startRemote<LoadPublisher>(new URL('./publisher.js', import.meta.url), setup);
+  const publisher = await connectedWithin(CONNECT_TIMEOUT.baseMs, 'the publisher', starting);
+  const start = (readers: number) =>
+    startRemote<Readers>(new URL('./readers.js', import.meta.url), { ...setup, readers });
+  return [publisher, await start(setup.readers), ...(setup.bystanders ? [await start(setup.bystanders)] : [])];
+}
+
+function connectedWithin<T>(timeoutMs: number, who: string, connecting: Promise<T>): Promise<T> {
+  const timeout = pause(timeoutMs, undefined, { ref: false }).then(() => {
+    throw new Error(`${who} did not connect within ${timeoutMs / 1e3} s`);
+  });
+  return Promise.race([connecting, timeout]);
+}
 
 export class Testbed {
   readonly system: ComparedSystem;
   readonly cluster: StartedCluster;
   readonly #directory: string;
-  readonly #processes: readonly [RemoteProcess<LoadPublisher>, RemoteProcess<Readers>];
+  readonly #processes: Generator;
   readonly #setup: TestbedSetup;
   readonly #killed = new Set<RunningProcess>();
 
@@ -66,7 +101,7 @@ export class Testbed {
     setup: TestbedSetup,
     directory: string,
     cluster: StartedCluster,
-    processes: readonly [RemoteProcess<LoadPublisher>, RemoteProcess<Readers>],
+    processes: Generator,
   ) {
     this.system = system;
     this.#setup = setup;
@@ -77,29 +112,24 @@ export class Testbed {
 
   static async open(system: ComparedSystem, nodes: number, setup: TestbedSetup): Promise<Testbed> {
     const directory = temporaryDirectory();
-    const givenOptions = process.env['BENCH_NODE_OPTIONS'] ?? '';
-    // every server that `system.start` runs gets these
-    process.env['BENCH_NODE_OPTIONS'] = `${givenOptions} ${setup.nodeJsOptions ?? ''}`.trim();
-    const starting = system.start(system.isClustered ? nodes : 1, directory, setup.options);
-    const cluster = await starting
-      .catch((error: unknown) => {
-        killChildren();
-        throw error;
-      })
-      .finally(() => {
-        process.env['BENCH_NODE_OPTIONS'] = givenOptions;
+    const nodeJsOptions = `${process.env['BENCH_NODE_OPTIONS'] ?? ''} ${setup.nodeJsOptions ?? ''}`.trim();
+    try {
+      const cluster = await withEnvironment({ ...setup.environment, BENCH_NODE_OPTIONS: nodeJsOptions }, () =>
+        system.start(system.isClustered ? nodes : 1, directory, setup),
+      );
+      const generator = await startGenerator({
+        wire: system.wire,
+        endpoints: cluster.endpoints,
+        channels: setup.readers,
+        wantsAcks: false,
+        progressPath: join(directory, 'progress.sock'),
+        ...setup,
       });
-    const generatorSetup: PublisherSetup = {
-      wire: system.wire,
-      endpoints: cluster.endpoints,
-      channels: setup.readers,
-      wantsAcks: false,
-      progressPath: join(directory, 'progress.sock'),
-      ...setup,
-    };
-    const publisher = await startRemote<LoadPublisher>(new URL('./publisher.js', import.meta.url), generatorSetup);
-    const readers = await startRemote<Readers>(new URL('./readers.js', import.meta.url), generatorSetup);
-    return new Testbed(system, setup, directory, cluster, [publisher, readers]);
+      return new Testbed(system, setup, directory, cluster, generator);
+    } catch (error) {
+      killChildren();
+      throw error;
+    }
   }
 
   get publisher(): Remote<LoadPublisher> {
@@ -110,25 +140,34 @@ export class Testbed {
     return this.#processes[1].object;
   }
 
+  get bystanders(): Remote<Readers> {
+    return this.#processes[2]!.object;
+  }
+
+  get serverPids(): number[] {
+    return this.#servers.flatMap(pidsOf);
+  }
+
   /** Memory of all servers. */
   get serverBytes(): number {
-    return pssBytesOf(this.#servers.flatMap(pidsOf));
+    return pssBytesOf(this.serverPids);
   }
 
   /** Connects all readers, and gives the servers a second to settle. */
   async connectAll(): Promise<void> {
-    await this.readers.connect(0, this.#setup.readers, CONNECT_AT_ONCE);
+    const { readers } = this.#setup;
+    const timeoutMs = CONNECT_TIMEOUT.baseMs + CONNECT_TIMEOUT.perReaderMs * readers;
+    await connectedWithin(timeoutMs, 'the readers', this.readers.connect(0, readers, CONNECT_AT_ONCE));
     await pause(1_000);
   }
 
   async mark(): Promise<Mark> {
-    const { nodes, broker } = this.cluster;
+    const { nodes, brokers = [] } = this.cluster;
     return {
       ...(await this.readers.mark()),
-      nodesMs: nodes.map((node) => cpuMsOf(pidsOf(node))),
-      brokerMs: broker === undefined ? 0 : cpuMsOf(pidsOf(broker)),
-      writes: writesOf(this.#servers.flatMap(pidsOf)),
-      generatorMs: cpuMsOf([process.pid, ...this.#processes.map(({ pid }) => pid)]),
+      nodesMs: nodes.map((node) => (this.#killed.has(node) ? 0 : cpuMsOf(pidsOf(node)))),
+      brokersMs: brokers.map((broker) => cpuMsOf(pidsOf(broker))),
+      generatorsMs: [process, ...this.#processes].map(({ pid }) => cpuMsOf([pid])),
       machineMs: machineBusyMs(),
     };
   }
@@ -138,22 +177,26 @@ export class Testbed {
     const to = await this.mark();
     const seconds = (to.atMicros - from.atMicros) / 1e6;
     const delivered = to.delivered - from.delivered;
-    const microsPerDelivery = (ms: number) => (ms * 1e3) / delivered;
-    const nodeCores = to.nodesMs.map((ms, index) => (ms - from.nodesMs[index]!) / 1e3 / seconds);
-    const brokerMs = to.brokerMs - from.brokerMs;
-    const serverMs = sum(nodeCores) * 1e3 * seconds + brokerMs;
-    const generatorMs = to.generatorMs - from.generatorMs;
+    const microsPerDelivery = (cores: number) => (cores * seconds * 1e6) / delivered;
+    const coresOf = (key: 'nodesMs' | 'brokersMs' | 'generatorsMs') =>
+      to[key].map((ms, index) => (ms - from[key][index]!) / 1e3 / seconds);
+    const [nodes, brokers, generators] = [coresOf('nodesMs'), coresOf('brokersMs'), coresOf('generatorsMs')];
+    const serverCores = sum(nodes) + sum(brokers);
+    const hostCores = (to.machineMs - from.machineMs) / 1e3 / seconds;
     return {
       seconds,
       perSecond: delivered / seconds,
-      serverMs,
-      serverMicros: microsPerDelivery(serverMs),
-      serverWrites: (to.writes - from.writes) / delivered,
-      brokerMicros: microsPerDelivery(brokerMs),
-      generatorMicros: microsPerDelivery(generatorMs),
-      nodeCoresMax: Math.max(...nodeCores),
-      nodeCoresMean: sum(nodeCores) / nodeCores.length,
-      otherCores: Math.max(0, to.machineMs - from.machineMs - serverMs - generatorMs) / seconds / 1e3,
+      serverMs: serverCores * seconds * 1e3,
+      serverMicros: microsPerDelivery(serverCores),
+      brokerMicros: microsPerDelivery(sum(brokers)),
+      generatorMicros: microsPerDelivery(sum(generators)),
+      serverCores,
+      serverCoresMax: Math.max(...nodes, ...brokers),
+      nodeCoresMean: sum(nodes) / nodes.length,
+      generatorCores: sum(generators),
+      generatorCoresMax: Math.max(...generators),
+      otherCores: Math.max(0, hostCores - serverCores - sum(generators)),
+      idleHostCores: Math.max(0, cpus().length - hostCores),
     };
   }
 
@@ -174,11 +217,9 @@ export class Testbed {
 
   /** Stops publishing, waits for messages in flight, and compares the sent messages with the delivered ones. */
   async outcome(silenceMaxMs = LAST_DELIVERY_TIMEOUT_MS): Promise<RunOutcome> {
-    const { readers, channels = readers } = this.#setup;
     await this.publisher.stop();
     const { sentPerChannel, sent, acked, unacked, problems, lateP99Ms } = await this.publisher.state(silenceMaxMs);
-    if (readers > 0) await this.readers.awaitDelivered((sent * readers) / channels, silenceMaxMs);
-    const received = await this.readers.results();
+    const received = await this.#received(sentPerChannel, silenceMaxMs);
     const missing = missingOf(received.progress, sentPerChannel);
     const withoutAck = new Set(unacked.map(({ channel, sequence }) => `${channel} ${sequence}`));
     const ackedLost = missing.filter(({ channel, sequence }) => !withoutAck.has(`${channel} ${sequence}`)).length;
@@ -197,8 +238,26 @@ export class Testbed {
     removeDirectory(this.#directory);
   }
 
+  /** Waits for the messages in flight, and returns the results of all readers, bystanders included. */
+  async #received(sentPerChannel: Int32Array, silenceMaxMs: number) {
+    const { readers, channels = readers, bystanders = 0 } = this.#setup;
+    const resultsOf = async (group: Remote<Readers>, sent: Int32Array) => {
+      if (readers > 0) await group.awaitDelivered((sum([...sent]) * readers) / channels, silenceMaxMs);
+      return group.results();
+    };
+    const results = await resultsOf(this.readers, sentPerChannel.subarray(bystanders));
+    if (bystanders === 0) return results;
+    const { faults, progress, problems } = await resultsOf(this.bystanders, sentPerChannel.subarray(0, bystanders));
+    for (const name of Object.keys(faults) as (keyof Faults)[]) faults[name] += results.faults[name];
+    return {
+      faults,
+      progress: [...progress, ...results.progress.slice(bystanders)],
+      problems: [...problems, ...results.problems],
+    };
+  }
+
   get #servers(): readonly RunningProcess[] {
-    const { nodes, broker } = this.cluster;
-    return broker === undefined ? nodes : [...nodes, broker];
+    const { nodes, brokers = [] } = this.cluster;
+    return [...nodes, ...brokers];
   }
 }

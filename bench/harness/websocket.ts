@@ -2,7 +2,9 @@
  * A minimal WebSocket client: one read buffer for all connections of the process, frames parsed in place, and a mask of
  * zeros, which is valid and costs nothing. An ordinary client would use several times the CPU time of the measured server.
  */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import type { Endpoint } from '../peers/wires/wire.js';
+import { dial } from './dial.js';
 
 export interface WebSocketHandlers {
   onOpen(): void;
@@ -12,11 +14,10 @@ export interface WebSocketHandlers {
   onClose(code: number, why: string): void;
 }
 
-export interface WebSocketTarget {
-  readonly host: string;
-  readonly port: number;
+export interface WebSocketTarget extends Endpoint {
   readonly path: string;
   readonly protocol?: string;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 const READ_BUFFER = Buffer.allocUnsafeSlow(512 * 1024);
@@ -58,16 +59,11 @@ export class LeanWebSocket {
 
   constructor(target: WebSocketTarget, handlers: WebSocketHandlers) {
     this.#handlers = handlers;
-    this.#socket = connect({
-      host: target.host,
-      port: target.port,
-      noDelay: true,
-      onread: {
-        buffer: READ_BUFFER,
-        callback: (bytes: number) => {
-          this.#read(READ_BUFFER, bytes);
-          return true;
-        },
+    this.#socket = dial(target, {
+      buffer: READ_BUFFER,
+      callback: (bytes: number) => {
+        this.#read(READ_BUFFER, bytes);
+        return true;
       },
     });
     this.#socket.on('error', (error) => {
@@ -76,9 +72,10 @@ export class LeanWebSocket {
     this.#socket.on('end', () => this.#socket.destroy());
     this.#socket.on('close', () => this.#closed());
     const protocol = target.protocol === undefined ? '' : `Sec-WebSocket-Protocol: ${target.protocol}\r\n`;
+    const headers = Object.entries(target.headers ?? {}).map(([name, value]) => `${name}: ${value}\r\n`);
     this.#socket.write(
-      `GET ${target.path} HTTP/1.1\r\nHost: ${target.host}:${target.port}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n` +
-        `Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n${protocol}\r\n`,
+      `GET ${target.basePath ?? ''}${target.path} HTTP/1.1\r\nHost: ${target.host}:${target.port}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n` +
+        `Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n${protocol}${headers.join('')}\r\n`,
     );
   }
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:hold-up`: how long a join, a drain and a rolling restart hold up a pattern and a worker, beside a client that reads the
+ * `npm run bench -- hold-up`: how long a join, a drain and a rolling restart hold up a pattern and a worker, beside a client that reads the
  * same channels by name. A delay lasts from the call of `publish` to the delivery. A reader's hold-up is its longest delay during the
  * change, less its longest in a quiet second, because a pattern's messages come in batches anyway.
  */
@@ -62,7 +62,7 @@ async function startTraffic(urls: string[]): Promise<() => Promise<number[]>> {
   };
 }
 
-const command = new Command('npm run bench:hold-up --')
+const command = new Command('npm run bench -- hold-up')
   .description("compare how long changes of the cluster hold up a pattern, a worker and a channel's reader")
   .option('--rounds <N>', 'repetitions of each change, of which the median counts', wholeNumber(1), 7);
 

@@ -1,10 +1,11 @@
 /**
- * `npm run bench:hostile`: one hostile client with a thousand connections attacks a node in several ways, one after
+ * `npm run bench -- hostile`: one hostile client with a thousand connections attacks a node in several ways, one after
  * another. A table shows the effect on other clients and on the node's memory. Fails if the node crashed or a reader lost its
  * connection.
  */
 import { fork } from 'node:child_process';
 import { benchmark, oneOrMore, originOf, run, wholeNumber } from '../harness/command.js';
+import { API_KEY, TOKEN_SECRET, tokenOf } from '../harness/credentials.js';
 import { cpuMsOf, pssBytesOf } from '../harness/proc.js';
 import { ResultFiles, table } from '../harness/report.js';
 import { loopbackPlace } from '../torture/harness/network.js';
@@ -12,7 +13,6 @@ import { TortureNode } from '../torture/harness/node-process.js';
 import type { Attack } from './attacker-process.js';
 import { type Latency, OtherClients } from './other-clients.js';
 import type { Pattern } from './patterns.js';
-import { API_KEY, TOKEN_SECRET, tokenOf } from './tokens.js';
 
 const PATTERNS: Readonly<Record<Pattern, string>> = {
   floods: 'pings, publishes of 60 kB, and history requests, as fast as the node accepts them',
@@ -51,7 +51,7 @@ interface Outcome {
   readonly lost: number;
 }
 
-const command = benchmark('bench:hostile', 'Measures how one hostile client affects the other clients of a node.')
+const command = benchmark('bench -- hostile', 'Measures how one hostile client affects the other clients of a node.')
   .option('--seconds <n>', 'length of each attack', wholeNumber(2), 60)
   .option('--connections <n>', 'connections of the hostile client', wholeNumber(1, 50_000), 1_000)
   .option('--pattern <names>', `some of ${NAMES.join(', ')}`, oneOrMore(NAMES), NAMES);
@@ -59,7 +59,7 @@ const command = benchmark('bench:hostile', 'Measures how one hostile client affe
 await run<Options>(command, async (options) => {
   const { seconds, connections, pattern } = options;
   const files = new ResultFiles('hostile', options);
-  const tokens = await Promise.all(Array.from({ length: connections }, (_, i) => tokenOf(`hostile${i}`)));
+  const tokens = Array.from({ length: connections }, (_, i) => tokenOf(`hostile${i}`));
   const outcomes: Outcome[] = [];
   for (const name of pattern) {
     console.log(`${name}: ${PATTERNS[name]}`);

@@ -1,8 +1,8 @@
 /** The honest clients beside the hostile one: users who read their own channels, an app that publishes to them, newcomers. */
 import { WebSocket } from 'ws';
+import { API_KEY, tokenOf } from '../harness/credentials.js';
 import { percentiles } from '../harness/stats.js';
 import { BUSY_CHANNEL } from './patterns.js';
-import { API_KEY, tokenOf } from './tokens.js';
 
 const READERS = 100;
 const MESSAGES_PER_SECOND = 200;
@@ -36,7 +36,7 @@ export class OtherClients {
   }
 
   async start(): Promise<void> {
-    for (let i = 0; i < READERS; i++) this.#tokens.push(await tokenOf(`reader${i}`));
+    for (let i = 0; i < READERS; i++) this.#tokens.push(tokenOf(`reader${i}`));
     await Promise.all(this.#tokens.map((token, i) => this.#read(token, i)));
     const app = await this.#open({ authorization: `Bearer ${API_KEY}` });
     let sent = 0;

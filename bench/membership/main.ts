@@ -1,5 +1,5 @@
 /**
- * `npm run bench:membership`: simulates how fast nodes agree on the members, and how often they declare healthy ones failed.
+ * `npm run bench -- membership`: simulates how fast nodes agree on the members, and how often they declare healthy ones failed.
  * A full run takes hours, but can be stopped at any time. With --extend it replaces only the samples of the experiments that it runs.
  */
 import { benchmark, oneOrMore, originOf, run, wholeNumber } from '../harness/command.js';
@@ -21,7 +21,7 @@ interface Options {
 
 const SAVE_INTERVAL_MS = 20_000;
 
-const command = benchmark('bench:membership', 'Measures membership in the simulator.')
+const command = benchmark('bench -- membership', 'Measures membership in the simulator.')
   .option('--only <NAMES>', `some of ${EXPERIMENTS.join(', ')}`, oneOrMore(EXPERIMENTS), [...EXPERIMENTS])
   .option('--seeds <N>', 'maximum number of samples of each row', wholeNumber(1), 200)
   .option('--size-max <N>', 'nodes of the largest cluster', wholeNumber(3), 2_000);

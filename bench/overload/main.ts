@@ -1,4 +1,4 @@
-/** `npm run bench:overload`: finds the best rate of three nodes, offers them ten times as much, and checks how they take it. */
+/** `npm run bench -- overload`: finds the best rate of three nodes, offers them ten times as much, and checks how they take it. */
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command } from 'commander';
@@ -83,7 +83,7 @@ async function measure({ live }: TortureCluster, shape: RequestShape, connection
 }
 
 const sizeNames = Object.keys(SHAPES);
-const command = new Command('npm run bench:overload --')
+const command = new Command('npm run bench -- overload')
   .description('offer three nodes ten times the messages that they can store')
   .option('--sizes <NAMES>', 'sizes of messages, separated by commas', oneOrMore(sizeNames), sizeNames)
   .option('--connections <N>', 'the most connections of the publishing app', wholeNumber(1), 2_000);

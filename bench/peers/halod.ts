@@ -1,37 +1,23 @@
-/** halod as its users start it, one process per node. `TortureCluster` itself causes no faults. */
+/** halod as its users start it, one process per node. */
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
-import { TortureCluster } from '../torture/harness/cluster.js';
-import { LoopbackNetwork } from '../torture/harness/network.js';
 import { HISTORY_MESSAGES } from './centrifugo.js';
+import { type HalodSetup, startEmbedded, startStandalone } from './halod-cluster.js';
 import type { ComparedSystem } from './system.js';
 import type { WireName } from './wires/registry.js';
 
 const COMMON =
   'one Node.js process per node, readers over WebSocket (JSON) at the node that owns their channel, publisher over one WebSocket to node 0 (up to 256 messages per frame), each message acknowledged';
 
-interface Variant {
+interface Variant extends HalodSetup {
   readonly name: string;
   readonly title: string;
   readonly guarantee: string;
   readonly configuration: string;
-  readonly options?: readonly string[];
-  readonly onDisk?: boolean;
   readonly wire?: WireName;
-  /** The folder of another build of halod. @throws if there is none */
-  readonly release?: () => string;
 }
 
-function systemOf({
-  name,
-  title,
-  guarantee,
-  configuration,
-  options = [],
-  onDisk,
-  wire = 'halod',
-  release,
-}: Variant): ComparedSystem {
+function systemOf({ name, title, guarantee, configuration, wire = 'halod', ...setup }: Variant): ComparedSystem {
   return {
     name,
     title,
@@ -40,18 +26,11 @@ function systemOf({
     wire,
     isClustered: true,
     versions: () => ({
-      halod: (createRequire(import.meta.url)(join(release?.() ?? 'halod', 'package.json')) as { version: string })
+      halod: (createRequire(import.meta.url)(join(setup.release?.() ?? 'halod', 'package.json')) as { version: string })
         .version,
     }),
-    async start(nodes, _directory, extraOptions = []) {
-      const network = new LoopbackNetwork();
-      const cluster = new TortureCluster({ network, options: [...options, ...extraOptions], onDisk, isVerbose: false });
-      await cluster.startAll(nodes, release?.());
-      return {
-        endpoints: cluster.live.map(({ process }) => ({ host: '127.0.0.1', port: process.port })),
-        nodes: cluster.live.map(({ process }) => process),
-      };
-    },
+    start: (nodes, directory, { options = [] }) =>
+      startStandalone(nodes, directory, { ...setup, options: [...(setup.options ?? []), ...options] }),
   };
 }
 
@@ -73,6 +52,29 @@ export const halodEarlier = systemOf({
     return resolve(folder);
   },
 });
+
+export const halodProduction: ComparedSystem = {
+  ...systemOf({
+    name: 'halod-production',
+    title: 'halod, production',
+    guarantee: 'each message once, also when all nodes are killed',
+    configuration:
+      'copies 3, acks 2, --data, TLS for clients and between nodes, HS256 tokens, an API key, a cluster secret',
+    onDisk: true,
+    isSecure: true,
+  }),
+  workloads: ['unicast', 'latency', 'idle', 'storm'],
+};
+
+export const halodEmbedded: ComparedSystem = {
+  ...halod,
+  name: 'halod-embedded',
+  title: 'halod, embedded',
+  configuration:
+    'as halod, but each node is in an Express server, and relays to its readers instead of redirecting them',
+  workloads: ['unicast', 'latency', 'idle'],
+  start: startEmbedded,
+};
 
 export const halodOneCopy = systemOf({
   name: 'halod-1',

@@ -1,15 +1,16 @@
 /** NATS core and JetStream: a full mesh of nats-server. Readers use its WebSocket port, the publisher its TCP port. */
+import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { freePort, startServer } from '../harness/servers.js';
 import { type ComparedSystem, pauseForLinks, type StartedCluster, versionOf } from './system.js';
-import { STREAM } from './wires/jetstream.js';
+import { streamOf } from './wires/jetstream.js';
 
 const REPLICAS_MAX = 3;
-const CREATE_TRIES_MAX = 100;
-const CREATE_RETRY_MS = 250;
+const REQUEST_TRIES_MAX = 100;
+const REQUEST_RETRY_MS = 250;
 
 interface Ports {
   readonly client: number;
@@ -23,12 +24,18 @@ interface Streams {
   readonly syncsAlways?: boolean;
 }
 
+/** Servers form groups of three, and each stream is placed on one group. `index` is that of a server or of a stream. */
+function groupOf(index: number, servers: number): string {
+  return `group${index % Math.max(1, Math.floor(servers / REPLICAS_MAX))}`;
+}
+
 function configurationOf(own: Ports, all: readonly Ports[], directory: string, streams: Streams | null): string {
   const sync = streams?.syncsAlways ? ', sync_interval: always' : '';
   const { client, websocket, cluster } = own;
   const routes = all.filter((ports) => ports !== own).map((ports) => `nats://127.0.0.1:${ports.cluster}`);
   return [
     `server_name: n${client}`,
+    `server_tags: [${groupOf(all.indexOf(own), all.length)}]`,
     'host: 127.0.0.1',
     `port: ${client}`,
     `websocket { host: 127.0.0.1, port: ${websocket}, no_tls: true }`,
@@ -39,7 +46,7 @@ function configurationOf(own: Ports, all: readonly Ports[], directory: string, s
   ].join('\n');
 }
 
-async function start(count: number, directory: string, streams: Streams | null): Promise<StartedCluster> {
+async function start(count: number, directory: string, streams: Streams | null, shards = 1): Promise<StartedCluster> {
   const ports: Ports[] = [];
   for (let index = 0; index < count; index++)
     ports.push({ client: await freePort(), websocket: await freePort(), cluster: await freePort() });
@@ -51,37 +58,57 @@ async function start(count: number, directory: string, streams: Streams | null):
     }),
   );
   await pauseForLinks(count);
-  if (streams) await createStream(ports[0]!.client, Math.min(count, REPLICAS_MAX), streams);
+  if (streams)
+    await Promise.all(Array.from({ length: shards }, (_, index) => createStream(ports, index, shards, streams)));
   return {
     endpoints: ports.map((own) => ({ host: '127.0.0.1', port: own.websocket, publishPort: own.client })),
     nodes,
   };
 }
 
-/** The stream must exist before the first message. Right after the start no leader can create it, so the request is repeated. */
-async function createStream(port: number, replicas: number, { storage }: Streams): Promise<void> {
-  const request = JSON.stringify({
-    name: STREAM,
-    subjects: ['u.*'],
+/** If there are several streams, their leaders are spread evenly over the servers, which needs NATS 2.11. */
+async function createStream(
+  ports: readonly Ports[],
+  index: number,
+  count: number,
+  { storage }: Streams,
+): Promise<void> {
+  const { name, prefix } = streamOf(index, count);
+  const { client } = ports[index % ports.length]!;
+  const config = {
+    name,
+    subjects: [`${prefix}.*`],
     storage,
-    num_replicas: replicas,
+    num_replicas: Math.min(ports.length, REPLICAS_MAX),
+    placement: { tags: [groupOf(index, ports.length)] },
     retention: 'limits',
-    max_bytes: 1_500_000_000,
+    max_bytes: Math.floor(1_500_000_000 / count),
     discard: 'old',
-  });
-  const socket = connect(port, '127.0.0.1').setEncoding('latin1');
+  };
+  await requestUntil(client, '"state":{', { [`CREATE.${name}`]: config });
+  if (count === 1 || ports.length === 1) return;
+  const stepDown = { placement: { preferred: `n${client}` } };
+  await requestUntil(client, `"leader":"n${client}"`, { [`LEADER.STEPDOWN.${name}`]: stepDown, [`INFO.${name}`]: {} });
+}
+
+/** Repeats requests to the stream API until an answer contains `wanted`, because nothing answers while a leader is elected. */
+async function requestUntil(port: number, wanted: string, requests: Readonly<Record<string, object>>): Promise<void> {
   let received = '';
-  socket.on('data', (text) => {
+  const append = (text: unknown) => {
     received += text;
-  });
-  socket.write('CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB created 1\r\n');
-  // answers arrive on `created`; the second pattern: the stream already exists
-  for (let tries = 0; !/"did_create":true|"state":\{/.test(received); tries++) {
-    if (tries === CREATE_TRIES_MAX) throw new Error(`the JetStream stream was not created: ${received.slice(-300)}`);
-    socket.write(`PUB $JS.API.STREAM.CREATE.${STREAM} created ${request.length}\r\n${request}\r\n`);
-    await pause(CREATE_RETRY_MS);
+  };
+  const socket = connect(port, '127.0.0.1').setEncoding('latin1').on('data', append).on('error', append);
+  const inbox = `answers.${randomUUID()}`;
+  socket.write(`CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB ${inbox} 1\r\n`);
+  for (let tries = 0; tries < REQUEST_TRIES_MAX && !received.includes(wanted); tries++) {
+    for (const [subject, body] of Object.entries(requests)) {
+      const text = JSON.stringify(body);
+      socket.write(`PUB $JS.API.STREAM.${subject} ${inbox} ${text.length}\r\n${text}\r\n`);
+      await pause(REQUEST_RETRY_MS);
+    }
   }
   socket.destroy();
+  if (!received.includes(wanted)) throw new Error(`JetStream did not answer with ${wanted}: ${received.slice(-300)}`);
 }
 
 function systemOf(
@@ -96,7 +123,7 @@ function systemOf(
     ...description,
     isClustered: true,
     versions: () => versionOf('nats-server', ['nats-server', '--version'], pattern, installCommand),
-    start: (nodes, directory) => start(nodes, directory, streams),
+    start: (nodes, directory, { shards }) => start(nodes, directory, streams, shards),
   };
 }
 

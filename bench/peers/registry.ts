@@ -1,17 +1,18 @@
 /** Every compared system, in the order in which the results list them. */
-import { centrifugo, centrifugoHistory } from './centrifugo.js';
+import { centrifugo, centrifugoHistory, centrifugoProduction } from './centrifugo.js';
 import {
   halod,
   halodCentrifugo,
   halodEarlier,
+  halodEmbedded,
   halodEphemeral,
   halodOnDisk,
   halodOneCopy,
+  halodProduction,
   halodSynced,
 } from './halod.js';
 import { jetstream, jetstreamOnDisk, jetstreamSynced, nats } from './nats.js';
 import { nchan } from './nchan.js';
-import { rawCluster } from './raw-cluster.js';
 import { rawWs } from './raw-ws.js';
 import { socketioClassic, socketioHalod, socketioHalodRecovery, socketioSharded, socketioStreams } from './socketio.js';
 import type { ComparedSystem } from './system.js';
@@ -19,6 +20,8 @@ import type { ComparedSystem } from './system.js';
 export const SYSTEMS: readonly ComparedSystem[] = [
   halod,
   halodEarlier,
+  halodProduction,
+  halodEmbedded,
   halodOneCopy,
   halodOnDisk,
   halodSynced,
@@ -31,11 +34,11 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   nchan,
   centrifugo,
   centrifugoHistory,
+  centrifugoProduction,
   socketioHalod,
   socketioHalodRecovery,
   socketioClassic,
   socketioSharded,
   socketioStreams,
   rawWs,
-  rawCluster,
 ];

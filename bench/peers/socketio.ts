@@ -84,5 +84,5 @@ export const socketioSharded = systemOf(
 export const socketioStreams = systemOf(
   'streams',
   'Socket.IO + Redis streams',
-  'redis-streams-adapter, maxLen 100,000, readCount 1,000',
+  'redis-streams-adapter, maxLen 100,000, readCount 1,000, onlyPlaintext, automatic pipelining',
 );

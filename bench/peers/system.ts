@@ -18,7 +18,14 @@ export interface StartedCluster {
   readonly endpoints: readonly Endpoint[];
   readonly nodes: readonly RunningProcess[];
   /** Redis, if the nodes need it to reach each other. */
-  readonly broker?: RunningProcess | undefined;
+  readonly brokers?: readonly RunningProcess[];
+}
+
+export interface ClusterLayout {
+  /** Extra command-line options for halod's nodes. */
+  readonly options?: readonly string[];
+  /** The number of Centrifugo's Redis shards, or of JetStream's streams; by default one. */
+  readonly shards?: number | undefined;
 }
 
 export interface ComparedSystem {
@@ -34,8 +41,8 @@ export interface ComparedSystem {
   readonly workloads?: readonly string[];
   /** @throws an error that says how to install what is missing */
   versions(): Versions;
-  /** `directory` is for temporary files. Only halod takes `options`, for its command line. */
-  start(nodeCount: number, directory: string, options?: readonly string[]): Promise<StartedCluster>;
+  /** `directory` is for temporary files. */
+  start(nodeCount: number, directory: string, layout: ClusterLayout): Promise<StartedCluster>;
 }
 
 /** Reads the version from the output of a command, as the first group of the pattern. */
@@ -61,21 +68,27 @@ export function redisVersion(): Versions {
 }
 
 /**
- * Starts a server for each node. Several nodes share a Redis: one process without persistence, which no workload kills, and
- * whose CPU time counts towards the system's.
+ * Starts a server for each node. Several nodes share Redis, which no workload kills, and whose CPU time counts towards the
+ * system's. With `dataDirectory`, it writes an append-only file there, and syncs it once a second.
  */
 export async function startNodes(
   count: number,
-  commandOf: (port: number, redisPort: number | undefined) => readonly string[],
+  commandOf: (port: number, ...redisPorts: number[]) => readonly string[],
+  { shards = 1, dataDirectory }: { readonly shards?: number | undefined; readonly dataDirectory?: string } = {},
 ): Promise<StartedCluster> {
-  const redisPort = count > 1 ? await freePort() : undefined;
-  const redis = ['redis-server', '--port', `${redisPort}`, '--bind', '127.0.0.1', '--save', '', '--dir', '/tmp'];
-  const broker = redisPort === undefined ? undefined : await startServer(redis, redisPort);
+  const redisPorts: number[] = [];
+  while (count > 1 && redisPorts.length < shards) redisPorts.push(await freePort());
+  const storage = ['--save', '', '--dir', dataDirectory ?? '/tmp', '--appendonly', dataDirectory ? 'yes' : 'no'];
+  const brokers = await Promise.all(
+    redisPorts.map((port) =>
+      startServer(['redis-server', '--port', `${port}`, '--bind', '127.0.0.1', ...storage], port),
+    ),
+  );
   const ports: number[] = [];
   for (let index = 0; index < count; index++) ports.push(await freePort());
-  const nodes = await Promise.all(ports.map((port) => startServer(commandOf(port, redisPort), port)));
+  const nodes = await Promise.all(ports.map((port) => startServer(commandOf(port, ...redisPorts), port)));
   await pauseForLinks(count);
-  return { endpoints: ports.map((port) => ({ host: '127.0.0.1', port })), nodes, broker };
+  return { endpoints: ports.map((port) => ({ host: '127.0.0.1', port })), nodes, brokers };
 }
 
 /** Waits a second, because nodes do not report when they have connected to each other or to Redis. */

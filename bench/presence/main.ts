@@ -1,5 +1,5 @@
 /**
- * `npm run bench:presence`: a room on one node, with users who join and leave all the time. Measures the CPU time and memory that
+ * `npm run bench -- presence`: a room on one node, with users who join and leave all the time. Measures the CPU time and memory that
  * each member costs the node, and the bytes that each member gets, with and without presence.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,7 +15,7 @@ import { checkOpenFiles } from '../workloads/idle.js';
 const JOINS_PER_S = 100;
 const WARM_UP_S = 5;
 
-const command = benchmark('bench:presence', 'Measures what the members of a room cost while users join and leave.')
+const command = benchmark('bench -- presence', 'Measures what the members of a room cost while users join and leave.')
   .option('--members <N>', 'users of the room', wholeNumber(1), 10_000)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 20);
 

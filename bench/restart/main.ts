@@ -1,5 +1,5 @@
 /**
- * `npm run bench:restart`: how long a node with a full history needs from its start until it serves, and how large its directory
+ * `npm run bench -- restart`: how long a node with a full history needs from its start until it serves, and how large its directory
  * gets. The node is filled several times over, and is killed at a moment when its directory is about as large as it ever was.
  */
 import { execFileSync } from 'node:child_process';
@@ -190,7 +190,7 @@ ${[...new Set(rows.map(({ origin }) => origin))].join('; ')}`;
 
 const names = Object.keys(LOADS);
 const command = benchmark(
-  'bench:restart',
+  'bench -- restart',
   'Measures the start of a node with a full history, and the size of its directory.',
 )
   .option('--case <NAMES>', `some of ${names.join(', ')}`, oneOrMore(names), names)

@@ -1,4 +1,4 @@
-/** `npm run bench:sockets`: bytes a second through a socket, beside a bare relay from ws to TCP. Fails below half of that. */
+/** `npm run bench -- sockets`: bytes a second through a socket, beside a bare relay from ws to TCP. Fails below half of that. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { WebSocket } from 'ws';
@@ -68,7 +68,7 @@ async function startWays(): Promise<Way[]> {
   ];
 }
 
-const command = new Command('npm run bench:sockets --')
+const command = new Command('npm run bench -- sockets')
   .description('Measures the bytes a second that one socket carries to an echo service and back.')
   .option('--rounds <N>', 'how often each way is measured, in turn with the others', wholeNumber(1), 5)
   .option('--ms <N>', 'milliseconds of each measurement', wholeNumber(1), 1_000);

@@ -1,4 +1,4 @@
-/** `npm run bench:sources`: the rate of each source beside that of `publisher()`, and the time from a commit to the callback. */
+/** `npm run bench -- sources`: the rate of each source beside that of `publisher()`, and the time from a commit to the callback. */
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Command } from 'commander';
@@ -101,7 +101,7 @@ async function measure(queue: TestedQueue, cluster: TortureCluster, { entries, c
   }
 }
 
-const command = new Command('npm run bench:sources --')
+const command = new Command('npm run bench -- sources')
   .description(
     'measure sources on three nodes: their rate beside publisher(), and the time from a commit to the callback',
   )

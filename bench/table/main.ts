@@ -1,4 +1,4 @@
-/** `npm run bench:table`: compares the slot table with other algorithms. Fails if a goal is missed. */
+/** `npm run bench -- table`: compares the slot table with other algorithms. Fails if a goal is missed. */
 import { benchmark, originOf, run } from '../harness/command.js';
 import { missedGoals } from '../harness/figures.js';
 import { Progress } from '../harness/progress.js';
@@ -9,7 +9,7 @@ import { measureAll, type TableResults } from './results.js';
 /** The share of the usual runs that --quick does. */
 const QUICK_EFFORT = 0.1;
 
-const command = benchmark('bench:table', 'Measures balance, moves and time of the slot table.').option(
+const command = benchmark('bench -- table', 'Measures balance, moves and time of the slot table.').option(
   '--quick',
   'a tenth of the runs: means are rough, and the command succeeds even if a goal is missed',
 );

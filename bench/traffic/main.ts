@@ -1,4 +1,4 @@
-/** `npm run bench:traffic`: counts the frames, bytes and function calls of simulated nodes for a message, at several sizes. */
+/** `npm run bench -- traffic`: counts the frames, bytes and function calls of simulated nodes for a message, at several sizes. */
 import { Command } from 'commander';
 import { CHANNELS_DEFAULTS } from '../../lib/core/log/options.js';
 import { oneOrMore, run, wholeNumber } from '../harness/command.js';
@@ -25,7 +25,7 @@ interface Options {
 const sizes = (text: string): number[] => text.split(',').map(wholeNumber(3, 200));
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
-const command = new Command('npm run bench:traffic --')
+const command = new Command('npm run bench -- traffic')
   .description(
     'Counts frames, bytes and function calls of simulated nodes for each message, with the same load for each node.',
   )

@@ -15,11 +15,18 @@ const MEASUREMENT_S = 3;
 /** Files that a process may open besides the measured connections. */
 const OTHER_FILES = 500;
 
+/** Undefined if the limit of open files allows this many connections. */
+export function whyTooFewFiles(connections: number): string | undefined {
+  const limit = Number(outputOf(['sh', '-c', 'ulimit -n']));
+  return limit < connections + OTHER_FILES
+    ? `open files are limited to ${limit}; run: ulimit -n ${connections * 2}`
+    : undefined;
+}
+
 /** @throws if the limit of open files is too low */
 export function checkOpenFiles(connections: number): void {
-  const limit = Number(outputOf(['sh', '-c', 'ulimit -n']));
-  if (limit < connections + OTHER_FILES)
-    throw new Error(`open files are limited to ${limit}; run: ulimit -n ${connections * 2}`);
+  const why = whyTooFewFiles(connections);
+  if (why !== undefined) throw new Error(why);
 }
 
 export const idle: Workload = {

@@ -1,21 +1,22 @@
 /** All workloads, in the order in which they run and appear in the report. */
 import { away } from './away.js';
+import { capacity } from './capacity/capacity.js';
 import { cold } from './cold.js';
 import { crash } from './crash.js';
 import { fanout } from './fanout.js';
-import { flat } from './flat.js';
-import { growth } from './growth.js';
 import { history } from './history.js';
 import { idle } from './idle.js';
 import { latency } from './latency.js';
 import { requests } from './requests.js';
 import { slowJobs } from './slow-jobs.js';
 import { stored } from './stored.js';
+import { storm } from './storm.js';
 import { unicast } from './unicast.js';
 import { workers } from './workers.js';
 import type { Workload } from './workload.js';
 
 export const WORKLOADS: readonly Workload[] = [
+  capacity,
   unicast,
   latency,
   cold,
@@ -25,9 +26,8 @@ export const WORKLOADS: readonly Workload[] = [
   idle,
   away,
   crash,
+  storm,
   history,
-  growth,
-  flat,
   workers,
   slowJobs,
 ];

@@ -6,15 +6,11 @@ import { COST_COLUMNS, oneUserPerChannel, type Workload } from './workload.js';
 /** Node has compiled its code after about this many deliveries, however long a machine takes for them. */
 const WARM_UP = { deliveries: 200_000, msMin: 4_000, msMax: 30_000 } as const;
 
-export async function floodUntilWarm(
-  testbed: Testbed,
-  deliveries: number = WARM_UP.deliveries,
-  msMax: number = WARM_UP.msMax,
-): Promise<void> {
+export async function floodUntilWarm(testbed: Testbed): Promise<void> {
   await testbed.publisher.flood();
   await pause(WARM_UP.msMin);
-  const end = performance.now() + msMax - WARM_UP.msMin;
-  while ((await testbed.mark()).delivered < deliveries && performance.now() < end) await pause(250);
+  const end = performance.now() + WARM_UP.msMax - WARM_UP.msMin;
+  while ((await testbed.mark()).delivered < WARM_UP.deliveries && performance.now() < end) await pause(250);
 }
 
 export const unicast: Workload = {

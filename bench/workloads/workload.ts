@@ -8,6 +8,12 @@ export interface WorkloadOptions {
   readonly users: number;
   /** Size of a message. */
   readonly bytes: number;
+  /** Users of the node that `storm` kills. */
+  readonly stormUsers: number;
+  /** Seconds of warm-up in `capacity`, for each server that runs on Node.js. */
+  readonly warmUp: number;
+  /** Messages that halod keeps for each channel in `capacity`. */
+  readonly history: number;
 }
 
 export interface FigureColumn {
@@ -22,6 +28,10 @@ export interface Variant {
   readonly name: string;
   /** Number of nodes; a system that cannot form a cluster runs as one. */
   readonly nodes: number;
+  /** A system's variants with the same number of machines are alternatives: all run once, and then only the best. */
+  readonly machines?: number;
+  /** Name of the only system that runs this variant. */
+  readonly system?: string;
   setup(options: WorkloadOptions): TestbedSetup;
   run(testbed: Testbed, options: WorkloadOptions): Promise<Figures>;
 }
@@ -35,6 +45,8 @@ export interface Workload {
   readonly variants: readonly Variant[];
   /** Whether the workload runs with this system. Without this function it runs with every system. */
   fits?(system: ComparedSystem): boolean;
+  /** Why this machine cannot run the workload; undefined if it can. */
+  obstacle?(options: WorkloadOptions): string | undefined;
 }
 
 export const COST_COLUMNS: readonly FigureColumn[] = [
@@ -45,6 +57,6 @@ export const COST_COLUMNS: readonly FigureColumn[] = [
 ];
 
 /** Users who each read a channel of their own. */
-export function oneUserPerChannel({ users, bytes }: WorkloadOptions): TestbedSetup {
+export function oneUserPerChannel({ users, bytes }: Pick<WorkloadOptions, 'users' | 'bytes'>): TestbedSetup {
   return { kind: 'own', readers: users, payloadBytes: bytes };
 }

@@ -1,12 +1,17 @@
 /** The pages and charts that benchmarks write. */
+
 import test from 'ava';
-import { type Cell, type Comparison, jobsOf } from '../../bench/comparison.js';
+import { type Cell, type Comparison, isDue, jobsOf } from '../../bench/comparison.js';
+import { withSections } from '../../bench/comparison-docs.js';
 import { comparisonReport } from '../../bench/comparison-report.js';
-import { summaryOf, writeSummaryToDocs } from '../../bench/comparison-summary.js';
+import { summaryOf } from '../../bench/comparison-summary.js';
 import { drawChart } from '../../bench/harness/chart.js';
 import { figureTable, missedGoals } from '../../bench/harness/figures.js';
 import { ResultFiles } from '../../bench/harness/report.js';
+import { jetstream } from '../../bench/peers/nats.js';
 import { SYSTEMS } from '../../bench/peers/registry.js';
+import { capacity } from '../../bench/workloads/capacity/capacity.js';
+import { capacityReport } from '../../bench/workloads/capacity/report.js';
 import { WORKLOADS } from '../../bench/workloads/registry.js';
 
 const NO_FAULTS = { lost: 0, repeated: 0, reordered: 0, misrouted: 0, unreadable: 0 };
@@ -48,13 +53,43 @@ test('two systems are compared by the median of their ratios in all rounds', (t)
   t.regex(page, /\| unicast, 3 nodes: server CPU µs per delivery \| less \| 2 \|/);
 });
 
-test('the summary marks the rows in which halod is behind, and only goes into the manual when it is complete', (t) => {
+test('the summary marks the rows in which halod is behind, and says that rows are missing', (t) => {
   const comparison = { versions: {}, cells: [cell('halod', [10]), cell('nats', [5]), cell('centrifugo', [40])] };
-  const { text, chart } = summaryOf(comparison)!;
+  const { text, isComplete } = summaryOf(comparison)[0]!;
   t.true(text.includes('| 100,000 | Centrifugo + Redis | 25,000 | 4 |'));
   t.true(text.includes('| 100,000 | NATS core | 200,000 | **0.50** |'));
-  t.deepEqual(chart.series[0]!.data, [4, 0.5]);
-  t.throws(() => writeSummaryToDocs(comparison), { message: /needs every row/ });
+  t.false(isComplete);
+});
+
+test('a section of the manual without new results keeps its figures', (t) => {
+  const section = (name: string, text: string) => `<!-- bench: ${name} -->\n\n${text}\n\n<!-- end of ${name} -->\n`;
+  t.is(
+    withSections(section('a', 'old') + section('b', 'old'), { b: 'new' }),
+    section('a', 'old') + section('b', 'new'),
+  );
+});
+
+function splitsOfJetStream(): Comparison {
+  const cells = [
+    { ...cell('nats-js', [200], 7), workload: 'capacity', variant: '12 machines: 4 streams' },
+    { ...cell('nats-js', [100]), workload: 'capacity', variant: '12 machines: 12 streams' },
+  ];
+  return { versions: {}, cells };
+}
+
+test('a resumed comparison tries the remaining splits once, and repeats only the best', (t) => {
+  const jobs = jobsOf([capacity], [jetstream]).filter(({ variant }) => variant.machines === 12);
+  const dueIn = (round: number) =>
+    jobs.filter((job) => isDue(splitsOfJetStream(), job, round)).map(({ variant }) => variant.name);
+  t.deepEqual(dueIn(1), ['12 machines: 48 streams']);
+  t.deepEqual(dueIn(2), ['12 machines: 12 streams']);
+});
+
+test('the table of capacity shows the best split, lost messages, and rates that the generator limited', (t) => {
+  const comparison = splitsOfJetStream();
+  t.regex(capacityReport(comparison)!.sections.capacity, /\| 10,000 \| – \| 12 streams \|[\s\S]*7 lost/);
+  Object.assign(comparison.cells[1]!.runs[0]!.figures, { idleHostCores: 0, quotaPercent: 70 });
+  t.regex(capacityReport(comparison)!.sections.capacity, /\| ≥ 10,000 \|/);
 });
 
 test('every compared system has workloads, and every headline figure has a column that says whether more or less is better', (t) => {

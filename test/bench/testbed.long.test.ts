@@ -1,7 +1,7 @@
-/** Runs the whole load generator once, as real processes on loopback, with a system that needs no installation. */
+/** Runs the whole load generator as real processes on loopback, with systems that need no installation. */
 import test from 'ava';
 import { Testbed } from '../../bench/harness/testbed.js';
-import { rawCluster } from '../../bench/peers/raw-cluster.js';
+import { halodEmbedded } from '../../bench/peers/halod.js';
 import { rawWs } from '../../bench/peers/raw-ws.js';
 
 test('a run with raw ws delivers every message once, counts what is lost, and leaves no process behind', async (t) => {
@@ -23,14 +23,29 @@ test('a run with raw ws delivers every message once, counts what is lost, and le
   t.true(testbed.cluster.nodes.every((node) => !node.running()));
 });
 
-test('the bare relays deliver every message once and in order, to readers on all three nodes', async (t) => {
-  const testbed = await Testbed.open(rawCluster, 3, { kind: 'own', readers: 20, payloadBytes: 128 });
+test('with an app at each node, every app reaches every user, and the order is checked for each app', async (t) => {
+  const apps = { window: 40, batch: 20 };
+  const testbed = await Testbed.open(halodEmbedded, 2, { kind: 'own', readers: 20, payloadBytes: 128, apps });
   await testbed.connectAll();
-  await testbed.publisher.pace(2_000);
+  await testbed.publisher.flood();
   await testbed.readers.awaitDelivered(1_000, 30_000);
   await testbed.publisher.stop();
-  const { figures, faults } = await testbed.outcome();
+  const { figures, faults } = await testbed.outcome(30_000);
+  const { progress } = await testbed.readers.results();
   await testbed.close();
+  t.is(progress.filter(({ next }) => next > 0).length, 2 * 20);
   t.true(figures['sent']! >= 1_000);
   t.deepEqual(faults, { lost: 0, repeated: 0, reordered: 0, misrouted: 0, unreadable: 0 });
+});
+
+test('messages that bystanders miss count as lost, like those of the other readers', async (t) => {
+  const testbed = await Testbed.open(rawWs, 1, { kind: 'own', readers: 10, bystanders: 4, payloadBytes: 128 });
+  await testbed.bystanders.connect(0, 3, 1); // one of four stays away
+  await testbed.readers.connect(4, 8, 1); // two of six stay away
+  await testbed.publisher.sweep(0, 10, 1_000);
+  await testbed.bystanders.awaitDelivered(3, 30_000);
+  await testbed.readers.awaitDelivered(4, 30_000);
+  const { figures } = await testbed.outcome(0);
+  await testbed.close();
+  t.like(figures, { sent: 10, lost: 3 });
 });

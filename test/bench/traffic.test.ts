@@ -1,4 +1,4 @@
-/** The counts of `npm run bench:traffic`, on clusters so small that they can be calculated. */
+/** The counts of `npm run bench -- traffic`, on clusters so small that they can be calculated. */
 import test from 'ava';
 import { LoadedCluster } from '../../bench/traffic/cluster.js';
 import { type CopyVariant, risksOf, VARIANTS } from '../../bench/traffic/variants.js';

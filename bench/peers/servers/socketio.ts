@@ -20,7 +20,11 @@ interface SocketServer {
   to(room: string): { emit(event: string, data: unknown): void };
 }
 
-type RedisClass = new (options: { port: number; host: string }) => { duplicate(): unknown };
+type RedisClass = new (options: {
+  port: number;
+  host: string;
+  enableAutoPipelining: boolean;
+}) => { duplicate(): unknown };
 
 const [port, adapterName, redisOrSeedPort = ''] = process.argv.slice(2) as [string, SocketAdapter, string?];
 const requirePeer = createRequire(`${process.cwd()}/bench/peers/package.json`);
@@ -34,9 +38,17 @@ async function adapter(): Promise<unknown> {
     return createAdapter(await createNode({ server: http, seeds, apiKey: HALOD_KEY }));
   }
   const { Redis } = requirePeer('ioredis') as { Redis: RedisClass };
-  const redis = new Redis({ port: Number(redisOrSeedPort), host: '127.0.0.1' });
+  const redis = new Redis({
+    port: Number(redisOrSeedPort),
+    host: '127.0.0.1',
+    enableAutoPipelining: adapterName === 'streams',
+  });
   if (adapterName === 'streams')
-    return requirePeer('@socket.io/redis-streams-adapter').createAdapter(redis, { maxLen: 100_000, readCount: 1_000 });
+    return requirePeer('@socket.io/redis-streams-adapter').createAdapter(redis, {
+      maxLen: 100_000,
+      readCount: 1_000,
+      onlyPlaintext: true,
+    });
   if (adapterName === 'classic') return requirePeer('@socket.io/redis-adapter').createAdapter(redis, redis.duplicate());
   const options = { subscriptionMode: 'dynamic-private' };
   return requirePeer('@socket.io/redis-adapter').createShardedAdapter(redis, redis.duplicate(), options);

@@ -62,7 +62,7 @@ export function centrifugo(recovers: boolean): Wire {
 
       return {
         upgrade: () => ({ path: '/connection/websocket' }),
-        opened: () => link.send(`{"id":1,"connect":{}}\n${subscribeCommand()}`),
+        opened: () => link.send(`{"id":1,"connect":${JSON.stringify({ token: link.token })}}\n${subscribeCommand()}`),
         message(data, start, end) {
           link.deliver(data, start, end);
           const frame = data.subarray(start, end);
@@ -107,12 +107,14 @@ class BatchPoster {
   /** By channel, the messages added since the previous request. */
   readonly #counts = new Map<string, number>();
   readonly #isParallel: boolean;
+  readonly #path: string;
   #underWay = 0;
   /** `flush` was called while too many requests were under way. */
   #isFlushDue = false;
 
   constructor(link: PublisherLink, endpoint: Endpoint, isParallel: boolean) {
     this.#isParallel = isParallel;
+    this.#path = endpoint.apiKey === undefined ? '/api/batch' : `/api/batch?api_key=${endpoint.apiKey}`;
     const onAnswer = (ids: readonly number[], status: number, body: string) => {
       const hasErrors = status === 200 && body.includes('"error"');
       const replies = hasErrors ? (JSON.parse(body) as { replies: readonly Reply[] }).replies : [];
@@ -149,7 +151,7 @@ class BatchPoster {
       if (batch.ids.length === 0) break;
       batch.commands.addText(']}');
       const body = batch.commands.take().subarray(WEBSOCKET_HEADER_ROOM);
-      this.#http.write(Buffer.concat([Buffer.from(post('/api/batch', body)), body]), [batch.ids]);
+      this.#http.write(Buffer.concat([Buffer.from(post(this.#path, body)), body]), [batch.ids]);
       batch.ids = [];
       this.#underWay++;
     }

@@ -4,12 +4,12 @@
  */
 import type { LeanWebSocket } from '../../harness/websocket.js';
 import { openWebSocket } from './connections.js';
-import type { Endpoint, PublisherLink, PublisherWire } from './wire.js';
+import { appHeaders, type Endpoint, type PublisherLink, type PublisherWire } from './wire.js';
 import { BatchWriter } from './writer.js';
 
 const FRAME_MESSAGES_MAX = 256;
 const RETRY_DELAY_MS = 50;
-/** A channel may be published at several nodes, one after the other, so each connection has publisher names of its own. */
+/** A channel may be published at several nodes, so each connection has publisher names of its own. */
 let connections = 0;
 
 interface Message {
@@ -66,7 +66,7 @@ export class HalodPublisher implements PublisherWire {
     this.#underWay = new Int32Array(link.channels.length);
     this.#socket = openWebSocket(
       link,
-      { ...endpoint, path: '/v1/ws', protocol: 'halod.v1.json' },
+      { ...endpoint, path: '/v1/ws', protocol: 'halod.v1.json', headers: appHeaders(endpoint) },
       () => this.#socket.send('{"type":"connect","relay":true}'), // `relay`: do not redirect to another node
       (data, start, end) => this.#onAnswer(parseAnswer(data.toString('latin1', start, end))),
     );

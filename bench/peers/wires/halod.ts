@@ -74,7 +74,9 @@ export const halod = (keeps: boolean): Wire => ({
     return {
       upgrade() {
         const after = isOwn && codes.length > 0 ? `&after=${encodeURIComponent(position())}` : '';
-        return { path: `/v1/ws?user=${user}${after}`, protocol: 'halod.v1.json' };
+        const identity = link.token === undefined ? `user=${user}` : `token=${link.token}`;
+        const relay = link.isBehindBalancer ? '&relay=1' : '';
+        return { path: `/v1/ws?${identity}${relay}${after}`, protocol: 'halod.v1.json' };
       },
       opened: () => {},
       message(data, start, end) {

@@ -4,16 +4,47 @@
  * the last message it received. The publisher gets a PubAck per message.
  */
 import { CONNECT, NatsParser, natsPublisher } from './nats.js';
-import type { Wire } from './wire.js';
+import type { ReaderLink, Wire } from './wire.js';
 import { BatchWriter } from './writer.js';
 
 export const STREAM = 'U';
-/** After longer silence, a reader creates a new consumer. Setting `silentSeconds` to this makes it do so within a second. */
-const SILENT_SECONDS_MAX = 3;
+/** After this many missed heartbeats, a reader creates a new consumer. */
+const MISSED_HEARTBEATS_MAX = 3;
 const SECOND_NS = 1_000_000_000;
+
+/** The name of the stream that holds a channel, and the first token of its subjects. */
+export function streamOf(channel: number, streams = 1): { readonly name: string; readonly prefix: string } {
+  const suffix = channel % streams || '';
+  return { name: `${STREAM}${suffix}`, prefix: `u${suffix}` };
+}
+
+/** The request for a consumer that starts after this sequence number of the stream, or with new messages if that is -1. */
+function consumerRequest(link: ReaderLink, inbox: string, after: number): string {
+  const { name, prefix } = streamOf(link.reader, link.shards);
+  const config = {
+    deliver_subject: inbox,
+    filter_subject: `${prefix}.${link.channel}`,
+    ack_policy: 'none',
+    max_deliver: 1,
+    idle_heartbeat: heartbeatSeconds(link) * SECOND_NS,
+    inactive_threshold: 5 * SECOND_NS,
+    mem_storage: true,
+    num_replicas: 1,
+    ...(after >= 0 ? { deliver_policy: 'by_start_sequence', opt_start_seq: after + 1 } : { deliver_policy: 'new' }),
+  };
+  const request = JSON.stringify({ stream_name: name, config });
+  return `PUB $JS.API.CONSUMER.CREATE.${name} r.${inbox} ${request.length}\r\n${request}\r\n`;
+}
+
+/** Shards are only set under CPU quotas, where no server fails, and a slow one must not be mistaken for a dead one. */
+function heartbeatSeconds({ shards }: ReaderLink): number {
+  return shards === undefined ? 1 : 5;
+}
 
 export const jetstream: Wire = {
   reader(link) {
+    /** Setting `silentSeconds` to this makes the reader create a new consumer within a second. */
+    const silentSecondsMax = MISSED_HEARTBEATS_MAX * heartbeatSeconds(link);
     /** Counts the consumers of this reader. */
     let generation = 0;
     /** Stream sequence up to which this reader has all messages; -1 before the first consumer was created. */
@@ -28,30 +59,17 @@ export const jetstream: Wire = {
       lastConsumerSequence = 0;
       silentSeconds = 0;
       const inbox = `d.${link.kind}.${link.reader}.${generation}`;
-      const start = { deliver_policy: 'by_start_sequence', opt_start_seq: lastStreamSequence + 1 };
-      const config = {
-        deliver_subject: inbox,
-        filter_subject: `u.${link.channel}`,
-        ack_policy: 'none',
-        max_deliver: 1,
-        idle_heartbeat: SECOND_NS,
-        inactive_threshold: 5 * SECOND_NS,
-        mem_storage: true,
-        num_replicas: 1,
-        ...(lastStreamSequence >= 0 ? start : { deliver_policy: 'new' }),
-      };
-      const request = JSON.stringify({ stream_name: STREAM, config });
       const unsubscribe = generation > 1 ? `UNSUB ${2 * generation - 2}\r\nUNSUB ${2 * generation - 1}\r\n` : '';
       link.send(
         `${unsubscribe}SUB ${inbox} ${2 * generation}\r\nSUB r.${inbox} ${2 * generation + 1}\r\n` +
-          `PUB $JS.API.CONSUMER.CREATE.${STREAM} r.${inbox} ${request.length}\r\n${request}\r\n`,
+          consumerRequest(link, inbox, lastStreamSequence),
       );
     }
 
     function onCreated(text: string): void {
       const answer = JSON.parse(text) as { error?: unknown; delivered?: { stream_seq: number } };
       // the stream has no leader at the moment, so try again
-      if (answer.error !== undefined) silentSeconds = SILENT_SECONDS_MAX;
+      if (answer.error !== undefined) silentSeconds = silentSecondsMax;
       else {
         if (lastStreamSequence < 0) lastStreamSequence = answer.delivered?.stream_seq ?? 0;
         link.ready();
@@ -68,7 +86,7 @@ export const jetstream: Wire = {
         if (Number(sid) >> 1 !== generation) return;
         if (Number(sid) % 2 === 1) {
           if (kind === 'MSG') onCreated(data.toString('utf8', start, end));
-          else silentSeconds = SILENT_SECONDS_MAX; // HMSG: no server handles such requests at the moment
+          else silentSeconds = silentSecondsMax; // HMSG: no server handles such requests at the moment
           return;
         }
         silentSeconds = 0;
@@ -90,12 +108,13 @@ export const jetstream: Wire = {
       message: (data, start, end) => parser.push(data, start, end),
       closed: () => parser.reset(),
       everySecond() {
-        if (++silentSeconds > SILENT_SECONDS_MAX) createConsumer();
+        if (++silentSeconds > silentSecondsMax) createConsumer();
       },
     };
   },
 
   publisher(link, [endpoint]) {
+    const subjects = link.channels.map((name, channel) => `${streamOf(channel, link.shards).prefix}.${name}`);
     const batch = new BatchWriter();
     const connection = natsPublisher(link, endpoint!, 'SUB acks.* 1\r\n', {
       onLine: () => {},
@@ -109,7 +128,7 @@ export const jetstream: Wire = {
     });
     return {
       add(id, channel, payload) {
-        batch.addMessage(`PUB u.${link.channels[channel]} acks.${id} ${payload.length}\r\n`, payload, '\r\n');
+        batch.addMessage(`PUB ${subjects[channel]} acks.${id} ${payload.length}\r\n`, payload, '\r\n');
       },
       flush: () => connection.send(batch),
     };

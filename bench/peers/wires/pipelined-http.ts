@@ -2,7 +2,9 @@
  * One keep-alive HTTP/1.1 connection of a publisher. It sends requests without waiting for answers, which arrive in the same
  * order. The server may close the connection while no request is under way; the next `write` opens it again.
  */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import { dial } from '../../harness/dial.js';
+import type { Endpoint } from './wire.js';
 
 const END_OF_HEAD = Buffer.from('\r\n\r\n', 'latin1');
 
@@ -25,7 +27,7 @@ function bodyOf(head: string, data: Buffer, from: number): { text: string; end: 
 
 /** `T` is whatever the caller uses to identify a request; `onAnswer` gets it back with the answer. */
 export class PipelinedHttp<T> {
-  readonly #endpoint: { readonly host: string; readonly port: number };
+  readonly #endpoint: Endpoint;
   readonly #onAnswer: (request: T, status: number, body: string) => void;
   readonly #onFault: (why: string) => void;
   #socket: Socket | undefined;
@@ -35,11 +37,11 @@ export class PipelinedHttp<T> {
   #answeredCount = 0;
 
   constructor(
-    { host, port }: { readonly host: string; readonly port: number },
+    endpoint: Endpoint,
     onAnswer: (request: T, status: number, body: string) => void,
     onFault: (why: string) => void,
   ) {
-    this.#endpoint = { host, port };
+    this.#endpoint = endpoint;
     this.#onAnswer = onAnswer;
     this.#onFault = onFault;
   }
@@ -53,7 +55,7 @@ export class PipelinedHttp<T> {
   }
 
   #connect(): Socket {
-    const socket = connect({ ...this.#endpoint, noDelay: true });
+    const socket = dial(this.#endpoint);
     socket.on('data', (data) => this.#read(data));
     socket.on('error', (error) => this.#onFault(error.message));
     socket.on('close', () => {

@@ -10,6 +10,16 @@ export interface Endpoint {
   readonly port: number;
   /** Where the publisher connects, if not `port`. */
   readonly publishPort?: number;
+  /** The node serves TLS, and its readers need tokens. */
+  readonly isSecure?: boolean;
+  readonly apiKey?: string;
+  /** The path of the app's server at which an embedded node is mounted. */
+  readonly basePath?: string;
+}
+
+/** The headers with which an app identifies itself to halod. */
+export function appHeaders({ apiKey }: Endpoint): Record<string, string> {
+  return apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` };
 }
 
 /** `own`: reader r is user r and reads its own channel. `shared`: several readers read the same channels. */
@@ -25,6 +35,11 @@ export interface ReaderLink {
   readonly kind: ChannelKind;
   /** Name of the channel, without the prefix that the system's protocol adds. */
   readonly channel: string;
+  readonly token?: string | undefined;
+  /** A load balancer chooses the node, so the reader cannot follow a redirect. */
+  readonly isBehindBalancer?: boolean | undefined;
+  /** The number of shards among which the channels are divided, for systems whose clients must know it. */
+  readonly shards?: number | undefined;
   send(text: string): void;
   /** The reader is subscribed: from now on it must not miss any message of the channel. */
   ready(): void;
@@ -53,6 +68,7 @@ export interface PublisherLink {
   readonly channels: readonly string[];
   /** Whether the workload counts acknowledgements. Where they cost extra, they are requested only then. */
   readonly wantsAcks: boolean;
+  readonly shards?: ReaderLink['shards'];
   ready(): void;
   acked(id: number): void;
   /** Acknowledges all messages of the oldest flush that has no answer yet. */

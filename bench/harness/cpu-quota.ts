@@ -1,0 +1,60 @@
+/** Limits processes to a share of a core each, with Linux's control groups of version 1 or 2. */
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const ROOT = '/sys/fs/cgroup';
+/** Linux enforces a quota at its ticks, which are often 4 ms apart. So a tenth of a core needs a period of this length. */
+const PERIOD_MICROS = 40_000;
+
+const isVersion2 = (): boolean => existsSync(join(ROOT, 'cgroup.controllers'));
+
+/** The directory of this process's group in the CPU controller. */
+export function ownGroup(): string {
+  const pattern = isVersion2() ? /^0::(.*)$/m : /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m;
+  return join(ROOT, isVersion2() ? '' : 'cpu', pattern.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1] ?? '');
+}
+
+/** In version 2, only the root may have both processes and groups with limits below it. */
+const parentGroup = (): string => (isVersion2() ? ROOT : ownGroup());
+
+/** Why this process cannot set quotas; undefined if it can. */
+export function whyNoQuotas(): string | undefined {
+  try {
+    accessSync(parentGroup(), constants.W_OK);
+    if (!isVersion2() || /\bcpu\b/.test(readFileSync(join(ROOT, 'cgroup.subtree_control'), 'utf8'))) return undefined;
+    return `CPU quotas need the CPU controller; run: echo +cpu > ${ROOT}/cgroup.subtree_control`;
+  } catch {
+    return `CPU quotas need Linux, root, and writable control groups at ${ROOT}`;
+  }
+}
+
+/** Gives each process, with all its threads, `share` of a core while `action` runs. */
+export async function withQuotas<T>(pids: readonly number[], share: number, action: () => Promise<T>): Promise<T> {
+  const quota = Math.round(PERIOD_MICROS * share);
+  const limits = isVersion2()
+    ? { 'cpu.max': `${quota} ${PERIOD_MICROS}` }
+    : { 'cpu.cfs_period_us': PERIOD_MICROS, 'cpu.cfs_quota_us': quota };
+  const groups: string[] = [];
+  const release = () => groups.forEach(removeGroup);
+  // after Ctrl-C, this must run before the hook that kills the servers, because a dying process cannot leave its group
+  process.prependOnceListener('exit', release);
+  try {
+    for (const pid of pids) {
+      const group = join(parentGroup(), `halod-bench-${pid}`);
+      mkdirSync(group);
+      groups.push(group);
+      for (const [file, value] of Object.entries({ ...limits, 'cgroup.procs': pid }))
+        writeFileSync(join(group, file), `${value}`);
+    }
+    return await action();
+  } finally {
+    process.off('exit', release);
+    release();
+  }
+}
+
+function removeGroup(group: string): void {
+  for (const pid of readFileSync(join(group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean))
+    writeFileSync(join(ownGroup(), 'cgroup.procs'), pid);
+  rmdirSync(group);
+}

@@ -1,0 +1,92 @@
+/**
+ * Do more machines carry more? Each server process gets the same small share of a core, as if it had a slow machine of its own.
+ * The load grows with the machines, and an app at each server publishes to all users.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import { whyNoQuotas, withQuotas } from '../../harness/cpu-quota.js';
+import type { Figures, Testbed } from '../../harness/testbed.js';
+import type { Variant, Workload, WorkloadOptions } from '../workload.js';
+import { MACHINES, type MachineSplit, SPLITS } from './splits.js';
+
+/** Twelve such machines leave a third of two cores to the load generator. */
+export const CORE_SHARE = 0.11;
+const PER_MACHINE = { users: 100, inFlight: 600 } as const;
+const BATCH = 20;
+/** Up to this size, the end of the warm-up is measured too, to check the model against servers without quotas. */
+const UNTHROTTLED = { machinesMax: 3, seconds: 3 } as const;
+const COMPILED_WARM_UP_S = 1;
+/** Messages for each user beyond a full history. */
+const TRIMMED_IN_WARM_UP = 300;
+const SILENCE_MS_MAX = 10_000;
+/** Queues need this long to reach their new lengths once the quotas apply. */
+const SETTLING_MS = 1_500;
+/** More threads would spend the quota on looking for work. The larger heap matches the tuned collector of `halod start`. */
+const GO_ENVIRONMENT = { GOMAXPROCS: '1', GOGC: '400' };
+
+/** Until Node.js has compiled the code. halod runs other code once its histories are full, so every size must get past that. */
+async function warmUp(testbed: Testbed, users: number, options: WorkloadOptions): Promise<void> {
+  const { system, cluster, publisher, readers } = testbed;
+  const isHalod = system.name.startsWith('halod');
+  const runsOnNode = isHalod || system.name.startsWith('socketio');
+  await publisher.flood();
+  await pause((runsOnNode ? options.warmUp * cluster.nodes.length : COMPILED_WARM_UP_S) * 1e3);
+  if (isHalod) await readers.awaitDelivered(users * (options.history + TRIMMED_IN_WARM_UP), SILENCE_MS_MAX);
+}
+
+async function run(testbed: Testbed, machines: number, options: WorkloadOptions): Promise<Figures> {
+  await testbed.connectAll();
+  await warmUp(testbed, PER_MACHINE.users * machines, options);
+  const free = machines <= UNTHROTTLED.machinesMax ? await testbed.measure(UNTHROTTLED.seconds) : undefined;
+  const figures = await withQuotas(testbed.serverPids, CORE_SHARE, async () => {
+    await pause(SETTLING_MS);
+    return testbed.measure(options.seconds);
+  });
+  return {
+    ...figures,
+    quotaPercent: (100 * figures['serverCores']!) / CORE_SHARE / machines,
+    busiestPercent: (100 * figures['serverCoresMax']!) / CORE_SHARE,
+    ...(free && { freePerSecond: free['perSecond']!, freeCores: free['serverCores']! }),
+  };
+}
+
+function variantOf(system: string, machines: number, { servers, shards, plan }: MachineSplit): Variant {
+  const size = machines === 1 ? '1 machine' : `${machines} machines`;
+  return {
+    name: plan === undefined ? size : `${size}: ${plan}`,
+    nodes: servers,
+    machines,
+    system,
+    setup: ({ bytes, history }) => ({
+      kind: 'own',
+      readers: PER_MACHINE.users * machines,
+      payloadBytes: bytes,
+      apps: { window: (PER_MACHINE.inFlight * machines) / servers, batch: BATCH },
+      shards,
+      options: ['--history', `${history}`],
+      environment: GO_ENVIRONMENT,
+    }),
+    run: (testbed, options) => run(testbed, machines, options),
+  };
+}
+
+export const capacity: Workload = {
+  name: 'capacity',
+  title: `Capacity of 1 to 12 machines, each ${CORE_SHARE} of a core`,
+  columns: [
+    { key: 'perSecond', title: 'delivered/s', better: 'more' },
+    { key: 'serverMicros', title: 'server CPU µs per delivery', better: 'less' },
+    { key: 'quotaPercent', title: '% of all quotas used' },
+    { key: 'idleHostCores', title: 'idle cores of the host' },
+    { key: 'busiestPercent', title: '% of the busiest quota' },
+    { key: 'brokerMicros', title: 'Redis CPU µs per delivery' },
+    { key: 'generatorCores', title: 'cores of the generator' },
+    { key: 'freePerSecond', title: 'delivered/s without quotas' },
+  ],
+  headlines: ['perSecond'],
+  obstacle: whyNoQuotas,
+  variants: MACHINES.flatMap((machines) =>
+    Object.entries(SPLITS).flatMap(([system, splitsOf]) =>
+      splitsOf(machines).map((split) => variantOf(system, machines, split)),
+    ),
+  ),
+};
