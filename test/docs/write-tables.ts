@@ -1,7 +1,8 @@
-/** `npm run docs`: writes the tables of the manual that repeat the code. */
+/** `npm run docs`: writes the tables of the manual that repeat the code, and the HTTP reference. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ROOT } from '../architecture/sources.js';
+import { httpReferenceFiles } from './http-reference.js';
 import { readPages } from './pages.js';
 import { withCurrentTables } from './tables.js';
 
@@ -11,3 +12,4 @@ for (const [path, text] of await readPages()) {
   await writeFile(join(ROOT, path), current);
   console.log(`wrote ${path}`);
 }
+for (const [path, text] of httpReferenceFiles()) await writeFile(join(ROOT, path), text);

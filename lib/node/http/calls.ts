@@ -1,6 +1,6 @@
 /**
  * All HTTP calls, for the router and `/v1/openapi.json`. Schemas are JSON Schema. In the arguments of `object`, names that end
- * in `?` are optional.
+ * in `?` are optional. call-texts.ts says what each call does.
  */
 import type { ORIGIN_PROOF_PARAMETER } from '../auth/origin-proof.js';
 
@@ -11,7 +11,6 @@ export type BodySpec = Schema | { readonly media: readonly string[] };
 export interface CallSpec {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   readonly path: string;
-  readonly summary: string;
   readonly query?: readonly QueryName[];
   /** `channel` in the query is not a list, and is required unless the call also takes `match`. */
   readonly hasOneChannel?: true;
@@ -29,28 +28,28 @@ const FLAG: Schema = { type: 'boolean' };
 const ANYTHING: Schema = {};
 
 export const QUERY = {
-  channel: { type: 'array', items: TEXT, description: 'what to read; repeatable' },
-  id: { ...TEXT, description: 'the id of a message' },
-  after: { ...TEXT, description: 'now, start, or a position after which to resume; in a list, its `next`' },
-  last: { ...COUNT, description: 'begin with this many of the newest messages' },
-  before: { ...TEXT, description: 'the position of a message; returns the newest messages before it' },
-  limit: { ...COUNT, description: 'maximum number of messages or rows in the answer' },
-  wait: { ...COUNT, description: 'seconds to wait for a message' },
-  moves: { ...FLAG, description: 'the client follows `move` events to other nodes' },
-  presence: { ...TEXT, description: 'also return who reads the channels; see the protocol' },
-  user: { ...TEXT, description: 'the user, if the node does not require a token' },
-  author: {
-    ...TEXT,
-    description: 'refuse the request unless its caller is logged in as this user; empty for an anonymous client',
-  },
-  token: { ...TEXT, description: 'a JWT, if the Authorization header cannot be set' },
-  match: { ...TEXT, description: 'a pattern in which * matches any characters' },
-  sort: { ...TEXT, description: 'name, or the figure whose highest values come first' },
-  since: { ...COUNT, description: 'only samples after this time, in milliseconds since 1970' },
-  node: { ...TEXT, description: 'the id of the node that holds the socket' },
-  relay: { ...FLAG, description: 'do not redirect to the owner' },
-  age: { ...COUNT, description: 'milliseconds since the client first connected' },
-  from: { ...TEXT, description: 'proof that the redirecting node has checked the origin' },
+  channel: { type: 'array', items: TEXT, description: 'A channel to read; repeat the parameter for up to 16 channels' },
+  id: described(TEXT, 'The id of a message'),
+  after: described(TEXT, '`now`, `start`, or a position after which to resume'),
+  last: described(COUNT, 'Starts with this many of the newest messages'),
+  before: described(TEXT, 'Returns the newest messages before this position'),
+  limit: described(COUNT, 'The maximum number of results; 100 by default, and at most 1,000'),
+  wait: described(COUNT, 'The seconds to wait for a message'),
+  moves: described(FLAG, 'Whether the client follows `move` events to other nodes'),
+  presence: described(
+    TEXT,
+    '`1` to also receive who reads the channels, or a JSON object with a presence request for each',
+  ),
+  user: described(TEXT, 'The user, if the node does not require a token'),
+  author: described(TEXT, 'Fails with `unauthorized` unless the caller is this user; empty means anonymous'),
+  token: described(TEXT, 'A JWT, if the Authorization header cannot be set'),
+  match: described(TEXT, 'A pattern in which `*` matches any characters'),
+  sort: described(TEXT, '`name` (the default), or the figure whose highest values come first'),
+  since: described(COUNT, 'Returns only samples after this time, in milliseconds since 1970'),
+  node: described(TEXT, 'The id of the node that holds the socket'),
+  relay: described(FLAG, 'Whether this node should serve the request instead of redirecting it'),
+  age: described(COUNT, 'Milliseconds since the client first connected'),
+  from: described(TEXT, 'Proof that the redirecting node has checked the origin'),
 } as const satisfies Record<string, Schema> & Record<typeof ORIGIN_PROOF_PARAMETER, Schema>;
 export type QueryName = keyof typeof QUERY;
 
@@ -63,6 +62,10 @@ function object(fields: Readonly<Record<string, Schema>>): Schema {
   return { type: 'object', properties, required: names.filter((name) => !name.endsWith('?')) };
 }
 
+function described(schema: Schema, description: string): Schema & { readonly description: string } {
+  return { ...schema, description };
+}
+
 function list(items: Schema): Schema {
   return { type: 'array', items };
 }
@@ -70,137 +73,182 @@ function list(items: Schema): Schema {
 const BINARY = { media: ['application/octet-stream'] } as const;
 const END: Schema = { anyOf: [FLAG, { type: 'string', enum: ['error'] }] };
 const KEY_OR_EDIT = {
-  'key?': { ...TEXT, description: 'data is the value of this key in the state of the channel; null removes the key' },
-  'while?': { const: 'connected', description: 'the key is removed when its sender no longer reads the channel' },
-  'replaces?': { ...TEXT, description: 'the id of the message that this one edits' },
+  'key?': described(TEXT, 'The key whose value is `data`; the data `null` removes the key'),
+  'while?': { const: 'connected', description: 'Removes the key when its sender no longer reads the channel' },
+  'replaces?': described(TEXT, 'The id of the message that this one edits'),
 };
 const MESSAGE = object({
-  id: TEXT,
-  channel: TEXT,
-  data: ANYTHING,
-  position: TEXT,
-  time: { ...COUNT, description: 'milliseconds since 1970' },
-  'user?': { ...TEXT, description: 'the sender, set by the node' },
-  'encoding?': { const: 'base64', description: 'data is bytes' },
-  'publisher?': TEXT,
-  'seq?': COUNT,
-  'keep?': FLAG,
-  'end?': END,
-  'delete?': { ...FLAG, description: 'data is the id of a deleted message, or null if all earlier ones are deleted' },
-  'erased?': { ...FLAG, description: 'the message was deleted before this reader got to it' },
+  id: described(TEXT, 'The id, which is the same each time the message is read'),
+  channel: described(TEXT, 'The channel'),
+  data: described(ANYTHING, 'The published value'),
+  position: described(TEXT, 'Send it as `after` to continue after this message'),
+  time: described(COUNT, 'When it was published, in milliseconds since 1970'),
+  'user?': described(TEXT, 'The sender, set by the node'),
+  'encoding?': { const: 'base64', description: 'Says that `data` is bytes, encoded as base64' },
+  'publisher?': described(TEXT, 'The session of a sender that numbers its messages'),
+  'seq?': described(COUNT, 'The number of the message in that session'),
+  'keep?': described(FLAG, '`false` if the message is not stored'),
+  'end?': described(END, 'Marks the last message of the channel'),
+  'delete?': described(FLAG, 'Marks a deletion: `data` is the deleted id, or `null` for all earlier messages'),
+  'erased?': described(FLAG, 'The message was deleted before this reader got to it'),
   ...KEY_OR_EDIT,
-  'edited?': { ...COUNT, description: 'when the message was last edited' },
-  'version?': { ...TEXT, description: 'of two values of a key, or two edits, the one whose version sorts last counts' },
+  'repeats?': described(TEXT, 'The id of the original message, if halod has republished a value'),
+  'edited?': described(COUNT, 'When the message was last edited'),
+  'version?': described(TEXT, 'Orders the values of a key, or the edits of a message; the greater string is newer'),
 });
 const OUTGOING_FIELDS = {
-  'data?': { description: 'any JSON value; only an end may leave it out' },
-  'id?': { ...TEXT, description: 'makes a retry harmless: a channel keeps one message with the same id' },
-  'as?': { ...TEXT, description: 'the user that readers see as the sender; needs the API key' },
-  'keep?': { ...FLAG, description: 'false: only for current readers, not stored' },
-  'end?': { ...END, description: 'the last message of the channel' },
-  'encoding?': { const: 'base64', description: 'data is bytes' },
-  'publisher?': TEXT,
-  'seq?': COUNT,
-  'ageMs?': { ...COUNT, description: 'time since the first attempt' },
+  'data?': { description: 'Any JSON value of up to 64 KiB; required unless the message has `end`' },
+  'id?': described(TEXT, 'An idempotency key: a channel stores only one message with this id'),
+  'as?': described(TEXT, 'The user whom subscribers see as the sender; for apps only'),
+  'keep?': described(FLAG, '`false` delivers the message to current subscribers without storing it'),
+  'end?': described(END, 'Ends the channel; with `"error"`, `data` is the reason'),
+  'encoding?': { const: 'base64', description: 'Says that `data` is bytes, encoded as base64' },
+  'publisher?': described(TEXT, 'A random name for a session of numbered messages, which keep their order'),
+  'seq?': described(COUNT, 'The number of the message in its session and channel, from 1'),
+  'ageMs?': described(COUNT, 'In a retry, the time since the first attempt'),
   ...KEY_OR_EDIT,
-  'ifAbsent?': { ...FLAG, description: 'fail with `exists` if the key has a value' },
+  'ifAbsent?': described(FLAG, 'Fails with `exists` if the key already has a value'),
 };
-const OUTGOING = object({ channel: TEXT, ...OUTGOING_FIELDS });
-const OUTGOING_TO_MANY = object({ channels: list(TEXT), ...OUTGOING_FIELDS });
-const STORED = object({ id: TEXT, channel: TEXT, position: TEXT, copies: COUNT });
-export const FAILURE = object({ error: object({ code: TEXT, message: TEXT, retry: FLAG }) });
-const MEMBER = object({ user: TEXT, 'info?': ANYTHING, 'state?': ANYTHING });
+const OUTGOING = object({ channel: described(TEXT, 'The channel to publish to'), ...OUTGOING_FIELDS });
+const OUTGOING_TO_MANY = object({
+  channels: described(list(TEXT), 'Up to 1,000 channels to publish to'),
+  ...OUTGOING_FIELDS,
+});
+const STORED = object({
+  id: described(TEXT, 'The id of the message'),
+  channel: described(TEXT, 'Its channel'),
+  position: described(TEXT, 'Its position in the channel'),
+  copies: described(COUNT, 'The number of nodes that have stored it so far'),
+});
+const FAILURE = object({
+  error: object({
+    code: described(TEXT, 'What went wrong, for programs'),
+    message: described(TEXT, 'What went wrong, for people'),
+    retry: described(FLAG, 'Whether the same request may succeed later'),
+  }),
+});
+const MEMBER = object({
+  user: TEXT,
+  'info?': described(ANYTHING, 'What your server says about the user'),
+  'state?': described(ANYTHING, "What the user's client has set"),
+});
 const NODE_ADDRESS = object({ id: TEXT, url: TEXT });
 const NODE = object({
   id: TEXT,
-  generation: COUNT,
-  boot: { ...COUNT, deprecated: true, description: 'the earlier name of generation' },
+  generation: described(COUNT, 'Rises with each start of the node'),
+  boot: { ...COUNT, deprecated: true, description: 'The earlier name of `generation`' },
   url: TEXT,
   state: TEXT,
   weight: COUNT,
   zone: TEXT,
-  slots: COUNT,
-  // -1 if it is not known yet
-  connections: { type: 'integer' },
-  version: TEXT,
+  slots: described(COUNT, 'The number of slots that it owns'),
+  connections: described({ type: 'integer' }, 'Its client connections, or -1 if that is not known yet'),
+  version: described(TEXT, 'The release of halod that it runs'),
 });
-// nodes that have applied the revocation, and live ones that have not confirmed it
-const REVOKED = object({ nodes: COUNT, missing: COUNT });
-// `id` is null if all messages were deleted
-const DELETED = object({ channel: TEXT, id: { type: ['string', 'null'] }, copies: COUNT });
+const REVOKED_FIELDS = {
+  nodes: described(COUNT, 'The number of nodes that have applied the call'),
+  missing: described(COUNT, 'The number of live nodes that have not confirmed it, and will apply it later'),
+};
+const REVOKED = object(REVOKED_FIELDS);
+const DELETED = object({
+  channel: TEXT,
+  id: described({ type: ['string', 'null'] }, '`null` if all messages were deleted'),
+  copies: described(COUNT, 'The number of nodes that have stored the deletion'),
+});
 const NUMBER: Schema = { type: 'number' };
-const GROUP_READS = { 'match?': QUERY.match, 'channels?': { ...list(TEXT), description: 'instead of match' } };
-const LEASE: Schema = {
-  ...NUMBER,
-  description: 'seconds after which messages that are not acknowledged go to another worker',
+const GROUP_READS = {
+  'match?': QUERY.match,
+  'channels?': described(list(TEXT), 'Up to 100 channels, instead of `match`'),
 };
-const WHEN_FULL: Schema = {
-  ...TEXT,
-  description: 'drop or refuse: what happens when waiting messages fill their memory',
-};
-const INDEXES: Schema = { ...list(COUNT), description: 'indexes into messages' };
+const LEASE: Schema = described(
+  NUMBER,
+  'The seconds until unacknowledged messages go to another worker, from 1 to 3,600',
+);
+const WHEN_FULL: Schema = described(
+  TEXT,
+  'Whether a full backlog should `drop` old messages (the default) or `refuse` new ones',
+);
 const GROUP = object({
   name: TEXT,
   ...GROUP_READS,
   lease: LEASE,
   whenFull: WHEN_FULL,
-  node: TEXT,
-  lag: { ...COUNT, description: 'messages that are not acknowledged' },
-  leased: { ...COUNT, description: 'messages that workers have now' },
-  setAside: { ...COUNT, description: 'messages that kept failing, and were published to #failed:NAME' },
+  node: described(TEXT, 'The id of the node that owns the group'),
+  lag: described(COUNT, 'The number of unacknowledged messages'),
+  leased: described(COUNT, 'The number of messages that workers have now'),
+  setAside: described(COUNT, 'The number of dead letters, which were published to `#failed:NAME`'),
 });
-const NEXT_PAGE: Schema = { type: ['string', 'null'], description: 'the `after` for the next page' };
-const MISSING_NODES = list(object({ node: TEXT, why: { ...TEXT, description: 'silent or not-upgraded' } }));
-const CHANNEL_FIGURES = { channel: TEXT, readers: COUNT, rate: NUMBER, messages: COUNT, bytes: COUNT, keys: COUNT };
-const USER_EVENTS = list(
-  object({
-    type: TEXT,
-    user: TEXT,
-    'action?': TEXT,
-    channel: TEXT,
-    code: TEXT,
-    message: TEXT,
-    count: COUNT,
-    time: COUNT,
-    node: TEXT,
-  }),
-);
+const NEXT_PAGE: Schema = { type: ['string', 'null'], description: 'The `after` for the next page' };
+const MISSING_NODE = object({ node: TEXT, why: described(TEXT, '`silent` or `not-upgraded`') });
+const MISSING_NODES = described(list(MISSING_NODE), 'The nodes whose data is missing from the response');
+const CHANNEL_FIGURES = {
+  channel: TEXT,
+  readers: described(COUNT, "The number of clients' subscriptions"),
+  rate: described(NUMBER, 'Messages per second, over about the last 10 s'),
+  messages: described(COUNT, 'The number of messages in the history'),
+  bytes: described(COUNT, 'The size of the history and the keys'),
+  keys: described(COUNT, 'The number of keys'),
+};
+const INCIDENT = object({
+  type: described(TEXT, '`refusal`, `gap` or `disconnect`'),
+  user: TEXT,
+  'action?': described(TEXT, 'What a refused client wanted to do'),
+  channel: TEXT,
+  code: described(TEXT, 'The error code, or the reason for the gap or disconnect'),
+  message: TEXT,
+  count: described(COUNT, 'How often it has happened on this node'),
+  time: described(COUNT, 'When it last happened, in milliseconds since 1970'),
+  node: TEXT,
+});
 const SAMPLE = object({
   time: COUNT,
   clients: COUNT,
-  stored: NUMBER,
-  delivered: NUMBER,
-  delayMs: { type: ['integer', 'null'] },
-  memory: COUNT,
-  history: NUMBER,
+  stored: described(NUMBER, 'Messages stored per second'),
+  delivered: described(NUMBER, 'Messages delivered per second'),
+  delayMs: described({ type: ['integer', 'null'] }, 'The longest sampled delay of a delivery'),
+  memory: described(COUNT, 'The memory of the process, in bytes'),
+  history: described(NUMBER, 'The part of that memory that history takes'),
 });
 const STATES = object({
   state: {
     type: 'object',
     additionalProperties: { type: 'object' },
-    description: 'with `match`: the values of each channel',
+    description: 'With `match`: the values of each channel',
   },
-  'base64?': { type: 'object', additionalProperties: list(TEXT) },
+  'base64?': described(
+    { type: 'object', additionalProperties: list(TEXT) },
+    'For each channel, the keys whose values are bytes',
+  ),
   position: TEXT,
 });
 const STREAM = { media: ['text/event-stream', 'application/x-ndjson'] };
 const GAPS = list(object({ channel: TEXT, reason: TEXT, 'position?': TEXT }));
 const POLLED = {
   messages: list(MESSAGE),
-  gap: FLAG,
-  'gaps?': GAPS,
-  'ended?': list(TEXT),
-  'presence?': list(ANYTHING),
-  'next?': list(TEXT),
-  'spreadMs?': COUNT,
+  gap: described(FLAG, 'Whether messages are missing'),
+  'gaps?': described(GAPS, 'The channels in which messages are missing'),
+  'ended?': described(list(TEXT), 'The channels that have ended'),
+  'presence?': described(list(ANYTHING), 'Members and their changes, if the request has `presence`'),
+  'next?': described(list(TEXT), 'The URLs to try if this node fails'),
+  'spreadMs?': described(COUNT, 'The longest random delay before trying them'),
 };
 const SUBSCRIPTIONS = list(object({ channel: TEXT, 'after?': QUERY.after, 'presence?': ANYTHING }));
+
+/** The objects that several calls share, by their names in the OpenAPI document. */
+export const NAMED_SCHEMAS = {
+  Message: MESSAGE,
+  OutgoingMessage: OUTGOING,
+  PublishResult: STORED,
+  Group: GROUP,
+  Incident: INCIDENT,
+  MissingNode: MISSING_NODE,
+  Error: FAILURE,
+};
 
 const CALLS_BY_PATH = {
   publish: {
     method: 'POST',
     path: '/v1/publish',
-    summary: 'publish a message, or several; answered when they are stored',
     query: ['author'],
     body: { anyOf: [OUTGOING, object({ messages: list(OUTGOING) }), OUTGOING_TO_MANY] },
     answer: { anyOf: [STORED, object({ results: list({ anyOf: [STORED, FAILURE] }) })] },
@@ -208,21 +256,18 @@ const CALLS_BY_PATH = {
   subscribe: {
     method: 'GET',
     path: '/v1/subscribe',
-    summary: 'read channels as a stream; Last-Event-ID resumes it',
     query: ['channel', 'match', 'after', 'last', 'moves', 'presence'],
     answer: STREAM,
   },
   poll: {
     method: 'GET',
     path: '/v1/poll',
-    summary: 'wait for messages; send the position of the answer as `after` in the next call',
     query: ['channel', 'match', 'after', 'last', 'wait', 'presence'],
-    answer: object({ ...POLLED, position: TEXT }),
+    answer: object({ ...POLLED, position: described(TEXT, 'The `after` for the next poll') }),
   },
   subscribeByBody: {
     method: 'POST',
     path: '/v1/subscribe',
-    summary: 'read many channels as a stream, each from its own position',
     query: ['moves'],
     body: object({ channels: SUBSCRIPTIONS }),
     answer: STREAM,
@@ -230,40 +275,45 @@ const CALLS_BY_PATH = {
   pollByBody: {
     method: 'POST',
     path: '/v1/poll',
-    summary: 'wait for messages of many channels, each from its own position',
-    body: object({ channels: SUBSCRIPTIONS, 'waitMs?': COUNT }),
-    answer: object({ ...POLLED, positions: list(object({ channel: TEXT, position: TEXT })) }),
+    body: object({ channels: SUBSCRIPTIONS, 'waitMs?': described(COUNT, 'The milliseconds to wait for a message') }),
+    answer: object({
+      ...POLLED,
+      positions: described(
+        list(object({ channel: TEXT, position: TEXT })),
+        'The `after` of each channel for the next poll',
+      ),
+    }),
   },
   history: {
     method: 'GET',
     path: '/v1/history/{channel}',
-    summary: 'read the history of a channel: the newest messages, or those after or before a position',
     query: ['after', 'last', 'before', 'limit'],
     answer: object({
-      messages: list(MESSAGE),
-      position: TEXT,
-      gap: FLAG,
-      'deleted?': list(object({ id: { type: ['string', 'null'] }, position: TEXT })),
-      'edited?': list(MESSAGE),
-      'more?': { ...FLAG, description: 'another page of the state follows' },
-      'gaps?': { ...GAPS, description: 'only with `match`' },
+      messages: described(list(MESSAGE), 'The oldest message comes first'),
+      position: described(TEXT, 'The `after` for the next newer page'),
+      gap: described(FLAG, 'Whether some of the requested messages are gone'),
+      'deleted?': described(
+        list(object({ id: { type: ['string', 'null'] }, position: TEXT })),
+        'With `after`, the deletions up to `position`',
+      ),
+      'edited?': described(list(MESSAGE), 'With `after`, the edits up to `position`'),
+      'more?': described(FLAG, 'Another page of the state follows'),
+      'gaps?': described(GAPS, 'With `match`, the channels in which messages are missing'),
     }),
   },
   state: {
     method: 'GET',
     path: '/v1/state/{channel}',
-    summary: 'read the value of each key of a channel; subscribe after the position to miss no change',
     answer: object({
-      state: { type: 'object', additionalProperties: ANYTHING },
-      'base64?': { ...list(TEXT), description: 'the keys whose values are bytes' },
+      state: described({ type: 'object', additionalProperties: ANYTHING }, 'The value of each key'),
+      'base64?': described(list(TEXT), 'The keys whose values are bytes'),
       position: TEXT,
-      gap: { ...FLAG, description: 'values may be missing, because the nodes that stored them are gone' },
+      gap: described(FLAG, 'Values may be missing, because the nodes that stored them are gone'),
     }),
   },
   putWriter: {
     method: 'PUT',
     path: '/v1/writer',
-    summary: 'the heartbeat of an app that writes a stream; fails with `ended` once the stream was stopped',
     query: ['channel'],
     hasOneChannel: true,
     answer: object({}),
@@ -271,7 +321,6 @@ const CALLS_BY_PATH = {
   deleteWriter: {
     method: 'DELETE',
     path: '/v1/writer',
-    summary: 'the writer of a stream is done, and sends no more heartbeats',
     query: ['channel'],
     hasOneChannel: true,
     answer: object({}),
@@ -279,68 +328,80 @@ const CALLS_BY_PATH = {
   deleteHistory: {
     method: 'DELETE',
     path: '/v1/history/{channel}',
-    summary: 'delete all messages of a channel',
     answer: DELETED,
   },
   deleteMessage: {
     method: 'DELETE',
     path: '/v1/history/{channel}/{id}',
-    summary: 'delete one message',
     answer: DELETED,
   },
   presence: {
     method: 'GET',
     path: '/v1/presence/{channel}',
-    summary: 'see who reads a channel',
-    answer: object({ users: list(TEXT), count: COUNT, members: list(MEMBER), anonymous: COUNT }),
+    answer: object({
+      users: described(list(TEXT), 'The names of up to 1,000 users'),
+      count: described(COUNT, 'The number of all users'),
+      members: list(MEMBER),
+      anonymous: described(COUNT, 'The number of readers without a user'),
+    }),
   },
   locate: {
     method: 'GET',
     path: '/v1/locate/{channel}',
-    summary: 'see which nodes hold a channel',
-    answer: object({ channel: TEXT, slot: COUNT, iteration: TEXT, owner: NODE_ADDRESS, copies: list(NODE_ADDRESS) }),
+    answer: object({
+      channel: TEXT,
+      slot: described(COUNT, 'The hash bucket of the channel'),
+      iteration: described(TEXT, 'A digest of the table of owners'),
+      owner: NODE_ADDRESS,
+      copies: list(NODE_ADDRESS),
+    }),
   },
   user: {
     method: 'GET',
     path: '/v1/user',
-    summary: 'see which user the node takes you for',
-    answer: object({ user: TEXT }),
+    answer: object({ user: described(TEXT, 'Empty for an anonymous client') }),
   },
   cluster: {
     method: 'GET',
     path: '/v1/cluster',
-    summary: 'see the nodes and which of them owns each slot',
     answer: object({
-      cluster: TEXT,
-      iteration: TEXT,
+      cluster: described(TEXT, 'The name of the cluster'),
+      iteration: described(TEXT, 'A digest of the table of owners'),
       slots: COUNT,
-      copies: COUNT,
-      acks: COUNT,
-      self: TEXT,
-      // clients a second that may move here
-      moveRate: COUNT,
-      historyBytes: COUNT,
+      copies: described(COUNT, 'The replication factor'),
+      acks: described(COUNT, 'The number of nodes that store a message before it is acknowledged'),
+      self: described(TEXT, 'The id of the node that answers'),
+      moveRate: described(COUNT, 'The clients per second that may move to this node'),
+      historyBytes: described(COUNT, "The size of this node's history"),
       nodes: list(NODE),
-      // for each slot an index into `nodes`, or -1 without an owner
-      owners: list({ type: 'integer' }),
-      // `load`: the nodes that the load alone needs, even if fewer than `copies`; `moves`: the share of clients that would move
-      wanted: object({ nodes: COUNT, why: TEXT, load: object({ nodes: COUNT, why: TEXT }), moves: NUMBER }),
+      owners: described(list({ type: 'integer' }), 'For each slot, the index of its owner in `nodes`, or -1'),
+      wanted: described(
+        object({
+          nodes: COUNT,
+          why: TEXT,
+          load: described(
+            object({ nodes: COUNT, why: TEXT }),
+            'What the load alone needs, even if that is fewer than `copies`',
+          ),
+          moves: described(NUMBER, 'The share of clients that the change would move'),
+        }),
+        'How many nodes the cluster needs, and why',
+      ),
     }),
   },
   sources: {
     method: 'GET',
     path: '/v1/sources',
-    summary: 'see which node reads each source, and how far it is',
     answer: object({
       sources: list(
         object({
           name: TEXT,
           node: TEXT,
-          state: { ...TEXT, description: 'starting, running, retrying or waiting' },
-          lag: { type: ['integer', 'null'], description: 'entries that are not published yet' },
+          state: described(TEXT, '`starting`, `running`, `retrying` or `waiting`'),
+          lag: { type: ['integer', 'null'], description: 'Entries that are not published yet' },
           error: { type: ['string', 'null'] },
-          skipped: { ...COUNT, description: 'entries that could not become messages' },
-          losses: { ...COUNT, description: 'how often the source had dropped entries that were not read' },
+          skipped: described(COUNT, 'Entries that could not become messages'),
+          losses: described(COUNT, 'How often the source had dropped entries that were not read'),
         }),
       ),
     }),
@@ -348,80 +409,88 @@ const CALLS_BY_PATH = {
   groups: {
     method: 'GET',
     path: '/v1/groups',
-    summary: 'list the groups of workers',
     answer: object({ groups: list(GROUP) }),
   },
   putGroup: {
     method: 'PUT',
     path: '/v1/groups/{name}',
-    summary: 'create a group of workers, which begins now',
     body: object({ ...GROUP_READS, 'lease?': LEASE, 'whenFull?': WHEN_FULL }),
     answer: GROUP,
   },
-  groupInfo: { method: 'GET', path: '/v1/groups/{name}', summary: 'see a group and its lag', answer: GROUP },
+  groupInfo: { method: 'GET', path: '/v1/groups/{name}', answer: GROUP },
   nextOfGroup: {
     method: 'POST',
     path: '/v1/groups/{name}/next',
-    summary: 'lease the next messages of a group',
     body: object({
       'limit?': QUERY.limit,
-      'wait?': { ...NUMBER, description: QUERY.wait.description },
-      'id?': { ...TEXT, description: 'a repeated call with the same id gets the same batch' },
-      'concurrency?': { ...COUNT, description: 'the most channels in the batch' },
+      'wait?': described(NUMBER, QUERY.wait.description),
+      'id?': described(TEXT, 'A repeated call with the same id gets the same batch'),
+      'concurrency?': described(COUNT, 'The maximum number of channels in the batch'),
       'lease?': LEASE,
       ...GROUP_READS,
     }),
     answer: object({
       messages: list(MESSAGE),
-      'attempts?': { ...list(COUNT), description: 'for each message, counted from 1' },
-      'gaps?': list(object({ channel: { type: ['string', 'null'] }, reason: TEXT })),
-      receipt: TEXT,
+      'attempts?': described(list(COUNT), 'The number of the attempt for each message, from 1'),
+      'gaps?': described(
+        list(object({ channel: { type: ['string', 'null'] }, reason: TEXT })),
+        'Messages that are gone; a `channel` of `null` means any channel',
+      ),
+      receipt: described(TEXT, 'Identifies the batch in `renew` and `ack`'),
       lease: LEASE,
     }),
   },
   renewOfGroup: {
     method: 'POST',
     path: '/v1/groups/{name}/renew',
-    summary: 'extend the lease of a receipt, for those messages that are not done, failed or returned',
-    body: object({ receipt: TEXT, 'done?': INDEXES, 'failed?': INDEXES, 'returned?': INDEXES }),
+    body: object({
+      receipt: described(TEXT, 'The `receipt` from `next`'),
+      'done?': described(list(COUNT), 'The indexes of the finished messages'),
+      'failed?': described(list(COUNT), 'The indexes of the failed messages'),
+      'returned?': described(list(COUNT), 'The indexes of the messages to give back'),
+    }),
     answer: object({ lease: LEASE }),
   },
   ackOfGroup: {
     method: 'POST',
     path: '/v1/groups/{name}/ack',
-    summary: 'acknowledge the messages of a receipt; those that are not done are handed out again',
     body: object({
-      receipt: TEXT,
-      'done?': { ...list(COUNT), description: 'indexes into messages; by default all that have not failed' },
-      'failed?': INDEXES,
+      receipt: described(TEXT, 'The `receipt` from `next`'),
+      'done?': described(list(COUNT), 'The indexes of the finished messages; by default all that have not failed'),
+      'failed?': described(list(COUNT), 'The indexes of the failed messages'),
     }),
     answer: object({}),
   },
   deleteGroup: {
     method: 'DELETE',
     path: '/v1/groups/{name}',
-    summary: 'delete a group',
     answer: object({ name: TEXT }),
   },
   channels: {
     method: 'GET',
     path: '/v1/channels',
-    summary: 'list channels by name, rate, readers, bytes or keys',
     query: ['match', 'sort', 'limit', 'after'],
-    answer: object({ channels: list(object(CHANNEL_FIGURES)), total: COUNT, next: NEXT_PAGE, missing: MISSING_NODES }),
+    answer: object({
+      channels: list(object(CHANNEL_FIGURES)),
+      total: described(COUNT, 'The number of all channels that match'),
+      next: NEXT_PAGE,
+      missing: MISSING_NODES,
+    }),
     operator: true,
   },
   channelInfo: {
     method: 'GET',
     path: '/v1/channels/{channel}',
-    summary: "see a channel's figures, readers, retention and holders",
     query: ['channel'],
     answer: object({
       ...CHANNEL_FIGURES,
-      users: list(TEXT),
-      lastPublished: { type: ['integer', 'null'] },
+      users: described(list(TEXT), 'Up to 100 of the users who read it'),
+      lastPublished: described(
+        { type: ['integer', 'null'] },
+        'The time of its newest message, in milliseconds since 1970',
+      ),
       retention: { anyOf: [object({ messages: COUNT, bytes: COUNT, ageMs: COUNT, keys: COUNT }), { type: 'null' }] },
-      holders: list(NODE_ADDRESS),
+      holders: described(list(NODE_ADDRESS), 'The nodes that store it, with the owner first'),
       missing: MISSING_NODES,
     }),
     operator: true,
@@ -429,12 +498,13 @@ const CALLS_BY_PATH = {
   users: {
     method: 'GET',
     path: '/v1/users',
-    summary: 'list connected users by name, connections or backlog, and their latest problems',
     query: ['match', 'sort', 'limit', 'after'],
     answer: object({
-      users: list(object({ user: TEXT, connections: COUNT, backlog: COUNT })),
-      anonymous: COUNT,
-      problems: USER_EVENTS,
+      users: list(
+        object({ user: TEXT, connections: COUNT, backlog: described(COUNT, 'The bytes that wait for the user') }),
+      ),
+      anonymous: described(COUNT, 'The number of connections without a user'),
+      problems: list(INCIDENT),
       next: NEXT_PAGE,
       missing: MISSING_NODES,
     }),
@@ -443,13 +513,12 @@ const CALLS_BY_PATH = {
   userInfo: {
     method: 'GET',
     path: '/v1/users/{user}',
-    summary: "see a user's connections, and the latest refusals, gaps and disconnects",
     answer: object({
       user: TEXT,
       connections: list(object({ node: TEXT, transport: TEXT, ageMs: COUNT, channels: list(TEXT), backlog: COUNT })),
-      refusals: USER_EVENTS,
-      gaps: USER_EVENTS,
-      disconnects: USER_EVENTS,
+      refusals: list(INCIDENT),
+      gaps: list(INCIDENT),
+      disconnects: list(INCIDENT),
       missing: MISSING_NODES,
     }),
     operator: true,
@@ -457,20 +526,27 @@ const CALLS_BY_PATH = {
   why: {
     method: 'GET',
     path: '/v1/why',
-    summary: 'learn why the user in `user` does or does not get a channel',
     query: ['channel'],
     hasOneChannel: true,
-    answer: object({ user: TEXT, channel: TEXT, reason: TEXT, message: TEXT, missing: MISSING_NODES }),
+    answer: object({
+      user: TEXT,
+      channel: TEXT,
+      reason: described(TEXT, 'The answer as a word, such as `not-subscribed`'),
+      message: described(TEXT, 'The answer as a sentence'),
+      missing: MISSING_NODES,
+    }),
     operator: true,
   },
   trends: {
     method: 'GET',
     path: '/v1/trends',
-    summary: "read each node's figures of the last five minutes",
     query: ['since'],
     answer: object({
       nodes: list(object({ node: TEXT, samples: list(SAMPLE) })),
-      marks: list(object({ time: COUNT, node: TEXT, change: TEXT })),
+      marks: described(
+        list(object({ time: COUNT, node: TEXT, change: TEXT })),
+        'The nodes that have joined, drained or failed',
+      ),
       missing: MISSING_NODES,
     }),
     operator: true,
@@ -478,13 +554,11 @@ const CALLS_BY_PATH = {
   backup: {
     method: 'GET',
     path: '/v1/backup',
-    summary: 'copy all history that the node holds',
     answer: BINARY,
   },
   drain: {
     method: 'POST',
     path: '/v1/drain',
-    summary: 'make the node hand over its slots and clients, then stop',
     status: 202,
     answer: object({ draining: FLAG, id: TEXT }),
     operator: true,
@@ -492,7 +566,6 @@ const CALLS_BY_PATH = {
   disconnect: {
     method: 'POST',
     path: '/v1/disconnect',
-    summary: 'end all connections of a user',
     body: object({ user: TEXT }),
     answer: REVOKED,
     operator: true,
@@ -500,11 +573,13 @@ const CALLS_BY_PATH = {
   kick: {
     method: 'POST',
     path: '/v1/kick',
-    summary: "end a user's access to a channel",
     body: object({
       user: TEXT,
       channel: TEXT,
-      'for?': { type: ['number', 'string'], description: 'seconds, or a text such as 10m; 0 lifts a ban' },
+      'for?': {
+        type: ['number', 'string'],
+        description: 'Bans the user for this many seconds, or for a time such as `10m`; 0 lifts a ban',
+      },
     }),
     answer: REVOKED,
     operator: true,
@@ -512,19 +587,23 @@ const CALLS_BY_PATH = {
   revoke: {
     method: 'POST',
     path: '/v1/revoke',
-    summary: 'make tokens invalid before they expire',
-    body: object({ 'id?': TEXT, 'user?': TEXT, 'before?': { type: ['number', 'string'] } }),
+    body: object({
+      'id?': described(TEXT, 'The `jti` of one token'),
+      'user?': described(TEXT, 'The user whose tokens to revoke'),
+      'before?': described(
+        { type: ['number', 'string'] },
+        'Seconds or milliseconds since 1970, or a date in ISO 8601; by default now',
+      ),
+    }),
     answer: object({
-      nodes: COUNT,
-      missing: COUNT,
-      'before?': { ...TEXT, description: 'the time that was understood' },
+      ...REVOKED_FIELDS,
+      'before?': described(TEXT, 'The time that the node understood, in ISO 8601'),
     }),
     operator: true,
   },
   refresh: {
     method: 'POST',
     path: '/v1/refresh',
-    summary: 'ask the app again about all subscriptions of a user',
     body: object({ user: TEXT }),
     answer: REVOKED,
     operator: true,
@@ -532,7 +611,6 @@ const CALLS_BY_PATH = {
   socket: {
     method: 'GET',
     path: '/v1/socket/{name}',
-    summary: 'open a WebSocket that carries a byte stream to the address that --socket gives this name',
     query: ['node'],
     status: 101,
     answer: { media: [] },
@@ -540,7 +618,6 @@ const CALLS_BY_PATH = {
   socketPacket: {
     method: 'POST',
     path: '/v1/socket/{name}',
-    summary: 'send a packet of a resumable byte stream, and get one back',
     query: ['node'],
     body: BINARY,
     answer: BINARY,
@@ -548,7 +625,6 @@ const CALLS_BY_PATH = {
   openapi: {
     method: 'GET',
     path: '/v1/openapi.json',
-    summary: 'this description',
     answer: object({
       openapi: TEXT,
       info: ANYTHING,
@@ -558,17 +634,15 @@ const CALLS_BY_PATH = {
       components: ANYTHING,
     }),
   },
-  live: { method: 'GET', path: '/livez', summary: 'check that the process answers', answer: object({ live: FLAG }) },
+  live: { method: 'GET', path: '/livez', answer: object({ live: FLAG }) },
   ready: {
     method: 'GET',
     path: '/readyz',
-    summary: 'check whether the node serves clients',
     answer: object({ ready: FLAG }),
   },
   metrics: {
     method: 'GET',
     path: '/metrics',
-    summary: 'read metrics for Prometheus',
     answer: { media: ['text/plain'] },
     operator: true,
   },
@@ -579,7 +653,6 @@ function byQuery(spec: CallSpec, ...more: QueryName[]): CallSpec {
   return {
     ...spec,
     path: spec.path.replace(/\/\{.*/, ''),
-    summary: `${spec.summary}; for any name, including . and ..`,
     query: ['channel', ...more, ...(spec.query ?? [])],
     hasOneChannel: true,
   };
@@ -588,7 +661,7 @@ function byQuery(spec: CallSpec, ...more: QueryName[]): CallSpec {
 export const CALLS = {
   ...CALLS_BY_PATH,
   historyByQuery: byQuery(CALLS_BY_PATH.history, 'match', 'wait'),
-  deleteByQuery: byQuery({ ...CALLS_BY_PATH.deleteHistory, summary: 'delete one message or, without id, all' }, 'id'),
+  deleteByQuery: byQuery(CALLS_BY_PATH.deleteHistory, 'id'),
   stateByQuery: { ...byQuery(CALLS_BY_PATH.state, 'match'), answer: { anyOf: [CALLS_BY_PATH.state.answer, STATES] } },
   presenceByQuery: byQuery(CALLS_BY_PATH.presence),
   locateByQuery: byQuery(CALLS_BY_PATH.locate),
