@@ -45,7 +45,10 @@ export function plainError(code: ErrorCode): HalodError {
 
 type ExplainedErrors = { readonly [C in ErrorCode]: (typeof ERRORS)[C] & { readonly means: string } };
 
-/** `ERRORS` as the package exports it. The PURE annotation lets bundlers leave it out of pages that do not use it. */
+/**
+ * For each error code: its HTTP `status`, whether a `retry` may succeed, and what it `means`.
+ * @privateRemarks The PURE annotation lets bundlers leave it out of pages that do not use it.
+ */
 export const EXPLAINED_ERRORS: ExplainedErrors = /* @__PURE__ */ explainErrors();
 
 function explainErrors(): ExplainedErrors {

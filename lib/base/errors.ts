@@ -39,6 +39,7 @@ export const ERRORS = {
   unknown: { status: 504, retry: false },
 } as const satisfies Record<string, { status: number; retry: boolean }>;
 
+/** The code of an error. Later releases may add codes, so give a `switch` over them a `default`. */
 export type ErrorCode = keyof typeof ERRORS;
 
 /**
@@ -64,9 +65,13 @@ export const CLOSE = {
 /** The code that a socket reports if it ended without a close frame (RFC 6455). It is never sent. */
 export const CLOSED_ABNORMALLY = 1006;
 
+/** An error as plain JSON, as it appears in HTTP responses and in the results of a batch. */
 export interface ErrorBody {
+  /** What went wrong, for programs. */
   readonly code: ErrorCode;
+  /** What went wrong, for people. */
   readonly message: string;
+  /** Whether the same call may succeed later. */
   readonly retry: boolean;
 }
 
@@ -75,25 +80,44 @@ export class MalformedFrame extends Error {
   override readonly name = 'MalformedFrame';
 }
 
-/** An error for the caller, with a code from `ERRORS`. */
+/**
+ * The error with which halod's methods throw or reject.
+ * @example
+ * ```ts
+ * import { HalodError } from 'halod/client';
+ *
+ * try {
+ *   await client.publish('seats', 'alice', { key: '12A', ifAbsent: true });
+ * } catch (error) {
+ *   if (error instanceof HalodError && error.code === 'exists') console.log('The seat is taken');
+ *   else throw error;
+ * }
+ * ```
+ */
 export class HalodError extends Error {
+  /** The name of the class. */
   override readonly name = 'HalodError';
+  /** What went wrong. Compare this, and not the message. */
   readonly code: ErrorCode;
 
+  /** Creates an error, for example to throw it from `onPublish`. */
   constructor(code: ErrorCode, message: string = code) {
     super(message);
     this.code = code;
   }
 
+  /** The HTTP status that belongs to the code. */
   get status(): number {
     // a newer node may send a code that this release does not know
     return ERRORS[this.code]?.status ?? 500;
   }
 
+  /** Whether the same call may succeed later. */
   get retry(): boolean {
     return ERRORS[this.code]?.retry ?? false;
   }
 
+  /** Returns the error as plain JSON. */
   toBody(): ErrorBody {
     return { code: this.code, message: this.message, retry: this.retry };
   }

@@ -55,34 +55,41 @@ import type { SocketHost } from './socket-session.js';
 import type { Subscribed, Subscription } from './subscription.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
-/** `T` is the type of the data in the user's own channel. */
+/**
+ * The events of a client, each with the value that its listeners receive. `T` is the type of the data in the user's own
+ * channel.
+ */
 export interface ClientEvents<T = unknown> {
-  /** A message in the user's own channel, `@<user>`. */
+  /** A message has arrived in the user's own channel, `@<user>`. */
   message: WireMessage<T>;
-  /** A message in the user's own channel was edited, as for a subscription. */
+  /** A message in the user's own channel was edited. */
   edited: WireMessage<T>;
+  /** The state of the connection has changed. If an error has closed the client, the state has it in `error`. */
   state: ClientState;
-  /** A gap in any channel. */
+  /** Messages are missing in one of the client's channels. */
   gap: ClientGap;
-  /** A subscription to any channel has become active, for the first time or again. */
+  /** One of the client's subscriptions has become active, for the first time or after a reconnect. */
   subscribed: Subscribed;
-  /** The outbox has read its storage for the first time, even if that is empty, or the client's `pending` has changed. */
+  /**
+   * The client's `pending` list has changed. The event also fires once when the outbox has loaded, even if it is empty.
+   */
   pending: readonly PendingMessage[];
   /** A message has left the outbox with an error. An earlier page may have published it. */
   unsent: Unsent;
-  /**
-   * An error that does not end the client; logged as a warning if there is no listener. A fatal error comes with the
-   * state `closed`.
-   */
+  /** An error has occurred that does not close the client. Without a listener, it is logged with `console.warn`. */
   error: Error;
 }
 
 const OWN_ID_BYTES = 12;
 
+/**
+ * One user's connection to the cluster, as `connect` returns it. The client reconnects by itself, and resumes each
+ * subscription where it stopped. `ClientEvents` lists its events.
+ */
 export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   /**
-   * With the option `outbox`: this user's messages that are not stored yet, from all tabs, the oldest first. It is empty until
-   * the first `pending` event, and has a new message only after `publish` has returned.
+   * This user's messages that wait in the `outbox`, from all tabs, with the oldest first. The list is empty until the
+   * first `pending` event. A new message appears shortly after the call of `publish`.
    */
   pending: readonly PendingMessage[] = [];
   readonly #options: ClientOptions;
@@ -177,18 +184,25 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return super.on(event, listener);
   }
 
+  /** Whether the client is connected, and the reason for that state. */
   get state(): ClientState {
     return this.#core.state;
   }
 
-  /** The user of this client; undefined if it is anonymous, or if the node has not yet said which user the token names. */
+  /**
+   * The user as whom the node serves this client. It is `undefined` if the client is anonymous, or if the user is not
+   * known yet.
+   */
   get user(): string | undefined {
     return this.#core.readers.own?.channel.slice(1);
   }
 
   /**
-   * Resolves once all subscriptions are active, so that they have their `state` and get every later message. With
-   * `timeoutMs`, it rejects after that time and says what it was waiting for, but the client keeps trying.
+   * Resolves once the client is connected, and each subscription is either active or refused. An active subscription
+   * has its `state`, and receives every later message.
+   *
+   * By default, the promise waits for as long as the client is offline. With `timeoutMs`, it rejects after that time
+   * and says what it was waiting for, but the client keeps trying.
    */
   ready(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     checkOptions(options, ['timeoutMs']);
@@ -207,26 +221,42 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     }).finally(() => clearTimeout(timer));
   }
 
-  /** Replaces the connection without losing a message. Browsers report a change of network by themselves, but React Native does not. */
+  /**
+   * Replaces the connection without losing a message. Call it in React Native when the network changes. In browsers,
+   * the client notices the change by itself.
+   */
   networkChanged(): void {
     this.#checkConnection({ hasNetworkChanged: true });
   }
 
-  /** Reads all channels that match. An invalid pattern or position fails the subscription. */
+  /**
+   * Subscribes to all channels whose names match a pattern, including channels that do not exist yet. A client can read
+   * up to 32 patterns. If the pattern or the position is not valid, the subscription emits `error`.
+   * @example
+   * ```ts
+   * const orders = client.subscribe({ match: 'order:*' });
+   * orders.on('message', (message) => console.log(message.channel, message.data));
+   * ```
+   */
   subscribe<D = unknown, const P extends ChannelPattern = ChannelPattern>(
     pattern: P,
     options?: PatternOptions,
   ): ForPattern<P, PatternSubscription<ReceivedFrom<P, D>, ReceivedFrom<P>>>;
   /**
-   * You can subscribe to a channel several times. Each subscription gets every message, but the client reads the
-   * channel once. The type of its data comes from `Register`, or from `D`.
+   * Subscribes to one channel. You can subscribe to a channel several times: each subscription receives every message,
+   * but the client reads the channel only once. The type of the data comes from `Register`, or from `D`.
    * @throws HalodError if the channel or `after` is not valid
+   * @example
+   * ```ts
+   * const room = client.subscribe<{ text: string }>('room:1', { last: 50 });
+   * for await (const message of room) console.log(message.data.text);
+   * ```
    */
   subscribe<D = unknown, C extends string = string>(
     channel: C,
     options?: SubscribeOptions,
   ): Subscription<ReceivedData<C, D>, ReceivedData<C>, SentData<C, 'input', D>>;
-  /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
+  /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. @internal */
   subscribe(channel: string, options?: SubscribeOptions): Subscription;
   subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
     if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel, options);
@@ -276,8 +306,16 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   /**
-   * Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError: `unknown` if the message
-   * may or may not be stored, any other code if it is not stored.
+   * Publishes a JSON value or bytes, and resolves once enough nodes have stored the message (their option `acks`).
+   * While the client is offline, the message waits in memory until `publishDeadlineMs`, or in the `outbox`.
+   *
+   * The promise rejects with a `HalodError`. The code `unknown` means that the message may or may not be stored. Any
+   * other code means that it is not stored.
+   * @example
+   * ```ts
+   * const { id } = await client.publish('room:1', { text: 'Helo' });
+   * await client.publish('room:1', { text: 'Hello' }, { replaces: id });
+   * ```
    */
   publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channel: C,
@@ -301,6 +339,10 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     });
   }
 
+  /**
+   * Reads a page of a channel's history, by default the newest 100 messages. The call fails after 10 s without a
+   * connection, or after 90 s without an answer.
+   */
   async history<D = unknown, C extends string = string>(
     channel: C,
     options: HistoryOptions = {},
@@ -310,6 +352,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.#query({ type: 'history', channel, ...options });
   }
 
+  /** Asks who is subscribed to the channel at this moment. */
   async presence(channel: string): Promise<Presence> {
     checkChannel(channel);
     return this.#query({ type: 'presence', channel });
@@ -324,8 +367,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   /**
-   * Returns the state for `connect(urls, { state })` in the next process. That client continues after the last messages that the
-   * application has received, and repeats none.
+   * Returns the client's position in each channel, as a JSON value. Pass it to `connect` as the option `state` after a
+   * reload or a login. The new client continues after the last messages that your code has received. Patterns are not
+   * included.
    */
   exportState(): ExportedState {
     const { version, channels } = this.#core.readers.export();
@@ -333,11 +377,15 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return { version, channels: { ...channels, ...Object.fromEntries(subscribed) } };
   }
 
-  /** Unanswered publishes are rejected, so await them first. */
+  /**
+   * Closes the connection and all subscriptions. Unanswered publishes are rejected, so await them first. Messages in
+   * the `outbox` stay saved.
+   */
   async close(): Promise<void> {
     this.#core.close();
   }
 
+  /** Closes the client at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -1,5 +1,6 @@
 /** A small typed event emitter, because browsers do not have Node's. */
 
+/** A function that receives the value of an event. */
 export type Listener<T> = (event: T) => void;
 
 /** A wrapper made by `once` has the application's listener in its field `once`, so that `off` can find it. */
@@ -8,18 +9,21 @@ type Registered = Listener<never> & { once?: unknown };
 export class Emitter<Events> {
   readonly #listeners = new Map<keyof Events, Registered[]>();
 
+  /** Calls the listener each time the event fires. */
   on<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
     // copy the list, because `emit` may be iterating over the old one
     this.#listeners.set(event, [...(this.#listeners.get(event) ?? []), listener]);
     return this;
   }
 
+  /** Removes a listener. */
   off<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
     const isOther = (other: Registered): boolean => other !== listener && other.once !== listener;
     this.#listeners.set(event, this.#listeners.get(event)?.filter(isOther) ?? []);
     return this;
   }
 
+  /** Calls the listener only the next time the event fires. */
   once<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
     const wrapper: Listener<Events[K]> = (value) => {
       this.off(event, wrapper);

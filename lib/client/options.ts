@@ -11,98 +11,150 @@ import type { OutboxStorage } from './core/saved-message.js';
 import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
 
+/**
+ * The options of `connect`. A misspelled option is ignored, and the client logs one warning that names the right one.
+ */
 export interface ClientOptions {
-  /** The user's name, such as `alice`. The client also reads the user's channel, `@alice`. With a token or a cookie it only names the author of messages that an `outbox` saves before the first connection. */
+  /**
+   * The user's name, for standalone nodes that do not authenticate clients. With a token or a cookie, this option only
+   * names the author of the messages that an `outbox` saves before the first connection.
+   */
   readonly user?: string | undefined;
-  /** A JWT. */
+  /** A JWT that authenticates the user. Use `getToken` if the client may outlive the token. */
   readonly token?: string | undefined;
-  /** Returns a JWT. Called at the start, and again when a node refuses the current token, or refuses a channel with it. */
+  /** Returns a JWT. The client calls it at the start, and again when a node refuses the current token or a channel. */
   readonly getToken?: (() => Promise<string> | string) | undefined;
-  /** The API key of an app, which allows everything. Browsers and workers cannot send it over WebSocket, so they use HTTP. */
+  /**
+   * The API key, which allows everything, or a limited key. Use it only on servers. Where a WebSocket cannot send
+   * headers, the client then uses HTTP.
+   */
   readonly apiKey?: string | undefined;
-  /** Sent with every request, such as `{ cookie }` for the app's `authenticate`. Not for browsers, which send their own cookies. */
+  /**
+   * Headers to send with every request, such as `{ cookie }`. This option is not for browsers, which send their own
+   * cookies.
+   */
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** `true`: any node serves this client, instead of redirecting it to the owner of its channel. Default false. */
+  /** If `true`, the client stays at the node that it first reaches, instead of being redirected. Default: `false`. */
   readonly relay?: boolean | undefined;
-  /** Where to start reading the user's own channel: `now` (default), `start` (the oldest message kept), or after a position. */
+  /**
+   * Where to start reading the user's own channel: `now`, `start` (the oldest message kept), or after a position.
+   * Default: `now`.
+   */
   readonly after?: 'now' | 'start' | (string & {}) | undefined;
-  /** Which transports to try, in this order. Default: websocket, sse, poll. */
+  /** The transports to try, in order. Default: `['websocket', 'sse', 'poll']`. */
   readonly transports?: readonly TransportName[] | undefined;
-  /** How many channels the client may read besides its user's own. Default 128. For more, raise `--client-channels` on the nodes too. */
+  /**
+   * How many channels the client may read besides its user's own. For a higher limit, up to 1,000, raise
+   * `--client-channels` on the nodes too. Default: 128.
+   */
   readonly clientChannels?: number | undefined;
-  /** The result of `exportState` in an earlier process. */
+  /**
+   * What `exportState()` returned in an earlier page or process. Each channel continues where it stopped once you
+   * subscribe to it.
+   */
   readonly state?: ExportedState | undefined;
-  /** Where to save messages until the nodes have stored them, such as `localStorage`. They then have no deadline. */
+  /**
+   * A storage such as `localStorage`, in which unsent messages survive a reload. These messages have no deadline. By
+   * default, they are kept only in memory.
+   */
   readonly outbox?: OutboxStorage | undefined;
   /**
-   * How long a publish is retried before it fails. The default of 30 s is extended while earlier messages are being stored.
-   * Use at most a few minutes, because nodes deduplicate only recent messages. Later they refuse a retry, or store a
-   * message with an `id` twice.
+   * How long a publish is retried before it fails. The default of 30,000 is extended while earlier messages are being
+   * stored, but a time that you set is not. Use a few minutes at most, because nodes deduplicate only recent messages.
+   * After that time they refuse a retry, or store a message with an `id` twice.
    */
   readonly publishDeadlineMs?: number | undefined;
-  /** The wait before the client connects again is random × min(cap, base × 2^tries). Defaults: 200 ms and 10 s. */
+  /**
+   * The upper bound of the first random wait before a reconnect. It doubles after each failed attempt. Default: 200.
+   */
   readonly backoffBaseMs?: number | undefined;
+  /** The longest wait between two attempts to connect. Default: 10,000. */
   readonly backoffCapMs?: number | undefined;
 }
 
+/** The options of a client's subscription to one channel. */
 export interface SubscribeOptions {
-  /** `now`, `start`, or a position after which to resume. Default: the position in the client's option `state`, or else `now`. */
+  /**
+   * Where to start: `now`, `start` (the oldest message kept), or after a position. Default: the position in the
+   * client's option `state`, or else `now`.
+   */
   readonly after?: 'now' | 'start' | (string & {}) | undefined;
-  /** Instead of `after`: the number of newest messages to begin with. */
+  /** Starts with this many of the newest messages. Use it instead of `after`. */
   readonly last?: number | undefined;
-  /** Also report who reads the channel. An object is this user's state, which others see, such as `{ status: 'online' }`. */
+  /**
+   * If `true`, the subscription reports who reads the channel. An object such as `{ status: 'online' }` does the same,
+   * and becomes the state that others see of this user. Default: `false`.
+   */
   readonly presence?: boolean | PresenceState | object | undefined;
-  /** Keep the value of each key of the channel in `state`. The subscription begins with them, before its first message. */
+  /**
+   * If `true`, the subscription loads the values of the channel's keys before its first message, and keeps them current
+   * in its `state`. Default: `false`.
+   */
   readonly state?: boolean | undefined;
 }
 
+/** What a user shows to the others in a channel, such as `{ typing: true }`. It may have up to 1 KiB as JSON. */
 export type PresenceState = Readonly<Record<string, unknown>>;
 
+/** The options of a message that a client or a publisher sends. */
 export interface PublishOptions {
   /**
-   * Makes it harmless to publish the same message again, even from another process, because a channel keeps only one message
-   * for each id. Messages with an id are sent one at a time, so each costs a round trip. The client's own retries do not need it.
+   * An idempotency key: a channel stores only one message with this id, even if another process publishes it again.
+   * Messages with an id are sent one at a time, so each costs a round trip. The client's own retries need no id. By
+   * default, each message gets a unique id.
    */
   readonly id?: string | undefined;
   /**
-   * `false`: the message only goes to current readers and is not stored, which is useful for "is typing" and cursors. It may be
-   * lost, and its result has `copies: 0`.
+   * If `false`, the message goes only to current subscribers and is not stored, which suits typing indicators and
+   * cursors. It may be lost, and its result has `copies: 0`. Default: `true`.
    */
   readonly keep?: boolean | undefined;
   /**
-   * `true`: this is the last message of the channel, and its readers' iterators end after it, or without it if `data` is null.
-   * `error`: they fail instead, with `data` as the reason. The channel then refuses messages until its history has expired.
+   * Ends the channel. With `true`, subscriptions close after this message, or without it if `data` is `null`. With
+   * `'error'`, they fail with `data` as the reason. The channel refuses further messages until the end has expired or
+   * is deleted.
    */
   readonly end?: boolean | 'error' | undefined;
   /**
-   * The data becomes the value of this key in the channel's state, and `null` removes the key. With `keep: false` it is not stored,
-   * but a slow reader only gets the newest message of each key.
+   * Makes the data the value of this key in the channel's state. The data `null` removes the key. With `keep: false`
+   * the state does not change, but a slow subscriber still receives the newest message of each key.
    */
   readonly key?: string | undefined;
-  /** With `key`: the key is removed when this user no longer reads the channel. */
+  /** Removes the `key` within about three seconds after this user has stopped reading the channel on all devices. */
   readonly while?: 'connected' | undefined;
-  /** With `key`: fail with `exists` if the key has a value. In a partition both sides may succeed, so this is not a lock. */
+  /**
+   * If `true`, the publish fails with `exists` if the `key` already has a value. This is not a lock, because both sides
+   * of a network partition may succeed. Default: `false`.
+   */
   readonly ifAbsent?: boolean | undefined;
-  /** The id of an earlier message of this user. The data replaces its data, and readers get the event `edited`. */
+  /** Edits this user's earlier message with the given id. Subscribers receive the event `edited`. */
   readonly replaces?: string | undefined;
-  /** `false`: the listeners and loops of this client do not get the message. It still changes their `state`. */
+  /**
+   * If `false`, this client's own listeners and loops do not receive the message. It still changes their `state`.
+   * Default: `true`.
+   */
   readonly echo?: boolean | undefined;
 }
 
 /** A message in the outbox. */
 export interface PendingMessage extends Pick<PublishOptions, 'key' | 'replaces' | 'end'> {
+  /** The id under which the message will be stored. */
   readonly id: string;
+  /** The channel to which it is published. */
   readonly channel: string;
+  /** The data, as it was published. */
   readonly data: unknown;
-  /** When it was written, by the clock of this device. */
+  /** When the message was written, in milliseconds since 1970 by the clock of this device. */
   readonly time: number;
-  /** Absent if its author is anonymous, or not known yet. */
+  /** The author. It is absent if the author is anonymous or not known yet. */
   readonly user?: string;
 }
 
-/** A message has left the outbox without being acknowledged. With the code `unknown`, it may or may not be stored. */
+/** The value of the event `unsent`. */
 export interface Unsent {
+  /** The message that has left the outbox without an acknowledgement. */
   readonly message: PendingMessage;
+  /** Why it has left. With the code `unknown`, the message may or may not be stored. */
   readonly error: HalodError;
 }
 
@@ -115,13 +167,19 @@ export interface OwnPublishOptions extends PublishOptions {
   readonly ownId?: string | undefined;
 }
 
-/** Options without a description are as in `ClientOptions`. */
+/** The options of `publisher`. */
 export interface PublisherOptions {
+  /** The API key of the cluster, or a limited key. */
   readonly apiKey?: string | undefined;
+  /** A JWT, to publish with a user's permissions instead of a key. */
   readonly token?: string | undefined;
+  /** Returns a JWT. The publisher calls it at the start, and again when a node refuses the current token. */
   readonly getToken?: (() => Promise<string> | string) | undefined;
+  /** How long a publish is retried before it fails, as in `ClientOptions`. Default: 30,000. */
   readonly publishDeadlineMs?: number | undefined;
+  /** The upper bound of the first random wait before a reconnect. Default: 200. */
   readonly backoffBaseMs?: number | undefined;
+  /** The longest wait between two attempts to connect. Default: 10,000. */
   readonly backoffCapMs?: number | undefined;
   /** Called once if the nodes refuse this publisher permanently. */
   readonly onRefused?: ((error: ErrorBody) => void) | undefined;

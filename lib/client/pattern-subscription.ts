@@ -7,18 +7,32 @@ import { Emitter, type Listener } from './emitter.js';
 /** The protected methods of a subscription, for its reader. */
 export type PatternListeners = Pick<PatternHost, 'emit' | 'hasListener'>;
 
-/** `T` is the type of the data in these channels, and `Value` that of their keys. The client checks neither. */
+/**
+ * A client's subscription to all channels that match a pattern. Each message arrives once and in its channel's order.
+ * `PatternEvents` lists the events.
+ *
+ * `T` is the type of the messages' data, and `Value` is the type of the keys' values. The client does not check them at
+ * run time.
+ */
 export class PatternSubscription<T = unknown, Value = unknown>
   extends Emitter<PatternEvents<T, Value>>
   implements AsyncIterable<WireMessage<T>>
 {
+  /** The pattern. */
   readonly match: string;
-  /** With the option `state`: by channel, the newest value of each key. It is always the same map. */
+  /**
+   * The values of each channel's keys, if you subscribed with `state: true`. It is always the same map, and may be
+   * ahead of the messages.
+   */
   readonly state: PatternState<Value> = new Map();
-  /** The position after the last message that the application has received; undefined before the first is known. */
+  /**
+   * The position after the last message that your code has received, or `undefined` until one is known. One position
+   * covers all matching channels.
+   */
   position: string | undefined;
+  /** Whether the subscription has ended. */
   closed = false;
-  /** For the React hooks, during the event `state`: the channels whose values have changed. */
+  /** For the React hooks, during the event `state`: the channels whose values have changed. @internal */
   changedChannels: ReadonlySet<string> | undefined;
   /** Resolves with undefined if the client is closed before the reader's code has loaded. */
   readonly #reader: Promise<PatternReader | undefined>;
@@ -43,11 +57,16 @@ export class PatternSubscription<T = unknown, Value = unknown>
     return super.on(event, listener);
   }
 
+  /** Ends the subscription. */
   close(): void {
     this.closed = true;
     void this.#reader.then((reader) => reader?.end());
   }
 
+  /**
+   * Lets you read the messages with `for await`. A slow loop holds back the events of this subscription, while the
+   * messages wait in the history.
+   */
   async *[Symbol.asyncIterator](): AsyncIterableIterator<WireMessage<T>> {
     yield* ((await this.#reader) ?? []) as AsyncIterable<WireMessage<T>>;
   }

@@ -33,8 +33,11 @@ import { headersOf } from './transports/transport.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 import { WriterCalls } from './writer-calls.js';
 
+/** A message together with its channel and options, for `publishMany` and `send`. */
 export interface OutgoingMessage extends PublishOptions {
+  /** The channel to publish to. */
   readonly channel: string;
+  /** A JSON value or bytes, of up to 64 KiB. */
   readonly data: unknown;
   /** The user whom readers see as the sender. It needs the API key. Like messages with an `id`, these are sent one at a time. */
   readonly as?: string | undefined;
@@ -81,17 +84,20 @@ export class Publisher {
     this.#runtime.start(this.#core);
   }
 
-  /** Number of publishes without an answer, except those with `keep: false`. */
+  /** The number of publishes that have no answer yet, not counting those with `keep: false`. */
   get pending(): number {
     return this.#core.pending;
   }
 
-  /** The URL of the node that owns the channel, if it is known. */
+  /** Returns the URL of the node that owns the channel, if it is known. */
   ownerOf(channel: string): string | undefined {
     return this.#core.ownerOf(channel);
   }
 
-  /** Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError. */
+  /**
+   * Publishes a message, and resolves once enough nodes have stored it (their option `acks`). It rejects with a
+   * `HalodError`.
+   */
   publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channel: C,
     data: DataArgument<C, 'output', End, Key>,
@@ -105,7 +111,10 @@ export class Publisher {
     });
   }
 
-  /** Resolves with one result or error for each message, in order. It does not reject if one of them fails. */
+  /**
+   * Publishes several messages. It resolves with a result or an `{ error }` for each, in order, and does not reject if
+   * one of them fails.
+   */
   publishMany<const C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     messages: readonly Addressed<OutgoingMessage, C, End, Key>[],
   ): Promise<PublishOutcome[]> {
@@ -128,7 +137,11 @@ export class Publisher {
     });
   }
 
-  /** The fastest way to publish. `done` is called once, with the result or error. @throws HalodError if the message is invalid */
+  /**
+   * Publishes a message without creating a promise, which is the fastest way. `done` is called once, with the result or
+   * the error.
+   * @throws HalodError if the message is not valid
+   */
   send<const C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     message: Addressed<OutgoingMessage, C, End, Key>,
     done: (outcome: PublishOutcome) => void,
@@ -144,8 +157,9 @@ export class Publisher {
   }
 
   /**
-   * A stream whose chunks are messages in a channel. Closing it ends the channel. If the stream is aborted or this process dies,
-   * readers get an error. If a user stops the stream, it fails with `ended`. It needs `apiKey`.
+   * Returns a stream that publishes each chunk as a message. Closing the stream ends the channel. If the stream is
+   * aborted or this process dies, subscribers receive an error. If a user stops the stream, it fails with `ended`. This
+   * method needs `apiKey`.
    * @throws HalodError `bad-channel`, `bad-request`
    */
   writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {
@@ -181,6 +195,7 @@ export class Publisher {
     this.#runtime.stop();
   }
 
+  /** Closes the publisher at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

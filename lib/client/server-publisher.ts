@@ -8,6 +8,10 @@ import { NODE } from './node-platform.js';
 import { checkUrls, type PublisherOptions } from './options.js';
 import { Publisher } from './publisher.js';
 
+/**
+ * The client for app servers, as `publisher` returns it. It knows which node owns each channel, and sends messages
+ * there in batches.
+ */
 export class ServerPublisher extends Publisher {
   readonly #urls: readonly string[];
   readonly #headers: Record<string, string>;
@@ -20,7 +24,22 @@ export class ServerPublisher extends Publisher {
     this.#headers = { 'content-type': 'application/json', ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
   }
 
-  /** Creates the group if it does not exist, and works for it until `close`. It needs the API key. */
+  /**
+   * Starts a worker that shares the messages of some channels with the other workers of the group `name`. It creates
+   * the group if necessary. Each message is delivered at least once, so make the handler idempotent.
+   *
+   * This method exists in Node, Bun and Deno. It needs the API key, or a limited key for the group.
+   * @example
+   * ```ts
+   * import { publisher } from 'halod/client';
+   *
+   * const halod = publisher('http://localhost:7400', { apiKey: process.env.HALOD_API_KEY });
+   * const worker = halod.consume('billing', { match: 'order:*' }, async (message, { attempt }) => {
+   *   console.log(message.channel, message.data, attempt);
+   * });
+   * await worker.ready();
+   * ```
+   */
   consume<D = unknown, const R extends GroupChannels = GroupChannels>(
     name: string,
     reads: R,
@@ -31,7 +50,7 @@ export class ServerPublisher extends Publisher {
     return new Consumer(name, link, reads, handler, options, this.#consumers);
   }
 
-  /** Closes its workers first. Unanswered publishes end with an error, so await them before. */
+  /** Closes the publisher's workers, and then its connections. Unanswered publishes fail, so await them first. */
   override async close(): Promise<void> {
     if (this.#consumers.size > 0) await Promise.all([...this.#consumers].map((consumer) => consumer.close()));
     await super.close();

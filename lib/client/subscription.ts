@@ -14,43 +14,58 @@ import { type ChannelReader, positionBefore } from './core/reader.js';
 import { Emitter, type Listener } from './emitter.js';
 import type { KeyOptions, PresenceState, PublishOptions } from './options.js';
 
+/** The value of the event `subscribed`. */
 export interface Subscribed {
+  /** The channel of the subscription. */
   readonly channel: string;
+  /** The position from which the subscription continues. */
   readonly position: string;
-  /** No message is missing between the requested position and this one. */
+  /** Whether it is certain that no message is missing between the requested position and this one. */
   readonly recovered: boolean;
 }
 
+/**
+ * The events of a `Subscription`, each with the value that its listeners receive. A gap or an error that reaches no
+ * listener and no loop is logged with `console.warn`.
+ */
 export interface SubscriptionEvents<T = unknown, Value = unknown> {
+  /**
+   * A message has arrived. The event fires once for each message, in order. Messages wait until you add the first
+   * listener.
+   */
   message: WireMessage<T>;
-  /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
+  /** A message was edited. `id` and `user` identify that message, while `data` and `time` come from the edit. */
   edited: WireMessage<T>;
-  /** With the option `state`: the subscription's `state`, once it is known and after each change. */
+  /** The subscription's `state` has loaded or changed. This event needs the option `state`. */
   state: ReadonlyMap<string, Value>;
   /** Messages are missing. If neither this subscription nor the client has a listener, loops throw the error `gap` instead. */
   gap: ClientGap;
-  /** A user has joined the channel, left it, or changed their state there. */
+  /** A user has joined the channel. This event and the next three need the option `presence`. */
   join: PresentMember;
+  /** A user has left the channel. */
   leave: PresentMember;
+  /** A user's presence state has changed. */
   update: PresentMember;
-  /** All members, after each change. */
+  /** The members have changed. The listener receives all of them. */
   presence: Presence;
-  /** Messages that this subscription may have delivered were deleted. */
+  /** One message, or the whole history of the channel, was deleted. */
   deleted: Deleted;
-  /** The subscription is active. Emitted again after each reconnect and move. */
+  /** The subscription is active. The event fires again after each reconnect. */
   subscribed: Subscribed;
   /**
-   * The subscription was refused or a node has closed the client, so the newest messages may be missing. Or a publisher has ended
-   * the channel with an error (`aborted`).
+   * The subscription was refused, a node has closed the client, or a publisher has ended the channel with an error
+   * (`aborted`). In the first two cases, the newest messages may be missing.
    */
   error: Error;
   /** The subscription has ended, for any reason. */
   close: undefined;
 }
 
+/** The value of the event `deleted`. */
 export interface Deleted {
+  /** The channel of the subscription. */
   readonly channel: string;
-  /** Id of the deleted message; null if all messages so far were deleted. */
+  /** The id of the deleted message, or `null` if all messages so far were deleted. */
   readonly id: string | null;
   /** The subscription's position after the deletion, not that of the deleted message. */
   readonly position: string;
@@ -88,19 +103,34 @@ export interface ClientCalls {
   stopReading(): void;
 }
 
-/** `T` is the type of the data in this channel, `Value` that of its keys, and `Input` what may be published. The client checks none. */
+/**
+ * A client's subscription to one channel. Listen to its `SubscriptionEvents`, or read it with `for await`.
+ *
+ * `T` is the type of the messages' data, `Value` is the type of the keys' values, and `Input` is what may be published.
+ * The client does not check these types at run time.
+ */
 export class Subscription<T = unknown, Value = unknown, Input = T>
   extends Emitter<SubscriptionEvents<T, Value>>
   implements AsyncIterable<WireMessage<T>>
 {
+  /** The name of the channel. */
   readonly channel: string;
-  /** With the option `state`: the newest value of each key. It is always the same map, and empty until the values are known. */
+  /**
+   * The newest value of each key, if you subscribed with `state: true`. It is always the same map, and is empty until
+   * the values have loaded.
+   */
   readonly state: ReadonlyMap<string, Value>;
   readonly #parent: SubscriptionParent;
   readonly #calls: ClientCalls;
-  /** Tracks which messages this subscription has. All subscriptions to a channel share one, except those that had to catch up. */
+  /**
+   * Tracks which messages this subscription has. All subscriptions to a channel share one, except those that had to
+   * catch up. @internal
+   */
   reader: ChannelReader;
-  /** For the React hooks, during the event `state`: the one key that has changed, or undefined if any may have. */
+  /**
+   * For the React hooks, during the event `state`: the one key that has changed, or undefined if any may have.
+   * @internal
+   */
   changedKey: string | undefined;
   readonly #dispatcher: Dispatcher<T>;
   /** The position of the oldest message that `history({ before: oldest })` has returned. */
@@ -136,8 +166,8 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
   }
 
   /**
-   * The position after the last message that the application has received, from which another subscription can resume. undefined
-   * before the first position is known.
+   * The position after the last message that your code has received, or `undefined` until one is known. Pass it as
+   * `after` to continue there, in any process.
    */
   get position(): string | undefined {
     const next = this.#dispatcher.unread.find(({ message }) => message?.keep !== false);
@@ -145,11 +175,15 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     return next.before ?? positionBefore([next.message!]);
   }
 
-  /** Position of the oldest message that this subscription has delivered. `history({ before: oldest })` returns earlier ones. */
+  /**
+   * The position of the oldest message that this subscription has delivered. `history({ before: oldest })` returns
+   * earlier messages.
+   */
   get oldest(): string | undefined {
     return this.#scrolledTo ?? this.#dispatcher.oldest;
   }
 
+  /** Whether the subscription has ended. */
   get closed(): boolean {
     return this.#dispatcher.hasEnded;
   }
@@ -164,21 +198,35 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     return this;
   }
 
+  /** Publishes a message to this channel, like `client.publish`. */
   publish(data: Input, options?: PublishOptions): Promise<PublishedResult> {
     return this.#calls.client.publish(this.channel, data, options);
   }
 
-  /** Sets a key of the channel's state. `state` changes when the message arrives, which may be after the promise resolves. */
+  /**
+   * Sets a key of the channel's state. `state` changes when the message arrives, which may be after the promise
+   * resolves.
+   * @example
+   * ```ts
+   * const board = client.subscribe('board:1', { state: true });
+   * board.on('state', (state) => console.log(state.get('topic')));
+   * await board.set('topic', 'Dinner');
+   * ```
+   */
   set(key: string, value: Input | Value | null, options?: KeyOptions): Promise<PublishedResult> {
     // a missing key would make this an ordinary message, so use an empty one, which is refused
     return this.publish(value as Input, { ...options, key: key ?? '' });
   }
 
+  /** Removes a key from the channel's state. */
   remove(key: string, options?: Pick<KeyOptions, 'id'>): Promise<PublishedResult> {
     return this.set(key, null, options);
   }
 
-  /** With `before: oldest` it also moves `oldest` back, so that the next call returns the page before this one. */
+  /**
+   * Reads a page of this channel's history. With `before: oldest`, it also moves `oldest` back, so that the next such
+   * call returns the page before this one.
+   */
   async history(options?: HistoryOptions): Promise<History<T>> {
     const history = (await this.#calls.client.history(this.channel, options)) as History<T>;
     const [first] = history.messages;
@@ -186,6 +234,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     return history;
   }
 
+  /** Asks who is subscribed to this channel at this moment. */
   presence(): Promise<Presence> {
     return this.#calls.client.presence(this.channel);
   }
@@ -198,27 +247,38 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     if (!this.closed) this.#calls.setPresence(state);
   }
 
-  /** With the option `presence`: the users who read the channel. Empty until they are known, and if they are too many to list. */
+  /**
+   * The users who read the channel, if you subscribed with `presence`. The list is empty until it has loaded. It is
+   * also empty once the channel has more than 1,000 users, until they are down to 900.
+   */
   get members(): readonly PresentMember[] {
     return this.#parent.presence?.members ?? [];
   }
 
-  /** Ends this subscription. Others to the same channel continue. */
+  /** Does the same as `close`. */
   unsubscribe(): void {
     if (!this.closed) this.#parent.endSubscription(this);
   }
 
+  /** Ends this subscription. Other subscriptions to the same channel continue. */
   close(): void {
     this.unsubscribe();
   }
 
-  /** Each iterator gets every message after its creation. The first iterator or listener also gets those that arrived earlier. */
+  /**
+   * Lets you read the messages with `for await`. Each loop receives every message from its start on, and the first loop
+   * or listener also receives those that arrived earlier.
+   *
+   * A slow loop catches up from the history. If messages are gone by then and nothing listens to `gap`, the loop throws
+   * the error `gap`. After that error or a `break`, the next loop continues with the next message.
+   */
   [Symbol.asyncIterator](): AsyncIterableIterator<WireMessage<T>> {
     return this.#dispatcher.startLoop({ takesUnclaimed: !this.hasListener('message') });
   }
 
   // calls from the `SharedChannel`
 
+  /** @internal */
   deliver(message: WireMessage<T>): void {
     // a deletion's data is the id of the deleted message, or null for all messages so far
     if (message.delete) return this.onDeleted(message.data as string | null, message.position);
@@ -229,17 +289,18 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     this.#dispatcher.push({ message });
   }
 
+  /** @internal */
   onDeleted(id: string | null, position: string): void {
     this.#dispatcher.delete(id);
     this.emit('deleted', { channel: this.channel, id, position });
   }
 
-  /** `before` is the position before the missing messages. */
+  /** `before` is the position before the missing messages. @internal */
   onGap(gap: ClientGap, before: After): void {
     this.#dispatcher.push({ gap, before });
   }
 
-  /** The state has changed, or is known for the first time. */
+  /** The state has changed, or is known for the first time. @internal */
   onState(changedKey?: string): void {
     this.changedKey = changedKey;
     if (!this.closed) this.emit('state', this.state);
@@ -254,6 +315,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     return true;
   }
 
+  /** @internal */
   onMembers({ joined, updated, left }: MembersChange, present: Presence): void {
     for (const member of joined) this.emit('join', member);
     for (const member of updated) this.emit('update', member);
@@ -261,16 +323,17 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     this.emit('presence', present);
   }
 
+  /** @internal */
   onSubscribed(event: Subscribed): void {
     this.emit('subscribed', event);
   }
 
-  /** Ends the subscription because the history or the state cannot be read. */
+  /** Ends the subscription because the history or the state cannot be read. @internal */
   fail(error: Error): void {
     if (!this.closed) this.#parent.endSubscription(this, error);
   }
 
-  /** `isReported`: the client reports the error to the application, so no warning is needed. */
+  /** `isReported`: the client reports the error to the application, so no warning is needed. @internal */
   end(error: Error | undefined, isReported = false): void {
     if (this.closed) return;
     this.#positionAtEnd = this.reader.knownPosition;
@@ -278,7 +341,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     this.#dispatcher.end(error, isReported);
   }
 
-  /** Resolves once the backlogs of unread messages are no longer full, or the subscription has ended. */
+  /** Resolves once the backlogs of unread messages are no longer full, or the subscription has ended. @internal */
   waitForRoom(): Promise<void> {
     if (!this.#dispatcher.isFull || this.closed) return Promise.resolve();
     return new Promise((resolve) => {
@@ -286,6 +349,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
     });
   }
 
+  /** @internal */
   export(): ExportedChannel {
     const exported = this.reader.export(this.#dispatcher.unread.flatMap(({ message }) => message ?? []));
     return { ...exported, position: this.position ?? exported.position };
@@ -293,7 +357,7 @@ export class Subscription<T = unknown, Value = unknown, Input = T>
 
   /**
    * The number of unread messages + 1, or 0 if they wait for the first listener or iterator. For each channel,
-   * `exportState` uses the subscription with the greatest lag.
+   * `exportState` uses the subscription with the greatest lag. @internal
    */
   get lag(): number {
     return this.#dispatcher.unclaimed ? 0 : this.#dispatcher.unread.length + 1;

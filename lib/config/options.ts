@@ -31,24 +31,33 @@ interface SchemaResult {
     | undefined;
 }
 
+/** The rule for the channels that match one pattern of the option `channels`. */
 export interface ChannelOptions {
-  /** Messages kept: 0 keeps none, 1 only the latest. */
+  /** The number of messages to keep. 0 keeps none, and 1 only the latest. Default: the node's `history`. */
   readonly history?: number;
-  /** By default the node's limit, raised in proportion if `history` is above the node's `--history`. */
+  /**
+   * The size of the history, in bytes or as text such as `10m`. Default: the node's limit, raised in proportion if
+   * `history` is above the node's.
+   */
   readonly historyBytes?: number | string;
-  /** Seconds, or text such as `1h`. */
+  /** How long messages are kept, in seconds or as text such as `1h`. Default: the node's limit. */
   readonly historyAge?: number | string;
   /** `historyAge` in milliseconds, named like the node's own option. */
   readonly historyAgeMs?: number;
-  /** `historyBytes` and `historyAge` as a config file spells them. */
+  /** `historyBytes`, as a config file spells it. */
   readonly 'history-bytes'?: number | string;
+  /** `historyAge`, as a config file spells it. */
   readonly 'history-age'?: number | string;
   /** How many keys the channel keeps. By default the node's `keys`. */
   readonly keys?: number;
   /** A key is removed this long after it was last set: seconds, or text such as `7d`. By default keys do not expire. */
   readonly keyAge?: number | string;
+  /** `keyAge`, as a config file spells it. */
   readonly 'key-age'?: number | string;
-  /** Checks the data of clients' messages before they are stored. */
+  /**
+   * A Standard Schema, such as one from zod or valibot, that checks the data of clients' messages. It runs before
+   * `onPublish`, and its output is stored.
+   */
   readonly schema?: StandardSchema;
   /** Whether clients may ask who reads the channel. The default is true. */
   readonly presence?: boolean;
@@ -59,92 +68,128 @@ export type ChannelPatterns = Readonly<Record<string, ChannelOptions>>;
 
 /** All options of a node. `createNode` takes any subset; defaults fill in the rest. */
 export interface NodeOptions {
+  /** The address to listen on. */
   readonly host: string;
-  /** 0 picks a free port. */
+  /** The port for clients, apps and other nodes. 0 picks a free port. */
   readonly port: number;
-  /** The URL given to clients and peers; '' means the one that the node listens on. */
+  /** The URL that clients and other nodes use for this node. By default, it is the one that the node listens on. */
   readonly advertise: string;
-  /** A separate port for metrics, the console and operators' requests; null for none. */
+  /** A separate port for metrics, the console and operators' requests. By default, `port` serves them. */
   readonly adminPort: number | null;
+  /** The address on which `adminPort` listens. */
   readonly adminHost: string;
+  /**
+   * The addresses of nodes through which this node joins the cluster. Give all nodes the same list. With `server`, a
+   * seed without a path gets this node's `path`.
+   */
   readonly seeds: readonly string[];
   /** The node may start a cluster alone if it reaches no other node. */
   readonly bootstrap: boolean;
+  /** The name of the cluster. Nodes with another name are refused. */
   readonly cluster: string;
+  /** The number of hash buckets for channels, which is a power of two. */
   readonly slots: number;
-  /** `copies` nodes store each slot. A publish is acknowledged once `acks` of them have stored it. */
+  /** The replication factor: the number of nodes that store each message. */
   readonly copies: number;
+  /** The number of nodes that must store a message before it is acknowledged. */
   readonly acks: number;
+  /** Whether publishes are accepted while fewer than `acks` nodes are up. */
   readonly whenShort: WhenShort;
-  /** Messages kept for each channel. */
+  /** The number of messages that each channel keeps. */
   readonly history: number;
+  /** The maximum size of each channel's history. */
   readonly historyBytes: number;
+  /** How long a channel keeps a message. */
   readonly historyAgeMs: number;
-  /** History limits and presence for channels whose names match a pattern. */
+  /** Retention, presence and schemas by channel pattern. A channel uses the first pattern that matches it. */
   readonly channels: ChannelPatterns;
   /** Maximum bytes of history that this node keeps for all channels, copies included. */
   readonly historyMemory: number;
   /** How fast a joining node gets the existing history, in bytes per second from all other nodes together. */
   readonly fillRate: number;
-  /** Keys kept for each channel. */
+  /** The number of keys that each channel can have. */
   readonly keys: number;
   /** Queues whose entries become messages. Give every node the same ones. */
   readonly sources: readonly SourceOptions[];
+  /** This node's share of the channels, relative to other nodes. */
   readonly weight: number;
+  /** The location of this node, such as a data centre. Messages are stored in two zones where possible. */
   readonly zone: string;
   /**
-   * In this list and the next two, the node accepts every secret and uses the first one itself, so that a secret can be
-   * replaced without downtime. An empty list means no secret.
+   * The secret with which nodes authenticate each other. Like the other secrets, it can be a list: the node accepts all
+   * of them and uses the first, so that you can rotate a secret without downtime.
    */
   readonly clusterSecret: readonly string[];
+  /** The key with which your servers and operators authenticate. It allows everything. */
   readonly apiKey: readonly string[];
+  /** The secret that verifies clients' tokens (HS256). */
   readonly tokenSecret: readonly string[];
   /** URL or path of a JSON Web Key Set. */
   readonly tokenJwks: string;
-  /** A token must name one of these audiences in `aud`; an empty list accepts any, but is refused with `tokenJwks`. */
+  /** The audiences of which a token must name one in `aud`. Required with `tokenJwks`. */
   readonly tokenAudience: readonly string[];
-  /** A token must name this issuer in `iss`; '' accepts any, but is refused with `tokenJwks`. */
+  /** The issuer that a token must name in `iss`. Required with `tokenJwks`. */
   readonly tokenIssuer: string;
-  /** URL of an app that says who clients are and what they may do; '' for none. */
+  /** The URL at which your app says who clients are and what they may do. */
   readonly authUrl: string;
-  /** URL of an app that accepts, changes or refuses each message of a client; '' for none. */
+  /** The URL at which your app accepts, changes or refuses each message of a client. */
   readonly publishUrl: string;
   /** Maximum lifetime of a token, from issue to expiry. */
   readonly tokenLifetimeMs: number;
+  /** Whether to refuse tokens that lack the claim `channels`. */
   readonly tokenRequireChannels: boolean;
-  /** Directory for history and the node's identity; '' keeps history in memory only. */
+  /** The directory for history and the node's identity. By default, history is kept in memory only. */
   readonly data: string;
-  /** `always`: a message is acknowledged only once it is on the disks of `acks` nodes. */
+  /**
+   * When to flush history to disk. With `always`, a message is acknowledged only once it is on the disks of `acks`
+   * nodes.
+   */
   readonly fsync: 'second' | 'always';
-  /** File of the private key that identifies the node; '' means a file in `data`, or without `data` a new key at each start. */
+  /**
+   * The file of the private key that identifies the node. By default it is in `data`. Without `data`, each start makes
+   * a new key.
+   */
   readonly keyFile: string;
   /** Serve clients whose home is another node, instead of redirecting them. */
   readonly relay: boolean;
-  /** Files in PEM format; '' if there is no TLS. */
+  /** The PEM file of the node's TLS certificate. */
   readonly tlsCert: string;
+  /** The PEM file of the certificate's private key. */
   readonly tlsKey: string;
-  /** Certificate of the authority that signs the certificates of other nodes; '' means any that the system trusts. */
+  /**
+   * The certificate of the authority that signs other nodes' certificates. By default, the system's authorities are
+   * trusted.
+   */
   readonly tlsCa: string;
+  /** Whether nodes must present certificates to each other. */
   readonly mutualTls: boolean;
   /** Origins of pages that may use the node, such as `https://*.example.com`. */
   readonly origins: readonly string[];
   /** Start without secrets even if other machines can reach the node. */
   readonly insecure: boolean;
+  /** Whether to serve the web console at `/console`. */
   readonly console: boolean;
   /** Serve the clients of Centrifugo, and its server API. */
   readonly centrifugo: boolean;
-  /** Directory whose files are served to browsers below `/`; '' serves none. */
+  /** A directory whose files the node serves to browsers below `/`. */
   readonly assets: string;
   /** Addresses to which clients may open a byte stream, each as `NAME=HOST:PORT`. */
   readonly sockets: readonly string[];
-  /** What one user, or one IP address, may do on this node; 0 sets no limit. Rates are per second. */
+  /** The connections that one user may have on this node. For each limit of a user or an address, 0 means no limit. */
   readonly userConnections: number;
+  /** The rate limit for a user's new connections, per second. */
   readonly userConnectRate: number;
+  /** The rate limit for a user's messages, per second. */
   readonly userMessageRate: number;
+  /** The rate limit for a user's bytes, per second. */
   readonly userByteRate: number;
+  /** The connections that one IP address may have on this node. */
   readonly addressConnections: number;
+  /** The rate limit for an IP address's new connections, per second. */
   readonly addressConnectRate: number;
+  /** The rate limit for an IP address's messages, per second. */
   readonly addressMessageRate: number;
+  /** The rate limit for an IP address's bytes, per second. */
   readonly addressByteRate: number;
   /** Proxies in these networks are trusted to report the address of a client. */
   readonly trustProxy: readonly string[];
@@ -154,20 +199,23 @@ export interface NodeOptions {
   readonly clientChannels: number;
   /** How long an HTTP connection stays open between two requests. */
   readonly idleTimeoutMs: number;
+  /** How long a leaving node may take to hand over its data and clients. */
   readonly drainTimeoutMs: number;
   /** Clients per second that this node accepts in total. */
   readonly connectRate: number;
   /** Clients per second that other nodes may move to this node. */
   readonly moveRate: number;
-  /** If the average load of the nodes is above one of these targets, the cluster reports that it needs more nodes. */
+  /** The average number of clients per node above which the cluster asks for more nodes. */
   readonly targetClients: number;
-  /** Percent of a processor core. */
+  /** The average CPU load, in percent of one core, above which the cluster asks for more nodes. */
   readonly targetCpu: number;
-  /** Bytes that a node sends per second. */
+  /** The average bytes sent per node and second above which the cluster asks for more nodes. */
   readonly targetTraffic: number;
-  /** Where events about users and channels are sent; '' for nowhere. */
+  /** The URL that receives webhooks about users and channels. */
   readonly eventsUrl: string;
+  /** The secret that signs the webhooks to `eventsUrl`. */
   readonly eventsSecret: readonly string[];
+  /** The timing of failure detection. */
   readonly preset: Preset;
   /** Nodes that `halod start` runs behind one port; `createNode` ignores it and starts one. */
   readonly workers: number;
@@ -175,11 +223,13 @@ export interface NodeOptions {
 
 export type SecretOption = 'clusterSecret' | 'apiKey' | 'tokenSecret' | 'eventsSecret';
 
-/** All options as apps may write them: a single secret need not be in a list. The package exports it as `NodeOptions`. */
+/** A complete set of a node's options, as `CreateNodeOptions` describes them. A single secret need not be in a list. */
 export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync'> &
-  Partial<Pick<NodeOptions, 'fsync'>> & { readonly [K in SecretOption]: string | readonly string[] };
+  Partial<Pick<NodeOptions, 'fsync'>> & {
+    readonly [K in keyof Pick<NodeOptions, SecretOption>]: string | readonly string[];
+  };
 
-/** The options that `createNode` takes. */
+/** The part of `CreateNodeOptions` that a standalone node has too. */
 export type GivenOptions = Partial<AllOptions> & {
   /** Instead of `historyAgeMs`, as in `channels`: seconds, or a text such as `1h`. */
   readonly historyAge?: number | string;
@@ -401,13 +451,16 @@ export function environmentName(optionName: string): string {
   return `HALOD_${optionName.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** An unknown option, or an invalid value. The command then exits with code 2. */
+/** The error with which `createNode` rejects if an option is not valid. */
 export class OptionError extends Error {
+  /** The name of the class. */
   override readonly name = 'OptionError';
+  /** The code, which is the same for all options. */
   readonly code = 'bad-option';
-  /** `--port`, `HALOD_PORT`, `port in halod.json`, or the field of `createNode`. */
+  /** The option, as you have spelled it: a field of `createNode`, `--port`, `HALOD_PORT` or `port in halod.json`. */
   readonly option: string;
 
+  /** @internal */
   constructor(option: string, message: string) {
     super(message);
     this.option = option;

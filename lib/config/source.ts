@@ -12,8 +12,9 @@ export interface SourceEntry<P = unknown> {
   readonly position: P;
 }
 
+/** What the `read` function of your own source yields. */
 export interface SourceBatch<P = unknown> {
-  /** In the order of the queue. A batch without entries says that the queue can be reached. */
+  /** The next entries, in the order of the queue. An empty list reports that the queue can be reached. */
   readonly entries: readonly SourceEntry<P>[];
   /** The position from which reading continues after this batch, if it is beyond the last entry. */
   readonly position?: P;
@@ -49,6 +50,15 @@ export interface Source extends NamedSource {
   read(position: unknown, signal: AbortSignal): AsyncIterable<QueueBatch>;
 }
 
+/**
+ * A queue whose entries become messages. It has a `name`, a `channel`, and either a `url` or `read`.
+ *
+ * - `name`: the cluster keeps the position under this name, so a source with a new name reads from the beginning.
+ * - `channel`: the channel of an entry, in which `{field}` stands for one of the entry's fields.
+ * - `url`: the address of the queue. Add a `table` for PostgreSQL, a `stream` for Redis, or a `topic` for Kafka.
+ * - `read(position, signal)`: an async generator for any other queue. It yields each `SourceBatch` that follows
+ *   `position`, and is called again if it throws or returns.
+ */
 export type SourceOptions =
   | OwnSource
   | (NamedSource & { readonly url: string } & (

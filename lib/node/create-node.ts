@@ -19,8 +19,12 @@ import { hasTls, listensSoon } from './http/server-mount.js';
 import { Node } from './node.js';
 import { optionNamesFor } from './warnings.js';
 
+/** The options of `createNode`. Most of them are also flags of `halod start`, and have the same defaults. */
 export interface CreateNodeOptions extends GivenOptions, Embedding {
-  /** Takes missing options from `HALOD_…` environment variables and the files that they name, as the `halod` command does. */
+  /**
+   * If `true`, missing options are taken from `HALOD_…` environment variables and from the files that these name.
+   * Default: `false`.
+   */
   readonly env?: boolean;
 }
 
@@ -37,8 +41,23 @@ const CREATE_NODE_ONLY_OPTIONS: readonly (keyof CreateNodeOptions)[] = [
 const OPTIONS_DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers'] as const;
 
 /**
- * Resolves once the node serves. If `listen` has not been called on `server` yet, resolves at once; the node then starts when
- * `server` listens.
+ * Starts a node in your process, either on a path of your `server` or on a port of its own.
+ *
+ * The promise resolves once the node serves. If you have not called `server.listen` yet, it resolves at once, and the
+ * node starts when the server listens. A failed start is then reported by the event `failed`.
+ * @throws OptionError if an option is not valid
+ * @example
+ * ```ts
+ * import { createServer } from 'node:http';
+ * import { createNode } from 'halod';
+ *
+ * const server = createServer();
+ * const node = await createNode({ server, path: '/halod' });
+ * server.listen(3000);
+ *
+ * await node.publish('room:1', { text: 'Hello' });
+ * process.once('SIGTERM', () => node.close().then(() => server.close()));
+ * ```
  */
 export async function createNode(options: CreateNodeOptions = {}): Promise<Node> {
   try {

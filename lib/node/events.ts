@@ -5,15 +5,21 @@ import type { ChannelEvent, MemberEvent, PresenceEvent, Snapshot, UserEvent } fr
 import type { DrainProgress, NodeState } from '../core/host/ports.js';
 import type { WireMessage } from '../wire/messages.js';
 
+/**
+ * The events of a node, each with the arguments that its listeners receive. The presence events, from `connect` to
+ * `snapshot`, fire only on the node that owns the channel, so listen in every process.
+ */
 export interface NodeEvents {
+  /** The node's state has changed. */
   state: [NodeState];
   /** A node of the cluster is new or has changed its state, as this node sees it. */
   member: [member: Pick<NodeInfo, 'id' | 'state'>];
-  /** How far a drain has come. */
+  /** A drain has made progress. */
   drain: [DrainProgress];
   /**
-   * Something that an operator should know: an unreachable seed, a peer that refuses this node. If there is no listener, alarms
-   * (a stall, another process with this identity, a peer that breaks the protocol, damaged history, a bug in halod) go to stderr.
+   * An operator should know something, such as that a seed is unreachable. Alarms are a stall, another process with
+   * this identity, a peer that breaks the protocol, damaged history or a bug in halod. Without a listener, alarms go to
+   * stderr, and warnings about the start and about other nodes go to `process.emitWarning`.
    */
   warning: [text: string, isAlarm: boolean];
   /** Another process runs with this node's identity, so this node has stopped. */
@@ -25,17 +31,24 @@ export interface NodeEvents {
   failed: [error: Error];
   /** A drain was requested over HTTP. The node drains and stops. */
   draining: [];
+  /** The node has stopped, for any reason. */
   closed: [];
-  /** A user has opened the first connection to the cluster, or lost the last one. */
+  /** A user's first connection to the cluster has opened. */
   connect: [event: UserEvent, slot: number];
+  /** A user's last connection has ended. */
   disconnect: [event: UserEvent, slot: number];
-  /** A user started or stopped reading a channel. */
+  /** A user has started reading a channel. */
   join: [event: MemberEvent, slot: number];
+  /** A user has stopped reading a channel. */
   leave: [event: MemberEvent, slot: number];
-  /** A channel has gained its first reader, or lost the last one. Anonymous readers count too. */
+  /** A channel has gained its first reader. Anonymous readers count too. */
   occupied: [event: ChannelEvent, slot: number];
+  /** A channel has lost its last reader. */
   vacated: [event: ChannelEvent, slot: number];
-  /** Everyone in the channels of one slot. It supersedes all earlier presence events with this `slot`. */
+  /**
+   * Lists everyone in the channels of one slot, and supersedes all earlier presence events of that slot. It fires soon
+   * after a node has taken over the slot, and every 5 minutes.
+   */
   snapshot: [Snapshot];
   /** No connection of the user has received these messages to `@user` within five seconds. Listen on all nodes. */
   unreached: [event: { readonly user: string; readonly messages: readonly WireMessage[] }];
@@ -63,8 +76,9 @@ export function whenLeft(node: EventEmitter<NodeEvents>, timeoutMs: number): Pro
   });
 }
 
+/** The options of `node.close`. */
 export interface CloseOptions {
-  /** `false` stops the node at once. By default it first hands over its slots and clients. */
+  /** If `false`, the node stops at once, without handing over its data and clients. Default: `true`. */
   readonly drain?: boolean;
 }
 

@@ -85,8 +85,17 @@ const WARN_OF_SLOW_START_AFTER_MS = 5_000;
 /** A drain is aborted if it takes this much longer than `--drain-timeout`. The core gives up and warns about a second earlier. */
 const DRAIN_GRACE_MS = TIMEOUTS.lingerMs + TIMEOUTS.extraLingerMs + 1_000;
 
+/**
+ * A node that runs in your process, as `createNode` returns it. It is an `EventEmitter`, and `NodeEvents` lists its
+ * events.
+ *
+ * Its methods reject with a `HalodError`, and refuse options that are clearly misspelled. A call that comes before the
+ * node serves waits for up to 10 s, and then fails with `starting`.
+ */
 export class Node extends AppCalls {
+  /** All options, with the defaults filled in. */
   readonly options: NodeOptions;
+  /** The counters behind the node's metrics. */
   readonly stats = new Stats();
   readonly #usage = new Usage(this.stats);
   readonly #trend = new Trend(this.stats, () => this.#context);
@@ -174,14 +183,17 @@ export class Node extends AppCalls {
     });
   }
 
+  /** The node's id in the cluster. */
   get id(): NodeId {
     return this.#identity.id;
   }
 
+  /** The URL at which clients and other nodes reach this node. */
   get url(): string {
     return this.#url;
   }
 
+  /** @internal */
   get core(): Core {
     return this.#core;
   }
@@ -190,38 +202,39 @@ export class Node extends AppCalls {
     return this.#context;
   }
 
+  /** Whether the node is starting, serving or leaving. */
   get state(): NodeState {
     if (this.#stopping !== null) return 'left';
     if (this.#core === this.#abandonedCore) return 'starting';
     return (this.#core as Core | undefined)?.state ?? 'starting';
   }
 
-  /** URL for operators; '' without `--admin-port`. */
+  /** The URL of `adminPort`, or `''` without that option. */
   get adminUrl(): string {
     return this.#listeners.adminUrl;
   }
 
-  /** The history that the node found on disk when it started; null without `--data`. */
+  /** The history that the node found on disk when it started, or `null` without the option `data`. */
   get restored(): Restored | null {
     return this.#disk?.restored ?? null;
   }
 
-  /** Also serves the connections to this port, which the workers of `node:cluster` can share. */
+  /** Also serves the connections to this port, which the workers of `node:cluster` can share. @internal */
   share(host: string, port: number): Promise<void> {
     return sharePort(this, host, port);
   }
 
-  /** Serves a connection that arrived at the port that all workers share. */
+  /** Serves a connection that arrived at the port that all workers share. @internal */
   acceptSocket(socket: Duplex): void {
     this.#listeners.acceptSocket(socket);
   }
 
-  /** Delays the end of a drain, so that the worker for which `halod drain` waits ends last. */
+  /** Delays the end of a drain, so that the worker for which `halod drain` waits ends last. @internal */
   endDrainAfter(othersHaveEnded: Promise<void>): void {
     this.#otherWorkersEnded = othersHaveEnded;
   }
 
-  /** @throws Error, for example if the port is taken or a file cannot be read */
+  /** @throws Error, for example if the port is taken or a file cannot be read @internal */
   async start(): Promise<void> {
     const { options } = this;
     const listening = this.#listeners.listen();
@@ -263,12 +276,16 @@ export class Node extends AppCalls {
     this.#accessControl.stop();
   }
 
-  /** Hands over slots and clients, leaves the cluster, and stops. */
+  /** Hands the node's data and clients over to other nodes, leaves the cluster and stops, as `halod drain` does. */
   drain(): Promise<void> {
     this.#draining ??= this.#drainNow();
     return this.#draining;
   }
 
+  /**
+   * Shuts the node down gracefully: it drains, and then stops. Your server stays open. Call it before the process ends,
+   * or the other nodes treat the exit as a crash.
+   */
   async close({ drain = true }: CloseOptions = {}): Promise<void> {
     const state = (this.#core as Core | undefined)?.state;
     if (drain && (state === 'serving' || state === 'draining') && this.#hasPeers()) return this.drain();

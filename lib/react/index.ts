@@ -34,17 +34,29 @@ import { type StreamView, ViewedStream } from './viewed-stream.js';
 
 const Context = createContext<ViewedChannels | undefined>(undefined);
 
+/** The props of `HalodProvider`. They include the options of `connect`, of which later changes are ignored. */
 export interface HalodProviderProps extends ClientOptions {
-  /** The client that components use. The provider never closes it. */
+  /** An existing client to use instead of `url`. The provider never closes it. */
   readonly client?: Client | undefined;
-  /**
-   * Instead of `client`: URLs of nodes. The default is `/halod` on the page's own site. The provider calls `connect` when a
-   * component first needs the client, with the provider's other props as options.
-   */
+  /** The URL of a node, or a list of them. Default: `/halod` on the page's own site. */
   readonly url?: string | readonly string[] | undefined;
+  /** The components that use the hooks. */
   readonly children?: ReactNode;
 }
 
+/**
+ * Gives the hooks below it a client, which connects when a component first needs it. Components that use the same
+ * channel share one subscription. To get a new client at each login, give the provider the user's id as its `key`.
+ * @example
+ * ```tsx
+ * import { HalodProvider } from 'halod/react';
+ * import type { ReactNode } from 'react';
+ *
+ * export function Layout({ children }: { children: ReactNode }) {
+ *   return <HalodProvider url="/halod">{children}</HalodProvider>;
+ * }
+ * ```
+ */
 export function HalodProvider({ client, url = '/halod', children, ...options }: HalodProviderProps): ReactNode {
   // biome-ignore lint/correctness/useExhaustiveDependencies: later changes of the options are ignored on purpose
   const channels = useMemo(() => new ViewedChannels(client ?? (() => connect(url, options))), [client, String(url)]);
@@ -52,14 +64,40 @@ export function HalodProvider({ client, url = '/halod', children, ...options }: 
   return createElement(Context.Provider, { value: channels }, children);
 }
 
-/** The provider's client, for event handlers and effects. */
+/**
+ * Returns the provider's client, for event handlers and effects.
+ * @example
+ * ```tsx
+ * import { useClient } from 'halod/react';
+ *
+ * export function Wave() {
+ *   const client = useClient();
+ *   return <button onClick={() => client.publish('room:1', { text: 'Hello' })}>Wave</button>;
+ * }
+ * ```
+ */
 export function useClient(): Client<ReceivedData<`@${string}`>> {
   return useChannels().forComponents as Client<ReceivedData<`@${string}`>>;
 }
 
 // The last overload of a hook does not take null, because programs use `Parameters<typeof useChannel>[0]` as the name of a channel.
 
-/** The messages of a channel as they arrive, with functions that publish and that load older messages. `null` means "not yet". */
+/**
+ * Returns the messages of a channel as they arrive, with functions to publish and to load older messages. Messages that
+ * arrive within 16 ms cause one render.
+ *
+ * Like every hook, it takes `null` for a channel that is not known yet, and then reads nothing. If the client already
+ * reads `clientChannels` channels, the hook waits until one is free.
+ * @example
+ * ```tsx
+ * import { useChannel } from 'halod/react';
+ *
+ * export function Room() {
+ *   const { messages } = useChannel<{ text: string }>('room:1', { last: 50 });
+ *   return messages.map((message) => <p key={message.id}>{message.data.text}</p>);
+ * }
+ * ```
+ */
 export function useChannel<T = unknown, C extends string = string>(
   channel: C | null,
   options?: ViewOptions,
@@ -70,7 +108,19 @@ export function useChannel(channel: string | null, options: ViewOptions = {}): C
   return useView(useChannels().view([channel, options.last, options.after], create));
 }
 
-/** The text of a channel that a `writable` writes, from its start, and a function that stops it. */
+/**
+ * Returns the text of a streamed answer from its start, with its status and a function to stop it. The server writes
+ * the answer with `writable`.
+ * @example
+ * ```tsx
+ * import { useStream } from 'halod/react';
+ *
+ * export function Answer({ id }: { id: string }) {
+ *   const { text, status, stop } = useStream(`answer:${id}`);
+ *   return <p>{text} {status === 'streaming' && <button onClick={stop}>Stop</button>}</p>;
+ * }
+ * ```
+ */
 export function useStream<C extends string>(channel: TextChannel<C> | null): StreamView {
   return useView(useChannels().view([channel, 'stream'], (source) => new ViewedStream(source)));
 }
@@ -79,11 +129,24 @@ export function useStream<C extends string>(channel: TextChannel<C> | null): Str
 type TextChannel<C extends string> =
   ReceivedData<C, string> extends string | Uint8Array ? C : 'a channel of strings or bytes';
 
-/** The newest value of each key of a channel, with functions that set and remove keys. `V` is the type of the values. */
+/**
+ * Returns the newest value of each key of a channel, with functions to set and remove keys. `V` is the type of the
+ * values.
+ * @example
+ * ```tsx
+ * import { useChannelState } from 'halod/react';
+ *
+ * export function Light() {
+ *   const { state, set } = useChannelState<boolean>('kitchen');
+ *   const isOn = state.get('light');
+ *   return <button onClick={() => set('light', !isOn)}>{isOn ? 'On' : 'Off'}</button>;
+ * }
+ * ```
+ */
 export function useChannelState<V = unknown, C extends string = string>(
   channel: C | null,
 ): StateView<ReceivedData<C, V>, SentData<C, 'input', V>>;
-/** The newest value of each key of all channels that match. */
+/** Returns the newest value of each key of all channels that match a pattern. */
 export function useChannelState<V = unknown, const P extends ChannelPattern = ChannelPattern>(
   pattern: P | null,
 ): PatternStateView<ReceivedFrom<P, V>>;
@@ -95,7 +158,21 @@ export function useChannelState(channel: string | ChannelPattern | null): ViewSt
   return useView(useChannels().view([isPattern ? channel.match : channel, isPattern], create));
 }
 
-/** Calls `onMessage` for each message from now on, including those with `keep: false`, which are not stored. */
+/**
+ * Calls `onMessage` for each new message of a channel or a pattern. That includes messages with a key or with
+ * `keep: false`, which `useChannel` leaves out.
+ * @example
+ * ```tsx
+ * import { useMessages } from 'halod/react';
+ * import { useState } from 'react';
+ *
+ * export function LatestOrder() {
+ *   const [channel, setChannel] = useState('');
+ *   useMessages({ match: 'order:*' }, (message) => setChannel(message.channel));
+ *   return <p>{channel}</p>;
+ * }
+ * ```
+ */
 export function useMessages<T = unknown, const C extends string | ChannelPattern = string | ChannelPattern>(
   channel: C | null,
   onMessage: (message: Message<ReceivedFrom<C extends string ? { channels: C[] } : C, T>>) => void,
@@ -127,14 +204,26 @@ export function useMessages(channel: string | ChannelPattern | null, onMessage: 
   }, [channels, JSON.stringify(channel)]);
 }
 
-/** Who reads a channel, with `S` as the type of each member's `state`. */
+/** What `usePresence` returns. `S` is the type of each member's `state`. */
 export interface SharedPresence<S> extends Omit<Presence, 'members'>, Omit<ViewStatus, 'status'> {
+  /** The users, each with `info` and `state`. The list is empty while the channel is not being read. */
   readonly members: readonly (Omit<Presence['members'][number], 'state'> & { readonly state?: S })[];
 }
 
 /**
- * Returns who reads the channel. `state` is what others see of this user, such as `{ typing: true }`. The hook sends it after
- * each render that changes it, and removes its fields when the component leaves the channel.
+ * Returns who reads the channel. `state` is what others see of this user. The hook sends it after each render that
+ * changes it, and removes its fields when the component unmounts or changes its channel.
+ *
+ * Several hooks on one channel share the user's state. If two set the same field, the later one wins.
+ * @example
+ * ```tsx
+ * import { usePresence } from 'halod/react';
+ *
+ * export function Online({ typing }: { typing: boolean }) {
+ *   const { members } = usePresence('room:1', { typing });
+ *   return members.map(({ user, state }) => <p key={user}>{user} {state?.typing && 'is typing'}</p>);
+ * }
+ * ```
  */
 export function usePresence<S extends PresenceState | object = PresenceState>(
   channel: string | null,

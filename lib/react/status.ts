@@ -2,10 +2,14 @@
 import type { Client, HalodError } from '../client/index.js';
 
 export interface ViewStatus {
-  /** `closed`: nothing more follows, because the channel has ended or because of `error`, such as missing access. */
+  /**
+   * `connecting` at first and after a lost connection, and `connected` while messages arrive. `closed` means that
+   * nothing more follows, because the channel has ended or because of `error`.
+   */
   readonly status: 'connecting' | 'connected' | 'closed';
   /** Why the hook is not connected, in words for a developer. */
   readonly reason?: string;
+  /** The error, if the channel was refused or has failed. */
   readonly error?: Error;
 }
 

@@ -9,6 +9,7 @@ import { View, type ViewSource } from './view.js';
 /** Maximum length of the list. Above it the oldest messages are removed; `loadOlder` can load them again. */
 const MESSAGES_MAX = 10_000;
 
+/** The options of `useChannel`. */
 export interface ViewOptions {
   /** The number of newest messages to begin with. Without `last` and `after`, the list begins with the next message. */
   readonly last?: number | undefined;
@@ -16,22 +17,30 @@ export interface ViewOptions {
   readonly after?: string | undefined;
 }
 
+/** A message in the list of `useChannel`. */
 export interface ShownMessage<T = unknown> extends Message<T> {
-  /** This page has published it, or it is in the client's outbox, and the nodes have not stored it yet. Until then its `position` is ''. */
+  /**
+   * Present while the nodes have not stored this user's message yet. Until then its `position` is `''`. The message
+   * keeps its `id` when it is stored.
+   */
   readonly pending?: true;
 }
 
+/** What `useChannel` returns. */
 export interface ChannelView<T = unknown, Input = T> extends ViewStatus {
   /**
-   * In the channel's order, the newest last, each with its newest data, and then the pending ones. Messages with a key are for
-   * `useChannelState`, and those with `keep: false` for `useMessages`.
+   * The stored messages with the oldest first, followed by the pending ones. An edited message keeps its place, and has
+   * its new data. Messages with a key or with `keep: false` are left out.
    */
   readonly messages: readonly ShownMessage<T>[];
   /** Messages are missing from the list, because the nodes no longer had them when this client came back. */
   readonly gap?: true;
-  /** Shows the message at once. Resolves once enough nodes have stored it; if it rejects, the message leaves the list. */
+  /**
+   * Publishes a message, and adds it to `messages` at once with `pending: true`. It resolves once the message is
+   * stored. If it rejects, the message leaves the list.
+   */
   readonly publish: (data: Input, options?: PublishOptions) => Promise<PublishedResult>;
-  /** Adds older messages at the front. Resolves with false once there are no more. */
+  /** Adds older messages at the front of the list, 50 by default. It resolves with `false` once there are no more. */
   readonly loadOlder: (limit?: number) => Promise<boolean>;
 }
 

@@ -3,8 +3,12 @@ import type { PatternSubscription } from '../client/index.js';
 import { CONNECTED, type ViewStatus } from './status.js';
 import { ignore, View } from './view.js';
 
+/** What `useChannelState` returns for a pattern. */
 export interface PatternStateView<V = unknown> extends ViewStatus {
-  /** By channel, the newest value of each key. After a change, this map and those of the changed channels are new ones. */
+  /**
+   * A map from each channel's name to the values of its keys. A change replaces this map and the maps of the changed
+   * channels.
+   */
   readonly state: ReadonlyMap<string, ReadonlyMap<string, V>>;
 }
 

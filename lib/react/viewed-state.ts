@@ -4,11 +4,17 @@ import { StateVersions } from './state-versions.js';
 import { CONNECTED, type ViewStatus } from './status.js';
 import { ignore, View } from './view.js';
 
+/** What `useChannelState` returns for one channel. */
 export interface StateView<V = unknown, Input = V> extends ViewStatus {
-  /** The newest value of each key, in a new map after each change. It is empty until `status` is first `connected`. */
+  /**
+   * The newest value of each key, which is empty until `status` is first `connected`. Each change gives a new map, at a
+   * constant cost as long as you use only `get`, `has` and `size`. Above 1,000 keys the map is a proxy, so pass
+   * `new Map(state)` to `structuredClone` or `postMessage`.
+   */
   readonly state: ReadonlyMap<string, V>;
-  /** Resolves once enough nodes have stored the value. */
+  /** Sets a key, and resolves once enough nodes have stored the value. */
   readonly set: (key: string, value: Input, options?: KeyOptions) => Promise<PublishedResult>;
+  /** Removes a key. */
   readonly remove: (key: string) => Promise<PublishedResult>;
 }
 

@@ -4,14 +4,26 @@ import { MessageList } from './message-list.js';
 import { CONNECTED, type ViewStatus } from './status.js';
 import { ignore, View } from './view.js';
 
+/** What `useStream` returns. */
 export interface StreamView extends Omit<ViewStatus, 'status'> {
   /** All chunks so far. Bytes are read as UTF-8, and other data becomes a line of JSON. */
   readonly text: string;
-  /** `streaming` includes the wait for the first chunk. `failed` comes with `error`: the writer has failed or died, the stream has expired, or access is refused. */
+  /**
+   * How far the stream has come.
+   *
+   * - `connecting`: the page is not connected, and `reason` says why. The text so far stays.
+   * - `streaming`: more text may come. The writer may not have begun yet.
+   * - `done`: the writer has closed the stream.
+   * - `stopped`: a user or your server has stopped the stream.
+   * - `failed`: the writer has failed or died, the stream has expired, or access was refused. `error` says which.
+   */
   readonly status: 'connecting' | 'streaming' | 'done' | 'stopped' | 'failed';
   /** A part of the text is missing, because the channel's history is too short for it. */
   readonly gap?: true;
-  /** Ends the stream for its writer and all readers. The user must be allowed to publish to the channel. */
+  /**
+   * Ends the stream for its writer and all readers. The user must be allowed to publish to the channel. If the writer
+   * has not begun yet, the call waits for the first chunk.
+   */
   readonly stop: () => Promise<void>;
 }
 

@@ -42,6 +42,7 @@ const CREATE_AGAIN_MS = 5_000;
 const REPORT_AFTER = { failures: 5, ms: 8_000 } as const;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
+/** A running worker, as `consume` returns it. */
 export class Consumer {
   readonly #name: string;
   readonly #link: GroupLink;
@@ -95,7 +96,12 @@ export class Consumer {
     await this.#groupCreated;
   }
 
-  /** Waits for the handlers that have begun, and acknowledges their messages. The rest goes to other workers. */
+  /**
+   * Stops the worker. It waits for running handlers, acknowledges their messages, and returns the other messages to the
+   * group. A handler may call `close` too, which then waits at most a second for that handler.
+   *
+   * A node that closes gives its workers 5 s for this, and then aborts their signals.
+   */
   async close(): Promise<void> {
     this.#isClosing = true;
     const isInHandler = this.#pool?.close();
@@ -107,6 +113,7 @@ export class Consumer {
     await waitAtMost(OWN_HANDLER_MS, this.#ended);
   }
 
+  /** Closes the worker at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

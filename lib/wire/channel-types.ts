@@ -6,12 +6,18 @@
  */
 
 /**
- * Declares the data of your channels, for the node, the client, the publisher and the React hooks.
+ * Declares the data of your channels. The node, the client, the publisher and the React hooks then find the type of the
+ * data by the channel's name.
  * @example
+ * ```typescript
+ * import { z } from 'zod';
+ *
  * export const channels = { 'chat:*': { schema: z.object({ text: z.string() }) } };
+ *
  * declare module 'halod/client' {
  *   interface Register { channels: typeof channels }
  * }
+ * ```
  */
 // biome-ignore lint/suspicious/noEmptyInterface: apps add to it, which a type alias does not allow
 export interface Register {}

@@ -12,11 +12,14 @@ export const MESSAGE_KINDS = ['ephemeral', 'end', 'failure', 'deletion', 'erased
 export type MessageKind = (typeof MESSAGE_KINDS)[number];
 
 export interface KindFields {
-  /** `false`: the message is not stored. */
+  /** Present if the message is not stored. */
   readonly keep?: false;
-  /** The channel ends with this message. `error`: because of an error, which `data` describes. */
+  /** Present on the last message of a channel. With `'error'`, `data` says what went wrong. */
   readonly end?: true | 'error';
-  /** `data` is the id of a message that was deleted, or `null` if all earlier ones were. */
+  /**
+   * Marks a deletion in the protocol. `data` is the id of the deleted message, or `null` for all earlier ones.
+   * Subscriptions emit `deleted` instead.
+   */
   readonly delete?: true;
   /** The message was deleted before this reader got to it. */
   readonly erased?: true;

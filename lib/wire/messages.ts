@@ -13,7 +13,10 @@ export const SUBPROTOCOLS = ['halod.v1.json', 'halod.v1.msgpack'] as const;
 /** The data of a message inside nodes: JSON text, passed on as it came, or bytes. */
 export type Data = string | Uint8Array;
 
-/** Where a subscription starts: `now`, `start`, `last-50` or a position, see position/after.ts. */
+/**
+ * Where a subscription starts: `now`, `start` (the oldest message kept), a count such as `last-50`, or after a
+ * position.
+ */
 export type After = 'now' | 'start' | (string & {});
 
 /** One message to publish. `publisher` and `seq` number it within a publisher session and channel. */
@@ -49,12 +52,13 @@ export interface PresenceRequest {
   readonly known?: string;
 }
 
-/** A user who reads a channel. */
+/** A user who reads a channel. A user with several connections is one member. */
 export interface PresentMember {
+  /** The user's name. */
   readonly user: string;
-  /** Set by the application, such as a name and a picture. */
+  /** What your server says about the user, in `authenticate` or in the token. */
   readonly info?: unknown;
-  /** Set by the user's client for this channel. */
+  /** What the user's client has set for this channel. With several devices, the state that was sent last applies. */
   readonly state?: unknown;
 }
 
@@ -89,48 +93,89 @@ export type ClientMessage =
   | { type: 'ping' };
 
 /**
- * - `size`, `age`: retention removed the messages.
- * - `overflow`: the reader is too slow.
+ * Why messages are missing.
+ *
+ * - `size`, `age`: retention has removed the messages.
+ * - `overflow`: the subscriber is too slow.
  * - `unknown`: no node knows the position.
  * - `lost`: the nodes that stored the messages are gone.
- * - `reset`: the reader has missed the clearing of the channel, or a deletion has arrived late. Load the history again.
+ * - `reset`: the subscriber has missed the clearing of the channel, or a deletion has arrived late. Load the history
+ *   again.
  */
 export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
 
-/** Messages that match a pattern are missing. `channel` is '' if they may be of any channel. */
+/** Reports that messages that match a pattern are missing. */
 export interface PatternGap {
+  /** The channel in which they are missing, or `''` if it may be any channel. */
   readonly channel: string;
+  /** Why they are missing. */
   readonly reason: GapReason;
+  /** Where the subscription continues. */
   readonly position: string;
 }
 
-/** The message with this `id` was deleted or, if it is null, all messages before `position`. */
+/** Reports that a message, or a channel's whole history, was deleted. */
 export interface ListedDeletion {
+  /** The id of the deleted message, or `null` if all messages before `position` were deleted. */
   readonly id: string | null;
+  /** The position of the deletion itself. */
   readonly position: string;
 }
 
+/** The acknowledgement of a published message. */
 export interface PublishedResult {
+  /** The id of the message, with which you can edit or delete it. */
   readonly id: string;
+  /** The channel of the message. */
   readonly channel: string;
+  /** The position of the message. It is `''` with `keep: false`. */
   readonly position: string;
-  /** Number of nodes that hold the message. */
+  /** The number of nodes that have stored the message so far. It is 0 with `keep: false`. */
   readonly copies: number;
 }
 
+/** The result of one message in a batch: its acknowledgement, or an error. */
 export type PublishOutcome = PublishedResult | { readonly error: ErrorBody };
 
-/** A message as JSON, the same for all transports. Publisher and seq are present if the publisher numbers its messages. */
+/** A message as subscribers receive it, on every transport. */
 export interface WireMessage<T = unknown> extends KindFields, Omit<TaggedFields, 'hidden'> {
+  /** The id, which is the same each time the message is read. */
   readonly id: string;
+  /** The channel to which the message was published. */
   readonly channel: string;
+  /** The published JSON value, or a `Uint8Array` for bytes. */
   readonly data: T;
+  /**
+   * An opaque string. Pass it as `after` to continue after this message. It may differ between two reads of the same
+   * message.
+   */
   readonly position: string;
+  /** When the message was published, in milliseconds since 1970 by the cluster's clock. */
   readonly time: number;
-  /** The sender, set by the node; absent for messages of the app itself and of anonymous clients. */
+  /** The sender, which the node sets. It is absent for the app's own messages and for anonymous clients. */
   readonly user?: string;
+  /** The sender's session, if the sender numbers its messages. Clients use it with `seq` for deduplication. */
   readonly publisher?: string;
+  /** The number of the message within its session and channel. */
   readonly seq?: number;
+  // These repeat `TaggedFields`, because the fields of a mapped type cannot have doc comments.
+  /** The key that this message sets or, if `data` is `null`, removes. */
+  readonly key?: string | undefined;
+  /** `connected` if the key is removed when its user leaves the channel. */
+  readonly while?: string | undefined;
+  /** The option `ifAbsent` of the publish. */
+  readonly ifAbsent?: boolean | undefined;
+  /** On an edit, the id of the message that it changes. */
+  readonly replaces?: string | undefined;
+  /** On an edited message in the history, the time of the edit. */
+  readonly edited?: number | undefined;
+  /** Orders the values of a key, or the edits of a message. The greater string is the newer one. */
+  readonly version?: string | undefined;
+  /**
+   * The id of the original message, if halod has republished a key's value, for example after an outage. Pass this id
+   * to `deleteMessage`.
+   */
+  readonly repeats?: string | undefined;
 }
 
 export type ServerMessage =

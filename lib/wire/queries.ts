@@ -1,49 +1,63 @@
 /** Apps' queries about a channel, and their answers. They are the same for the client and for an embedded node. */
 import type { After, ListedDeletion, PatternGap, PresentMember, WireMessage } from './messages.js';
 
-/** How a subscription begins. */
+/** The options of a node's subscription to one channel. */
 export interface StartOptions {
-  /** `now`, `start`, or a position after which to resume. */
+  /** Where to start: `now`, `start` (the oldest message kept), or after a position. Default: `now`. */
   readonly after?: After;
-  /** Instead of `after`: the number of newest messages to begin with. */
+  /** Starts with this many of the newest messages. Use it instead of `after`. */
   readonly last?: number;
-  /** Keep the value of each key of the channel in `state`. The subscription begins with them, before its first message. */
+  /**
+   * If `true`, the subscription loads the values of the channel's keys before its first message, and keeps them current
+   * in its `state`. Default: `false`.
+   */
   readonly state?: boolean | undefined;
 }
 
+/** Selects a page of history. Without `after` or `before`, the page has the newest messages. */
 export interface HistoryOptions {
-  /** The answer begins after this position, or at the `start`. Without `after` it has the latest messages. */
+  /** Returns the messages after this position, or the oldest ones with `start`. */
   readonly after?: string | undefined;
-  /** The position of a message. The answer has the latest messages before it, to scroll up. */
+  /** Returns the newest messages before this position. Use it to scroll up. */
   readonly before?: string | undefined;
+  /** The maximum number of messages, up to 1,000. Default: 100. */
   readonly limit?: number;
 }
 
+/** A page of a channel's history. */
 export interface History<T = unknown> {
+  /** The messages, with the oldest first. They include removals of keys, and the end of the channel. */
   readonly messages: readonly WireMessage<T>[];
   /** To ask for the messages that follow, pass this as `after`. */
   readonly position: string;
-  /** Some messages after the requested `after` are no longer there. */
+  /** Whether some of the requested messages are no longer available. */
   readonly gap: boolean;
-  /** With `after`: the deletions up to `position`, if there are any. */
+  /** The deletions between `after` and `position`, if there are any. */
   readonly deleted?: readonly ListedDeletion[];
-  /** With `after`: the edits up to `position`, if there are any. Each names its message in `replaces`. */
+  /** The edits between `after` and `position`, if there are any. Each names its message in `replaces`. */
   readonly edited?: readonly WireMessage<T>[];
-  /** With `after: 'state'`: another page of keys follows. */
+  /** Present if you asked with `after: 'state'`, and another page of keys follows. */
   readonly more?: true;
 }
 
-/** Who reads a channel. `count` is the number of all users, of whom at most 1,000 are named. */
+/** Who reads a channel. */
 export interface Presence {
+  /** The names of up to 1,000 users. */
   readonly users: readonly string[];
+  /** The number of all users, not counting anonymous readers. */
   readonly count: number;
+  /** Up to 1,000 users, each with `info` and `state`. */
   readonly members: readonly PresentMember[];
-  /** Readers without a user. */
+  /** The number of readers without a user. */
   readonly anonymous: number;
 }
 
-/** All channels whose names match. `*` stands for any characters, as in tokens. */
+/** Selects all channels whose names match a pattern. */
 export interface ChannelPattern {
+  /**
+   * A pattern such as `order:*`, in which `*` stands for any characters. Channels that begin with `@` or `#` match only
+   * a pattern that begins with the same character.
+   */
   readonly match: string;
 }
 
@@ -53,27 +67,39 @@ export interface ChannelPattern {
  */
 export type ForPattern<P extends ChannelPattern, Result> = Result | P[never];
 
+/** The options of a subscription to a pattern. There is no `last`. */
 export interface PatternOptions {
-  /** `now` (default), `start`, or the position of a subscription to a pattern or of one of its messages. */
+  /**
+   * Where to start: `now`, `start`, or after a position that came from a pattern. `now` is the moment when the
+   * subscription becomes active, so wait for `subscribed` before you publish. Default: `now`.
+   */
   readonly after?: After | undefined;
-  /** Keep the value of each key of all matching channels in `state`. The subscription begins by loading these values. */
+  /**
+   * If `true`, the subscription first loads the keys of all matching channels, and keeps them current in its `state`.
+   * Default: `false`.
+   */
   readonly state?: boolean | undefined;
 }
 
-/** By channel, the newest value of each key. Channels without keys are left out. */
+/** A map from each channel's name to the values of its keys. Channels without keys are left out. */
 export type PatternState<Value = unknown> = ReadonlyMap<string, ReadonlyMap<string, Value>>;
 
+/**
+ * The events of a subscription to a pattern. `edited` and `deleted` come in order with the messages, so they wait until
+ * a listener or a loop has taken the messages before them.
+ */
 export interface PatternEvents<T = unknown, Value = unknown> {
+  /** A message has arrived in one of the channels. */
   message: WireMessage<T>;
-  /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
+  /** A message was edited. `id` and `user` identify that message, while `data` and `time` come from the edit. */
   edited: WireMessage<T>;
-  /** The message with this `id` was deleted or, if it is null, all messages of the channel so far. */
+  /** One message, or the whole history of a channel, was deleted. */
   deleted: ListedDeletion & { readonly channel: string };
   /** A publisher has ended a channel with this message. The subscription goes on. */
   ended: WireMessage;
   /** Messages are missing. If there is no listener, loops throw the error `gap` instead. */
   gap: PatternGap;
-  /** With the option `state`: the subscription's `state`, once it is known and after changes. */
+  /** The subscription's `state` has loaded or changed. This event needs the option `state`. */
   state: PatternState<Value>;
   /** The subscription is active, and has its state. A client emits it again after each reconnect. */
   subscribed: { readonly position: string };

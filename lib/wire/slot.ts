@@ -92,7 +92,10 @@ function finish(hash: number, tail: number, length: number): number {
   return mix32(hash ^ Math.imul((scrambled << 15) | (scrambled >>> 17), C2) ^ length) >>> 0;
 }
 
-/** The slot of a channel. `slots`, the number of slots, is a power of two. */
+/**
+ * Returns the slot (the hash bucket) that a channel belongs to. `slots` is the cluster's number of slots, which is a
+ * power of two.
+ */
 export function slotOf(channel: string, slots: number): Slot {
   return hash32(channel) & (slots - 1);
 }

@@ -5,6 +5,7 @@
 import { HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
 
+/** The options of `writable`. */
 export interface WritableOptions {
   /** The user whom readers see as the sender. */
   readonly as?: string;

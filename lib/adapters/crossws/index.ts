@@ -8,13 +8,24 @@ import { positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
 import { hasLoneSurrogate, ValueChannel } from '../value-channel.js';
 
+/** The options of `createSync`. */
 export interface SyncOptions {
-  /** Servers with the same channel reach each other. Default: crossws */
+  /** Servers with the same channel reach each other. Default: `crossws`. */
   readonly channel?: string;
 }
 
 type Sent = readonly [from: string, SyncMessage];
 
+/**
+ * Creates a sync adapter for crossws, so that a message published at one server reaches the subscribers at all servers.
+ * @example
+ * ```ts
+ * import crossws from 'crossws/adapters/node';
+ * import { createSync } from 'halod/crossws';
+ *
+ * const ws = crossws({ sync: createSync(node, { channel: 'my-app' }) });
+ * ```
+ */
 export function createSync(node: Node, { channel = 'crossws' }: SyncOptions = {}): SyncAdapter {
   return ({ id }) => {
     const messages = new ValueChannel<Sent>(node, channel);

@@ -9,34 +9,55 @@ import { isJoining, positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
 import { warn } from '../warn.js';
 
-/** Where a subscription begins: `{ last: 20 }`, or `{ after: position }`. */
+/**
+ * Where a subscription begins: `{ last: 20 }`, or `{ after: position }`.
+ * @interface
+ */
 export type TriggerOptions = Omit<NonNullable<Parameters<Node['subscribe']>[1]>, 'state'>;
 
+/** The options of `pubsub.subscribe`. */
 export interface ListenerOptions extends TriggerOptions {
   /** Called if payloads were missed and are no longer kept, or if the subscription fails. Default: emits a warning. */
   readonly onError?: (error: Error) => void;
 }
 
+/**
+ * Creates a `PubSubEngine` for `graphql-subscriptions`, whose payloads reach the subscribers on all servers.
+ * @example
+ * ```ts
+ * import { createPubSub } from 'halod/graphql';
+ *
+ * const pubsub = createPubSub(node);
+ * const resolvers = {
+ *   Subscription: { said: { subscribe: () => pubsub.asyncIterableIterator('said', { last: 20 }) } },
+ * };
+ * await pubsub.publish('said', { said: 'Hello' });
+ * ```
+ */
 export function createPubSub(node: Node): ChannelPubSub {
   return new ChannelPubSub(node);
 }
 
+/** A `PubSubEngine` in which each trigger is a halod channel. */
 export class ChannelPubSub extends PubSubEngine {
   readonly #node: Node;
   readonly #subscriptions = new Map<number, ReturnType<Node['subscribe']>>();
   #lastId = 0;
 
+  /** Does the same as `createPubSub`. */
   constructor(node: Node) {
     super();
     this.#node = node;
   }
 
-  /** Resolves once `acks` nodes have stored the payload. */
+  /** Publishes a payload of up to 64 KiB of JSON, and resolves once `acks` nodes have stored it. */
   async publish(trigger: string, payload: unknown): Promise<void> {
     await this.#node.publish(channelOf(trigger), payload);
   }
 
-  /** Resolves once the subscription is active. */
+  /**
+   * Calls `onPayload` for each payload of the trigger. It resolves with the id of the subscription once that is active.
+   */
   async subscribe<T>(
     trigger: string,
     onPayload: (payload: T) => void,
@@ -62,12 +83,16 @@ export class ChannelPubSub extends PubSubEngine {
     return id;
   }
 
+  /** Ends the subscription with this id. */
   unsubscribe(id: number): void {
     this.#subscriptions.get(id)?.close();
     this.#subscriptions.delete(id);
   }
 
-  /** If payloads were missed, the iterator throws, so the client gets an error and can query the current state. */
+  /**
+   * Returns an iterator for a subscription resolver. If missed payloads are no longer kept, the iterator throws, so
+   * that the client can query the current state.
+   */
   override asyncIterableIterator<T>(
     triggers: string | readonly string[],
     options: TriggerOptions = {},
@@ -89,7 +114,7 @@ export class ChannelPubSub extends PubSubEngine {
   }
 }
 
-/** The channel that a trigger is published to. */
+/** Returns the channel that a trigger is published to, for example to pass it to `node.history`. */
 export function channelOf(trigger: string): string {
   return privateName(`graphql#${trigger}`);
 }

@@ -6,6 +6,17 @@ import type { Document, Extension } from '@hocuspocus/server';
 import type { Node } from '../../index.js';
 import { isFromOthers, SharedDocument } from './shared-document.js';
 
+/**
+ * Creates an extension through which Hocuspocus servers share documents, cursors and stateless messages. Close the
+ * Hocuspocus server before the node.
+ * @example
+ * ```ts
+ * import { Server } from '@hocuspocus/server';
+ * import { createExtension } from 'halod/hocuspocus';
+ *
+ * const hocuspocus = new Server({ extensions: [createExtension(node)] });
+ * ```
+ */
 export function createExtension(node: Node): Extension {
   const documents = new WeakMap<Document, SharedDocument>();
   return {

@@ -18,7 +18,17 @@ import type { AppSubscription, Node, WireMessage } from '../../index.js';
 /** The id of a traced message has the format of the header `traceparent` in W3C Trace Context. */
 const TRACE_PARENT = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/;
 
-/** Traces what the app publishes and subscribes to from now on. Returns the same node. */
+/**
+ * Adds tracing to a node, and returns the same node. From then on, each `node.publish` has a span `publish`, with a
+ * child `deliver` for each subscription of your servers. The default tracer is `trace.getTracer('halod')`.
+ * @example
+ * ```ts
+ * import { createNode } from 'halod';
+ * import { traceNode } from 'halod/opentelemetry';
+ *
+ * const node = traceNode(await createNode({ port: 7400 }));
+ * ```
+ */
 export function traceNode(node: Node, tracer: Tracer = trace.getTracer('halod')): Node {
   const publish = node.publish.bind(node);
   const subscribe = node.subscribe.bind(node);

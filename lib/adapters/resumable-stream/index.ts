@@ -9,7 +9,16 @@ import { NodeSubscriber, type StreamSubscriber } from './subscriber.js';
 export type { StreamPublisher } from './publisher.js';
 export type { StreamSubscriber } from './subscriber.js';
 
-/** `createResumableStreamContext({ waitUntil, ...streamStore(node) })` */
+/**
+ * Creates the publisher and the subscriber that the package `resumable-stream` needs, in place of its Redis clients.
+ * @example
+ * ```ts
+ * import { streamStore } from 'halod/resumable-stream';
+ * import { createResumableStreamContext } from 'resumable-stream/generic';
+ *
+ * const streams = createResumableStreamContext({ waitUntil: null, ...streamStore(node) });
+ * ```
+ */
 export function streamStore(node: Node): { publisher: StreamPublisher; subscriber: StreamSubscriber } {
   return { publisher: new NodePublisher(node), subscriber: new NodeSubscriber(node) };
 }

@@ -8,12 +8,17 @@ import type { HalodError, History, Node } from '../../index.js';
 import { privateName } from '../private-name.js';
 import { hasLoneSurrogate, ValueChannel } from '../value-channel.js';
 
-/** The part of a Redis client that the package `resumable-stream` uses. */
+/** The Redis commands that `resumable-stream` calls on its publisher. */
 export interface StreamPublisher {
+  /** Exists because the package calls it. The node needs no connection. */
   connect(): Promise<unknown>;
+  /** Sends a message to the subscribers of the channel. */
   publish(channel: string, message: string): Promise<unknown>;
+  /** Sets the value of a key. */
   set(key: string, value: string, options?: { EX?: number }): Promise<unknown>;
+  /** Returns the value of a key, or `null` if it has none. */
   get(key: string): Promise<string | null>;
+  /** Adds one to the value of a key, and returns the result. */
   incr(key: string): Promise<number>;
 }
 

@@ -2,10 +2,13 @@
 import type { Node } from '../../index.js';
 import { ValueChannel } from '../value-channel.js';
 
-/** The part of a Redis client that the package `resumable-stream` uses. */
+/** The Redis commands that `resumable-stream` calls on its subscriber. */
 export interface StreamSubscriber {
+  /** Exists because the package calls it. The node needs no connection. */
   connect(): Promise<unknown>;
+  /** Calls `callback` for each message of the channel. */
   subscribe(channel: string, callback: (message: string) => void): Promise<void>;
+  /** Ends the subscription to the channel. */
   unsubscribe(channel: string): Promise<void>;
 }
 

@@ -24,8 +24,9 @@ import { isAddressedTo, ReconnectBuffer, type SavedSession, SavedSessions } from
 import { nodeOf, Servers } from './servers.js';
 import { original, portable, sendablePart } from './values.js';
 
+/** The options of `createAdapter`. */
 export interface AdapterOptions extends ClusterAdapterOptions {
-  /** Servers with the same name reach each other. Default: socket.io */
+  /** Servers with the same name reach each other. Default: `socket.io`. */
   readonly name?: string;
 }
 

@@ -9,6 +9,17 @@ import { type AdapterOptions, HalodAdapter } from './adapter.js';
 
 export type { AdapterOptions } from './adapter.js';
 
+/**
+ * Creates a Socket.IO adapter, so that rooms and broadcasts work across all servers of the cluster. With
+ * `connectionStateRecovery`, a client can reconnect to any server and receive the events that it missed.
+ * @example
+ * ```ts
+ * import { createAdapter } from 'halod/socket.io';
+ * import { Server } from 'socket.io';
+ *
+ * const io = new Server(server, { adapter: createAdapter(node), connectionStateRecovery: {} });
+ * ```
+ */
 export function createAdapter(node: Node, options: AdapterOptions = {}): (namespace: object) => Adapter {
   // Socket.IO calls this function with `new`, so it must not be an arrow function
   return function adapterOf(namespace) {

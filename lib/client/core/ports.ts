@@ -10,6 +10,14 @@ import type { MembersChange } from './channel-members.js';
 /** 1, 2, 3 … in the order in which connections are opened. */
 export type ConnectionId = number;
 
+/**
+ * The state of a client's connection, with a `reason` in words.
+ *
+ * - `connecting`: the client has no connection, and keeps trying.
+ * - `connected`: the node at `url` serves the client.
+ * - `moving`: the client moves to another node. Unless `silent` is true, the old connection still delivers messages.
+ * - `closed`: the client has stopped for good. If an error was the cause, it is in `error`.
+ */
 export type ClientState =
   | { readonly state: 'connecting'; readonly reason: string }
   | { readonly state: 'connected'; readonly reason: string; readonly url: string; readonly node: string }
@@ -17,8 +25,11 @@ export type ClientState =
   | { readonly state: 'moving'; readonly reason: string; readonly url: string; readonly silent: boolean }
   | { readonly state: 'closed'; readonly reason: string; readonly error?: ErrorBody };
 
+/** The value of the event `gap`. */
 export interface ClientGap {
+  /** The channel in which messages are missing. */
   readonly channel: string;
+  /** Why they are missing. */
   readonly reason: GapReason;
   /** Where the subscription continues after the missing messages. */
   readonly position: string;
@@ -87,9 +98,11 @@ export interface ClientCoreOptions extends ConnectionOptions {
   readonly after?: After | undefined;
 }
 
-/** The client's state as plain JSON, to store it across a restart. */
+/** What `exportState` returns. Store it as JSON, and pass it to `connect` unchanged. */
 export interface ExportedState {
+  /** The version of this format. */
   readonly version: 1;
+  /** For each channel, the position and what the client needs for deduplication. */
   readonly channels: Readonly<Record<string, ExportedChannel>>;
 }
 

@@ -6,12 +6,20 @@ import { encodeBase64 } from '../../wire/base64.js';
 import type { PublishItem, PublishOutcome } from '../../wire/messages.js';
 import type { ClientCore } from './core.js';
 
-/** The part of `localStorage` that an outbox uses. All methods are synchronous, and may throw. */
+/**
+ * The part of `localStorage` that an outbox uses. All methods are synchronous, and may throw. The outbox's keys begin
+ * with `halod:`. A storage serves one cluster and, in Node, one process.
+ */
 export interface OutboxStorage {
+  /** The number of keys. */
   readonly length: number;
+  /** Returns the key at this index, or `null` beyond the last one. */
   key(index: number): string | null;
+  /** Returns the value of the key, or `null` if it has none. */
   getItem(key: string): string | null;
+  /** Saves a value. */
   setItem(key: string, value: string): void;
+  /** Removes a key and its value. */
   removeItem(key: string): void;
 }
 

@@ -6,6 +6,7 @@
 import type { ClientMessage, ServerMessage } from '../../wire/messages.js';
 import type { ChannelReader } from '../core/reader.js';
 
+/** A way to reach a node: WebSocket, server-sent events or long polling. */
 export type TransportName = 'websocket' | 'sse' | 'poll';
 
 /** A transport must not call these from within `open`, `send` or `close`, nor after `close` or `onClose`. */

@@ -6,12 +6,16 @@ import type { SavedMembership } from '../cluster/membership/memory.js';
 import type { CommitWatcher, JournalPort } from '../log/ports.js';
 import type { Random } from '../runtime/random.js';
 
+/** The stages of a node's life. A node that is `draining` hands its data and clients over to the others. */
 export type NodeState = 'starting' | 'joining' | 'serving' | 'draining' | 'left';
 
+/** The value of the event `drain`. The counts may rise while publishes arrive. */
 export interface DrainProgress {
+  /** The current step of the drain. */
   readonly phase: 'copying' | 'moving' | 'leaving' | 'left';
   /** Slots with entries that do not have enough copies on other nodes yet. */
   readonly slotsLeft: number;
+  /** The clients that are still connected to this node. */
   readonly sessionsLeft: number;
   /** Entries that do not have enough copies on other nodes yet. */
   readonly entriesLeft: number;

@@ -120,10 +120,13 @@ export interface JournalDamage {
   readonly acceptsHoles: boolean;
 }
 
-/** What a node found when it read its journal. */
+/** The history that a node has read from disk at its start. */
 export interface Restored {
+  /** The number of messages. */
   readonly messages: number;
+  /** The number of channels. */
   readonly channels: number;
+  /** The size of the history. */
   readonly bytes: number;
   /** Records that could not be read. */
   readonly damaged: number;

@@ -125,7 +125,14 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   protected abstract get context(): NodeContext;
 
-  /** Resolves once enough nodes have stored the message (the option `acks`). @throws HalodError */
+  /**
+   * Publishes a JSON value or bytes, and resolves once enough nodes have stored the message (the option `acks`). The
+   * node retries for up to 30 s.
+   * @example
+   * ```ts
+   * await node.publish('orders', { state: 'paid' }, { id: 'order-17:paid' });
+   * ```
+   */
   async publish<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channel: C,
     data: DataArgument<C, 'output', End, Key>,
@@ -136,7 +143,10 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return publish(this.context, draft);
   }
 
-  /** One message to many channels. Resolves with a result or an `error` for each. @throws HalodError if the message is not valid */
+  /**
+   * Publishes the same message to up to 1,000 channels. It resolves with a result or an `{ error }` for each channel.
+   * @throws HalodError if the message is not valid
+   */
   async publishToMany<C extends string, End extends EndOption = undefined, Key extends KeyOption = undefined>(
     channels: readonly C[],
     data: DataArgument<C, 'output', End, Key>,
@@ -157,10 +167,16 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /**
-   * A stream whose chunks are messages in a channel. Closing it ends the channel: subscriptions end, and the channel accepts no
-   * messages until its history is gone. If the stream is aborted or this process dies, readers get an error. If a user stops
-   * the stream, it fails with `ended`.
+   * Returns a stream that publishes each chunk as a message. Closing the stream ends the channel and its subscriptions.
+   * If the stream is aborted or this process dies, subscribers receive an error. If a user stops the stream, it fails
+   * with `ended`.
    * @throws HalodError `bad-channel`, `bad-request`
+   * @example
+   * ```ts
+   * const writer = node.writable('answer:1').getWriter();
+   * for (const word of ['Hello', ' world']) await writer.write(word);
+   * await writer.close();
+   * ```
    */
   writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {
     checkChannel(channel);
@@ -170,7 +186,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     );
   }
 
-  /** @throws HalodError */
+  /** Reads a page of a channel's history, by default the newest 100 messages. */
   async history<D = unknown, C extends string = string>(
     channel: C,
     { limit = LIMITS.historyMessagesDefault, ...afterOrBefore }: HistoryOptions = {},
@@ -186,7 +202,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return historyAnswer(result, (entry) => wireMessageOf(entry) as WireMessage<D>);
   }
 
-  /** The value of each key of the channel. @throws HalodError */
+  /** Reads the value of each key of the channel. */
   async channelState<D = unknown, C extends string = string>(channel: C): Promise<Map<string, ReceivedData<C, D>>> {
     checkChannel(channel);
     await this.#ready;
@@ -194,7 +210,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return new Map(entries.map((entry) => [entry.key!, wireMessageOf(entry).data as D]));
   }
 
-  /** Deletes a message on all nodes and on disk. Readers of the channel receive `deleted`. @throws HalodError */
+  /** Deletes a message on all nodes and on disk. Subscribers receive the event `deleted`. */
   async deleteMessage(channel: string, id: string): Promise<void> {
     // a caller without types may pass null, which means `ALL_MESSAGES`
     checkId(id);
@@ -202,7 +218,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     await deleteMessages(this.context, channel, id);
   }
 
-  /** Deletes all messages of the channel. @throws HalodError */
+  /** Deletes all messages and keys of the channel. */
   deleteHistory(channel: string): Promise<void>;
   async deleteHistory(channel: string, id?: unknown): Promise<void> {
     // only a warning, because a function that is used as a callback may be passed extra arguments
@@ -212,27 +228,37 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     await deleteMessages(this.context, channel, ALL_MESSAGES);
   }
 
-  /** The users who read the channel now, on all nodes. @throws HalodError */
+  /** Asks who is subscribed to the channel at this moment, on all nodes. */
   async presence(channel: string): Promise<Presence> {
     checkChannel(channel);
     await this.#ready;
     return readPresence(this.context, channel);
   }
 
-  /** Gets each message of all matching channels once, and in its channel's order. @throws HalodError `bad-channel`, `bad-position` */
+  /**
+   * Subscribes to all channels whose names match a pattern. Each message arrives once and in its channel's order.
+   * @throws HalodError `bad-channel`, `bad-position`
+   */
   subscribe<D = unknown, const P extends ChannelPattern = ChannelPattern>(
     pattern: P,
     options?: PatternOptions,
   ): ForPattern<P, AppPatternSubscription<ReceivedFrom<P, D>, ReceivedFrom<P>>>;
   /**
-   * Gets each message once and in order, whichever node it was published at. The type of the data comes from `Register`, or from `D`.
+   * Subscribes to one channel. Each message arrives once and in order, whichever node it was published at. Every
+   * process that subscribes receives every message; use `consume` to share them. The type of the data comes from
+   * `Register`, or from `D`.
    * @throws HalodError `bad-channel`, `bad-position`
+   * @example
+   * ```ts
+   * const orders = node.subscribe<{ total: number }>('orders', { after: 'start' });
+   * for await (const { data } of orders) console.log(data.total);
+   * ```
    */
   subscribe<D = unknown, C extends string = string>(
     channel: C,
     options?: StartOptions,
   ): AppSubscription<ReceivedData<C, D>, ReceivedData<C>>;
-  /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
+  /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. @internal */
   subscribe(channel: string, options?: StartOptions): AppSubscription;
   subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
     if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel, options);
@@ -257,7 +283,17 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return subscription;
   }
 
-  /** Creates the group if it does not exist, and works for it until the worker or the node is closed. */
+  /**
+   * Starts a worker that shares the messages of some channels with the other workers of the group `name`. It creates
+   * the group if necessary. Each message is delivered at least once, so make the handler idempotent.
+   * @example
+   * ```ts
+   * const worker = node.consume('billing', { match: 'order:*' }, async (message) => {
+   *   console.log(message.channel, message.data);
+   * });
+   * await worker.ready();
+   * ```
+   */
   consume<D = unknown, const R extends GroupChannels = GroupChannels>(
     name: string,
     reads: R,
@@ -279,27 +315,27 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return subscription.once('close', () => this.#patternSubscriptions.delete(subscription));
   }
 
-  /** The channels of the whole cluster: a page by name, or those with the highest figure. @throws HalodError */
+  /** Lists the channels of the whole cluster. */
   async channels(options: ChannelListOptions = {}): Promise<ChannelList> {
     return (await this.#inspector()).channels(options);
   }
 
-  /** A channel's figures, readers, retention and holders. @throws HalodError */
+  /** Returns a channel's statistics, its readers, its retention and the nodes that store it. */
   async channelInfo(channel: string): Promise<ChannelInfo> {
     return (await this.#inspector()).channel(channel);
   }
 
-  /** The users who are connected to any node, and the latest problems of users. @throws HalodError */
+  /** Lists the users who are connected to any node, and their latest problems. */
   async users(options: UserListOptions = {}): Promise<UserList> {
     return (await this.#inspector()).users(options);
   }
 
-  /** A user's connections, and the latest refusals, gaps and disconnects. @throws HalodError */
+  /** Returns a user's connections, and the latest refusals, gaps and disconnects. */
   async userInfo(user: string): Promise<UserInfo> {
     return (await this.#inspector()).user(user);
   }
 
-  /** Why the user does or does not get the messages of the channel. @throws HalodError */
+  /** Explains why the user does or does not receive the messages of the channel. */
   async why(user: string, channel: string): Promise<Explanation> {
     return (await this.#inspector()).why(user, channel);
   }
@@ -309,7 +345,10 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return new Inspector(this.context);
   }
 
-  /** Ends all connections of a user, on all nodes. The user may connect again. */
+  /**
+   * Ends all connections of a user, on all nodes. The user's clients become `closed`, but a new client may connect at
+   * once.
+   */
   async disconnect(user: string): Promise<RevocationResult> {
     await this.#ready;
     return this.context.revoker.disconnect(user);

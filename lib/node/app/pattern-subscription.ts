@@ -22,16 +22,26 @@ type Events<T, Value> = { [Name in keyof PatternEvents<T, Value>]: [event: Patte
   unavailable: [error: HalodError];
 };
 
-/** `T` is the type of the data in these channels, and `Value` that of their keys. Neither is checked. */
+/**
+ * A node's subscription to all channels that match a pattern. It emits the `PatternEvents`. It also emits `unavailable`
+ * if the node cannot serve the pattern for now, and continues once the fault is over.
+ *
+ * `T` is the type of the messages' data, and `Value` is the type of the keys' values. Neither is checked at run time.
+ */
 export class AppPatternSubscription<T = unknown, Value = unknown>
   extends EventEmitter<Events<T, Value>>
   implements AsyncIterable<WireMessage<T>>
 {
+  /** The pattern. */
   readonly match: string;
-  /** With the option `state`: by channel, the newest value of each key. It is always the same map. */
+  /**
+   * The values of each channel's keys, if you subscribed with `state: true`. It is always the same map, and may be
+   * ahead of the messages.
+   */
   readonly state: PatternState<Value> = new Map();
-  /** The position after the last message that the app has received; undefined until the event `subscribed`. */
+  /** The position after the last message that your code has received, or `undefined` until the event `subscribed`. */
   position: string | undefined;
+  /** Whether the subscription has ended. */
   closed = false;
   readonly #reader: PatternReader;
   readonly #pendingReads = new PendingReads();
@@ -51,12 +61,16 @@ export class AppPatternSubscription<T = unknown, Value = unknown>
     this.#reader.start(options);
   }
 
+  /** Ends the subscription. */
   close(): void {
     this.#reader.end();
     this.#pendingReads.close();
   }
 
-  /** Ends when the subscription is closed. A later loop continues where this one stopped. */
+  /**
+   * Lets you read the messages with `for await`, until the subscription is closed. A later loop continues where the
+   * previous one stopped.
+   */
   [Symbol.asyncIterator](): AsyncIterableIterator<WireMessage<T>> {
     return this.#reader[Symbol.asyncIterator]() as AsyncIterableIterator<WireMessage<T>>;
   }

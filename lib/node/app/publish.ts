@@ -19,16 +19,20 @@ import { encodeData } from '../../wire/payload.js';
 import { append } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 
+/** The options of `node.publish`. */
 export interface AppPublishOptions extends KeyFields {
-  /** Makes a retry harmless, because a channel keeps only one message with the same id. */
+  /** An idempotency key: a channel stores only one message with this id. Default: a random id. */
   readonly id?: string;
   /** The user that readers see as the sender. */
   readonly as?: string;
-  /** `false`: the message only goes to current readers and is not stored. It may be lost. */
+  /** If `false`, the message goes only to current subscribers and is not stored. It may be lost. Default: `true`. */
   readonly keep?: boolean;
-  /** Only with `keep: false`: the id of the node whose readers get the message. It is sent straight to that node. */
+  /** Delivers the message only to the subscribers at the node with this id. It needs `keep: false`. */
   readonly toNode?: string;
-  /** The last message of its channel; with `error` readers get `data` as an error. */
+  /**
+   * Ends the channel. With `true`, subscriptions close after this message, or without it if `data` is `null`. With
+   * `'error'`, they fail with `data` as the reason.
+   */
   readonly end?: boolean | 'error';
 }
 

@@ -16,35 +16,57 @@ import type { NodeContext } from '../node-context.js';
 import { AppSession } from './app-session.js';
 import { SubscriptionState } from './subscription-state.js';
 
+/** The events of an `AppSubscription`, each with the arguments that its listeners receive. */
 export interface AppSubscriptionEvents<T = unknown, Value = unknown> {
-  /** A message with a `key` and the data `null` is the removal of that key. */
+  /**
+   * A message has arrived. Unlike in the client, the removal of a key arrives too, with that `key` and the data `null`.
+   */
   message: [message: WireMessage<T>];
-  /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
+  /**
+   * A message was edited. `id` and `user` identify that message, while `data` and `time` come from the edit. After a
+   * network partition, an older edit may follow a newer one, so keep the one with the greater `version`.
+   */
   edited: [edit: WireMessage<T>];
-  /** The message with this `id` was deleted or, if it is null, all messages until now. */
+  /** The message with this `id` was deleted. If `id` is `null`, all messages so far were deleted. */
   deleted: [deleted: { readonly id: string | null; readonly position: string }];
-  /** With the option `state`: the subscription's `state`, once it is known and after each change. */
+  /**
+   * The subscription's `state` has loaded or changed. With the option `state`, it first fires before `subscribed` and
+   * the first message.
+   */
   state: [state: ReadonlyMap<string, Value>];
   /** Messages are missing here, because they are no longer kept. If there is no listener, loops throw the error `gap` instead. */
   gap: [gap: { readonly reason: GapReason; readonly position: string }];
-  /** The subscription is active. Emitted again after each pause. `recovered`: no message is missing. */
+  /**
+   * The subscription is active. The event fires again after each pause. `recovered` says that no message is missing.
+   */
   subscribed: [subscribed: { readonly position: string; readonly recovered: boolean }];
   /** The node cannot serve the channel for now. The subscription stays open, and continues where it was once the fault is over. */
   unavailable: [error: HalodError];
+  /** The subscription has failed, or a publisher has ended the channel with an error (`aborted`). */
   error: [error: Error];
+  /** The subscription has ended, for any reason. */
   close: [];
 }
 
 /** `idle`: a message is waiting, but there is no listener. `detached`: the node does not serve now, or the state is not loaded yet. */
 type Phase = 'reading' | 'idle' | 'paused' | 'detached' | 'closed';
 
-/** `T` is the type of the data in the channel, and `Value` that of its keys. Neither is checked. */
+/**
+ * A node's subscription to one channel. Listen to its `AppSubscriptionEvents`, or read it with `for await`. It pauses
+ * while nothing reads it or a loop is behind, and the messages then wait in the channel's history.
+ *
+ * `T` is the type of the messages' data, and `Value` is the type of the keys' values. Neither is checked at run time.
+ */
 export class AppSubscription<T = unknown, Value = unknown>
   extends EventEmitter<AppSubscriptionEvents<T, Value>>
   implements AsyncIterable<WireMessage<T>>
 {
+  /** The name of the channel. */
   readonly channel: string;
-  /** With the option `state`: the newest value of each key. It is always the same map, and empty until the values are known. */
+  /**
+   * The newest value of each key, if you subscribed with `state: true`. It is always the same map, and is empty until
+   * the values have loaded. It stays current during a pause, so it may be ahead of the messages.
+   */
   readonly state: ReadonlyMap<string, Value>;
   readonly #channelState: SubscriptionState | undefined;
   readonly #context: () => NodeContext;
@@ -90,12 +112,12 @@ export class AppSubscription<T = unknown, Value = unknown>
     });
   }
 
-  /** Where another subscription can resume: after the newest message that the app has received. */
+  /** The position after the last message that your code has received. Pass it as `after` to continue there. */
   get position(): After {
     return this.#dispatcher.unread[0]?.before ?? this.#after;
   }
 
-  /** Begins to read. Called again if the node has to rejoin the cluster, because it then has a new core. */
+  /** Begins to read. Called again if the node has to rejoin the cluster, because it then has a new core. @internal */
   attach(): void {
     if (this.#phase !== 'closed') this.#channelState?.attach(this.#hasRelativeStart ? this.#after : 'now');
     if (this.#phase !== 'reading' && this.#phase !== 'detached') return;
@@ -103,21 +125,27 @@ export class AppSubscription<T = unknown, Value = unknown>
     this.#read();
   }
 
+  /** Stops reading. New messages wait in the channel's history. */
   pause(): void {
     if (this.#phase !== 'closed') this.#stopReading('paused');
   }
 
+  /** Continues reading after `pause`. */
   resume(): void {
     if (this.#phase !== 'paused') return;
     if (this.#dispatcher.unclaimed) this.#phase = 'idle';
     else this.#read();
   }
 
+  /** Ends the subscription. */
   close(): void {
     this.#end();
   }
 
-  /** Ends when the subscription is closed. If nothing else listens, an iterator continues where the previous one stopped. */
+  /**
+   * Lets you read the messages with `for await`, until the subscription is closed. If nothing else listens, a later
+   * loop continues where the previous one stopped.
+   */
   async *[Symbol.asyncIterator](): AsyncGenerator<WireMessage<T>, void, undefined> {
     const loop = this.#dispatcher.startLoop();
     if (this.#phase === 'idle') this.#read();

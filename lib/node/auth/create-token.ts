@@ -9,7 +9,9 @@ import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 import { loadJose } from './load-jose.js';
 
+/** The contents of a token, and the secret that signs it. */
 export interface NewToken {
+  /** The user's name, which becomes the claim `sub`. */
   readonly user: string;
   /** One of the secrets that nodes have as `tokenSecret`. */
   readonly secret: string;
@@ -21,7 +23,9 @@ export interface NewToken {
   readonly sockets?: readonly string[];
   /** Any JSON value that others see in presence. */
   readonly info?: unknown;
+  /** The claim `aud`, for nodes that have `tokenAudience`. */
   readonly audience?: string;
+  /** The claim `iss`, for nodes that have `tokenIssuer`. */
   readonly issuer?: string;
 }
 
@@ -36,7 +40,21 @@ const OPTION_NAMES: readonly (keyof NewToken)[] = [
   'issuer',
 ];
 
-/** @throws HalodError `bad-request`, or OptionError for an invalid time */
+/**
+ * Creates a JWT with which a client authenticates, signed with HS256.
+ * @throws HalodError `bad-request`, or OptionError if `expires` is not valid
+ * @example
+ * ```ts
+ * import { createToken } from 'halod';
+ *
+ * const token = await createToken({
+ *   user: 'alice',
+ *   secret: process.env.HALOD_TOKEN_SECRET!,
+ *   channels: { sub: ['room:*'], pub: ['room:1'] },
+ *   expires: '12h',
+ * });
+ * ```
+ */
 export async function createToken(token: NewToken): Promise<string> {
   const { user, secret, expires = '1h', channels, sockets, info, audience, issuer } = token;
   warnOfMisspellings(Object.keys(token), OPTION_NAMES);

@@ -15,6 +15,7 @@ import { checkChannel, checkName, checkUser } from '../../wire/names.js';
 import type { Revocation } from '../../wire/peer/revocations.js';
 import { RevocationFile } from './revocation-file.js';
 
+/** The options of `node.kick`. */
 export interface KickOptions {
   /**
    * Keeps the user out for this long, even with a newer token: seconds, or a text such as `10m`. 0 ends an earlier ban. In every
@@ -25,7 +26,9 @@ export interface KickOptions {
 
 /** The tokens to revoke: one by its id (`jti`), all of a user, or those of all users. */
 export interface RevokeOptions {
+  /** Revokes the token that has this `jti`. */
   readonly id?: string;
+  /** Revokes this user's tokens. Give `before` alone to revoke the tokens of all users. */
   readonly user?: string;
   /**
    * Revokes tokens issued until this time: seconds since 1970 as in a token, milliseconds, a Date, or a text such as
@@ -34,8 +37,9 @@ export interface RevokeOptions {
   readonly before?: number | string | Date;
 }
 
+/** The result of `node.revoke`. */
 export interface RevokeResult extends RevocationResult {
-  /** If the call had `before`: the time that was understood, in ISO 8601. */
+  /** The time that the node understood as `before`, in ISO 8601, if the call had that option. */
   readonly before?: string;
 }
 

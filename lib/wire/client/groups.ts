@@ -4,7 +4,7 @@ import type { GapReason, WireMessage } from '../messages.js';
 /** The prefix of the internal channels whose keys store the settings and the progress of groups. Only nodes may use them. */
 export const GROUP_PREFIX = '#source:group:';
 
-/** What a group reads. */
+/** What a group of workers reads: one pattern, or up to 100 channels. */
 export type GroupChannels = { readonly match: string } | { readonly channels: readonly string[] };
 
 /** What happens when a group's waiting messages have used up their memory: the oldest are dropped, or publishers are refused. */
@@ -27,10 +27,11 @@ export type GroupInfo = GroupDefinition & {
   readonly setAside: number;
 };
 
-/** Messages that the group will never get. */
+/** Reports messages that the group will never receive. */
 export interface GroupGap {
-  /** Null if they may be of any of its channels. */
+  /** The channel in which they are missing, or `null` if it may be any of the group's channels. */
   readonly channel: string | null;
+  /** Why they are missing. It is `reset` if the group was gone and has been created again. */
   readonly reason: GapReason;
 }
 
@@ -44,29 +45,58 @@ export interface GroupBatch<M = WireMessage> {
   readonly lease: number;
 }
 
+/** The second argument of a worker's handler. */
 export interface WorkContext {
-  /** Aborts when the message is no longer this handler's, because of its `timeout` or a lost lease. */
+  /**
+   * Aborts when the handler should give up the message. Its `reason` has the code `timeout` or `lease-lost`. The
+   * message has then failed, whatever the handler returns.
+   */
   readonly signal: AbortSignal;
-  /** Counts from 1. Failures count, and so do leases that ran out. */
+  /**
+   * The number of this attempt, from 1. Failures count, and so do expired leases, even if the worker had only fetched
+   * the message.
+   */
   readonly attempt: number;
 }
 
-/** A message is acknowledged when the handler's result resolves. If the handler throws, the message is delivered again. */
+/**
+ * Handles one message, which is acknowledged when the result resolves. If the handler throws, the message is retried
+ * after 1, 2, 4 and 8 s. After five attempts, it goes to the dead letter channel `#failed:<group>`.
+ */
 export type WorkHandler<D = unknown> = (message: WireMessage<D>, context: WorkContext) => unknown;
 
+/** The options of `consume`. */
 export interface ConsumeOptions {
-  /** The most handlers that run at once; `limit` by default. */
+  /** The maximum number of handlers that run at once. Default: the value of `limit`. */
   readonly concurrency?: number | undefined;
-  /** Seconds after which a handler is aborted, and its message has failed; 600 by default, or the group's lease if that is longer. */
+  /**
+   * The seconds that one message may take before its `signal` aborts. A handler that ignores the signal is abandoned 10
+   * s later. Until then it holds up its channel, and counts towards `concurrency`. Default: 600, or the group's lease
+   * if that is longer.
+   */
   readonly timeout?: number | undefined;
-  /** Unchanged by default, which is `drop` for a new group. */
+  /**
+   * What happens when the group's backlog has filled its share of memory. `drop` loses the oldest messages. `refuse`
+   * applies backpressure: publishes fail with `overloaded`. By default the group keeps its setting, which is `drop` for
+   * a new group.
+   */
   readonly whenFull?: WhenFull | undefined;
-  /** Seconds after which the messages of a dead worker go to another; 8 by default. A worker that lives renews its leases. */
+  /**
+   * The seconds after which the messages of a dead worker go to another. A running worker renews its leases. A value
+   * that you set also becomes the group's lease. Default: 8, or the group's lease if that is shorter.
+   */
   readonly lease?: number | undefined;
-  /** The most messages that are fetched at once; 100 by default. */
+  /** The maximum number of messages in one fetch. Default: 100. */
   readonly limit?: number | undefined;
-  /** Awaited before the messages that follow the gap. Without it, `onError` gets the error `gap`. */
+  /**
+   * Called when messages are missing, and awaited before the messages that follow. By default, `onError` receives the
+   * error `gap`.
+   */
   readonly onGap?: ((gap: GroupGap) => unknown) | undefined;
-  /** Gets what a handler has thrown, with its message, and each `HalodError` of the worker. Without it, they are logged. */
+  /**
+   * Called when a handler throws or is aborted, when the nodes have failed for 8 s, and when they refuse the worker. A
+   * refusal stops the worker. Its code is `exists` if the group was created again for other channels. By default,
+   * errors are logged.
+   */
   readonly onError?: ((error: Error, message?: WireMessage) => void) | undefined;
 }

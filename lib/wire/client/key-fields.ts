@@ -5,16 +5,16 @@ import type { MessageKind } from '../message-kind.js';
 import { checkId, checkKey } from '../names.js';
 
 export interface KeyFields {
-  /** The message becomes the value of this key in the channel's state. Data `null` removes the key. */
+  /** Makes the data the value of this key in the channel's state. The data `null` removes the key. */
   readonly key?: string;
-  /** The key is removed when its sender no longer reads the channel. */
+  /** Removes the `key` when its sender no longer reads the channel. */
   readonly while?: 'connected';
   /**
-   * Fails with `exists` if the key has a value. In a partition there are two owners, and each may accept a value, so this
-   * is not a lock.
+   * If `true`, the publish fails with `exists` if the `key` already has a value. This is not a lock, because both sides
+   * of a network partition may succeed. Default: `false`.
    */
   readonly ifAbsent?: boolean;
-  /** The id of a message of the same sender, which this one edits. */
+  /** Edits the same sender's earlier message with the given id. */
   readonly replaces?: string;
 }
 

@@ -16,10 +16,13 @@ export const REVOKE_TIMES = { answerMs: 1_000, digestMs: 2_000 } as const;
 /** As `req`: the sender waits for no confirmation. */
 const NO_REQUEST = 0;
 
+/** The result of `disconnect`, `kick` and `refresh`. */
 export interface RevocationResult {
-  /** Nodes that have applied it, including this one. */
+  /** The number of nodes that have applied the call, including this one. */
   readonly nodes: number;
-  /** Live nodes that have not confirmed it within a second. They apply it once they can be reached. */
+  /**
+   * The number of live nodes that have not confirmed the call within a second. They apply it once they can be reached.
+   */
   readonly missing: number;
 }
 

@@ -14,9 +14,11 @@ import { SlidingMax } from './sliding-max.js';
 /** A count of nodes, here and on the wire, while the load has not been recorded for long enough. */
 const UNKNOWN = 0;
 
+/** The size that the cluster asks for, which an autoscaler can apply. */
 export interface WantedNodes {
-  /** Never less than the option `copies`. */
+  /** The number of nodes. It is never less than the option `copies`. */
   readonly nodes: number;
+  /** The reason for that number, in words. */
   readonly why: string;
   /** The nodes that the load alone needs, which may be fewer than `copies`. */
   readonly load: { readonly nodes: number; readonly why: string };

@@ -40,21 +40,29 @@ export interface PresenceResult {
   readonly anonymous: number;
 }
 
+/** The value of the events `connect` and `disconnect`. */
 export interface UserEvent {
   /** The user's first connection to any node has opened, or the last one has ended. */
   readonly type: 'connect' | 'disconnect';
+  /** The user's name. */
   readonly user: string;
+  /** What your server says about the user, in `authenticate` or in the token. */
   readonly info?: unknown;
 }
 
+/** The value of the events `join` and `leave`. */
 export interface MemberEvent extends PresentMember {
+  /** Whether the user has started or stopped reading the channel. */
   readonly type: 'join' | 'leave';
+  /** The name of the channel. */
   readonly channel: string;
 }
 
+/** The value of the events `occupied` and `vacated`. */
 export interface ChannelEvent {
   /** The first reader of a channel has come, or the last one has left. Anonymous readers count too. */
   readonly type: 'occupied' | 'vacated';
+  /** The name of the channel. */
   readonly channel: string;
 }
 
@@ -62,9 +70,13 @@ export type PresenceEvent = UserEvent | MemberEvent | ChannelEvent;
 
 /** Everyone in the channels of one slot. It replaces what the app has learnt from earlier events of this slot. */
 export interface Snapshot {
+  /** The slot, which is a fixed group of channels. */
   readonly slot: number;
+  /** The connected users whose own channel is in this slot. */
   readonly connected: readonly string[];
+  /** The channels that have readers. */
   readonly occupied: readonly string[];
+  /** The users in each channel. */
   readonly joined: readonly { readonly channel: string; readonly user: string }[];
 }
 
