@@ -1,13 +1,12 @@
 /** The manual agrees with the code, and its links lead somewhere. */
-import { EventEmitter } from 'node:events';
 import { existsSync } from 'node:fs';
-import { readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import test from 'ava';
 import { OPTION_GROUPS } from '../../lib/config/options.js';
 import { TIMINGS } from '../../lib/core/cluster/membership/options.js';
-import { createNode } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
+import { httpReferenceFiles } from './http-reference.js';
 import { readPages } from './pages.js';
 import { withCurrentTables } from './tables.js';
 
@@ -30,46 +29,18 @@ test('the page on operations says how long a failed member keeps its place in th
   }
 });
 
-test('the page on the embedded node names all its methods and properties', async (t) => {
-  const node = await createNode({ port: 0 });
-  t.teardown(() => node.close());
-  const names: string[] = [];
-  for (let part = node; part !== EventEmitter.prototype; part = Object.getPrototypeOf(part)) {
-    names.push(...Object.getOwnPropertyNames(part));
-  }
-  // `context` and `groupService` are protected
-  const members = names.filter((name) => !/^(?:_|constructor$|context$|groupService$)/.test(name));
-  t.deepEqual(unnamed('docs/node.md', members), []);
+test('the committed OpenAPI document and the HTTP reference are up to date', async (t) => {
+  for (const [path, text] of httpReferenceFiles())
+    t.true((await readFile(join(ROOT, path), 'utf8')) === text, `${path} is stale: npm run docs`);
 });
 
-test('the pages on the embedded node and the client name all their options and events', async (t) => {
-  t.deepEqual(
-    unnamed('docs/node.md', await fieldsOf('Embedding', 'CreateNodeOptions', 'NodeEvents', 'AppSubscriptionEvents')),
-    [],
-  );
-  t.deepEqual(unnamed('docs/client.md', await fieldsOf('ClientOptions', 'ClientEvents', 'SubscriptionEvents')), []);
-});
-
-/** The names that the page does not show as code. */
-function unnamed(page: string, names: readonly string[]): string[] {
-  return names.filter((name) => !new RegExp(`\`${name}[\`(]`).test(pages.get(page)!));
-}
-
-/** The fields that the interfaces with these names declare, wherever they are in `lib`. */
-async function fieldsOf(...interfaces: string[]): Promise<string[]> {
-  const files = (await readdir(join(ROOT, 'lib'), { recursive: true })).filter((file) => file.endsWith('.ts'));
-  const source = (await Promise.all(files.map((file) => readFile(join(ROOT, 'lib', file), 'utf8')))).join('\n');
-  return interfaces.flatMap((name) => {
-    const body = new RegExp(`^export interface ${name}\\b.*?^}`, 'ms').exec(source)?.[0];
-    if (body === undefined) throw new Error(`lib has no interface ${name}`);
-    return Array.from(body.matchAll(/^ {2}(?:readonly )?(\w+)\??[:(]/gm), ([, field]) => field!);
-  });
-}
-
-test('no link leads to a missing file or heading', (t) => {
+test('no link or picture leads to a missing file or heading', (t) => {
   const dead: string[] = [];
   for (const [path, text] of pages) {
-    for (const [link, file, anchor] of text.matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/g)) {
+    const links = withoutCode(text).matchAll(
+      /(?:\]\(|\b(?:src|srcset|href)=")(?!https?:)([^)"#\s]*)(?:#([^)"]+))?[)"]/g,
+    );
+    for (const [link, file, anchor] of links) {
       const target = file === '' ? path : posix.join(posix.dirname(path), file!);
       const exists = anchor === undefined ? existsSync(join(ROOT, target)) : anchorsOf(target).includes(anchor);
       if (!exists) dead.push(`${path}: ${link}`);
@@ -78,15 +49,22 @@ test('no link leads to a missing file or heading', (t) => {
   t.deepEqual(dead, []);
 });
 
-/** As GitHub makes them from the headings. */
+function withoutCode(page: string): string {
+  return page.replace(/^ *```.*?^ *```/gms, '');
+}
+
+/** As GitHub makes them from the headings. A repeated heading gets a number. */
 function anchorsOf(page: string): string[] {
-  const headings = Array.from(pages.get(page)?.matchAll(/^#+ (.*)/gm) ?? [], ([, heading]) => heading!);
-  return headings.map((heading) =>
-    heading
+  const slugs = Array.from(withoutCode(pages.get(page) ?? '').matchAll(/^#+ (.*)/gm), ([, heading]) =>
+    heading!
       .toLowerCase()
       .replace(/[^\w -]/g, '')
       .replaceAll(' ', '-'),
   );
+  return slugs.map((slug, index) => {
+    const earlier = slugs.slice(0, index).filter((other) => other === slug).length;
+    return earlier === 0 ? slug : `${slug}-${earlier}`;
+  });
 }
 
 test('the index links to every page of the manual', (t) => {

@@ -5,10 +5,19 @@ import { ROOT } from '../architecture/sources.js';
 
 /** The text of each page in the root and in `docs`, by its path from the root. */
 export async function readPages(): Promise<Map<string, string>> {
-  const manual = await readdir(join(ROOT, 'docs'), { recursive: true });
-  const paths = [...(await readdir(ROOT)), ...manual.map((name) => `docs/${name.replaceAll('\\', '/')}`)];
+  const paths = [...(await readdir(ROOT)), ...(await filesBelow('docs'))];
   const pages = new Map<string, string>();
   for (const path of paths.filter((path) => path.endsWith('.md')))
     pages.set(path, await readFile(join(ROOT, path), 'utf8'));
   return pages;
+}
+
+/** Leaves out `docs/site`, which has the site's tools and their packages. */
+async function filesBelow(folder: string): Promise<string[]> {
+  const files: string[] = [];
+  for (const entry of await readdir(join(ROOT, folder), { withFileTypes: true })) {
+    const path = `${folder}/${entry.name}`;
+    if (path !== 'docs/site') files.push(...(entry.isDirectory() ? await filesBelow(path) : [path]));
+  }
+  return files;
 }
