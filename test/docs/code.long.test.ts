@@ -54,6 +54,8 @@ function failureOf(folder: string, ...args: string[]): Promise<string> {
 
 /** The declaration of channels on this page would apply to the blocks of all others. */
 const TYPES_PAGE = 'docs/types.md';
+/** These pages show whole apps with their own declaration of channels. test/tutorial compiles and runs them. */
+const APP_PAGES = ['README.md', 'docs/tutorial.md'];
 
 async function errorsIn(t: ExecutionContext, paths: readonly string[]): Promise<string> {
   const folder = await newFolder(t);
@@ -72,7 +74,7 @@ async function errorsIn(t: ExecutionContext, paths: readonly string[]): Promise<
 
 test('every block of TypeScript in the manual compiles', async (t) => {
   t.true([...pages.values()].flatMap(blocksOf).length > 30);
-  const others = [...pages.keys()].filter((path) => path !== TYPES_PAGE);
+  const others = [...pages.keys()].filter((path) => path !== TYPES_PAGE && !APP_PAGES.includes(path));
   t.is(await errorsIn(t, others), '');
   t.is(await errorsIn(t, [TYPES_PAGE]), '');
 });
