@@ -200,6 +200,7 @@ export class Parts implements DeliveryParts {
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
       unreachableMembers: () => this.unreachableMembers.ids,
       isReplaced: (peer) => this.membership.isReplaced(peer),
+      repairs: () => this.patterns.repairs,
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {
         this.feeds.onEntries(channel.name, entries);

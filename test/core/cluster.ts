@@ -189,9 +189,12 @@ export class TestCluster {
   }
 
   /** Starts a killed node again, with the same identity. `files` replace its journal. */
-  restart(node: TestNode, files = this.filesOf(node)): TestNode {
+  restart(node: TestNode, files = this.filesOf(node), damage?: JournalDamage): TestNode {
     const { options } = Object.assign(this.#disks[node.index]!, { files });
-    return this.start({ ...options, records: new MemoryJournal(files).records() }, node.index);
+    return this.start(
+      { ...options, ...(damage && { damage }), records: new MemoryJournal(files).records() },
+      node.index,
+    );
   }
 
   /** Starts `count` nodes, and waits until they agree on one table. */

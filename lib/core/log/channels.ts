@@ -170,7 +170,7 @@ export class Channels {
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
     if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
-    noteLossIfUnrepairable(this.store, this.copies, now);
+    noteLossIfUnrepairable(this.store, this.copies, this.#ports.repairs(), now);
     this.#workRelease.onTable(this.copies.failedMembers, now);
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
@@ -314,7 +314,7 @@ export class Channels {
 
   /** Call it when the notes about late or lost entries (`store.closed.notes`) have changed. */
   writeNotes(): void {
-    noteLossIfUnrepairable(this.store, this.copies, this.#ports.slices.now);
+    noteLossIfUnrepairable(this.store, this.copies, this.#ports.repairs(), this.#ports.slices.now);
     this.#journal?.onNotesChanged(this.store.closed.notes);
   }
 

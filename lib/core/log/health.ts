@@ -77,6 +77,20 @@ export class ClusterHealth {
 
   // may entries be missing?
 
+  /** The failed members without the retired ones, which were replaced and whose entries have enough copies again. */
+  get awaitedMembers(): NodeId[] {
+    return this.#withoutRetired(this.#copies.failedMembers);
+  }
+
+  /** A new node has the failed member's address, or had it when the member was retired. */
+  isReplaced(id: NodeId): boolean {
+    return this.#peers.isReplaced(id) || this.#peers.repairs().isRetired(id);
+  }
+
+  #withoutRetired(ids: readonly NodeId[]): NodeId[] {
+    return ids.filter((id) => !this.#peers.repairs().isRetired(id));
+  }
+
   /**
    * Whether each owner has all acknowledged entries of its slots by now: too few nodes are down to have all copies of an entry,
    * and neither table nor links have changed for as long as the search for a lost log takes. With `acks` 1, messages may be
@@ -86,21 +100,21 @@ export class ClusterHealth {
     const { acks, lostLogSearchMs } = this.#options;
     const stableMs = acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs;
     if (this.#copies.table === null || !this.#isStableFor(stableMs, now)) return false;
-    return acks === 1 || (this.#copies.failedMembers.length < acks && !this.mayBeSplit);
+    return acks === 1 || (this.awaitedMembers.length < acks && !this.mayBeSplit);
   }
 
   /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
   get mayLackEntries(): boolean {
     const down = this.#presentAndNextMembers();
     for (const { id, live } of this.#copies.table?.members ?? []) if (live) down.delete(id);
-    return down.size >= Math.max(2, this.#options.acks);
+    return this.#withoutRetired([...down]).length >= Math.max(2, this.#options.acks);
   }
 
   /** Every member that is down has been replaced by a new node, so entries that only those members held will not come back. */
   get expectsNoReturn(): boolean {
     const isAnswering = (id: NodeId): boolean =>
       id === this.#copies.self.id || (this.#copies.isLive(id) && !this.#peers.isSuspected(id));
-    return [...this.#presentAndNextMembers()].every((id) => isAnswering(id) || this.#peers.isReplaced(id));
+    return [...this.#presentAndNextMembers()].every((id) => isAnswering(id) || this.isReplaced(id));
   }
 
   /** Whether all nodes that held the slot have failed, so that its history may be lost. False if a failed node wrote any of `logs`, which are held here. */
@@ -110,7 +124,13 @@ export class ClusterHealth {
     if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
     // while a whole cluster restarts, only the next table has all its members, and so names the former holders
     const orders = [this.#copies.table?.orderOf(slot), this.#copies.nextTable?.orderOf(slot)];
-    return orders.some((order) => order?.slice(0, copies).every((id) => failed.has(id)));
+    const wasHolder = (id: NodeId): boolean => !this.#peers.repairs().isOutlived(id);
+    return orders.some((order) =>
+      order
+        ?.filter(wasHolder)
+        .slice(0, copies)
+        .every((id) => failed.has(id)),
+    );
   }
 
   /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
@@ -128,13 +148,12 @@ export class ClusterHealth {
 
   /** The failed members are enough to commit entries, and they may still be running. */
   get mayBeSplit(): boolean {
-    return this.#mayCommitAlone(this.#copies.failedMembers, this.#copies.requiredHolders);
+    return this.#mayCommitAlone(this.awaitedMembers, this.#copies.requiredHolders);
   }
 
-  /** Like `mayBeSplit`, if these members are known to have stopped. */
-  mayBeSplitWithout(stopped: readonly NodeId[]): boolean {
-    const others = this.#copies.failedMembers.filter((id) => !stopped.includes(id));
-    return this.#mayCommitAlone(others, this.#copies.requiredHolders);
+  /** Like `mayBeSplit`, but retired members count too. */
+  get mayBeSplitWithRetired(): boolean {
+    return this.#mayCommitAlone(this.#copies.failedMembers, this.#copies.requiredHolders);
   }
 
   /** Like `mayBeSplit`, but suspected members count too, because the other side may already have declared this side failed. */
@@ -144,7 +163,7 @@ export class ClusterHealth {
 
   #silentMembers(): NodeId[] {
     const silent = (this.#copies.table?.members ?? []).filter(({ id, live }) => !live || this.#peers.isSuspected(id));
-    return silent.map(({ id }) => id);
+    return this.#withoutRetired(silent.map(({ id }) => id));
   }
 
   #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {

@@ -12,6 +12,16 @@ import type { Gap } from './append.js';
 import type { JournalFile } from './journal/journal-layout.js';
 import type { Channel } from './storage/channel.js';
 
+/** What is known about the entries of a failed member. Its absence is repaired once `acks` nodes hold them again. */
+export interface RepairFacts {
+  /** The absence is repaired, and `owner` took part, so it has no entry that only these two nodes hold. */
+  wasRepairedWith(failed: NodeId, owner: NodeId): boolean;
+  /** The absence is repaired and the member was replaced, so nothing depends on it any more. */
+  isRetired(failed: NodeId): boolean;
+  /** The absence was repaired while each slot still had a holder. */
+  isOutlived(failed: NodeId): boolean;
+}
+
 /** What membership and the links know about other nodes. */
 export interface PeerFacts {
   /** The node's address refuses connections, so its process is not running. */
@@ -20,6 +30,7 @@ export interface PeerFacts {
   isSuspected(peer: NodeId): boolean;
   /** The node has failed, and a later one with another identity has its address, as after the loss of its disk. */
   isReplaced(peer: NodeId): boolean;
+  repairs(): RepairFacts;
   /** Members that this node has not reached for seconds, and that are not declared failed. */
   unreachableMembers(): ReadonlySet<NodeId>;
   readonly mayHaveOldFrames: PeerNetwork['mayHaveOldFrames'];

@@ -4,6 +4,7 @@ export const HEALTHY_PEERS: PeerFacts = {
   isRefusing: () => false,
   isSuspected: () => false,
   isReplaced: () => false,
+  repairs: () => ({ wasRepairedWith: () => false, isRetired: () => false, isOutlived: () => false }),
   unreachableMembers: () => new Set(),
   mayHaveOldFrames: () => false,
   hadFaultSince: () => false,

@@ -8,16 +8,10 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { hashText } from '../../cluster/membership/hash.js';
 import type { Member } from '../../cluster/membership/types.js';
-import type { SlotLog } from '../../log/storage/log.js';
 import type { NoteParts, PatternNotes } from './notes.js';
+import { AWAY, absenceNote, type Repairs } from './repairs.js';
 import { FORGOT } from './rollbacks.js';
 
-/** `away <node> <generation> <incarnation>`: an owner has already decided whether this absence needs a gap. */
-const AWAY = 'away';
-/** `copied <node>`: after the absences up to this stamp, `acks` nodes again held all that this owner had committed. */
-const COPIED = 'copied';
-/** `repaired <node> <generation> <incarnation>`: all owners have said so, and this absence no longer adds to the next. */
-const REPAIRED = 'repaired';
 /** `failed <node> <hash of witnesses>`. One such note names the witnesses by their processes, and one by their ids. */
 const FAILED = 'failed';
 /** `passed <node>`: a reader has gone on without the node. */
@@ -30,11 +24,11 @@ const BACK = 'back';
 const TOGETHER_MS = 60_000;
 
 const hashOf = (names: readonly string[]): number => hashText(names.join(), 0);
-const absenceOf = ({ id, record }: Member): string => `${id} ${record.generation} ${record.incarnation}`;
 
 export class Absences {
   readonly #parts: NoteParts;
   readonly #notes: PatternNotes;
+  readonly #repairs: Repairs;
   /** Members whose return causes a gap: while they were cut off, they may have stored messages, or have had all copies of a slot. */
   readonly #partitioned = new Set<NodeId>();
   /** Members that were down while too few were left to store anything, and since which stamp. */
@@ -46,18 +40,13 @@ export class Absences {
   #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
-  /** The absences during which a new node has taken the member's address. That node may be down too by now. */
-  #replaced: readonly string[] = [];
   /** This node's `back` note in the journal. A later failure is that of its previous process. */
   #backBeforeRestart = 0;
 
-  constructor(parts: NoteParts, notes: PatternNotes) {
+  constructor(parts: NoteParts, notes: PatternNotes, repairs: Repairs) {
     this.#parts = parts;
     this.#notes = notes;
-  }
-
-  get #absent(): Member[] {
-    return this.#parts.channels.copies.failedMembers.flatMap((id) => this.#parts.membership.get(id) ?? []);
+    this.#repairs = repairs;
   }
 
   /** The journal has been read. */
@@ -74,28 +63,23 @@ export class Absences {
     if (absent.length === 0) return;
     this.#checkAbsences({ isRead: true });
     this.#rememberStopped();
-    let partitioned = absent;
-    if (absent.length < store.options.copies) {
-      if (!health.mayBeSplit) return;
-      const stopped = this.#stopped;
-      if (stopped !== null && absent.every((id) => id === stopped.id && !this.#parts.network.isUnreachable(id))) {
-        stopped.wasReadOnReturn = true;
-        return;
-      }
-      // a member that was replaced does not turn the absence of another into a partition, unless it returns after all
-      const replaced = this.#absent.filter((one) => this.#isReplaced(one) && this.#isRepaired(one)).map(({ id }) => id);
-      if (!health.mayBeSplitWithout(replaced)) partitioned = replaced;
+    if (absent.length < store.options.copies && !health.mayBeSplitWithRetired) return;
+    // a retired member does not turn the absence of another into a partition, unless it returns after all
+    let partitioned = absent.filter((id) => this.#repairs.isRetired(id));
+    const { awaitedMembers } = health;
+    const stopped = this.#stopped;
+    const isReturning = (id: NodeId): boolean => id === stopped?.id && !this.#parts.network.isUnreachable(id);
+    if (awaitedMembers.length >= store.options.copies) partitioned = absent;
+    else if (health.mayBeSplit) {
+      if (stopped !== null && awaitedMembers.every(isReturning)) stopped.wasReadOnReturn = true;
+      else partitioned = absent;
     }
     for (const id of partitioned) this.#partitioned.add(id);
     for (const id of this.#partitioned) if (this.#partitioned.size > LIMITS.membersMax) this.#partitioned.delete(id);
   }
 
-  #isReplaced(member: Member): boolean {
-    return this.#replaced.includes(absenceOf(member)) || this.#parts.membership.isReplaced(member.id);
-  }
-
   #rememberStopped(): void {
-    const [member, other] = this.#absent;
+    const [member, other] = this.#repairs.absent.filter(({ id }) => !this.#repairs.isRetired(id));
     if (member === undefined || other !== undefined || this.#parts.channels.health.mayBeSplit) return;
     if (this.#stopped?.id === member.id) return;
     this.#settleStopped();
@@ -112,8 +96,8 @@ export class Absences {
 
   /** Too few nodes are up to store messages. Readers wait, so they need no gap if the others return with their data. */
   onOutage(): void {
-    for (const member of this.#absent)
-      if (!this.#isRepaired(member) && !this.#downInOutage.has(member.id))
+    for (const member of this.#repairs.absent)
+      if (!this.#repairs.isRepaired(member.id) && !this.#downInOutage.has(member.id))
         this.#downInOutage.set(member.id, this.#notes.takeStamp());
   }
 
@@ -122,7 +106,6 @@ export class Absences {
     const notes = this.#notes;
     if (this.#stopped !== null && owners.includes(this.#stopped.id)) this.#settleStopped();
     this.#rememberStopped();
-    this.#replaced = this.#absent.filter((member) => this.#isReplaced(member)).map(absenceOf);
     const returned = owners.filter((id) => this.#partitioned.delete(id));
     const isGone = ([id, since]: [NodeId, number]): boolean =>
       this.#parts.membership.get(id) === undefined || notes.stampOf(`${FORGOT} ${id}`) > since;
@@ -130,7 +113,7 @@ export class Absences {
     this.#downInOutage.clear();
     if (returned.length > 0 || gone.length > 0) notes.addGap();
     this.#checkAbsences({ isRead: false });
-    const failed = this.#absent.filter(({ state }) => state === 'failed');
+    const failed = this.#repairs.absent.filter(({ state }) => state === 'failed');
     this.#unpassed = [...failed, ...this.#partitionedJoiners()];
     for (const { id } of this.#unpassed)
       for (const names of [owners, owners.map((owner) => notes.processOf(owner))])
@@ -151,43 +134,18 @@ export class Absences {
   /** Each absence causes at most one gap. */
   #checkAbsences({ isRead }: { readonly isRead: boolean }): void {
     const { acks, copies } = this.#parts.channels.store.options;
-    const absent = this.#absent;
+    const absent = this.#repairs.absent;
     for (const member of absent) {
-      const name = `${AWAY} ${absenceOf(member)}`;
+      const name = absenceNote(AWAY, member);
       if (this.#notes.stampOf(name) > 0) continue;
       const together = absent.filter(({ stateSince }) => Math.abs(stateSince - member.stateSince) < TOGETHER_MS);
-      if (together.filter((other) => !this.#isRepaired(other)).length >= acks) {
+      if (together.filter(({ id }) => !this.#repairs.isRepaired(id)).length >= acks) {
         // they may return with their entries before any reader has passed those
-        if (!isRead && together.length < copies) continue;
+        if (!isRead && together.filter(({ id }) => !this.#repairs.isOutlived(id)).length < copies) continue;
         this.#notes.addGap();
       }
       this.#notes.raise(name, this.#notes.takeStamp());
     }
-  }
-
-  #isRepaired(member: Member): boolean {
-    return this.#notes.stampOf(`${REPAIRED} ${absenceOf(member)}`) > 0;
-  }
-
-  /** Call it while all channels are readable. Returns whether this node still waits for copies of its slots. */
-  checkRepairs(owners: readonly NodeId[], now: number): boolean {
-    const notes = this.#notes;
-    const ownNote = `${COPIED} ${this.#parts.self}`;
-    for (const member of this.#absent) {
-      const awayAt = notes.stampOf(`${AWAY} ${absenceOf(member)}`);
-      if (awayAt === 0 || this.#isRepaired(member) || now - member.stateSince >= TOGETHER_MS) continue;
-      if (notes.stampOf(ownNote) < awayAt && !this.#hasEnoughCopies(owners)) return true;
-      notes.raise(ownNote, awayAt);
-      if (owners.every((id) => notes.stampOf(`${COPIED} ${id}`) >= awayAt))
-        notes.raise(`${REPAIRED} ${absenceOf(member)}`, awayAt);
-    }
-    return false;
-  }
-
-  #hasEnoughCopies(owners: readonly NodeId[]): boolean {
-    const { slots, options } = this.#parts.channels.store;
-    const isCopied = (log: SlotLog): boolean => log.committed === 0 || log.copiesOf(log.committed) >= options.acks;
-    return owners.length >= options.acks && slots.every((slot) => !slot.isServed || slot.logs.every(isCopied));
   }
 
   // will the late entries of a returning node be recognised?

@@ -10,6 +10,7 @@ import type { Timer } from '../../runtime/timer-queue.js';
 import { Absences } from './absences.js';
 import { LateEntries } from './late-entries.js';
 import { type NoteParts, PatternNotes } from './notes.js';
+import { Repairs } from './repairs.js';
 import type { PatternRequests } from './requests.js';
 import { Rollbacks } from './rollbacks.js';
 
@@ -17,6 +18,7 @@ export class StampCloser {
   readonly notes: PatternNotes;
   readonly late: LateEntries;
   readonly rollbacks: Rollbacks;
+  readonly repairs: Repairs;
   readonly #parts: NoteParts;
   readonly #requests: PatternRequests;
   readonly #absences: Absences;
@@ -33,7 +35,8 @@ export class StampCloser {
     this.notes = new PatternNotes(parts, requests);
     this.late = new LateEntries(parts, requests, this.notes);
     this.rollbacks = new Rollbacks(parts, this.notes);
-    this.#absences = new Absences(parts, this.notes);
+    this.repairs = new Repairs(parts, this.notes);
+    this.#absences = new Absences(parts, this.notes, this.repairs);
     this.#recheck = parts.timers.create(() => {
       this.#needsCheck = true;
     });
@@ -59,6 +62,7 @@ export class StampCloser {
   onTable(): void {
     this.#needsCheck = true;
     this.#hasClosedUnderTable = false;
+    this.repairs.onTable();
     this.notes.sendAgain(this.#requests.owners());
     this.notes.flush(this.rollbacks.isStarting);
   }
@@ -90,7 +94,9 @@ export class StampCloser {
     if (this.rollbacks.isStarting) return void this.#recheck.setAt(now + RETRY_MS);
     this.#absences.checkOwnReturn(owners);
     if (!this.#hasClosedUnderTable) this.#closeFirstStamp(owners, now);
-    if (this.#absences.checkRepairs(owners, now)) this.#recheck.setAt(now + 2 * RETRY_MS);
+    // a repair that takes long is checked less and less often
+    const pauseMs = Math.max(2 * RETRY_MS, (now - channels.copies.changedAt) / 100);
+    if (this.repairs.check(owners, now)) this.#recheck.setAt(now + pauseMs);
   }
 
   /** Earlier owners may have closed stamps for a reader that is not here now, so each new table begins with a closed stamp. */

@@ -40,6 +40,10 @@ export class Patterns {
     this.questions = new PatternQuestions(parts, requests);
   }
 
+  get repairs(): StampCloser['repairs'] {
+    return this.#closer.repairs;
+  }
+
   onMessage(from: NodeId, m: PatternMessage): void {
     const { relay } = this.requests;
     if (m.type !== 'pattern-relay') {

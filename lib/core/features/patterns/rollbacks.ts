@@ -115,9 +115,11 @@ export class Rollbacks {
   }
 
   #awaitsMembers(owners: readonly NodeId[], now: number): boolean {
-    const { membership } = this.#parts;
+    const { membership, channels } = this.#parts;
     this.#waitsUntil ??= now + RETURN_WAIT_MS;
-    const expected = membership.members().filter(({ id, state }) => state !== 'left' && !membership.isReplaced(id));
+    const expected = membership
+      .members()
+      .filter(({ id, state }) => state !== 'left' && !channels.health.isReplaced(id));
     return now < this.#waitsUntil && expected.some(({ id }) => !owners.includes(id));
   }
 

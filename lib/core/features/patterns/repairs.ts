@@ -1,0 +1,115 @@
+/**
+ * On the owner: records when the entries of a failed or damaged node have enough copies again. From then on that fault does not add
+ * to the next one, although a failed node stays a member for a long time.
+ */
+
+import type { NodeId } from '../../../wire/ids.js';
+import type { Member } from '../../cluster/membership/types.js';
+import { openDamage, REFILLED } from '../../log/journal/damage.js';
+import type { RepairFacts } from '../../log/ports.js';
+import type { SlotLog } from '../../log/storage/log.js';
+import type { NoteParts, PatternNotes } from './notes.js';
+
+/** `away <absence>`: an owner has decided whether this absence needs a gap (absences.ts). Its repair begins then. */
+export const AWAY = 'away';
+/** `rejoined <node>`: the node has taken its slots over after it found its journal damaged. Its repair begins then. */
+const REJOINED = 'rejoined';
+/** `copied <node>`: after the faults up to this stamp, `acks` nodes again held all that this owner had committed. */
+const COPIED = 'copied';
+/** `repaired <absence>`: all owners have said so. */
+const REPAIRED = 'repaired';
+/** `outlived <absence>`: it was repaired while too few nodes were absent to be all holders of a slot. */
+const OUTLIVED = 'outlived';
+/** `replaced <absence>`: a new node has taken the member's address. That node may be down too by now. */
+const REPLACED = 'replaced';
+
+/** The name of a note about the member's present absence. */
+export const absenceNote = (kind: string, { id, record }: Member): string =>
+  `${kind} ${id} ${record.generation} ${record.incarnation}`;
+
+export class Repairs implements RepairFacts {
+  readonly #parts: NoteParts;
+  readonly #notes: PatternNotes;
+
+  constructor(parts: NoteParts, notes: PatternNotes) {
+    this.#parts = parts;
+    this.#notes = notes;
+  }
+
+  get absent(): Member[] {
+    return this.#parts.channels.copies.failedMembers.flatMap((id) => this.#parts.membership.get(id) ?? []);
+  }
+
+  isRepaired(id: NodeId): boolean {
+    return this.#stampOf(REPAIRED, id) > 0;
+  }
+
+  wasRepairedWith(id: NodeId, owner: NodeId): boolean {
+    return this.isRepaired(id) && this.#copiedBy(owner) >= this.#stampOf(REPAIRED, id);
+  }
+
+  isRetired(id: NodeId): boolean {
+    return this.isRepaired(id) && this.#stampOf(REPLACED, id) > 0;
+  }
+
+  isOutlived(id: NodeId): boolean {
+    return this.#stampOf(OUTLIVED, id) > 0;
+  }
+
+  #stampOf(kind: string, id: NodeId): number {
+    const member = this.#parts.membership.get(id);
+    return member?.state === 'failed' ? this.#notes.stampOf(absenceNote(kind, member)) : 0;
+  }
+
+  #copiedBy(owner: NodeId): number {
+    return this.#notes.stampOf(`${COPIED} ${owner}`);
+  }
+
+  /** Repairs are only recorded once there is any note. This one starts that in a cluster in which no pattern is read. */
+  onTable(): void {
+    for (const member of this.absent)
+      if (this.#stampOf(REPLACED, member.id) === 0 && this.#parts.membership.isReplaced(member.id))
+        this.#notes.raise(absenceNote(REPLACED, member), this.#notes.takeStamp());
+  }
+
+  /** Call it while all channels are readable. Returns whether this node still waits for copies of its slots. */
+  check(owners: readonly NodeId[], now: number): boolean {
+    const { self, channels } = this.#parts;
+    const { acks, copies } = channels.store.options;
+    if (owners.length < acks) return false;
+    const notes = this.#notes;
+    const absences = this.absent.map((member) => ({ member, at: notes.stampOf(absenceNote(AWAY, member)) }));
+    const rejoined = this.#rejoinedAfterDamage(now);
+    const lastFaultAt = Math.max(0, ...[...absences, ...rejoined].map(({ at }) => at));
+    if (this.#copiedBy(self) < lastFaultAt) {
+      if (!this.#hasEnoughCopies()) return true;
+      notes.raise(`${COPIED} ${self}`, lastFaultAt);
+    }
+    const copiedUpTo = Math.min(...owners.map((id) => this.#copiedBy(id)));
+    const hasHolders = acks > 1 && absences.filter(({ member }) => !this.isOutlived(member.id)).length < copies;
+    for (const { member, at } of absences) {
+      if (at === 0 || at > copiedUpTo || this.isRepaired(member.id)) continue;
+      notes.raise(absenceNote(REPAIRED, member), at);
+      if (hasHolders) notes.raise(absenceNote(OUTLIVED, member), at);
+    }
+    for (const { id, at } of rejoined) if (at <= copiedUpTo && acks > 1) notes.raise(REFILLED + id, at);
+    return false;
+  }
+
+  /** Before a damaged node has taken its slots over, other owners may still count the copies of its previous process. */
+  #rejoinedAfterDamage(now: number): { readonly id: NodeId; readonly at: number }[] {
+    const notes = this.#notes;
+    return [...openDamage(this.#parts.channels.store, now)].flatMap(([id, damagedAt]) => {
+      const name = `${REJOINED} ${id}`;
+      if (id === this.#parts.self && notes.stampOf(name) < damagedAt)
+        notes.raise(name, Math.max(damagedAt, notes.takeStamp(), ...notes.ofKind(COPIED).map(([, at]) => at + 1)));
+      return notes.stampOf(name) < damagedAt ? [] : { id, at: notes.stampOf(name) };
+    });
+  }
+
+  #hasEnoughCopies(): boolean {
+    const { slots, options } = this.#parts.channels.store;
+    const isCopied = (log: SlotLog): boolean => log.committed === 0 || log.copiesOf(log.committed) >= options.acks;
+    return slots.every((slot) => !slot.isServed || slot.logs.every(isCopied));
+  }
+}

@@ -1,0 +1,97 @@
+/** A fault that the cluster has repaired does not add to the next one. Faults that overlap still cause a gap. */
+import test from 'ava';
+import { lostUpTo } from '../../../../lib/core/log/journal/damage.js';
+import { follow, PatternCluster } from './cluster.js';
+
+const TORN = { damagedPlaces: 1, hasLostRecords: true, acceptsHoles: false };
+const ORDER = { channel: 'order:1' };
+
+class FaultyCluster extends PatternCluster {
+  constructor(nodes: number) {
+    super(nodes, {}, { hasDisks: true });
+    for (let i = 0; i < 8; i++) this.send(i, { channel: `room:${i}` });
+  }
+
+  get reportsLoss(): boolean {
+    return this.live.some(({ core }) => lostUpTo(core.channels.store) > 0);
+  }
+
+  stop(...indexes: number[]): void {
+    for (const index of indexes) this.kill(this.nodes[index]!);
+    this.run(3_000);
+  }
+
+  /** Starts a node with a new identity at the address of a stopped one. */
+  replace(index: number): void {
+    this.start({ seeds: [this.live[0]!.index], channels: this.channels, slots: 16, url: this.nodes[index]!.url });
+    this.rejoin();
+  }
+
+  startTorn(index: number): void {
+    this.restart(this.nodes[index]!, undefined, TORN);
+    this.rejoin();
+  }
+}
+
+test('a torn journal causes no gap after a node was replaced, whether or not patterns are read', (t) => {
+  for (const hasPattern of [false, true])
+    for (const torn of [2, 3]) {
+      const cluster = new FaultyCluster(3);
+      if (hasPattern) follow(cluster, cluster.nodes[0]!);
+      cluster.stop(1);
+      cluster.replace(1);
+      cluster.stop(torn);
+      cluster.startTorn(torn);
+      t.false(cluster.reportsLoss, `node ${torn}, pattern: ${hasPattern}`);
+    }
+});
+
+test('journals that are torn one after the other cause no gap', (t) => {
+  const cluster = new FaultyCluster(3);
+  for (const index of [1, 2, 1]) {
+    cluster.stop(index);
+    cluster.startTorn(index);
+    t.false(cluster.reportsLoss);
+  }
+});
+
+test('a torn journal causes a gap if another node has failed with it, although the others have made new copies', (t) => {
+  const cluster = new FaultyCluster(4);
+  follow(cluster, cluster.nodes[0]!);
+  cluster.stop(2);
+  cluster.startTorn(2);
+  cluster.stop(1, 2);
+  cluster.replace(1);
+  t.false(cluster.reportsLoss);
+  cluster.startTorn(2);
+  t.true(cluster.reportsLoss);
+});
+
+test('after several nodes were replaced, one more failure counts as a single one', (t) => {
+  const cluster = new FaultyCluster(3);
+  const reader = follow(cluster, cluster.nodes[0]!);
+  for (const index of [1, 2, 3]) {
+    cluster.stop(index);
+    cluster.replace(index);
+  }
+  cluster.stop(4);
+  const { health } = cluster.nodes[0]!.core.channels;
+  t.false(health.mayLackEntries);
+  for (let slot = 0; slot < 16; slot++) t.false(health.hasLostHolders(slot));
+  cluster.send('meanwhile', ORDER);
+  cluster.run(500);
+  cluster.restart(cluster.nodes[4]!);
+  cluster.rejoin();
+  cluster.send('afterwards', ORDER);
+  cluster.run(500);
+  t.deepEqual(reader.got, ['meanwhile', 'afterwards']);
+});
+
+test('slots whose holders have all failed together stay lost after the repair', (t) => {
+  const cluster = new FaultyCluster(5);
+  follow(cluster, cluster.nodes[0]!);
+  const holders = cluster.nodes[0]!.core.placement.table.holdersOf(0);
+  cluster.stop(...cluster.nodes.filter(({ core }) => holders.includes(core.id)).map(({ index }) => index));
+  cluster.rejoin();
+  t.true(cluster.live[0]!.core.channels.health.hasLostHolders(0));
+});
