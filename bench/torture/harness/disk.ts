@@ -38,6 +38,15 @@ export const fileIdOf = ({ ino, birthtimeMs }: Stats): string => `${ino}-${birth
 /** Says that this many bytes of a file are on the disk, or that its name is. */
 export const ledgerLine = (what: 'size' | 'name', id: string, bytes: number): string => `${what}:${id} ${bytes}\n`;
 
+const mounted = new Set<string>();
+
+function unmount(volume: string): void {
+  if (mounted.delete(volume)) spawnSync('umount', ['--lazy', volume]);
+}
+
+// before the temporary directories are removed
+process.prependListener('exit', () => mounted.forEach(unmount));
+
 export class TortureDisk {
   /** For `--data`. */
   readonly data: string;
@@ -48,7 +57,6 @@ export class TortureDisk {
   readonly #folder: string;
   readonly #volume: string;
   readonly #filler: string;
-  readonly #unmount = (): void => void spawnSync('umount', ['--lazy', this.#volume]);
 
   constructor(folder: string, bytes: number) {
     this.#folder = folder;
@@ -58,8 +66,7 @@ export class TortureDisk {
     this.environment = { [FOLDER_VARIABLE]: folder, NODE_OPTIONS: `--import=${PRELOAD}` };
     mkdirSync(this.#volume, { recursive: true });
     this.isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${bytes}`, 'tmpfs', this.#volume]).status === 0;
-    // before the temporary directories are removed
-    if (this.isMounted) process.prependListener('exit', this.#unmount);
+    if (this.isMounted) mounted.add(this.#volume);
     mkdirSync(this.data);
     this.setDelays(USUAL_DELAYS);
     this.syncAll();
@@ -131,7 +138,6 @@ export class TortureDisk {
   }
 
   close(): void {
-    process.off('exit', this.#unmount);
-    if (this.isMounted) this.#unmount();
+    unmount(this.#volume);
   }
 }
