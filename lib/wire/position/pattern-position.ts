@@ -9,7 +9,7 @@ export interface PatternPlace {
   readonly stamp: number;
   /** Orders the entries that have the same stamp. It is usually their slot. */
   readonly rank: number;
-  /** Rarely present: the reader's horizon (`horizonOf`), the name of a stream (`streamOf`), or both in this order. */
+  /** Mostly absent: the reader's horizon or epoch (`horizonOf`), the name of a stream (`streamOf`), or both in this order. */
   readonly via?: string | undefined;
 }
 
@@ -39,8 +39,12 @@ export function horizonOf({ via }: PatternPlace): number {
 }
 
 export function withHorizon<P extends PatternPlace>(place: P, horizon: number): P {
-  if (place.stamp > horizon) return place;
-  return { ...place, via: horizon.toString(36).padStart(11, '0') + (streamOf(place) ?? '') };
+  return place.stamp > horizon ? place : withEpoch(place, horizon);
+}
+
+/** An epoch is written as a horizon that the reader has passed. */
+export function withEpoch<P extends PatternPlace>(place: P, stamp: number): P {
+  return { ...place, via: stamp.toString(36).padStart(11, '0') + (streamOf(place) ?? '') };
 }
 
 export function formatPlace({ stamp, rank, via }: PatternPlace): string {

@@ -36,7 +36,7 @@ export class Patterns {
     this.requests = requests;
     this.#closer = new StampCloser(parts, requests);
     this.scans = new PatternScans(parts, requests, this.#closer);
-    this.reads = new PatternReads(parts, requests, this.scans);
+    this.reads = new PatternReads(parts, requests, this.scans, this.#closer.rollbacks.epochs);
     this.questions = new PatternQuestions(parts, requests);
   }
 

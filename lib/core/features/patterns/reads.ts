@@ -27,6 +27,7 @@ import { RETRY_MS } from '../../runtime/peer-requests.js';
 import type { ResultCallback } from '../../runtime/result.js';
 import { COST } from '../../runtime/slices.js';
 import type { Timer } from '../../runtime/timer-queue.js';
+import type { PositionEpochs } from './epochs.js';
 import { ALL_CHANNELS, FROM_NOW } from './items.js';
 import { ASK_AGAIN, NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
 import type { PatternScans } from './scans.js';
@@ -65,7 +66,7 @@ export interface PatternQuery {
   readonly limit: number;
   /** How long to wait while there is no item. */
   readonly waitMs: number;
-  /** Other readers are not likely to want the same items, so none are kept for them. */
+  /** For a group. No items are kept for other readers, and its positions need no epoch, because a rollback takes them back too. */
   readonly isSoleReader?: boolean;
   /** For a reader that looks for items which it has had: the position that it had reached. Late entries up to it come at both their places. */
   readonly rereadUpTo?: PatternPlace | undefined;
@@ -136,6 +137,7 @@ export class PatternReads {
   readonly #parts: ReadParts;
   readonly #requests: PatternRequests;
   readonly #scans: Pick<PatternScans, 'streamCount'>;
+  readonly #epochs: PositionEpochs;
   readonly #shares = new FairShares(LIMITS.patternStreamsMax);
   /** By the key of their selection. */
   readonly #readers = new Map<string, SelectionReads>();
@@ -147,7 +149,13 @@ export class PatternReads {
   #lastStreamId = 0;
   #isStopped = false;
 
-  constructor(parts: ReadParts, requests: PatternRequests, scans: Pick<PatternScans, 'streamCount'>) {
+  constructor(
+    parts: ReadParts,
+    requests: PatternRequests,
+    scans: Pick<PatternScans, 'streamCount'>,
+    epochs: PositionEpochs,
+  ) {
+    this.#epochs = epochs;
     this.#scans = scans;
     this.#parts = parts;
     this.#requests = requests;
@@ -435,18 +443,20 @@ export class PatternReads {
       // the position is later than all entries so far, and all owners must have promised higher stamps for later entries
       if (!stream.isCatchingUp) read.after ??= placeAfter(stream.closedUpTo);
       return read.after !== null && read.after.stamp <= stream.agreedUpTo
-        ? { items: [], position: formatPlace(read.after), hasMore: false }
+        ? { items: [], position: formatPlace(this.#epochs.mark(read.after)), hasMore: false }
         : null;
     }
-    if (!stream.isCatchingUp && read.after!.stamp > stream.closedUpTo + CLOCKS_DIFFER) {
-      const present = placeAfter(stream.agreedUpTo);
-      const gap = gapItem(present.stamp, present.rank, ALL_CHANNELS, 'unknown');
+    const isInFuture = !stream.isCatchingUp && read.after!.stamp > stream.closedUpTo + CLOCKS_DIFFER;
+    if (isInFuture || (!read.isSoleReader && this.#epochs.isUndone(read.after!))) {
+      const { stamp, rank } = read.after!.stamp > stream.agreedUpTo ? placeAfter(stream.agreedUpTo) : read.after!;
+      const gap = this.#epochs.mark(gapItem(stamp, rank, ALL_CHANNELS, isInFuture ? 'unknown' : 'lost'));
       return { items: [gap], position: formatPlace(gap), hasMore: true };
     }
     const page = stream.page(read.after!, read.limit, read.rereadUpTo);
     // a reader from `start` asks only for what is still stored, so it gets no gaps for all channels
-    const items = read.isStart ? page.items.filter(({ channel }) => channel !== ALL_CHANNELS) : page.items;
-    const { end } = page;
+    const wanted = read.isStart ? page.items.filter(({ channel }) => channel !== ALL_CHANNELS) : page.items;
+    const items = read.isSoleReader ? wanted : this.#epochs.markShared(wanted);
+    const end = read.isSoleReader ? page.end : this.#epochs.mark(page.end);
     if (items.length === 0) read.after = end;
     const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
     const hasMore = stream.isCatchingUp || window.hasAfter(end);

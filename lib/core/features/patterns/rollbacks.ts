@@ -9,6 +9,7 @@ import type { NodeId } from '../../../wire/ids.js';
 import type { LatePlace } from '../../../wire/peer/patterns.js';
 import type { Note } from '../../../wire/peer/push.js';
 import { STAMPS_AHEAD_MS_MAX } from '../../log/storage/closed-stamps.js';
+import { PositionEpochs } from './epochs.js';
 import { RANKS } from './items.js';
 import type { NoteParts, PatternNotes } from './notes.js';
 
@@ -31,6 +32,7 @@ const CLOCKS_DIFFER = 1_000 * STAMPS_PER_MS;
 const LOST_STAMPS = 5_000 * STAMPS_PER_MS;
 
 export class Rollbacks {
+  readonly epochs: PositionEpochs;
   readonly #parts: NoteParts;
   readonly #notes: PatternNotes;
   readonly #ownNote: string;
@@ -49,6 +51,7 @@ export class Rollbacks {
   constructor(parts: NoteParts, notes: PatternNotes) {
     this.#parts = parts;
     this.#notes = notes;
+    this.epochs = new PositionEpochs(parts, notes);
     this.#ownNote = `${CLOSED} ${parts.self}`;
     this.#slack = parts.channels.store.options.fsync === 'always' ? CLOCKS_DIFFER : 0;
     this.#isImported = parts.ports.journal?.files[0]?.kind === 'import';
@@ -98,14 +101,22 @@ export class Rollbacks {
     this.#isStarting = false;
     const restoredAt = this.#notes.stampOf(RESTORED);
     this.#skipLostStamps(Math.max(lastClosed, restoredAt, this.#lastOnDisk));
-    // all readers get this gap, because the position of a group has gone back with the history, and so proves nothing
-    if (restoredAt > lastClosed) this.#notes.addGap();
+    if (restoredAt > lastClosed) this.#noteRestore(owners);
     else if (lastClosed === 0) this.#notes.raise(BEGAN, this.#notes.takeStamp());
-    if (this.#slack > 0 || lastClosed <= this.#notes.missedUpTo) return;
+    if (this.#slack > 0 || lastClosed === 0 || restoredAt > lastClosed) return;
+    this.epochs.begin(owners);
+    // all readers are owed a gap anyway, which only has to follow the lost positions
+    if (lastClosed < this.#notes.missedUpTo) return this.#notes.addGap();
     const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.#closedBy(id));
     // an entry is lost only if all its copies are
     const lowest = ofLastOwners.sort((a, b) => a - b).slice(0, this.#parts.channels.store.options.copies);
     this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? lastClosed}`, this.#notes.takeStamp());
+  }
+
+  /** All readers get this gap, because the position of a group has gone back with the history, and so proves nothing. */
+  #noteRestore(owners: readonly NodeId[]): void {
+    this.epochs.begin(owners);
+    this.#notes.addGap();
   }
 
   /** A clock that is behind the last stamp that was kept has not passed the lost ones either, and a gap must follow those. */
@@ -137,7 +148,7 @@ export class Rollbacks {
     // empty nodes may have served readers before this one joined them
     if (this.#closedInBackup !== null && this.#notes.stampOf(BEGAN) > this.#closedInBackup) {
       this.#skipLostStamps(this.#lastOnDisk);
-      this.#notes.addGap();
+      this.#noteRestore(owners);
     }
     this.#closedInBackup = null;
     this.#notes.raise(this.#ownNote, stamp);

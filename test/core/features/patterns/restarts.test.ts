@@ -1,5 +1,6 @@
 /** A position outlasts restarts and clocks that go back. Its reader gets a gap if the cluster has lost something, and only then. */
 import test from 'ava';
+import { formatPlace } from '../../../../lib/wire/position/pattern-position.js';
 import { importOf, type MemoryFile } from '../../../sim/memory-journal.js';
 import { follow, PatternCluster, shown } from './cluster.js';
 
@@ -204,6 +205,43 @@ test('a reader gets the gap of a rollback if the clock goes back to between the 
     cluster.run(40_000);
     t.deepEqual(shown(cluster.readAll('order:*', ahead).items), [GAP_OF_ALL, 'new'], to);
   }
+});
+
+test('a reader gets the gap of a rollback although the stamp of its position was used again', (t) => {
+  for (const to of ['backup', 'journals'])
+    for (const backMs of [20_000, 50_000]) {
+      const { cluster, position } = afterFirstMessage(3);
+      const files =
+        to === 'backup'
+          ? [importOf(cluster.backupOf(cluster.nodes[0]!)), [], []]
+          : cluster.nodes.map((node) => structuredClone(cluster.filesOf(node)));
+      cluster.run(30_000);
+      cluster.send('lost', ORDER);
+      const undone = cluster.readAll('order:*', position).position;
+      cluster.clockSkewMs = -backMs;
+      restartAll(cluster, files);
+      cluster.send('missed', ORDER);
+      cluster.run(backMs);
+      cluster.send('new', ORDER);
+      t.deepEqual(shown(cluster.readAll('order:*', undone).items), [GAP_OF_ALL, 'new'], `${to}, ${backMs} ms`);
+      restartAll(cluster);
+      t.deepEqual(shown(cluster.readAll('order:*', undone).items), [GAP_OF_ALL, 'new'], 'after another restart');
+    }
+});
+
+test('the position of each message is valid at every node after several restarts', (t) => {
+  const { cluster, start } = afterFirstMessage(3);
+  for (const data of ['second', 'third']) {
+    restartAll(cluster);
+    cluster.send(data, ORDER);
+    cluster.read('order:*', 'now');
+  }
+  cluster.add();
+  const { items } = cluster.readAll('order:*', start);
+  t.deepEqual(shown(items), ['first', 'second', 'third']);
+  for (const [i, item] of items.entries())
+    for (const node of cluster.live)
+      t.deepEqual(shown(cluster.readAll('order:*', formatPlace(item), node).items), shown(items.slice(i + 1)));
 });
 
 test('if the history is gone too, the reader gets a gap and goes on', (t) => {
