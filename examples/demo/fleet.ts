@@ -2,6 +2,7 @@
 import { CommandError } from '../../lib/cli/failure.js';
 import type { ScaledNodes } from '../../lib/cli/scaler.js';
 import { killAll, type NodeProcess, nodeCommand, startNodeProcess } from '../../lib/cli/start/processes.js';
+import { nodeName } from '../../lib/console/cluster.js';
 import { colourIndex } from './page/palette.js';
 import type { NodeStatus, PulseNode } from './page/pulse.js';
 
@@ -71,8 +72,8 @@ export class Fleet implements ScaledNodes {
   }
 
   /** @throws Error if the node is not serving, or is one of the last two */
-  checkRemovable(number: number): void {
-    this.#removable(number);
+  checkRemovable(number: number): PulseNode {
+    return describe(this.#removable(number));
   }
 
   /** @throws Error if the node is not serving, or is one of the last two */
@@ -100,7 +101,7 @@ export class Fleet implements ScaledNodes {
 
   #removable(number: number): Member {
     const member = this.#members.find((candidate) => candidate.number === number);
-    if (member?.status !== 'serving') throw new Error(`node ${number} is not serving`);
+    if (member?.status !== 'serving') throw new Error('this node is not serving');
     if (this.#members.filter(({ status }) => status === 'serving').length <= 2) {
       throw new Error('the last two nodes must stay, because each message has two copies');
     }
@@ -124,5 +125,5 @@ function isUp({ status }: Member): boolean {
 }
 
 function describe({ number, process, status }: Member): PulseNode {
-  return { number, id: process.id, url: process.url, pid: process.pid, status };
+  return { number, id: process.id, name: nodeName(process.id), url: process.url, pid: process.pid, status };
 }

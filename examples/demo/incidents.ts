@@ -2,7 +2,7 @@
 import { EVENTS_KEPT, type PulseEvent, type PulseNode } from './page/pulse.js';
 
 interface Outage {
-  readonly node: number;
+  readonly node: PulseNode;
   readonly killedAt: number;
   /** Names of the users who are not connected again yet. */
   readonly waiting: Set<string>;
@@ -28,39 +28,43 @@ export class Incidents {
   }
 
   /** A node that serves these users is about to be killed. */
-  onKill(node: number, users: readonly string[]): void {
-    this.#killedOnPurpose.add(node);
+  onKill(node: PulseNode, users: readonly string[]): void {
+    this.#killedOnPurpose.add(node.number);
     if (users.length > 0)
       this.#outages.add({ node, killedAt: performance.now(), waiting: new Set(users), users: users.length });
-    this.#add('kill', node, `node ${node} killed with kill −9; it served ${count(users.length)}`);
+    this.#add('kill', node.number, `node ${node.name} killed with kill −9; it served ${count(users.length)}`);
   }
 
   /** `exit`: exit code or signal, if the node has ended. `users`: those that the node still serves. */
   onNodeChange(node: PulseNode, exit: number | NodeJS.Signals | undefined, users: readonly string[]): void {
-    const { number, status } = node;
+    const { number, name, status } = node;
     switch (status) {
       case 'serving':
-        return this.#add('start', number, `node ${number} serves`);
+        return this.#add('start', number, `node ${name} serves`);
       case 'draining':
         this.#usersBeforeDrain.set(number, users.length);
-        return this.#add('drain', number, `node ${number} hands over its slots and moves its ${count(users.length)}`);
+        return this.#add('drain', number, `node ${name} hands over its slots and moves its ${count(users.length)}`);
       case 'left': {
         const served = this.#usersBeforeDrain.get(number) ?? 0;
         const except = users.length === 0 ? '' : `, except ${users.length}`;
-        return this.#add('left', number, `node ${number} has left; its ${count(served)} had already moved${except}`);
+        return this.#add('left', number, `node ${name} has left; its ${count(served)} had already moved${except}`);
       }
       case 'killed':
-        if (!this.#killedOnPurpose.has(number)) this.#add('trouble', number, `node ${number} ended with ${exit}`);
+        if (!this.#killedOnPurpose.has(number)) this.#add('trouble', number, `node ${name} ended with ${exit}`);
     }
   }
 
   /** `node`: 0 if the user has left the demo, and so is no longer waited for. */
   onUserConnected(name: string, node: number): void {
     for (const outage of this.#outages) {
-      if (outage.node === node || !outage.waiting.delete(name) || outage.waiting.size > 0) continue;
+      if (outage.node.number === node || !outage.waiting.delete(name) || outage.waiting.size > 0) continue;
       this.#outages.delete(outage);
       const seconds = ((performance.now() - outage.killedAt) / 1_000).toFixed(2);
-      this.#add('recovered', 0, `${count(outage.users)} of node ${outage.node} connected elsewhere after ${seconds} s`);
+      this.#add(
+        'recovered',
+        0,
+        `${count(outage.users)} of node ${outage.node.name} connected elsewhere after ${seconds} s`,
+      );
     }
   }
 

@@ -77,8 +77,7 @@ async function run(options: DemoOptions): Promise<void> {
     add: async () => void (await fleet.start()),
     drain: (node) => fleet.drain(node),
     kill: (node) => {
-      fleet.checkRemovable(node);
-      incidents.onKill(node, people.servedBy(node));
+      incidents.onKill(fleet.checkRemovable(node), people.servedBy(node));
       fleet.kill(node);
     },
     setUsers: (users) => {
@@ -91,8 +90,10 @@ async function run(options: DemoOptions): Promise<void> {
   print(
     `${options.nodes} ${options.nodes === 1 ? 'node is' : 'nodes are'} up after ${seconds} s; more start as users connect`,
   );
-  for (const node of fleet.nodes()) print(`  node ${node.number}  ${node.url}  pid ${node.pid}`);
-  print(`\n  Open  ${url}\n\nCtrl-C ends the demo.`);
+  for (const node of fleet.nodes()) print(`  node ${node.name}  ${node.url}  pid ${node.pid}`);
+  print(
+    `\n  Open  ${url}\n\nEach node also serves the console, for example at ${fleet.urls()[0]}/console\nCtrl-C ends the demo.`,
+  );
 
   const pulseTimer = setInterval(() => {
     people.adjustCount(feed.rooms);

@@ -1,8 +1,13 @@
-/** Counts and node states for the views and the health notes. Unlike text.ts, it needs no DOM. */
+/** Counts, and names and states of nodes, for the views and the health notes. Unlike text.ts, it needs no DOM. */
 import type { NodeInfo } from '../core/cluster/cluster-info.js';
 
 export function isLive({ state }: NodeInfo): boolean {
   return ['alive', 'suspect', 'draining', 'joining'].includes(state);
+}
+
+/** The start of a node's id, by which people can tell nodes apart. The demo uses the same names. */
+export function nodeName(id: string): string {
+  return id.slice(0, 4);
 }
 
 export function countOf(count: number, word: string): string {

@@ -1,7 +1,7 @@
 /** The list of the groups of workers. */
 import type { GroupInfo } from '../wire/client/groups.js';
 import { get } from './api.js';
-import { element, formatNumber, link, numeric, show, table } from './text.js';
+import { element, formatNumber, link, nodeElement, numeric, show, table } from './text.js';
 import { addressOf, channelLink, joined, type OpenView } from './view.js';
 
 export const openGroups: OpenView = () => async () => {
@@ -11,7 +11,7 @@ export const openGroups: OpenView = () => async () => {
     'match' in reads
       ? link(addressOf('channels', { match: reads.match }), reads.match)
       : joined(reads.channels.map(channelLink)),
-    element('code.short', node),
+    nodeElement(node),
     element(lag > 0 && leased === 0 ? 'span.warn' : 'span', formatNumber(lag)),
     formatNumber(leased),
     setAside > 0 ? link(addressOf('channel', { name: `#failed:${name}` }), formatNumber(setAside)) : '0',

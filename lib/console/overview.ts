@@ -4,7 +4,7 @@ import type { Trends, UserList } from '../wire/client/inspection.js';
 import { get } from './api.js';
 import { openCharts, samplesWantedAfter } from './charts.js';
 import { countOf, isLive } from './cluster.js';
-import { type Content, element, formatNumber, link, numeric, show, table } from './text.js';
+import { type Content, element, formatNumber, link, nodeElement, numeric, show, table } from './text.js';
 import { incidentTable, type OpenView, showMissingNodes } from './view.js';
 
 const COLOURS = 8;
@@ -46,7 +46,7 @@ function rowOf(node: NodeInfo, colour: string, slots: number, isSelf: boolean): 
   const hasReported = node.connections >= 0;
   const clients = hasReported ? formatNumber(node.connections) : '?';
   return [
-    element('code.node', swatch(colour), node.id, element('small.quiet', isSelf ? ' this node' : '')),
+    element('span.node', swatch(colour), nodeElement(node.id), element('small.quiet', isSelf ? ' this node' : '')),
     element(`span.${isLive(node) ? level : 'bad'}`, node.state),
     // a node chooses its own URL, which might be `javascript:…`
     /^https?:\/\//.test(node.url) ? link(`${node.url}/console`, node.url) : node.url,
@@ -72,7 +72,7 @@ export const openSources: OpenView = () => async (clusterState) => () => {
   const rows = clusterState.sources.map(({ name, node, state, lag, skipped, error }) => [
     name,
     element(`span.${state === 'running' ? 'good' : state === 'starting' ? 'warn' : 'bad'}`, state),
-    element('code', node),
+    nodeElement(node),
     error ?? '',
     lag === null ? '?' : formatNumber(lag),
     formatNumber(skipped),

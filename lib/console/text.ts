@@ -2,7 +2,7 @@
 
 import { escapeControls } from '../base/control-characters.js';
 import { exactJson } from '../client/long-numbers.js';
-import { countOf } from './cluster.js';
+import { countOf, nodeName } from './cluster.js';
 
 const JSON_STRING = /("(?:[^"\\]|\\.)*")/;
 const JSON_LENGTH_MAX = 2_000;
@@ -25,6 +25,12 @@ export function element(tag: string, ...children: Content[]): HTMLElement {
 
 export function link(href: string, text: string): HTMLElement {
   return Object.assign(element('a', element('bdi', text)), { href });
+}
+
+/** A node's id, with its name in bold. Logs and commands use the whole id. */
+export function nodeElement(id: string): HTMLElement {
+  const name = nodeName(id);
+  return element('code.short', element('b', name), element('span.quiet', id.slice(name.length)));
 }
 
 /** The data of a message, or the value of a key. */

@@ -5,7 +5,7 @@ import type { RevocationResult } from '../core/clients/access/spread.js';
 import type { Explanation, UserInfo, UserList } from '../wire/client/inspection.js';
 import { call, get } from './api.js';
 import { countOf } from './cluster.js';
-import { element, formatNumber, numeric, show, table } from './text.js';
+import { element, formatNumber, nodeElement, numeric, show, table } from './text.js';
 import {
   bindAction,
   bindList,
@@ -50,7 +50,7 @@ export const openUser: OpenView = (query) => {
     ]);
     const rows = info.connections.map(({ transport, node, channels, ageMs, backlog }) => [
       element('span.short', transport),
-      element('code.short', node),
+      nodeElement(node),
       joined(channels.map(channelLink)),
       formatAge(ageMs),
       formatSize(backlog),

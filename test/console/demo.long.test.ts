@@ -23,7 +23,7 @@ testWithChromium(
       createInterface({ input: demo.stdout }).on('line', (line) => {
         const match = /Open {2}(\S+)/.exec(line);
         if (match) resolve(match[1]!);
-        firstNode ||= /node 1 {2}(\S+)/.exec(line)?.[1] ?? '';
+        firstNode ||= /node \w+ {2}(\S+)/.exec(line)?.[1] ?? '';
         if (line.includes('published,')) summary = line;
       });
     });
@@ -35,6 +35,11 @@ testWithChromium(
       // the page shows a card for each node
       t.is(await page.locator('.card').count(), 1);
       t.is(await page.locator('.room').count(), 3);
+      // the console, which the page links to, has the same name for the node
+      const name = (await page.textContent('.card h3'))!;
+      const [consolePage] = await Promise.all([page.waitForEvent('popup'), page.click('#console')]);
+      t.is(`node ${await consolePage.textContent('#nodes .node b')}`, name);
+      await consolePage.close();
       // anyone can publish anything to a room
       const odd = [
         null,
@@ -55,7 +60,10 @@ testWithChromium(
       await page.waitForFunction(() => document.getElementById('node-count')!.textContent === '3');
       for (const screen of [PHONE, LAPTOP]) {
         await page.setViewportSize(screen);
-        t.deepEqual(await offScreen(page, '#halo, #legend, #users, #missing, .kill, .room:first-child input'), []);
+        t.deepEqual(
+          await offScreen(page, '#console, #halo, #legend, #users, #missing, .kill, .room:first-child input'),
+          [],
+        );
       }
       t.deepEqual(errors, []);
       // with reduced motion nothing moves, although messages keep coming
@@ -88,8 +96,8 @@ testWithChromium(
       const untilSeen = (text: string) =>
         page.waitForFunction((part) => document.body.dataset['seen']?.includes(part) === true, text);
       await page.click('.card[data-node="1"] .kill');
-      await untilSeen('node 1 killed with kill −9');
-      await untilSeen('of node 1 connected elsewhere');
+      await untilSeen(`${name} killed with kill −9`);
+      await untilSeen(`of ${name} connected elsewhere`);
       const deliveredBefore = Number((await page.textContent('#delivered'))!.replaceAll(',', ''));
       await page.waitForFunction(
         (before) => Number(document.getElementById('delivered')!.textContent!.replaceAll(',', '')) > before + 100,

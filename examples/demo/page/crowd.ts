@@ -120,12 +120,14 @@ export class Crowd {
     element.style.order = String(node.number);
     const header = tag('header');
     const title = tag('h3');
-    title.textContent = `node ${node.number}`;
+    const word = tag('span', 'wide');
+    word.textContent = 'node ';
+    title.append(word, node.name);
     header.append(tag('i'), title, tag('span', 'state'));
     const share = tag('div', 'share');
     share.append(tag('i'));
     const facts = tag('div', 'facts');
-    title.title = node.url;
+    title.title = `${node.id} at ${node.url}`;
     facts.append(tag('span', 'slots'), tag('span', 'people'));
     const seats = tag('div', 'seats');
     const buttons = tag('div', 'buttons');

@@ -65,7 +65,10 @@ const rooms = new Map<string, { readonly view: RoomView; slot: number }>();
 client.on('state', (state) => {
   const status = byId('status');
   status.dataset['state'] = state.state;
-  if (state.state === 'connected') servingUrl = state.url;
+  if (state.state === 'connected') {
+    servingUrl = state.url;
+    byId('console').setAttribute('href', `${servingUrl}/console`);
+  }
   showStatus(state.state);
 });
 
@@ -120,17 +123,16 @@ async function locate(room: string): Promise<void> {
   entry.slot = answer.slot;
 }
 
-function numberOf(id: string): number {
-  return pulse?.nodes.find((node) => node.id === id)?.number ?? 0;
+function nodeWithId(id: string): PulseNode | undefined {
+  return pulse?.nodes.find((node) => node.id === id);
 }
 
 function showCluster(): void {
   if (!pulse) return;
   const { nodes, owners, slots } = cluster;
-  const numbers = nodes.map((node) => numberOf(node.id));
-  const ownerNumbers = owners.map((owner) => numbers[owner] ?? 0);
-  halo.show(ownerNumbers);
-  for (const { view, slot } of rooms.values()) if (slot >= 0) view.showOwner(ownerNumbers[slot]!, slot);
+  const members = nodes.map((node) => nodeWithId(node.id));
+  halo.show(owners.map((owner) => members[owner]?.number ?? 0));
+  for (const { view, slot } of rooms.values()) if (slot >= 0) view.showOwner(members[owners[slot]!], slot);
   const slotCounts = new Map(nodes.map((node) => [node.id, node.slots]));
   const you = { name: VIEWER, room: '', node: pulse.nodes.find((node) => node.url === servingUrl)?.number ?? 0 };
   crowd.show(pulse.nodes, [...pulse.users, you], slotCounts, slots, servingUrl || location.origin);
@@ -148,9 +150,7 @@ function showStatus(state: string): void {
   const status = byId('status');
   if (node) status.dataset['node'] = colourIndex(node.number);
   byId('status-text').textContent =
-    state === 'connected' && servingUrl !== ''
-      ? `you are on ${node ? `node ${node.number}` : new URL(servingUrl).host}`
-      : state;
+    state === 'connected' && servingUrl !== '' ? `on ${node ? `node ${node.name}` : new URL(servingUrl).host}` : state;
 }
 
 /** Asks the node that serves this page, then others until one answers. */

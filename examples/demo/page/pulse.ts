@@ -12,6 +12,8 @@ export interface PulseNode {
   /** In order of start, never reused. Some numbers are skipped, so that all running nodes have different colours. */
   readonly number: number;
   readonly id: string;
+  /** What the page and the console call this node. */
+  readonly name: string;
   readonly url: string;
   readonly pid: number;
   readonly status: NodeStatus;

@@ -1,6 +1,6 @@
 /** The chat rooms: the messages with their authors, and an input for new ones. Messages are inserted as text, never as HTML. */
 import { colourIndex, initials, personHue } from './palette.js';
-import type { ChatData } from './pulse.js';
+import type { ChatData, PulseNode } from './pulse.js';
 
 /** Each new line lays out all others again. */
 const LINES_KEPT = 40;
@@ -53,10 +53,10 @@ export class RoomView {
   }
 
   /** Shows which node owns the room's slot. */
-  showOwner(nodeNumber: number, slot: number): void {
+  showOwner(node: PulseNode | undefined, slot: number): void {
     const dot = document.createElement('i');
-    this.#where.dataset['node'] = colourIndex(nodeNumber);
-    this.#where.replaceChildren(dot, nodeNumber === 0 ? `slot ${slot}` : `slot ${slot}, node ${nodeNumber}`);
+    this.#where.dataset['node'] = colourIndex(node?.number ?? 0);
+    this.#where.replaceChildren(dot, node ? `slot ${slot} on ${node.name}` : `slot ${slot}`);
   }
 
   #append(item: HTMLLIElement): void {
