@@ -1,7 +1,7 @@
 /** Counts the calls of halod's own functions, as a measure of work that does not depend on the machine. */
 import { Session } from 'node:inspector';
 
-const LIBRARY = new URL('../../lib/', import.meta.url).href;
+export const LIBRARY = new URL('../../lib/', import.meta.url).href;
 
 /** The work runs several times slower, because V8 does not optimize code while it counts. */
 export function callsDuring(work: () => void): number {

@@ -7,6 +7,7 @@ import type { AppendResult } from '../../lib/wire/entry/entry.js';
 import { LAN } from '../../test/sim/network-options.js';
 import { World } from '../../test/sim/world.js';
 import { SeededRandom } from '../../test/sim/world-random.js';
+import { bytesAllocatedDuring } from './allocations.js';
 import { callsDuring } from './calls.js';
 import { TurnProgram } from './node-program.js';
 import { type CopyVariant, holdersOf } from './variants.js';
@@ -107,6 +108,16 @@ export class LoadedCluster {
     const bytes = (counters.bytes - before.bytes) / messages;
     this.#awaitDeliveries();
     return { frames, bytes, calls };
+  }
+
+  /** The bytes that the nodes allocate for a message. */
+  measureAllocations({ perSecond, turnMs, messages }: TrafficLoad, entrance: Entrance): number {
+    for (const node of this.#nodes) node.setTurn(turnMs);
+    const publish = (): void => this.#publishAtRandom(messages, 1_000 / (perSecond * this.#nodes.length), entrance);
+    publish();
+    const bytes = bytesAllocatedDuring(publish);
+    this.#awaitDeliveries();
+    return bytes / messages;
   }
 
   #isFormed(): boolean {

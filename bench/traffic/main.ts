@@ -20,6 +20,7 @@ interface Options {
   readonly through: string[];
   readonly variants: (keyof typeof VARIANTS)[];
   readonly seed: number;
+  readonly allocations?: boolean;
 }
 
 const sizes = (text: string): number[] => text.split(',').map(wholeNumber(3, 200));
@@ -42,9 +43,10 @@ const command = new Command('npm run bench -- traffic')
     oneOrMore(Object.keys(VARIANTS)),
     ['halod'],
   )
+  .option('--allocations', 'also estimate the bytes that the nodes allocate')
   .option('--seed <number>', 'of the random times and delays', wholeNumber(0), 1);
 
-await run<Options>(command, async ({ nodes: counts, through, variants, seed }) => {
+await run<Options>(command, async ({ nodes: counts, through, variants, seed, allocations }) => {
   const { slots } = CHANNELS_DEFAULTS;
   shareLayouts();
   for (const name of variants) {
@@ -59,6 +61,9 @@ await run<Options>(command, async ({ nodes: counts, through, variants, seed }) =
             `  ${entrance}, ${weight} load: ${frames.toFixed(3)} frames, ${bytes.toFixed(0)} bytes and ${calls.toFixed(0)} calls a message`,
           );
         }
+        if (!allocations) continue;
+        const allocated = cluster.measureAllocations(LOADS['heavy']!, ENTRANCES[entrance]!);
+        console.log(`  ${entrance}, heavy load: ${allocated.toFixed(0)} bytes allocated for a message`);
       }
       if (nodes === 3) continue;
       const { fatalShare, slotsLost, heirGrowth, joinCopies, movedTwice } = risksOf(variant, nodes, slots);
