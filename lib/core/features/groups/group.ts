@@ -357,7 +357,9 @@ export class Group {
     this.#lastPageAt = this.#now;
     if (!wasLoaded && this.#ledger.isLoaded) for (const lease of this.#ledger.leases) lease.onLoaded(this.#readClock());
     const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
-    if (hasMoved && this.#ledger.isEmpty) this.#needsSave = true;
+    // the group's next owner begins at the saved position, and may no longer be able to tell that those entries were not for it
+    const hasPassedLate = this.#parts.patterns.late.hasPrivateBetween(this.#savedStamp, end.stamp);
+    if ((hasMoved || hasPassedLate) && this.#ledger.isEmpty) this.#needsSave = true;
     this.#schedule();
   }
 

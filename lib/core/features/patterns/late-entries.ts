@@ -131,6 +131,11 @@ export class LateEntries {
     }
   }
 
+  /** Whether a reader at the stamp `after` may yet get a gap that one at `upTo` is spared, because it is past a process's private records. */
+  hasPrivateBetween(after: number, upTo: number): boolean {
+    return this.#notes.ofKind(LATE).some(([, stamp]) => stamp > after && stamp <= upTo);
+  }
+
   /** Only owners are asked for pages, so a reader would miss the private records of any other process. */
   onRead(): void {
     const notes = this.#notes;

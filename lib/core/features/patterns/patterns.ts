@@ -40,6 +40,10 @@ export class Patterns {
     this.questions = new PatternQuestions(parts, requests);
   }
 
+  get late(): Pick<StampCloser['late'], 'hasPrivateBetween'> {
+    return this.#closer.late;
+  }
+
   get repairs(): StampCloser['repairs'] {
     return this.#closer.repairs;
   }

@@ -164,6 +164,22 @@ test('late entries beyond those in notes keep their order too, and cause a gap o
   t.true(shown(cluster.readAll('order:*', position).items).includes(GAP_OF_ALL));
 });
 
+test('an idle group that has passed such entries gets no gap for them when it moves', (t) => {
+  const cluster = new PatternCluster(4);
+  cluster.putGroup('other:*');
+  const owner = cluster.ownerOf('#source:group:work');
+  const channel = Array.from({ length: 50 }, (_, i) => `order:${i}`).find((name) => cluster.ownerOf(name) === owner)!;
+  cluster.isolate(...cluster.live.slice(2));
+  cluster.run(15_000);
+  for (let n = 0; n < 300; n++) cluster.send(n, { channel }, cluster.live[2 * (n % 2)]);
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.next().items), []);
+  cluster.run(500);
+  cluster.kill(owner);
+  cluster.run(5_000);
+  t.deepEqual(shown(cluster.next().items), []);
+});
+
 test('late entries that are older than the history cause a gap in their channel only, whichever nodes are left', (t) => {
   const cluster = new PatternCluster(3, { history: { messages: 1, bytes: 100_000, ageMs: 3_600_000 } });
   const owner = cluster.ownerOf('order:1');
