@@ -248,7 +248,8 @@ export class StorageFaults {
       await pause(this.#random.between(0, 3_000));
       await Promise.all(nodes.map((node) => node.kill()));
       for (const node of nodes) this.#diskOf(node).empty();
-      await this.#restoreInto(this.#random.pick(nodes));
+      // as docs/backups.md says to do if clients can connect: empty nodes that start first would serve an empty history
+      await Promise.all(nodes.map((node) => this.#restoreInto(node)));
       this.#users.onRollback('backup', backup);
       await Promise.all(nodes.map((node) => this.#restart(node)));
     });
