@@ -131,7 +131,7 @@ export class Parts implements DeliveryParts {
     );
     const { store, copies } = this.channels;
     this.health = this.channels.health;
-    this.lostLogs = new LostLogs(this.channels, isFirstNode);
+    this.lostLogs = new LostLogs(this.channels, isFirstNode, this.clock);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
     this.queries = new HistoryQueries(this);
     this.handover = new Handover(store, copies, this.slices, (now) => this.clock.at(now));

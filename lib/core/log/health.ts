@@ -110,6 +110,14 @@ export class ClusterHealth {
     return this.#withoutRetired([...down]).length >= Math.max(2, this.#options.acks);
   }
 
+  /** Whether each committed entry should be on one of these nodes, because the others are too few to commit. */
+  includesHolder(nodes: readonly NodeId[]): boolean {
+    const { acks, whenShort } = this.#options;
+    const known = this.#withoutRetired([...this.#presentAndNextMembers(), ...this.#copies.missingSince.keys()]);
+    const holdersMin = whenShort === 'accept' || known.length <= 2 ? 1 : acks;
+    return nodes.length >= acks && known.filter((id) => !nodes.includes(id)).length < holdersMin;
+  }
+
   /** Every member that is down has been replaced by a new node, so entries that only those members held will not come back. */
   get expectsNoReturn(): boolean {
     const isAnswering = (id: NodeId): boolean =>

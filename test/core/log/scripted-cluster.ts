@@ -182,7 +182,7 @@ export class ScriptedCluster {
     const ports = this.#portsOf(name, journal);
     const channels = new Channels(options, self, ports);
     const isFounder = false;
-    const reads = new LocalReads(channels, new LostLogs(channels, isFounder), { at: (now) => now });
+    const reads = new LocalReads(channels, new LostLogs(channels, isFounder, { beganAt: 1 }), { at: (now) => now });
     this.#nodes.set(name, {
       channels,
       reads,

@@ -16,8 +16,6 @@ import type { GroupWork } from './work.js';
 const CONNECT_MS = 1_000;
 /** docs/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
 const LATE_WORK_MS = 60_000;
-/** docs/faults.md: a node looks for the lost messages of a channel until the cluster has been calm for this long. */
-const SEARCH_MS = 10_000;
 
 interface Facts {
   readonly channels: readonly ChannelModel[];
@@ -48,11 +46,7 @@ export class GapRules {
       if (reading.by === 'group' && to === 'journals') continue;
       const texts = textsOf(reading.events.filter((event) => event.at < at));
       const lost = channel.all.find((w) => w.calledAt > lostFrom && w.returnedAt < at && texts.has(w.text));
-      const isOfMany = reading.by === 'pattern' || reading.by === 'group';
-      const time = timeline.deliveryDueAt(
-        isOfMany ? at : timeline.afterCalm(at, SEARCH_MS),
-        timeline.pausesOf(reading),
-      );
+      const time = timeline.deliveryDueAt(at, timeline.pausesOf(reading));
       if (lost !== undefined && reading.endedAt > time && !gaps.some((gap) => gap.at > at))
         yield { rule: 'rollback-is-noticed', time, what: `${describeReading(reading)} keeps ${describeWrite(lost)}` };
     }

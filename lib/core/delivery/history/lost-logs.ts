@@ -10,6 +10,7 @@ import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
 import type { GapReason } from '../../../wire/messages.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { isLostName, lostName, originalName, type Position, readUpTo } from '../../../wire/position/position.js';
+import type { ClusterClock } from '../../cluster/clock.js';
 import type { Channels } from '../../log/channels.js';
 import type { ClusterHealth } from '../../log/health.js';
 import type { Copies } from '../../log/replication/copies.js';
@@ -26,6 +27,17 @@ const MEMBER_CHANGE_WAIT_MS = 1_000;
 const SEARCH_VALID_FACTOR = 6;
 /** A search ends after this many times `lostLogSearchMs` even if some nodes have not answered. */
 const SEARCH_MAX_FACTOR = 3;
+/** A search ends after this share of `lostLogSearchMs` if the answers show that the cluster has lost the entry. */
+const PROVEN_LOSS_FACTOR = 0.3;
+/** Readers that name ever later entries of a log cause at most one question in this time. */
+const ASK_AGAIN_MS = 1_000;
+
+/** The answers since a reader first named entry `s` of a log. Earlier ones may be from before that entry was written. */
+interface Evidence {
+  readonly s: number;
+  readonly since: number;
+  readonly heldUpTo: Map<NodeId, number>;
+}
 
 interface Search {
   readonly since: number;
@@ -34,6 +46,8 @@ interface Search {
   readonly answered: Set<NodeId>;
   /** When to ask again, because questions and answers may be lost. */
   askAt: number;
+  /** Only for the search of a single log, in a cluster that has started from its disks. */
+  evidence?: Evidence;
 }
 
 export interface PositionCheck {
@@ -56,8 +70,10 @@ export class LostLogs {
   readonly #searches = new Map<LogId | Slot, Search>();
   /** This node has started the cluster, without seeds or stored members. */
   readonly #isFirstNode: boolean;
+  readonly #clock: Pick<ClusterClock, 'beganAt'>;
 
-  constructor({ store, copies, health }: Channels, isFirstNode: boolean) {
+  constructor({ store, copies, health }: Channels, isFirstNode: boolean, clock: Pick<ClusterClock, 'beganAt'>) {
+    this.#clock = clock;
     this.#store = store;
     this.#copies = copies;
     this.#health = health;
@@ -103,7 +119,7 @@ export class LostLogs {
         reason = 'age';
       } else {
         const since = this.#searches.get(this.#keyOf(id, slot))?.since ?? now;
-        if (!this.#isSearchOver(id, slot, now)) {
+        if (!this.#isSearchOver(id, s, slot, now)) {
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
           // the reader may have seen a deletion of these entries that only unreachable nodes have
           const mayBeDeleted = hasKeysOrDeletions && this.#health.mayLackEntries;
@@ -140,7 +156,7 @@ export class LostLogs {
   }
 
   /** True once every live node has said what it holds and had time to send it, or took too long. Starts the search if needed. */
-  #isSearchOver(id: LogId, slot: Slot, now: number): boolean {
+  #isSearchOver(id: LogId, s: number, slot: Slot, now: number): boolean {
     const { lostLogSearchMs } = this.#store.options;
     const others = this.#copies.livePeers();
     if (others.length === 0 && this.#wasAlwaysAlone()) return true;
@@ -151,19 +167,33 @@ export class LostLogs {
       search = { since: now, slot, answered: new Set(), askAt: now };
       this.#searches.set(key, search);
     }
+    // nodes that have begun empty may not know the one that has the history
+    if (key === id && this.#clock.beganAt === 0 && s > (search.evidence?.s ?? 0)) {
+      search.askAt = Math.min(search.askAt, now + ASK_AGAIN_MS);
+      search.evidence = { s, since: now, heldUpTo: new Map() };
+    }
+    const { evidence } = search;
     if (now >= search.askAt) {
       search.askAt = now + lostLogSearchMs / 2;
       const held = this.#store.heldOf([slot]);
       for (const peer of others) {
-        if (peer.isUp && !search.answered.has(peer.id))
+        if (peer.isUp && !(evidence?.heldUpTo ?? search.answered).has(peer.id))
           peer.queueMessage({ type: 'ask', request: NO_REQUEST, slots: [slot], held });
       }
     }
+    if (evidence !== undefined && this.#provesLoss(evidence, s, now)) return true;
     if (now - Math.max(search.since, this.#copies.changedAt) < lostLogSearchMs) return false;
     // no new message can come until more nodes are back, and those may bring the log
     if (this.#copies.refusesPublishes && !this.#health.expectsNoReturn) return false;
     const hasTimedOut = now - search.since >= SEARCH_MAX_FACTOR * lostLogSearchMs;
     return hasTimedOut || others.every((peer) => search.answered.has(peer.id));
+  }
+
+  /** A reader only gets committed entries. So if too many nodes lack one, the cluster has gone back in time. */
+  #provesLoss({ since, heldUpTo }: Evidence, s: number, now: number): boolean {
+    if (now - since < PROVEN_LOSS_FACTOR * this.#store.options.lostLogSearchMs) return false;
+    if ([...heldUpTo.values()].some((upTo) => upTo >= s)) return false;
+    return this.#health.includesHolder([this.#copies.self.id, ...heldUpTo.keys()]);
   }
 
   #keyOf(id: LogId, slot: Slot): LogId | Slot {
@@ -181,7 +211,12 @@ export class LostLogs {
   onInventory(from: NodeId, slots: readonly Slot[], held: readonly HeldLog[]): void {
     if (this.#searches.size === 0) return;
     const listed = new Set([...slots, ...held.map(({ slot }) => slot)]);
-    for (const search of this.#searches.values()) if (listed.has(search.slot)) search.answered.add(from);
+    const ends = new Map<LogId | Slot, number>(held.map(({ logId, heldUpTo }) => [logId, heldUpTo]));
+    for (const [key, { slot, answered, evidence }] of this.#searches) {
+      if (!listed.has(slot)) continue;
+      answered.add(from);
+      evidence?.heldUpTo.set(from, Math.max(evidence.heldUpTo.get(from) ?? 0, ends.get(key) ?? 0));
+    }
   }
 
   #deleteOldSearches(now: number): void {

@@ -1,6 +1,7 @@
 /** A position outlasts restarts and clocks that go back. Its reader gets a gap if the cluster has lost something, and only then. */
 import test from 'ava';
 import { formatPlace } from '../../../../lib/wire/position/pattern-position.js';
+import { formatPosition } from '../../../../lib/wire/position/position.js';
 import { importOf, type MemoryFile } from '../../../sim/memory-journal.js';
 import { follow, PatternCluster, shown } from './cluster.js';
 
@@ -149,6 +150,23 @@ test('if all journals lose their ends, only the readers that were in those ends 
     cluster.send('new', ORDER);
     t.deepEqual(shown(cluster.readAll('order:*', ahead).items), [GAP_OF_ALL, 'new']);
     t.deepEqual(shown(cluster.readAll('order:*', position, undefined, 1).items), ['kept', 'new']);
+  }
+});
+
+test('the reader of a channel soon gets the gap of a rollback, even if another fault follows', (t) => {
+  for (const isLost of [true, false]) {
+    const { cluster } = afterFirstMessage(3);
+    const files = cluster.nodes.map((node) => structuredClone(cluster.filesOf(node)));
+    cluster.send('last', { channel: '@ann' });
+    const after = formatPosition(cluster.page(cluster.nodes[0]!, 'start', '@ann').position);
+    cluster.run(500);
+    restartAll(cluster, isLost ? files : files.slice(0, 1));
+    cluster.run(2_000);
+    const owner = cluster.ownerOf('@ann');
+    cluster.isolate(cluster.live.find((node) => node !== owner)!);
+    const { sink } = cluster.connect(owner, 'ann', { after });
+    cluster.run(5_000);
+    t.is(sink.ofType('gap').length, isLost ? 1 : 0);
   }
 });
 
