@@ -14,7 +14,7 @@ const PER_MACHINE = { users: 100, inFlight: 600 } as const;
 const BATCH = 20;
 /** Up to this size, the end of the warm-up is measured too, to check the model against servers without quotas. */
 const UNTHROTTLED = { machinesMax: 3, seconds: 3 } as const;
-const COMPILED_WARM_UP_S = 1;
+const COMPILED_WARM_UP_S = 3;
 /** Messages for each user beyond a full history. */
 const TRIMMED_IN_WARM_UP = 300;
 const SILENCE_MS_MAX = 10_000;

@@ -7,7 +7,7 @@ import { type FillerMessage, KILOBYTE, metric, peakMemoryMiB, publishAll, SHORT_
 const MESSAGES = 50_000;
 const FILL_STEP = 10_000;
 
-/** The formula in docs/operations.md, for a node with hardly any clients. */
+/** The formula in docs/sizing.md, for a node with hardly any clients. */
 function memoryMaxMiB(historyMiB: number): number {
   return 300 + 4 * historyMiB;
 }
