@@ -3,10 +3,13 @@ import { subscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import type { GivenOptions } from '../../../lib/config/options.js';
 import type { Node } from '../../../lib/node/node.js';
+import { testWithOpenssl } from '../../needs.js';
 import { call, post, startNode, TestSocket, until, within } from '../running.js';
+import { Authority } from '../tls/certificates.js';
 
 const KEY = 'a key that is long enough for a node';
 const WITH_KEY = `Authorization: Bearer ${KEY}`;
@@ -26,8 +29,9 @@ function publish(body: string, ...headers: string[]): string {
   return ['POST /v1/publish HTTP/1.1', ...host, length, ...headers, '', body].join('\r\n');
 }
 
-async function dial(t: ExecutionContext, node: Node) {
-  const socket = connect({ port: Number(new URL(node.url).port), host: '127.0.0.1', noDelay: true });
+async function dial(t: ExecutionContext, node: Node, ca?: string) {
+  const address = { port: Number(new URL(node.url).port), host: '127.0.0.1' };
+  const socket: Socket = (ca === undefined ? connect(address) : connectTls({ ...address, ca })).setNoDelay();
   t.teardown(() => socket.destroy());
   let text = '';
   socket.setEncoding('utf8').on('data', (chunk) => (text += chunk));
@@ -149,6 +153,23 @@ test('requests that do not wait for the answer before them are answered in order
     answers().map((answer) => /"id":"(.)"/.exec(answer)?.[1]),
     ['0', '1', '2'],
   );
+});
+
+testWithOpenssl('with TLS, a request that follows an answer at once stays on the fast path', async (t) => {
+  const authority = await Authority.make(t);
+  const node = await startNode(t, await authority.issue('node'));
+  const app = await dial(t, node, await authority.readCertificate());
+  // the node answers during a flush, so the second request arrives before its next turn
+  const flush = node.core.flush.bind(node.core);
+  node.core.flush = (now) => {
+    flush(now);
+    if (node.stats.publishesHttp === 0) return;
+    node.core.flush = flush;
+    app.socket.write(publish(MESSAGE));
+  };
+  app.socket.write(publish(MESSAGE));
+  await until(() => app.answers().length === 2, 'both answers');
+  t.is(app.plainCount(), 0);
 });
 
 test('a body that ends too early is refused', async (t) => {
