@@ -460,15 +460,6 @@ export class Node extends AppCalls {
     const backlog = new ClientBacklogs(this.options.clientMemory, this.stats);
     const bodyPorts = { backlog, intake, now };
     return {
-      get core() {
-        return node.#core;
-      },
-      get settings() {
-        return node.#settings;
-      },
-      get sources() {
-        return node.#sources;
-      },
       ...this.#accessControl.contextParts(this.#identity),
       publishChecks: new PublishChecks(
         () => this.#context,
@@ -501,6 +492,16 @@ export class Node extends AppCalls {
         if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);
         this.emit('draining');
         void this.drain();
+      },
+      // getters come last, because V8 stores an object that begins with one as a hash table, and each delivery reads this one
+      get core() {
+        return node.#core;
+      },
+      get settings() {
+        return node.#settings;
+      },
+      get sources() {
+        return node.#sources;
       },
     };
   }
