@@ -25,6 +25,16 @@ export function tuneGarbageCollector(): void {
   if (isChosenByOperator) return;
   steerSemiSpace();
   steerOldSpace();
+  freeBuffersInMinorGcs();
+}
+
+/**
+ * V8 starts a minor GC when new buffers add up to a multiple of this setting. With Node 24's default, the limit for a major GC is
+ * reached first, so large messages cause one major GC after another. Other versions are left alone, because V8 reports unknown flags.
+ */
+function freeBuffersInMinorGcs(): void {
+  if (process.versions.node.startsWith('24.'))
+    setFlagsFromString(`--scavenger-max-new-space-capacity-mb=${SEMI_SPACE_MIB}`);
 }
 
 /** V8 takes the growth as a percentage of the heap, and reads it at the end of each major GC. With 0, V8 chooses the growth. */
