@@ -17,8 +17,11 @@ const RESERVATION = { checks: 10, checkMs: 25 } as const;
 /** Each waiting request keeps the first read of its body in memory. Further ones are refused at once. */
 const WAITING_MAX = 1_024;
 const OVERDUE_CHECK_MS = 20;
-/** Reading a refused body keeps its connection usable, but takes time from storing messages. Beyond this rate, connections are closed. */
-const DISCARD = { bytesPerMs: 4 * 1024, burstMs: 4_000 } as const;
+/**
+ * Reading a refused body keeps its connection usable, but takes time from storing messages. While more than this rate is refused, and for
+ * `pauseMs` afterwards, no body is read, and the connections are closed.
+ */
+const DISCARD = { bytesPerMs: 4 * 1024, burstMs: 4_000, pauseMs: 1_000 } as const;
 
 interface WaitingBody {
   readonly bytes: number;
@@ -37,7 +40,7 @@ export class BodyBudget {
   readonly #waiting = new Set<WaitingBody>();
   /** It exceeds the limit when slow bodies have arrived in full. No other body is then begun. */
   #bytes = 0;
-  /** When the refused bodies so far will have been read, at the rate of `DISCARD`. */
+  /** When the refused bodies so far would all have been read, at the rate of `DISCARD`. */
   #discardedAt = 0;
   #refusalTimer: NodeJS.Timeout | null = null;
 
@@ -100,11 +103,10 @@ export class BodyBudget {
   async #refuse(response: ServerResponse, bytes: number): Promise<never> {
     const error = this.#ports.intake.refusal();
     const now = this.#ports.now();
-    if (this.#discardedAt > now + DISCARD.burstMs) await sendErrorUnread(response, error);
-    else {
-      this.#discardedAt = Math.max(this.#discardedAt, now) + bytes / DISCARD.bytesPerMs;
-      await discardBody(response.req);
-    }
+    const behindMs = Math.max(0, this.#discardedAt - now);
+    this.#discardedAt = now + Math.min(behindMs + bytes / DISCARD.bytesPerMs, DISCARD.burstMs + DISCARD.pauseMs);
+    if (behindMs > DISCARD.burstMs) await sendErrorUnread(response, error);
+    else await discardBody(response.req);
     throw error;
   }
 
