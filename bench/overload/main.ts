@@ -21,7 +21,7 @@ const SECONDS = { warmUp: 5, trial: 3, latency: 1, onset: 3, overload: 10, recov
 const HISTORY_MIB = 32;
 const CLIENT_MIB = 32;
 
-/** The formula in docs/operations.md. */
+/** The formula in docs/sizing.md. */
 function allowedMiB(clients: number): number {
   return Math.round(350 + 4 * HISTORY_MIB + CLIENT_MIB + (6_000 * clients) / 2 ** 20);
 }
@@ -30,13 +30,14 @@ function peakMiB(pid: number): number {
   return Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))![1]) / 1024;
 }
 
-/** Messages a second, and the nodes' CPU time for each stored one, until `load` resolves. */
+/** Messages a second, the nodes' CPU time for each stored one, and the cores that the senders take, until `load` resolves. */
 async function ratesDuring(load: Promise<unknown>, { counts }: Senders, pids: readonly number[]) {
-  const from = { ...counts, at: performance.now(), cpuMs: cpuMsOf(pids) };
+  const from = { ...counts, at: performance.now(), cpuMs: cpuMsOf(pids), senderMs: cpuMsOf([process.pid]) };
   await load;
   const rateOf = (name: keyof typeof counts) => (1e3 * (counts[name] - from[name])) / (performance.now() - from.at);
   const micros = (1e3 * (cpuMsOf(pids) - from.cpuMs)) / (counts.stored - from.stored);
-  return { sent: rateOf('sent'), stored: rateOf('stored'), overloaded: rateOf('overloaded'), micros };
+  const senderCores = (cpuMsOf([process.pid]) - from.senderMs) / (performance.now() - from.at);
+  return { sent: rateOf('sent'), stored: rateOf('stored'), overloaded: rateOf('overloaded'), micros, senderCores };
 }
 
 async function measure({ live }: TortureCluster, shape: RequestShape, connections: number): Promise<Figure[]> {
@@ -69,6 +70,7 @@ async function measure({ live }: TortureCluster, shape: RequestShape, connection
     { name: 'stored', value: overload.stored, unit: '/s' },
     { name: 'below the best rate', value: 100 * (1 - overload.stored / best.stored), unit: '%', goalMax: 20 },
     { name: 'CPU time of a stored message ÷ that at the best rate', value: overload.micros / best.micros, unit: '×' },
+    { name: 'cores that the senders take', value: overload.senderCores },
     { name: 'other errors', value: senders.counts.failed + probe.counts.failed + probe.counts.overloaded, goalMax: 0 },
     { name: 'suspicions and stalls in the logs', value: doubts.length, goalMax: 0 },
     {
