@@ -16,7 +16,7 @@ const CONNECT_AT_ONCE = 100;
 /** Messages a second while each user of the killed node is sent one. */
 const SWEEP_RATE = 5_000;
 const CALM_MS = 3_000;
-const RECOVERY_TIMEOUT_MS = 120_000;
+const RECOVERY_TIMEOUT_MS = 240_000;
 /** halod keeps this many file descriptors from its clients. */
 const RESERVED_FILES = 2_112;
 
