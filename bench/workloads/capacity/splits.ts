@@ -12,7 +12,7 @@ export interface MachineSplit {
 export const MACHINES = [1, 3, 6, 12] as const;
 type Size = (typeof MACHINES)[number];
 
-const REDIS_SHARDS = { 3: [1], 6: [2, 3], 12: [4, 5, 6] } as const;
+const REDIS_SHARDS = { 3: [1], 6: [2, 3], 12: [3, 4, 5] } as const;
 
 const allServers = (servers: number): MachineSplit[] => [{ servers }];
 
