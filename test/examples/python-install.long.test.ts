@@ -35,7 +35,9 @@ testWithVenv('the installed client has types, and works with the token of its ma
   const blocks = Array.from(manual.matchAll(/```python\n(.*?)```/gs), ([, code]) => code!);
   const files = blocks.map((_, i) => `block${i}.py`);
   for (const [i, file] of files.entries()) await writeFile(join(cwd, file), blocks[i]!);
-  await python('-m', 'mypy', '--strict', ...files);
+  // the frameworks are not installed, so their names and decorators have no types
+  await writeFile(join(cwd, 'mypy.ini'), '[mypy]\n[mypy-django.*,pytest.*]\nignore_missing_imports = True\n');
+  await python('-m', 'mypy', '--strict', '--allow-untyped-decorators', ...files);
   await python('-m', 'mypy', '--strict', join(CLIENT_FOLDER, 'halod.py'));
 
   const node = await startNode(t, { apiKey: 'an-api-key-for-the-tests', tokenSecret: SECRET });
