@@ -13,6 +13,7 @@ import { type Facts, type Run, readFacts, readRun, type Survivor } from '../../.
 import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
 import { Contradiction } from '../../runtime/errors.js';
 import type { ChannelsPorts } from '../ports.js';
+import type { Channel } from '../storage/channel.js';
 import { keptNameOf } from '../storage/keys/keys.js';
 import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
@@ -55,6 +56,11 @@ export class Receiver {
   #refusedSlots = new Set<Slot>();
   /** What the sender still holds of a slot. It belongs to the slot summary that follows (slot-summary.ts). */
   #survivors: readonly Survivor[] = [];
+  /** Consecutive entries of one log, which are recorded together: see `#recordReceived`. Invariant: null between pushes. */
+  #receivedLog: SlotLog | null = null;
+  #receivedUpTo = 0;
+  /** The channel of the last of those entries. */
+  #receivedChannel: Channel | null = null;
   #twoOwners = 0;
   /** Invariant: true only during `restore`, so a peer can never make this node skip entries in this way. */
   #acceptsHoles = false;
@@ -97,7 +103,14 @@ export class Receiver {
    * @throws an error if the bytes are malformed or contradict what is held; then the link must be closed
    */
   push(peer: Peer | null, pushed: Uint8Array, now: number): Uint8Array[] {
-    const bytes = bufferOver(pushed);
+    try {
+      return this.#receiveParts(peer, bufferOver(pushed), now);
+    } finally {
+      this.#recordReceived(peer, now);
+    }
+  }
+
+  #receiveParts(peer: Peer | null, bytes: Buffer, now: number): Uint8Array[] {
     const forJournal: Uint8Array[] = [];
     let pendingFrom = 0;
     this.#run = null;
@@ -108,6 +121,7 @@ export class Receiver {
       if (length <= HEAD_BYTES || at + length > bytes.length) malformed('length of a part');
       const part = partAt(bytes, at);
       let isNew = true;
+      if (part !== PART.entry) this.#recordReceived(peer, now);
       if (part === PART.entry) {
         isNew = !this.#isInRepeatedRun;
         this.#receiveEntry(peer, bytes, at, now);
@@ -142,8 +156,11 @@ export class Receiver {
     if (log === null) return this.#refuse(peer, slot, entry.log, /* heldUpTo */ 0);
     if (run === null) {
       if (s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
+      if (log !== this.#receivedLog) this.#recordReceived(peer, now);
       this.#storeEntry(log, entry, now);
-      return this.#recordSender(peer, log, s, now);
+      this.#receivedLog = log;
+      this.#receivedUpTo = s;
+      return;
     }
     if (s > run.upto || slot !== log.slot.number || !entry.isOfLog(log.id)) malformed('entry of a run');
     this.#storeEntry(log, entry, now);
@@ -156,7 +173,8 @@ export class Receiver {
     if (entry.s <= log.end) return this.#checkIsSame(log, entry);
     if (log.isOwn) throw new Contradiction(`log ${log.id} of this process is written by another one`);
     const channel = this.#store.addReceived(log, entry.buffer, entry.start, entry, now);
-    if (channel === null) return;
+    if (channel === null || channel === this.#receivedChannel) return;
+    this.#receivedChannel = channel;
     this.#delivery.onEntryReceived(channel);
     this.#ports.received?.(channel.name, now);
   }
@@ -200,6 +218,13 @@ export class Receiver {
   #refuse(peer: Peer | null, slot: Slot, logId: LogId, heldUpTo: number): void {
     this.#refusedSlots.add(slot);
     peer?.queueRefusal({ slot, logId, heldUpTo });
+  }
+
+  /** A push has the entries of each log together, so their sender is recorded only after the last of them. */
+  #recordReceived(peer: Peer | null, now: number): void {
+    if (this.#receivedLog !== null) this.#recordSender(peer, this.#receivedLog, this.#receivedUpTo, now);
+    this.#receivedLog = null;
+    this.#receivedChannel = null;
   }
 
   /** The sender of entries holds them, which counts as a confirmation. */
