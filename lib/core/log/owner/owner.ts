@@ -130,7 +130,8 @@ export class Owner {
 
   #accept(request: EntryRequest, channel: Channel | undefined, slot: Slot, now: number): void {
     if (this.#copies.refusesPublishes) return request.done(TOO_FEW_NODES);
-    const { seq, user, publisher, kind } = request.entry;
+    const { entry } = request;
+    const { seq, user, publisher, kind } = entry;
     const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
     const known = channel === undefined ? null : this.#store.deduplicator.findPublished(channel, request, producer);
     if (known === 'deleted') return request.done(MESSAGE_DELETED);
@@ -139,21 +140,21 @@ export class Owner {
       if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
       if (verdict !== 'store') return request.done(verdict);
     }
-    const mayFollowEnd = kind === 'deletion' || isFromUpkeep(request.entry);
+    const mayFollowEnd = kind === 'deletion' || isFromUpkeep(entry);
     // checked before `seq`, or the messages that follow a refused one would get `order` instead of `ended`
     if (channel?.hasEnded && !mayFollowEnd) return this.#refuse(request, channel, CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
-    if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
-    const refusedByRules = this.#refusalByKeyRules(request.entry, slot);
+    if (isEnd(kind) && entry.channel.startsWith('@')) return request.done(CANNOT_END);
+    const refusedByRules = this.#refusalByKeyRules(entry, slot);
     if (refusedByRules === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
     if (refusedByRules !== null) return this.#refuse(request, channel, refusedByRules);
-    if (request.entry.ifAbsent && this.#wasClaimRefused(request)) return request.done(KEY_EXISTS);
-    const refusedByGroup = this.#store.work.mayRefuse ? this.#refusalByGroups(request.entry, slot) : null;
+    if (entry.ifAbsent && this.#wasClaimRefused(request)) return request.done(KEY_EXISTS);
+    const refusedByGroup = this.#store.work.mayRefuse ? this.#refusalByGroups(entry, slot) : null;
     if (refusedByGroup !== null) return request.done(refusedByGroup);
-    if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
-    channel ??= this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now);
+    if (!this.#inFlightShares.tryAdd(entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
+    channel ??= this.#store.addChannel(entry.channel, this.#store.slot(slot), now);
     this.#appendToLog(request, channel, now);
   }
 

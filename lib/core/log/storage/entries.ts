@@ -10,7 +10,7 @@ import type { ChannelPart } from './channel-part.js';
 import type { SlotLog } from './log.js';
 
 /** A channel that keeps this many entries gets an index of ids. Those with the default limits are spared its cost. */
-const INDEXED_FROM = 1_024;
+export const INDEXED_FROM = 1_024;
 
 export class Entries extends Segments {
   readonly #entry = new EntryReader();
@@ -28,11 +28,9 @@ export class Entries extends Segments {
 
   // by id
 
-  /** Adds a new entry to the channel's index of ids, and creates that index once the channel needs one. */
+  /** Adds a new entry to the channel's index of ids, and creates that index if there is none. */
   indexIds(channel: Channel, address: number): void {
     if (channel.ids !== null) return this.#addIds(channel, channel.ids, address);
-    // a channel with edits always gets an index, because history looks for the edits of each message that it lists
-    if (channel.length < INDEXED_FROM && !channel.hasEdits) return;
     const ids = new IdIndex();
     channel.setIds(ids);
     for (let i = 0; i < channel.length; i++) this.#addIds(channel, ids, channel.at(i)!);

@@ -21,7 +21,7 @@ import type { ChannelPart } from './channel-part.js';
 import { ClosedStamps } from './closed-stamps.js';
 import { Deduplicator, type OtherEntry } from './deduplicator.js';
 import { Deletions } from './deletions.js';
-import { Entries } from './entries.js';
+import { Entries, INDEXED_FROM } from './entries.js';
 import { claimedValueOf, isBeatenClaim } from './keys/claims.js';
 import { KeyStore } from './keys/key-store.js';
 import { keptNameOf } from './keys/keys.js';
@@ -406,7 +406,9 @@ export class ChannelStore {
     }
     if (typeof other === 'number') this.#disputeOther(channel, other, isDisputed, now);
     // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
-    if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
+    const isLong = channel.length >= INDEXED_FROM && !this.isOverLimit(channel);
+    // history looks for the edits of each message that it lists
+    if (channel.ids !== null || channel.hasEdits || isLong) this.entries.indexIds(channel, address);
     // a republished value keeps its older `valueStamp`, so a deletion that retention has removed may still cover it
     if (entry.isDeletion || channel.hasDeletions || (entry.hasTags && entry.valueStamp < stamp))
       this.deletions.onEntry(channel, address, askedAt, now);

@@ -40,14 +40,14 @@ class HashSet {
   }
 
   has(hash: number): boolean {
-    return this.#buckets[bucketOf(hash, this.#buckets)] !== 0 || this.#previous[bucketOf(hash, this.#previous)] !== 0;
+    return contains(this.#buckets, hash) || (this.#previous !== NOTHING_TO_MOVE && contains(this.#previous, hash));
   }
 
   /** Returns whether the hash is new. */
   add(hash: number): boolean {
     if (this.#previous !== NOTHING_TO_MOVE) {
       this.#moveSome();
-      if (this.has(hash)) return false;
+      if (contains(this.#previous, hash)) return false;
     }
     const bucket = bucketOf(hash, this.#buckets);
     if (this.#buckets[bucket] !== 0) return false;
@@ -64,14 +64,13 @@ class HashSet {
 
   /** Returns whether the hash was there. */
   delete(hash: number): boolean {
-    if (!this.has(hash)) return false;
-    this.#size--;
-    const oldBucket = bucketOf(hash, this.#previous);
-    if (this.#previous[oldBucket] !== 0) this.#previous[oldBucket] = DELETED;
+    const wasInPrevious = this.#previous !== NOTHING_TO_MOVE && contains(this.#previous, hash);
+    if (wasInPrevious) this.#previous[bucketOf(hash, this.#previous)] = DELETED;
     const buckets = this.#buckets;
     const mask = buckets.length - 1;
     let free = bucketOf(hash, buckets);
-    if (buckets[free] === 0) return true;
+    if (wasInPrevious || buckets[free] !== 0) this.#size--;
+    if (buckets[free] === 0) return wasInPrevious;
     // move later hashes into the free bucket, so that a search can still stop at the first free one
     for (let at = (free + 1) & mask; buckets[at] !== 0; at = (at + 1) & mask) {
       const ideal = buckets[at]! & mask;
@@ -93,6 +92,10 @@ class HashSet {
     }
     if (this.#moved === previous.length) this.#previous = NOTHING_TO_MOVE;
   }
+}
+
+function contains(buckets: Float64Array, hash: number): boolean {
+  return buckets[bucketOf(hash, buckets)] !== 0;
 }
 
 /** The bucket that holds the hash, or the free bucket where it would go. */
