@@ -22,8 +22,6 @@ const NOTIFY = { checkedMax: 500, sentMax: 100, pauseMs: 25 } as const;
 const WAITING_MESSAGES_MAX = 256;
 /** Smaller changes of `Sessions.spreadMs` are not worth a message. */
 const SPREAD_SLACK_MS = 50;
-/** A longer `spreadMs` is not announced while it grows by more than this factor from one check to the next. */
-const SPREAD_GROWTH = { factor: 1.05, checkMs: 500 } as const;
 
 export class Sessions implements SessionHost {
   /** Invariant: sessions that are `open` or `moving` are here, `waiting` ones in `#waiting`, and `closed` ones in neither. */
@@ -36,8 +34,6 @@ export class Sessions implements SessionHost {
   readonly #notifyTimer: Timer;
   /** The `spreadMs` in the last `next` messages. */
   #announcedSpreadMs = 0;
-  readonly #spreadTimer: Timer;
-  #spreadMsAtCheck = 0;
 
   constructor(parts: SessionParts) {
     this.parts = parts;
@@ -45,7 +41,6 @@ export class Sessions implements SessionHost {
     // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit
     this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
     this.#notifyTimer = parts.timers.create((now) => this.#notifySome(now));
-    this.#spreadTimer = parts.timers.create((now) => this.#announceSpread(now));
     const hasWaiting = (): boolean => this.#waiting.size > 0;
     parts.timers.every(ADMIT_INTERVAL_MS, (now) => this.#admitWaiting(now), hasWaiting);
   }
@@ -183,19 +178,7 @@ export class Sessions implements SessionHost {
     this.admitted.add(session);
     session.open(now);
     // earlier clients got a shorter `spreadMs`; notify them once it has doubled
-    if (!this.#spreadTimer.isSet && this.spreadMs() > 2 * this.#announcedSpreadMs + SPREAD_SLACK_MS)
-      this.#checkSpreadLater(now);
-  }
-
-  #checkSpreadLater(now: number): void {
-    this.#spreadMsAtCheck = this.spreadMs();
-    this.#spreadTimer.setAt(now + SPREAD_GROWTH.checkMs);
-  }
-
-  /** Waits for the end of a reconnect storm, in which each doubling would otherwise cost a write to every client. */
-  #announceSpread(now: number): void {
-    if (this.spreadMs() > SPREAD_GROWTH.factor * this.#spreadMsAtCheck) this.#checkSpreadLater(now);
-    else this.updateFallbacks(now);
+    if (this.spreadMs() > 2 * this.#announcedSpreadMs + SPREAD_SLACK_MS) this.updateFallbacks(now);
   }
 
   /** Sends clients the URLs to connect to if this node dies, unless they have them already. */

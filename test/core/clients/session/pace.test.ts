@@ -173,19 +173,6 @@ test('clients learn which node to use if theirs dies', (t) => {
   t.true(successor!.core.homeOf('@alice').self, 'the first URL in `next` is that of the new owner');
 });
 
-test('a client learns its longer reconnect delay once, after a crowd has connected', (t) => {
-  const cluster = new TestCluster();
-  const node = cluster.start({ sessionsPerSecond: SESSIONS_PER_SECOND });
-  cluster.run(1_000);
-  const { sink } = cluster.connect(node, 'first');
-  for (let i = 1; i < 3 * SESSIONS_PER_SECOND; i++) cluster.connect(node, `user${i}`);
-  cluster.run(6_000);
-  t.deepEqual(
-    sink.ofType('next').map(({ spreadMs }) => spreadMs),
-    [3_000],
-  );
-});
-
 test('a client that only publishes also learns the URLs of other nodes', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3);
