@@ -52,7 +52,7 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
   ],
   storm: [
     { ...STORM, title: 'Seconds until all users receive again', key: 'allServedS' },
-    { ...STORM, title: 'Server CPU ms per reconnected user', key: 'serverMsEach' },
+    { ...STORM, title: 'All servers’ CPU ms in that time, per user', key: 'serverMsEach' },
     { ...STORM, title: 'Other users: p99 ms before the kill', key: 'calmP99Ms' },
     { ...STORM, title: 'Other users: p50 ms during the storm', key: 'p50Ms' },
     { ...STORM, title: 'Other users: p99 ms during the storm', key: 'p99Ms' },

@@ -25,7 +25,8 @@ export function centrifugoVersion(): Versions {
 }
 
 interface Features {
-  readonly hasHistory?: boolean;
+  /** The messages kept of each channel. */
+  readonly history?: number | undefined;
   /** With TLS, tokens and an API key, and with Redis writing to disk. */
   readonly isSecure?: boolean;
 }
@@ -33,10 +34,10 @@ interface Features {
 function configurationOf(
   port: number,
   redisPorts: readonly number[],
-  { hasHistory, isSecure }: Features,
+  { history, isSecure }: Features,
   certificate: ReturnType<typeof writeCertificate> | undefined,
 ): string {
-  const history = { history_size: HISTORY_MESSAGES, history_ttl: '600s', force_recovery: true };
+  const recovery = { history_size: history, history_ttl: '600s', force_recovery: true };
   const tls = certificate && { enabled: true, cert_pem: certificate.cert, key_pem: certificate.key };
   const access = isSecure ? { token: { hmac_secret_key: TOKEN_SECRET } } : { insecure: true };
   const address = redisPorts.map((redisPort) => `redis://127.0.0.1:${redisPort}`);
@@ -46,7 +47,7 @@ function configurationOf(
     usage_stats: { disabled: true },
     client: { ...access, recovery_max_publication_limit: HISTORY_MESSAGES },
     http_api: isSecure ? { key: API_KEY } : { insecure: true },
-    channel: { without_namespace: { allow_subscribe_for_client: true, ...(hasHistory && history) } },
+    channel: { without_namespace: { allow_subscribe_for_client: true, ...(history !== undefined && recovery) } },
     engine: address.length > 0 ? { type: 'redis', redis: { address } } : undefined,
   });
 }
@@ -59,12 +60,13 @@ function systemOf(
     ...description,
     isClustered: true,
     versions: () => ({ ...centrifugoVersion(), ...redisVersion() }),
-    async start(nodes, directory, { shards }) {
+    async start(nodes, directory, { shards, history = features.history }) {
       const certificate = features.isSecure ? writeCertificate(directory) : undefined;
       const commandOf = (port: number, ...redisPorts: number[]) => {
         const file = join(directory, `centrifugo-${port}.json`);
-        writeFileSync(file, configurationOf(port, redisPorts, features, certificate));
-        return [centrifugoBinary(), '--config', file];
+        writeFileSync(file, configurationOf(port, redisPorts, { ...features, history }, certificate));
+        // the larger heap matches the tuned collector of `halod start`
+        return [...(features.isSecure ? ['env', 'GOGC=400'] : []), centrifugoBinary(), '--config', file];
       };
       if (!features.isSecure) return startNodes(nodes, commandOf, { shards });
       const cluster = await startNodes(nodes, commandOf, { dataDirectory: directory });
@@ -86,7 +88,7 @@ export const centrifugo = systemOf(
 );
 
 export const centrifugoHistory = systemOf(
-  { hasHistory: true },
+  { history: HISTORY_MESSAGES },
   {
     name: 'centrifugo-history',
     title: 'Centrifugo + Redis, history',
@@ -98,13 +100,13 @@ export const centrifugoHistory = systemOf(
 );
 
 export const centrifugoProduction = systemOf(
-  { hasHistory: true, isSecure: true },
+  { history: 1_000, isSecure: true },
   {
     name: 'centrifugo-production',
     title: 'Centrifugo + Redis, production',
     guarantee: 'missed messages are replayed',
     configuration:
-      'as Centrifugo with history, with TLS, HS256 tokens and an API key; 3 nodes: one Redis without TLS or a replica, with an append-only file (fsync once a second)',
+      'as Centrifugo with history, with 1,000 messages kept per channel, GOGC=400, TLS, HS256 tokens and an API key; 3 nodes: one Redis without TLS or a replica, with an append-only file (fsync once a second)',
     wire: 'centrifugo-history',
     workloads: ['unicast', 'latency', 'idle', 'storm'],
   },

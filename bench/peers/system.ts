@@ -26,6 +26,8 @@ export interface ClusterLayout {
   readonly options?: readonly string[];
   /** The number of Centrifugo's Redis shards, or of JetStream's streams; by default one. */
   readonly shards?: number | undefined;
+  /** The messages that Centrifugo keeps of each channel. */
+  readonly history?: number;
 }
 
 export interface ComparedSystem {

@@ -51,10 +51,11 @@ async function run(testbed: Testbed, { stormUsers: users }: WorkloadOptions): Pr
   await testbed.outcome(); // waits for the messages in flight, which may be the slowest
 
   const { servedMs } = await readers.recoveryTimes();
+  if (servedMs.length < users) throw new Error(`only ${servedMs.length} of ${users} users received again`);
   const [halfMs, allMs] = percentiles(servedMs, 0.5, 1);
   return {
     ...(await bystanders.latencies()),
-    allServedS: servedMs.length < users ? Number.NaN : allMs! / 1e3,
+    allServedS: allMs! / 1e3,
     halfServedS: halfMs! / 1e3,
     calmP99Ms: calm.p99Ms,
     serverMsEach: serverMs / users,

@@ -62,6 +62,7 @@ function variantOf(system: string, machines: number, { servers, shards, plan }: 
       payloadBytes: bytes,
       apps: { window: (PER_MACHINE.inFlight * machines) / servers, batch: BATCH },
       shards,
+      history,
       options: ['--history', `${history}`],
       environment: GO_ENVIRONMENT,
     }),

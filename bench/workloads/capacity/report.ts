@@ -10,10 +10,10 @@ import { MACHINES, SPLITS } from './splits.js';
 
 const figure = (cell: Cell | undefined, key: string): number => median(figuresOf(cell, key));
 
-/** The servers left part of their quotas unused while the generator, or the whole host, had hardly any CPU time to spare. */
+/** Either no server used up its quota, or some did not while the generator or the whole host had hardly any CPU time to spare. */
 function isGeneratorLimited(cell: Cell): boolean {
   const isHostFull = figure(cell, 'idleHostCores') < 0.2 || figure(cell, 'generatorCoresMax') > 0.9;
-  return isHostFull && figure(cell, 'quotaPercent') < 95;
+  return figure(cell, 'busiestPercent') < 90 || (isHostFull && figure(cell, 'quotaPercent') < 95);
 }
 
 function rateOf(cell: Cell | undefined): string {
