@@ -2,6 +2,7 @@
 import { withEdit } from '../client/edits.js';
 import type { Client, Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
 import type { OwnPublishOptions } from '../client/options.js';
+import { hasContent } from '../wire/message-kind.js';
 import { MessageList } from './message-list.js';
 import { CONNECTED, type ViewStatus } from './status.js';
 import { View, type ViewSource } from './view.js';
@@ -188,7 +189,7 @@ export class ViewedChannel extends View<ChannelView> {
     const client = this.source.client();
     const { messages } = await client.history(this.channel, { before, limit });
     const isPending = ({ user, id }: Message): boolean => user === client.user && this.#pending.has(id);
-    const older = messages.filter((m) => m.key === undefined && !this.#stored.has(m) && !isPending(m));
+    const older = messages.filter((m) => m.key === undefined && hasContent(m) && !this.#stored.has(m) && !isPending(m));
     if (before === undefined) this.#preloaded = new Set(older.map(identityOf));
     this.#olderThan = messages[0]?.position ?? this.#olderThan;
     this.#stored.prepend(older.map((message) => this.#recentEdits.reduce(withEdit, message)));

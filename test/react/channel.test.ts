@@ -46,6 +46,23 @@ test.serial('`loadOlder` adds older messages at the front, until there are no mo
   await untilShows(t, room, 'connected 0,1,2,3,4');
 });
 
+for (const [data, end, listed] of [
+  [null, true, [0]],
+  ['it broke', 'error', [0]],
+  [1, true, [0, 1]],
+] as const) {
+  test.serial(`\`loadOlder\` lists the end of a channel only if it has content (data: ${data})`, async (t) => {
+    const room = await open(t, null, 1);
+    await room.node.publish('room', data, { end });
+    await room.show(createElement(List));
+    await act(() => channel.loadOlder());
+    t.deepEqual(
+      channel.messages.map((m) => m.data),
+      [...listed],
+    );
+  });
+}
+
 test.serial('`loadOlder` reports that there are more messages if one answer cannot have all of them', async (t) => {
   const room = await open(t, createElement(List, { last: 1 }), 1_002);
   await untilShows(t, room, 'connected 1001');
