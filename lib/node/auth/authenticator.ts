@@ -175,7 +175,7 @@ export class Authenticator {
     const appIdentifies = this.#authorizer.authenticates && request !== null;
     const hasCredential = token !== '' || bearer !== '';
     if (this.#tokens !== null && (hasCredential || !appIdentifies))
-      return this.#authenticateToken(token || bearer, request);
+      return this.#authenticateToken(credentials, request);
     if (appIdentifies) {
       // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
       if (token !== '') request.headers.authorization ??= `Bearer ${token}`;
@@ -216,14 +216,15 @@ export class Authenticator {
     }
   }
 
-  async #authenticateToken(token: string, request: IncomingMessage | null): Promise<Principal> {
+  async #authenticateToken({ token, bearer }: Credentials, request: IncomingMessage | null): Promise<Principal> {
     try {
       const nodeHasKey = !this.#keys.isEmpty;
-      if (token === '')
+      if (token === '' && bearer === '')
         throw new HalodError('unauthorized', `${nodeHasKey ? 'the API key or ' : ''}a token is missing`);
-      if (nodeHasKey && !looksLikeJwt(token))
+      // only the Authorization header can carry an API key
+      if (nodeHasKey && token === '' && !looksLikeJwt(bearer))
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
-      const principal = await this.#tokens!.verify(token);
+      const principal = await this.#tokens!.verify(token || bearer);
       if (principal.channel === undefined) return this.#authorizer.restrict(principal, request);
       throw new HalodError(
         'unauthorized',

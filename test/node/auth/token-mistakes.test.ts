@@ -1,6 +1,7 @@
 /** A token that is refused is told what is wrong with it, and a slip in the claim `channels` does not go unnoticed. */
 import { createHmac } from 'node:crypto';
 import test, { type ExecutionContext } from 'ava';
+import { connect } from '../../../lib/client/index.js';
 import type { GivenOptions } from '../../../lib/config/options.js';
 import { call, startNode } from '../running.js';
 
@@ -45,6 +46,17 @@ test('a refusal names the claim, the algorithm, or what is left around the token
     ['undefined', /three parts/],
   ] as const)
     t.regex(await answerTo(token), message);
+});
+
+test('a refusal blames the API key only if the caller may have sent one', async (t) => {
+  const { url } = await startNode(t, { tokenSecret: SECRET, apiKey: 'an API key of more than thirty-two bytes' });
+  for (const transport of ['websocket', 'sse'] as const) {
+    const client = connect(url, { token: 'undefined', transports: [transport] });
+    t.teardown(() => client.close());
+    await t.throwsAsync(client.ready(), { code: 'unauthorized', message: /the token is not valid: .*three parts/ });
+  }
+  const response = await fetch(`${url}/v1/history/room`, { headers: { authorization: 'Bearer wrong' } });
+  t.regex(await response.text(), /the API key is wrong/);
 });
 
 test('each slip for the claim channels is logged once, and the token keeps its rights', async (t) => {
