@@ -53,6 +53,7 @@ import { SharedChannel } from './shared-channel.js';
 import { type ByteSocket, openSocket } from './socket.js';
 import type { SocketHost } from './socket-session.js';
 import type { Subscribed, Subscription } from './subscription.js';
+import { warnOfTokenError } from './token-source.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
 /**
@@ -136,7 +137,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       clientAgeMs,
       readerOf: (channel) => this.#core.readers.get(channel),
     });
-    this.#runtime = new Runtime(transports, getToken, (error) => this.#report(error));
+    this.#runtime = new Runtime(transports, getToken, (error) => this.#report(error, warnOfTokenError));
     this.#core = new ClientCore(
       {
         ...connectionOptions,
@@ -475,8 +476,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     });
   }
 
-  #report(error: Error): void {
-    if (!this.emit('error', error)) warnUnheard(error);
+  #report(error: Error, warn = warnUnheard): void {
+    if (!this.emit('error', error)) warn(error);
   }
 
   #setPresence(channel: string, changes: object): void {

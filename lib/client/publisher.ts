@@ -5,7 +5,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { HalodError } from '../base/errors.js';
-import { warnUnheard } from '../reader/backlog.js';
 import type {
   Addressed,
   DataArgument,
@@ -29,6 +28,7 @@ import {
 } from './options.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
+import { warnOfTokenError } from './token-source.js';
 import { headersOf } from './transports/transport.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 import { WriterCalls } from './writer-calls.js';
@@ -69,7 +69,7 @@ export class Publisher {
     // where a WebSocket cannot work at all, the publisher uses the transport `poll`, which publishes with POST
     const load = () => loaderOf('websocket', platform, { apiKey })().catch(loaderOf('poll', platform, { apiKey }));
     const context = { apiKey, parseJson: platform.parseJson, clientAgeMs: startAgeClock() };
-    this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnUnheard);
+    this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnOfTokenError);
     const connectionOptions = connectionOptionsOf(urls, options);
     this.#urls = connectionOptions.urls;
     this.#writerCalls = new WriterCalls(headersOf({ apiKey }));

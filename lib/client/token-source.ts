@@ -1,4 +1,5 @@
 /** Asks the application for tokens, and does not wait forever for an answer. */
+import { warnUnheard } from '../reader/backlog.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 
 export class TokenSource {
@@ -46,4 +47,9 @@ export class TokenSource {
     this.#latest++;
     clearTimeout(this.#timer);
   }
+}
+
+/** Names `getToken` in the log, because the application's own error, such as "Failed to fetch", does not. */
+export function warnOfTokenError(error: Error): void {
+  warnUnheard(error, /^getToken/.test(error.message) ? undefined : 'getToken failed');
 }

@@ -149,6 +149,6 @@ export function gapError({ channel, reason }: MissedMessages): HalodError {
 }
 
 /** Logs an error or a gap for which the application has no listener. */
-export function warnUnheard(error: Error, channel?: string): void {
-  console.warn('halod: %s', escapeControls(channel === undefined ? error.message : `${channel}: ${error.message}`));
+export function warnUnheard(error: Error, prefix?: string): void {
+  console.warn('halod: %s', escapeControls(prefix === undefined ? error.message : `${prefix}: ${error.message}`));
 }

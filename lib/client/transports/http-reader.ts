@@ -253,7 +253,7 @@ export class HttpReader {
   }
 
   async #onRefusal(batch: Batch, response: Response): Promise<void> {
-    const { error, closeCode, isFromNode } = await refusalOf(response);
+    const { error, closeCode, isFromNode } = await refusalOf(response, this.#host.urlFor('', []));
     const [channel] = batch[0]!;
     // an earlier release (405) or a proxy (`CLOSED_ABNORMALLY`) may only refuse POST, so try GET
     if (this.#mayPost && (response.status === 405 || closeCode === CLOSED_ABNORMALLY)) {

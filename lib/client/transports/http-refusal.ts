@@ -11,13 +11,15 @@ interface HttpRefusal {
   readonly isFromNode: boolean;
 }
 
-export async function refusalOf(response: Response): Promise<HttpRefusal> {
+/** An error that is not from a node names `url` without its query, which may contain the token. */
+export async function refusalOf(response: Response, url: string): Promise<HttpRefusal> {
   const { status } = response;
   const body = (await response.json().catch(() => null)) as { error?: ErrorBody } | null;
   const isFromNode = body?.error?.retry !== undefined && body.error.code in ERRORS;
   const usesStatus = isFromNode || status === 401;
   const codeBelow500 = usesStatus ? 4_000 + status : CLOSED_ABNORMALLY;
   const code = PROXY_ERRORS[status] ?? 'unavailable';
-  const error = isFromNode ? body.error! : new HalodError(code, `HTTP status ${status}, not from a node`).toBody();
+  const message = `HTTP status ${status}, not from a node, at ${url.split('?')[0]}`;
+  const error = isFromNode ? body.error! : new HalodError(code, message).toBody();
   return { error, closeCode: status >= 500 ? CLOSE.draining : codeBelow500, isFromNode };
 }

@@ -192,7 +192,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
       this.#failedNodesDigest = failed;
       return cookies;
     }
-    const { error, isFromNode } = await refusalOf(response);
+    const { error, isFromNode } = await refusalOf(response, this.#url + this.#path);
     // a 401 is expected, because this request has no token; the client sends one with the next request
     if (isFromNode || response.status === 401) return false;
     throw new Error(error.message);
@@ -206,7 +206,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     let response = await this.#askUser();
     if (response.status === 400) response = await this.#askUserOfEarlierRelease();
     if (!response.ok) {
-      const { closeCode, error } = await refusalOf(response);
+      const { closeCode, error } = await refusalOf(response, this.#url + this.#path);
       return this.fail(closeCode, error.message);
     }
     const hello = (await response.json()) as Hello;
@@ -262,7 +262,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   ): Promise<ServerMessage> {
     const response = await this.request(url, body, signal);
     if (!response.ok) {
-      const { error, isFromNode } = await refusalOf(response);
+      const { error, isFromNode } = await refusalOf(response, url);
       // a proxy may fail after it has passed a publish on
       const mayBeStored = type === 'published' && !isFromNode && response.status >= 500;
       return { type: 'error', ref, error: mayBeStored ? { ...error, code: 'timeout' } : error };
