@@ -2,7 +2,7 @@
 
 export { EXPLAINED_ERRORS as ERRORS } from './base/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from './base/errors.js';
-// through the client's entry, because `declare module 'halod/client'` only compiles if a program has loaded that entry's types
+// re-exported from the client's entry, because `declare module 'halod/client'` compiles only if that entry's types are loaded
 export type { Register } from './client/index.js';
 export type { AllOptions as NodeOptions, GivenOptions } from './config/options.js';
 export { OptionError } from './config/options.js';

@@ -3,7 +3,10 @@ import type { Node } from '../index.js';
 
 /** After this many different warnings, each may be repeated. */
 const REMEMBERED_MAX = 100;
-/** As in base/control-characters.ts, which is not public. A warning may quote a name that a user has chosen. */
+/**
+ * Warnings escape these characters because they may quote a name that a user has chosen. This repeats
+ * base/control-characters.ts, since adapters use only the public API.
+ */
 const CONTROLS = /[\p{Control}\p{Bidi_Control}\p{Line_Separator}\p{Paragraph_Separator}]/gu;
 
 const reported = new WeakMap<Node, Set<string>>();

@@ -16,7 +16,7 @@ export const LIMITS = {
   // what clients and apps may send
   /** One WebSocket frame of a client, or one HTTP body. */
   clientFrameBytesMax: 1 * MiB,
-  /** One body at Centrifugo's server API, with a key. Its libraries do not split a batch. */
+  /** The body of a request with a key to Centrifugo's server API. It is large because Centrifugo's libraries do not split a batch. */
   serverApiBodyBytesMax: 8 * MiB,
   /** One frame before the client has sent its token, when it only needs to send `connect`. */
   unauthenticatedFrameBytesMax: 8 * KiB,
@@ -144,11 +144,14 @@ export const LIMITS = {
 
   // delivery
   publishesInFlightMax: 65_536,
-  /** Of the unanswered publishes that a node has taken from publishers. Below `peerQueueBytesMax`, because all may have one owner. */
+  /**
+   * The total size of the publishes that a node has accepted and not yet answered. It is below `peerQueueBytesMax`
+   * because all of them may be forwarded to the same owner.
+   */
   publishBytesInFlightMax: 48 * MiB,
-  /** Large HTTP bodies in memory: this much for apps, and as much for clients. */
+  /** The total size of large HTTP bodies in memory. Apps and clients each have a budget of this size. */
   bodiesBytesMax: 16 * MiB,
-  /** Calls of `node.publish` that wait for their turn. */
+  /** The total size of the queued calls of `node.publish`. */
   ownPublishesBytesMax: 256 * MiB,
   /** An HTTP request that has waited this long for its turn is refused with `overloaded`. */
   overloadWaitMs: 2_000,

@@ -40,9 +40,15 @@ export const TIMEOUTS = {
   slowAnswerMs: 80_000,
 
   // groups
-  /** A node answers a call about a group within this time, or says why it cannot. A worker's wait goes on while the group's owner answers. */
+  /**
+   * A node answers a call about a group within this time, with a result or an error. A worker's long poll may last
+   * longer, provided that the group's owner keeps responding.
+   */
   groupCallMs: 9_000,
-  /** The same for a renewal. It is below `suspectMs`, so that a worker can tell a silent owner from a silent node of its own. */
+  /**
+   * Like `groupCallMs`, for the renewal of a lease. It is below `suspectMs`, so that a worker can tell whether the
+   * group's owner is silent or the node that it has called.
+   */
   renewalMs: 1_000,
 
   // a connection

@@ -32,7 +32,6 @@ export function note(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
-/** The time of a line in a node's log. */
 export function logTime(): string {
   return new Date().toISOString();
 }

@@ -117,7 +117,7 @@ export function authorization(bearer: string | undefined): Record<string, string
   return bearer ? { authorization: `Bearer ${bearer}` } : {};
 }
 
-/** For an answer that is not a node's. */
+/** The hint to show when a response does not come from a halod node. */
 export function wrongAddressHint(url: string): string {
   return `is it a halod node? One in an app's server needs its path, such as --node ${new URL(url).origin}/halod`;
 }

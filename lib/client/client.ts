@@ -165,7 +165,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     );
     this.#stopWatching = platform.watch((hasNetworkChanged) => this.#checkConnection({ hasNetworkChanged }));
     this.#runtime.start(this.#core);
-    // that is `localStorage` in an Android WebView that has not enabled it
+    // `localStorage` is null in an Android WebView that has not enabled it
     if (options.outbox === null) console.warn('halod: %s', 'the option outbox is null, so no message is saved');
     this.#outbox = options.outbox && this.#startOutbox();
     // prevents an unhandled rejection; each `publish` reports a failure to load the outbox
@@ -456,7 +456,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#settleReadyWaiters();
   }
 
-  /** Without this warning, a test that a user may not read a channel would pass only because the client is anonymous. */
+  /** Without this warning, an app's test that "Bob cannot read this channel" could pass only because the client is anonymous. */
   #warnOfIgnoredUser(): void {
     const { user } = this.#options;
     if (!user || user === this.user || this.#hasWarnedOfUser) return;

@@ -1,4 +1,7 @@
-/** A worker's calls over HTTP. It chooses the node, and leaves out what a node of 1.0.0-rc.3 would refuse. */
+/**
+ * Makes a worker's calls over HTTP. It chooses the node, and retries without the newer fields if a node of 1.0.0-rc.3
+ * rejects them.
+ */
 import type { RequestOptions } from 'node:http';
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { ceilingMs } from '../base/retry.js';
@@ -20,7 +23,7 @@ export class HttpGroupLink implements GroupLink {
   readonly #headers: Record<string, string>;
   /** The nodes at which a call has failed, and when. */
   readonly #failedAt = new Map<string, number>();
-  /** By action: the calls in a row that got no answer. Each doubles the time for the next, because the network may just be slow. */
+  /** The number of consecutive timeouts for each action. Each one doubles the next timeout, because the network may just be slow. */
   readonly #silences = new Map<string, number>();
 
   /** `owner` returns the address of the group's owner, which is preferred because it saves a hop. */

@@ -4,7 +4,7 @@
  */
 import { replaceTokens } from '../wire/json.js';
 
-/** Not `randomUUID`, which pages without TLS lack. */
+/** Avoids `crypto.randomUUID`, which is not available on pages without TLS. */
 const MARK = `${crypto.getRandomValues(new Uint32Array(4)).join('-')}:`;
 const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');
 /** Matches every number that a double may not represent exactly. No field of the protocol itself has such a value. */

@@ -256,7 +256,7 @@ function checkUrl(text: string): string {
   throw new HalodError('bad-request', `${JSON.stringify(text)} is not the http or https address of a node`);
 }
 
-/** Otherwise a client with an invalid header would try to connect for ever. @throws HalodError `bad-request` */
+/** Rejects invalid headers early, because the client would otherwise try to connect forever. @throws HalodError `bad-request` */
 export function checkHeaders(headers: object): void {
   // `Object.entries` finds nothing in a `Headers` or a `Map`
   if (Symbol.iterator in Object(headers))

@@ -93,7 +93,7 @@ export function runOutbox(
   };
 }
 
-/** A lock that the browser denies, as in a sandboxed frame, counts as granted. Returns a function that gives it up. */
+/** Returns a function that releases the lock. If the browser denies locks, as in a sandboxed frame, the lock counts as granted. */
 function requestLock(name: string, onGranted: () => void): () => void {
   let release: () => void;
   const released = new Promise<void>((resolve) => {
@@ -104,7 +104,7 @@ function requestLock(name: string, onGranted: () => void): () => void {
     return released;
   };
   navigator.locks.request(name, hold).catch(onGranted);
-  // later, because a lock can reach another tab before this tab's last write does
+  // the release is delayed, because another tab could otherwise get the lock before it sees this tab's last write
   return () => setTimeout(release, SCAN_MS);
 }
 

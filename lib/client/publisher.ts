@@ -175,7 +175,7 @@ export class Publisher {
     };
     return {
       append: (data) => {
-        // not with `publish`, because an invalid chunk has to throw before the next one is sent
+        // uses `send` instead of `publish`, because an invalid chunk has to throw before the next one is sent
         let done!: (outcome: PublishOutcome) => void;
         const answered = new Promise<PublishOutcome>((resolve) => (done = resolve));
         this.send({ channel, data, as }, done);

@@ -1,13 +1,13 @@
 /**
- * What a worker needs from Node's own modules. Above all, that is a thread which renews leases while a handler blocks the event loop,
- * so that a job which computes for a long time is not taken for a dead worker's.
+ * The parts of a worker that need Node's built-in modules. The main one is the standby thread, which renews leases
+ * while a handler blocks the event loop. Without it, a worker with a long CPU-bound job would look dead.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Worker } from 'node:worker_threads';
 
 export const handlerScope = new AsyncLocalStorage<object>();
 
-/** Replaces the last order for the same receipt. */
+/** Instructs the thread to renew a lease. It replaces any earlier order for the same receipt, and a `forMs` of 0 cancels it. */
 export interface StandbyOrder {
   readonly receipt: string;
   /** The renewal's URL at each node. */
@@ -17,7 +17,7 @@ export interface StandbyOrder {
   readonly forMs: number;
 }
 
-/** It is text, because an app's bundler would leave a file behind. */
+/** The thread's code is a string, because an app's bundler would not include a separate file. */
 const PROGRAM = `import('node:worker_threads').then(({ parentPort }) => {
   // loading fetch takes long on a busy machine, and must not use up the time for the first renewal
   fetch('data:,').catch(() => {});
@@ -43,7 +43,7 @@ const PROGRAM = `import('node:worker_threads').then(({ parentPort }) => {
   });
 });`;
 
-/** One for the process; null where the runtime allows none, so that only the event loop renews. */
+/** The process has one standby thread. It is null if the runtime allows no threads, and then only the event loop renews leases. */
 let thread: Worker | null | undefined;
 
 export function standBy(order: StandbyOrder): void {

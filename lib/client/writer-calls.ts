@@ -1,4 +1,4 @@
-/** The HTTP calls by which a publisher's `writable` says that it lives, and that it is done. */
+/** The HTTP calls with which a publisher's `writable` sends heartbeats and reports that it has finished. */
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { remember } from '../base/remember.js';
 import { HEARTBEAT_MS } from '../writer/channel-writer.js';
@@ -21,7 +21,7 @@ export class WriterCalls {
     for (const url of [...new Set(urls)].sort((a, b) => failedAt(a) - failedAt(b)).slice(0, TRIES_MAX)) {
       const answer = await this.#request(method, `${url}/v1/writer?channel=${encodeURIComponent(channel)}`);
       if (answer === 'ok') return;
-      // `not-found` comes from an older node
+      // `not-found` means that the node is too old to have this route, so try the next node
       if (answer?.retry === false && answer.code !== 'not-found') throw new HalodError(answer.code, answer.message);
       remember(this.#failedAt, url, Date.now(), FAILED_URLS_MAX);
     }

@@ -2,7 +2,7 @@
 import type { ErrorBody } from '../base/errors.js';
 import { parseWithLongNumbers } from '../client/long-numbers.js';
 
-/** The node may be below a path of an app or a proxy. This script is at `/console/assets/` below that. */
+/** The node's base URL, which may have a path such as `/halod`. It is derived from this script's URL, `<base>/console/assets/…`. */
 export const NODE_URL = location.origin + new URL('../../', import.meta.url).pathname.slice(0, -1);
 const STORAGE_KEY = `halod-api-key ${NODE_URL}`;
 export const TIMEOUT_MS = 8_000;
@@ -17,7 +17,7 @@ export class RefusedCall extends Error {
   }
 }
 
-/** A response that is not the node's: that of a proxy, or of the app that embeds the node. */
+/** A response from a proxy or from the app that embeds the node, rather than from the node itself. */
 export class ForeignResponse extends Error {}
 
 export function apiKey(): string | null {
@@ -38,7 +38,7 @@ export function get<T>(name: string, query: Readonly<Record<string, string>> = {
   return call<T>('GET', withQuery(name, query));
 }
 
-/** For users' data, whose numbers keep all their digits. Show it with `dataElement`. */
+/** Fetches users' data without rounding long numbers. Show the result with `dataElement`. */
 export function getExact<T>(name: string, query: Readonly<Record<string, string>>): Promise<T> {
   return call<T>('GET', withQuery(name, query), null, parseWithLongNumbers);
 }

@@ -1,4 +1,4 @@
-/** Counts, and names and states of nodes, for the views and the health notes. Unlike text.ts, it needs no DOM. */
+/** Formats counts, node names and node states for the views and the health notes. Unlike text.ts, it needs no DOM. */
 import type { NodeInfo } from '../core/cluster/cluster-info.js';
 
 export function isLive({ state }: NodeInfo): boolean {

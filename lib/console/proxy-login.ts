@@ -1,6 +1,7 @@
 /**
- * A proxy with Basic authentication needs the Authorization header for itself, so the API key must then go in another one. The
- * key only moves if there is such a proxy, because proxies keep Authorization out of their logs, but not other headers.
+ * A proxy with Basic authentication needs the Authorization header for itself, so the API key must then go in another
+ * header. This is done only behind such a proxy, because proxies keep Authorization out of their logs but may log other
+ * headers.
  */
 import { NODE_URL, TIMEOUT_MS } from './api.js';
 

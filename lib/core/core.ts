@@ -40,7 +40,7 @@ import { PeerInbox } from './peer-inbox.js';
 import { Contradiction, InvariantBroken, JournalError } from './runtime/errors.js';
 import type { ResultCallback } from './runtime/result.js';
 
-/** A frame of this size shows that messages queue on its link. */
+/** A frame of at least this size indicates that messages are queuing on its link, which delays the acks of probes. */
 const BULK_FRAME_BYTES = 64 * 1024;
 
 /** For this long after the start, publishes wait while this node looks for its cluster. */

@@ -12,7 +12,7 @@ export class LatencyHistogram {
     let bucket = 0;
     while (bucket < BOUNDS_MS.length && ms > BOUNDS_MS[bucket]!) bucket++;
     this.#counts[bucket]! += count;
-    // a duration between the clocks of two nodes may be negative, but the sum must never fall
+    // a duration measured with the clocks of two nodes may be negative, but the sum must never fall
     if (ms > 0) this.#sumMs += ms * count;
   }
 

@@ -67,7 +67,7 @@ export class Warnings {
 
 /** Replaces the flags in a message with the options of `createNode`: `--trust-proxy` becomes `trustProxy`. */
 export function withOptionNames(text: string): string {
-  // a warning may quote an error that names both
+  // a quoted error may already give the option's name after the flag, which would then appear twice
   return text.replace(/ \(in createNode: [\w, ]+\)/g, '').replace(FLAG, (flag) => {
     const key = optionOf(flag);
     return key === undefined ? flag : `\`${key}\``;

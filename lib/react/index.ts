@@ -192,7 +192,7 @@ export function useMessages(channel: string | ChannelPattern | null, onMessage: 
     if (channel === null) return;
     let subscription: Subscription | undefined;
     const subscribe = (): void => {
-      // both kinds of subscription have what is used here
+      // the cast is safe because a pattern's subscription also has `on` and `close`
       subscription = channels.client().subscribe(channel as string);
       subscription.on('message', (message) => latest.current(message));
     };

@@ -1,4 +1,4 @@
-/** One frame of a screen. `requestAnimationFrame` would not do, because it stops in a hidden tab. */
+/** About one display frame. A timer is used because `requestAnimationFrame` stops in a hidden tab. */
 const BATCH_MS = 16;
 
 /**

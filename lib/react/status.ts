@@ -28,8 +28,9 @@ export const NO_CHANNEL: ViewStatus = { status: 'connecting', reason: 'no channe
 const RETRY_MS = 250;
 
 /**
- * Calls `subscribe`, and reports what it throws, because React would unmount the whole page. At the client's limit of channels it
- * tries again until the returned function is called: a chat with many finished answers needs each channel only for a moment.
+ * Calls `subscribe`, and reports errors instead of throwing, because React would unmount the whole page. If the client
+ * is at its limit of channels, it retries until the returned function is called. Room often frees up soon: for example,
+ * a chat with many finished answers needs each answer's channel only for a moment.
  */
 export function subscribeWhenPossible(subscribe: () => void, report: (status: ViewStatus) => void): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;

@@ -57,7 +57,7 @@ export class ViewedChannel extends View<ChannelView> {
     },
   };
   readonly #options: ViewOptions;
-  /** The list that components have; undefined if it is outdated. */
+  /** The cached list that components render; undefined if it has to be rebuilt. */
   #messages: readonly ShownMessage[] | undefined;
   #hasGap = false;
   readonly #stored = new MessageList();
@@ -160,7 +160,7 @@ export class ViewedChannel extends View<ChannelView> {
     this.batch.renderSoon();
   }
 
-  /** What the user has done is shown at once. */
+  /** The user's own changes are rendered immediately, without batching. */
   #onOwnChange(): void {
     this.#messages = undefined;
     this.batch.renderNow();

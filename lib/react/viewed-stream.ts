@@ -27,7 +27,7 @@ export interface StreamView extends Omit<ViewStatus, 'status'> {
   readonly stop: () => Promise<void>;
 }
 
-/** A stop is an end with this error. */
+/** A user stops a stream by ending its channel with this error message. */
 const STOPPED = 'stopped';
 
 export class ViewedStream extends View<StreamView> {
@@ -36,7 +36,7 @@ export class ViewedStream extends View<StreamView> {
   #text = '';
   #hasGap = false;
   #hasEnded = false;
-  /** Set if the history had chunks, and has lost them all. A writer that was only idle may still go on. */
+  /** Set if all chunks have expired from the history. A new chunk clears it, because the writer may only have been idle. */
   #expired: Error | undefined;
   /** Resolves at the first chunk, or when the subscription closes. Undefined after that. */
   #untilBegun: Promise<void> | undefined;
@@ -85,14 +85,14 @@ export class ViewedStream extends View<StreamView> {
       client.publish(channel, STOPPED, { end: 'error' }).catch((error: HalodError) => {
         if (error.code !== 'ended') throw error;
       });
-    // until its writer has begun, the channel is no stream, and the nodes refuse a stop
+    // nodes refuse a stop until the writer has begun, so try again after the first chunk
     await publishStop().catch((error: HalodError) => {
       if (error.code !== 'forbidden' || !untilBegun) throw error;
       return untilBegun.then(publishStop);
     });
   };
 
-  /** An expired stream has lost its end too, so it would look like one that goes on. */
+  /** Checks whether the whole stream has expired. Its end has then expired too, so it would seem to be streaming forever. */
   #onGap(subscription: Subscription): void {
     this.#hasGap = true;
     this.batch.renderSoon();

@@ -1,6 +1,7 @@
 /**
- * The worker behind `consume`, in the publisher and in the node. It fetches a batch whenever a handler is free, so it may have many.
- * handler-pool.ts runs their messages, and leased-batch.ts tells the group about them.
+ * The worker behind `consume`, in the publisher and in the node. It fetches a batch whenever a handler is free, so it
+ * may hold many batches at once. handler-pool.ts runs the handlers, and leased-batch.ts reports their outcomes to the
+ * group.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 
@@ -24,7 +25,7 @@ import { LeasedBatch, type LeasedBatchPorts } from './leased-batch.js';
 
 const OPTIONS = ['concurrency', 'timeout', 'whenFull', 'lease', 'limit', 'onGap', 'onError'];
 const DEFAULTS = { limit: 100, leaseS: 8, timeoutS: 600 } as const;
-/** It is short, because a stalled node is only noticed once the wait is over. */
+/** The long poll for a batch is short, because a stalled node is noticed only when the poll is overdue. */
 const BATCH_WAIT_S = 2;
 const RETRY_BASE_MS = 50;
 const RETRY_CAP_MS = 1_000;
@@ -34,11 +35,14 @@ const TICK_MS = 20;
 const BLOCKED_MS = 500;
 /** `close` waits this long for a batch that may be on its way, because a lost one would stay leased. */
 const LAST_BATCH_MS = 250;
-/** `close` waits this long for a handler that has called it, and that may be waiting for it in turn. */
+/** If a handler calls `close`, `close` waits only this long for that handler, because the two may be awaiting each other. */
 const OWN_HANDLER_MS = 1_000;
-/** A busy worker whose group is gone waits this long for its handlers, so that they do not run beside those of the new group. */
+/**
+ * Before a worker recreates a missing group, it waits up to this long for its running handlers, so that they do not
+ * overlap with those of the new group.
+ */
 const CREATE_AGAIN_MS = 5_000;
-/** A call is reported once it has failed this often or for this long. Less is normal when a node leaves. */
+/** A failing call is reported after this many failures or this much time. Shorter trouble is normal when a node leaves. */
 const REPORT_AFTER = { failures: 5, ms: 8_000 } as const;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -52,13 +56,13 @@ export class Consumer {
   readonly #abort = new AbortController();
   /** Null until the group exists. */
   #pool: HandlerPool | null = null;
-  /** From their arrival until they are acknowledged. */
+  /** The batches that have arrived and are not acknowledged yet. */
   readonly #batches = new Set<LeasedBatch>();
   #isTicking = false;
-  /** When the event loop last ran again after being blocked. The time before that is not the nodes' fault. */
+  /** When the event loop last resumed after being blocked. Delays before this time are not blamed on the nodes. */
   #unblockedAt = 0;
   #isClosing = false;
-  /** Resolve the promises of `#until`. */
+  /** The callbacks that wake the pending calls of `#until`. */
   readonly #waiters: (() => void)[] = [];
 
   /** The consumer adds itself to `open`, and removes itself when it has ended. */
@@ -150,7 +154,7 @@ export class Consumer {
       onEnded: (batch, error) => this.#onBatchEnded(batch, error),
     };
     const expected = 'match' in group ? { match: group.match } : { channels: group.channels };
-    // an id stays until it has brought a batch, because an earlier call with it may still be waiting at a stalled node
+    // reuse the id until a batch arrives, because an earlier call with this id may still be waiting at a stalled node
     let id = crypto.randomUUID();
     const next = () => this.#next({ id, limit, concurrency: pool.demand, lease, wait: BATCH_WAIT_S, ...expected });
     while (!this.#isClosing) {
@@ -162,7 +166,10 @@ export class Consumer {
     }
   }
 
-  /** If the process was paused while its batch arrived, another worker may have that by now. Asking again settles it. */
+  /**
+   * Repeats the call if the batch arrives very late, for example after a pause of this process. Its lease may have
+   * expired by then, and another worker may have the messages.
+   */
   async #next(fields: NextFields): Promise<GroupBatch> {
     const freshUntil = performance.now() + 1_000 * (fields.wait + fields.lease / 2);
     const batch = await this.#link.next(fields, this.#abort.signal);

@@ -15,7 +15,7 @@ export interface GroupLink {
   next(request: NextFields, signal: AbortSignal): Promise<GroupBatch>;
   renew(request: { receipt: string; done?: number[]; failed?: number[]; returned?: number[] }): Promise<unknown>;
   ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;
-  /** Renews the lease from another thread, for up to `forMs`, if this is not called again within `everyMs`. */
+  /** Unless `standBy` is called again within `everyMs`, another thread starts renewing the lease, for up to `forMs`. */
   standBy?(receipt: string, everyMs: number, forMs: number): void;
   /** True once the node that the worker runs in has stopped, so that no call can succeed again. */
   hasStopped?(): boolean;

@@ -1,6 +1,7 @@
 /**
- * Runs a worker's handlers, at most `concurrency` at once. A lane is the messages of one channel in one batch. It takes one slot, and
- * runs them in order. Messages that cannot begin soon are returned to the group, so that no worker hoards them.
+ * Runs a worker's handlers, at most `concurrency` at once. The messages of one channel in one batch form a *lane*, and
+ * are handled in order. Each running lane takes one of the pool's `concurrency` slots (unrelated to the cluster's hash
+ * slots). Messages that cannot start soon are returned to the group, so that other workers can take them.
  */
 import { HalodError } from '../base/errors.js';
 import type { WorkContext, WorkHandler } from '../wire/client/groups.js';
@@ -10,7 +11,10 @@ import type { LeasedBatch } from './leased-batch.js';
 
 /** A lane waits this long for a slot. */
 const WAIT_MS = 50;
-/** A lane begins messages for this long, and then it is another channel's turn. */
+/**
+ * A lane may start handlers for this long after it arrives. It then returns its remaining messages, so that other
+ * channels get a turn.
+ */
 const TURN_MS = 500;
 /** A handler that ignores its timeout keeps its slot for this much longer. Keeping it forever would let hung handlers stop the worker. */
 const ABANDON_MS = 10_000;
@@ -31,7 +35,10 @@ interface Lane {
   readonly rest: number[];
   /** The message whose handler is running; null once it has failed. */
   job: { readonly index: number; readonly context: JobContext } | null;
-  /** The index of a message that has timed out. It stays leased until the slot is free, so that its next try does not run beside this one. */
+  /**
+   * The index of a message that has timed out. It stays leased until the slot is free, so that its retry does not
+   * overlap with the running handler.
+   */
   timedOut: number | null;
   /** When its last handler began. */
   beganAt: number;
@@ -43,7 +50,7 @@ class JobContext implements WorkContext {
   declare readonly signal: AbortSignal;
   #controller: AbortController | undefined;
 
-  /** A getter of the class would be missing from `{ ...context }`. */
+  /** Makes `signal` an own property, because `{ ...context }` would not copy a getter on the prototype. */
   static readonly #SIGNAL = {
     enumerable: true,
     get(this: JobContext): AbortSignal {
@@ -71,9 +78,12 @@ export class HandlerPool {
   /** Invariant: outside of `#fill`, lanes wait only while all slots are taken. */
   readonly #waiting: Lane[] = [];
   readonly #running = new Set<Lane>();
-  /** Lanes whose handler has called `close`, which therefore cannot wait for them. */
+  /** The lanes whose handler has called `close`. Waiting for them in `close` could deadlock. */
   readonly #closers = new WeakSet<object>();
-  /** Grows with each lane that ends quickly, so that quick handlers get many channels for one round trip. */
+  /**
+   * How many channels to request beyond the free slots. It grows with each lane that ends quickly, which saves round
+   * trips for fast handlers.
+   */
   #prefetch = 0;
   #isFilling = false;
   #isClosed = false;
@@ -111,7 +121,7 @@ export class HandlerPool {
     this.#fill();
   }
 
-  /** No further handler begins. Returns whether the caller is one of those that are running. */
+  /** Stops starting handlers. Returns whether it was called from inside a running handler. */
   close(): boolean {
     this.#isClosed = true;
     const caller = this.#settings.scope.getStore() as Lane | undefined;
@@ -140,7 +150,7 @@ export class HandlerPool {
           lane,
           new HalodError('timeout', `the handler has taken longer than its timeout of ${timeoutMs / 1_000} s`),
         );
-      // a handler without a signal would go on anyway, and its acknowledgement may still count
+      // abort only a handler that uses its signal; any other would keep running, and its acknowledgement may still succeed
       else if (batch.isInDoubt(now) && JobContext.hasSignal(job.context))
         this.#abort(lane, new HalodError('lease-lost', 'no node has renewed the lease in time'));
     }
@@ -175,7 +185,7 @@ export class HandlerPool {
       try {
         const result = handler(messages[index]!, lane.job.context) as PromiseLike<unknown> | undefined;
         if (typeof result?.then === 'function') await result;
-        // a handler that was aborted may have returned early
+        // an aborted job does not count as done, because its handler may have returned early
         if (lane.job !== null) lane.batch.settle('done', index);
       } catch (error) {
         this.#fail(lane, error);

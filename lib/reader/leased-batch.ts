@@ -1,14 +1,23 @@
-/** A worker's side of one lease: it renews the lease, reports messages as they are settled, and acknowledges the batch after the last. */
+/**
+ * A worker's side of one lease. It renews the lease, reports each message's outcome, and acknowledges the batch after
+ * the last message.
+ */
 import { HalodError } from '../base/errors.js';
 import type { GroupBatch } from '../wire/client/groups.js';
 import type { GroupLink } from './group-link.js';
 
-/** A lease is renewed after this share of it, which leaves time to try two silent nodes. */
+/** A lease is renewed after this fraction of its duration, which leaves time for timeouts at two nodes. */
 const RENEW_SHARE = 0.25;
-/** A lease that cannot be renewed is given up after this share, so that the acknowledgement is still in time. */
+/**
+ * A lease that cannot be renewed is given up after this fraction of its duration, so that the acknowledgement still
+ * arrives in time.
+ */
 const END_SHARE = 0.9;
 const RETRY_MS = 200;
-/** While the group's owner is silent, no worker gets messages, and the next owner starts the leases again. It takes over within this time. */
+/**
+ * The time within which a group's silent owner is replaced. A worker may keep its batch this much longer, because no
+ * other worker gets messages meanwhile, and the new owner restarts the leases.
+ */
 const FAILOVER_MS = 10_000;
 
 type Outcome = 'done' | 'failed' | 'returned';
@@ -25,11 +34,11 @@ export class LeasedBatch {
   readonly content: GroupBatch;
   readonly #ports: LeasedBatchPorts;
   readonly #leaseMs: number;
-  /** Each report has all indexes so far, so that reports may be lost or overtake each other. */
+  /** Each report repeats all outcomes so far, so lost or reordered reports do no harm. */
   readonly #outcomes: Record<Outcome, number[]> = { done: [], failed: [], returned: [] };
   #settled = 0;
   #reported = 0;
-  /** Infinite while such a call is under way. */
+  /** When the next report and the next renewal are due. Each is infinite while its call is in flight. */
   #reportAt = 0;
   #renewAt: number;
   #renewedAt: number;
@@ -51,7 +60,7 @@ export class LeasedBatch {
     return this.content.attempts !== undefined;
   }
 
-  /** Why the messages are no longer this worker's, once that is certain. */
+  /** The reason why this worker has lost the lease; null unless the loss is certain. */
   get loss(): HalodError | null {
     return this.#loss;
   }
@@ -61,7 +70,7 @@ export class LeasedBatch {
     return now > this.#heldUntil;
   }
 
-  /** Call it once for each message, or once without any for a batch that has only gaps. */
+  /** Call it once for each message. For a batch that has only gaps, call it once without indexes. */
   settle(outcome: Outcome, ...indexes: number[]): void {
     this.#outcomes[outcome].push(...indexes);
     this.#settled += indexes.length;

@@ -21,7 +21,7 @@ import { PatternKeys, type PatternValues } from './pattern-keys.js';
 
 /** Pages that may wait for the application. */
 const PAGES_MAX = 8;
-/** The pause after a failed request doubles. The first is short, because a request also fails when its client moves. */
+/** The backoff after a failed request. It starts short, because a request also fails when the client merely moves to another node. */
 const RETRY_MS = { first: 25, max: 1_000 };
 /** How long other events may be held up by a message that has no receiver, before the application gets a warning. */
 const UNCLAIMED_MS = 5_000;

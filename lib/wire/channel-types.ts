@@ -1,8 +1,9 @@
 /**
- * Finds the type of a channel's data by the channel's name. This file has only types, so it adds nothing to a page.
+ * Derives the type of a channel's data from the channel's name. This file has only types, so it adds nothing to a
+ * bundle.
  *
- * Each exported type first asks `IsDeclared`. The compiler answers that at once, even inside generic code, so a program without a
- * declaration sees plain signatures.
+ * Each exported type first checks `IsDeclared`, which the compiler resolves immediately, even inside generic code. A
+ * program that does not augment `Register` therefore sees plain signatures.
  */
 
 /**
@@ -108,8 +109,8 @@ type Matching<Name, P extends Pattern = WithHead<HeadOf<Name>> | WithHead<'*'>> 
   : never;
 
 /**
- * A node takes the first pattern that matches, but the keys of a type have no order. The narrowest one is the same, because a node
- * warns of a pattern that comes after a wider one.
+ * A node uses the first pattern that matches, but the keys of a type have no order, so this picks the narrowest. The
+ * two agree if narrow patterns come first (`chat:admin:*` before `chat:*`), and a node warns if they do not.
  */
 type Narrowest<All extends Pattern, P extends Pattern = All> = P extends unknown
   ? [Extract<Exclude<All, P>, NamesOf<P>>] extends [never]
@@ -126,7 +127,10 @@ type DataOfRule<Rule, S extends Side> = Rule extends { readonly schema: infer Sc
 
 type Field<Type, Name> = Name extends keyof Type ? Type[Name] : unknown;
 
-/** Data travels as JSON, so a `Date` arrives as a string. A type that this does not change keeps its name. */
+/**
+ * Data travels as JSON, so a `Date` arrives as a string. A type that JSON leaves unchanged is returned as it is, so
+ * that editors show its name.
+ */
 type AfterJson<Data> = [Data] extends [AsJson<Data>] ? Data : AsJson<Data>;
 
 type AsJson<Data> = Data extends string | number | Uint8Array

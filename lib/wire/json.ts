@@ -103,7 +103,7 @@ const LOWER_U = 0x75;
 const OPEN_MAP = 0x7b;
 const CLOSE_MAP = 0x7d;
 const WORDS = ['true', 'false', 'null'];
-// not `Buffer`, because the console loads this file too
+// uses `TextEncoder` instead of `Buffer`, because the console loads this file in a browser
 const ESCAPED = new Set(new TextEncoder().encode('"\\/bfnrt'));
 const HEX = new Set(new TextEncoder().encode('0123456789abcdefABCDEF'));
 const SAFE_INTEGER_DIGITS = 15;

@@ -29,7 +29,7 @@ export const HEARTBEAT_MS = 2_000;
 const IN_FLIGHT_MAX = 64;
 /** A reason that is too large for a message would leave the channel open. In JSON a character takes up to six bytes. */
 const REASON_CHARACTERS_MAX = Math.floor(PUBLIC_LIMITS.dataBytesMax / 6) - 1;
-/** Other errors of a heartbeat do not end the stream: they may pass, or come from an older node that has no such call. */
+/** The heartbeat errors that end the stream. Any other error may be temporary, or come from a node that is too old for heartbeats. */
 const FINAL_ERRORS: readonly string[] = ['ended', 'aborted', 'forbidden', 'unauthorized'];
 
 /** The sink of the stream. */
@@ -74,7 +74,7 @@ export class ChannelWriter {
     await this.#end(null, true);
   }
 
-  /** If the channel has ended meanwhile, that is no error, which would replace the reason with which the pipe rejects. */
+  /** Ignores the error `ended`, which would otherwise replace the reason with which the pipe rejects. */
   async abort(reason: unknown): Promise<void> {
     await this.#end(reasonOf(reason), 'error').catch((error: unknown) => {
       if (codeOf(error) !== 'ended') throw error;
@@ -104,7 +104,10 @@ export class ChannelWriter {
     else this.abort(error).catch(() => undefined);
   }
 
-  /** A message that is being retried when a user stops the stream fails with `unknown`, but the app has to learn of the stop. */
+  /**
+   * Turns the error `unknown` into `ended` if the channel has ended. A chunk that is being retried when a user stops
+   * the stream fails with `unknown`, which would hide the stop from the app.
+   */
   async #explain(error: unknown): Promise<never> {
     if (codeOf(error) !== 'unknown') throw error;
     const answer = await this.#link.heartbeat().catch((refusal: unknown) => refusal);
@@ -124,7 +127,7 @@ export class ChannelWriter {
   }
 }
 
-/** Waits for a call that the stream can do without, so not for long, and ignores its failure. */
+/** Waits for an optional call for at most `HEARTBEAT_MS`, and ignores its failure. */
 function briefly(call: Promise<void>): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, HEARTBEAT_MS);

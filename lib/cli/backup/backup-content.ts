@@ -53,7 +53,7 @@ export class BackupContent {
     return this.#memoryBytes;
   }
 
-  /** Whether a group has not acknowledged even the channel's oldest entry, so that a node keeps all of it whatever its limits are. */
+  /** Whether a group still needs the channel's oldest entry. A node then keeps the whole channel, regardless of its limits. */
   isKeptForGroup(channel: string): boolean {
     const { slot, oldestAt } = this.#channels.get(channel)!;
     return this.#holds

@@ -29,8 +29,9 @@ export function tuneGarbageCollector(): void {
 }
 
 /**
- * V8 starts a minor GC when new buffers add up to a multiple of this setting. With Node 24's default, the limit for a major GC is
- * reached first, so large messages cause one major GC after another. Other versions are left alone, because V8 reports unknown flags.
+ * V8 starts a minor GC when new buffers add up to a multiple of the flag below. With Node 24's default, the limit for a
+ * major GC is reached first, so large messages cause one major GC after another. The flag is set only on Node 24,
+ * because V8 prints an error for a flag that it does not know.
  */
 function freeBuffersInMinorGcs(): void {
   if (process.versions.node.startsWith('24.'))

@@ -50,7 +50,7 @@ export class ConnectionManager {
   #plannedMove: PlannedMove | null = null;
   /** The next connection inherits this one's `timeouts` and `pingsMax`, which reflect how slow the network is. */
   #previous: Connection | undefined;
-  /** Until then new connections ask for `relay`, because a redirect may lead back to a node that cannot serve this client. */
+  /** Until this time, new connections ask for `relay`, because a redirect may lead back to a node that cannot serve this client. */
   #relayUntil = 0;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, core: ManagedCore) {
@@ -151,7 +151,7 @@ export class ConnectionManager {
     this.#relayUntil = now + TIMEOUTS.avoidNodeMs;
     selector.shortenBackoff(c.phase === 'ready', now);
     selector.avoid(c.nodeUrl, now);
-    // otherwise `url` may be a healthy node that has redirected a request over HTTP
+    // in all other cases, `c.url` may be a healthy node that has only redirected an HTTP request to the faulty one
     if (c.relay || c.phase !== 'ready') selector.avoid(c.url, now);
     if (c === this.next) this.#closeAsLost(c, UNSERVED, now);
     const main = this.readyMain;

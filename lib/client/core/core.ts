@@ -171,7 +171,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
 
   #onError(c: Connection, { ref, channel, error }: ServerMessageOf<'error'>, now: number): void {
     if (ref === undefined && channel !== undefined) return this.readers.onRefused(c, channel, error, now);
-    // the application loses nothing if only a move fails
+    // a failed move is not reported, because the client still has its old connection
     const endsMove = isUnservedError(error) && c === this.manager.next;
     if (isUnservedError(error)) this.manager.onUnserved(c, now);
     if (ref !== undefined) this.#queries.onError(ref, error, now);

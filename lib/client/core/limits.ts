@@ -57,7 +57,7 @@ export const CLIENT_LIMITS = {
   // publishing
   /** Publishes of one channel that may be in flight. */
   windowPerChannel: 32,
-  /** The size of the publishes in flight. More would only wait in the socket of a busy node, until they are sent again. */
+  /** The total size of the publishes in flight. Any more would only queue in the socket of a busy node, time out, and be resent. */
   windowCharsMax: 4_000_000,
   /** Messages in one frame. A node answers a frame as a whole, so this limits how many messages one slow channel can delay. */
   frameMessagesMax: 128,

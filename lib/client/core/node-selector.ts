@@ -8,7 +8,10 @@ import type { ClientRandom, ConnectionOptions } from './ports.js';
 
 /** In case a faulty node sends a long list. */
 const FALLBACKS_MAX = 16;
-/** With the default backoff, each wait takes up to 1.6 s. That lasts long enough to try several silent nodes. */
+/**
+ * Caps the backoff after a node could not serve the client. By default, `triesMax` limits each wait to 1.6 s. The cap
+ * lasts for `forMs`, which is long enough to try several silent nodes.
+ */
 const UNSERVED_BACKOFF = { triesMax: 3, forMs: 60_000 } as const;
 
 export class NodeSelector {
@@ -46,7 +49,6 @@ export class NodeSelector {
     return this.#urls[this.#index]!;
   }
 
-  /** The first known address that is not avoided. */
   findAlternative(now: number): string | undefined {
     return [...this.#fallbacks, ...this.#configured].find((url) => !this.avoids(url, now));
   }
@@ -85,8 +87,9 @@ export class NodeSelector {
   }
 
   /**
-   * For a fault between the nodes, which may end at any moment. The refusal of a connection that was never ready only prolongs
-   * the short backoff, because its cause may also be an overloaded app that has to authenticate each attempt.
+   * Keeps the backoff short during a fault between the nodes, since the fault may end at any moment. A connection that
+   * was never ready can extend this period but not start it: the cause may be an overloaded app, which would have to
+   * authenticate every retry.
    */
   shortenBackoff(wasReady: boolean, now: number): void {
     if (wasReady || now < this.#shortBackoffUntil) this.#shortBackoffUntil = now + UNSERVED_BACKOFF.forMs;

@@ -2,10 +2,11 @@
  * Sends the messages that this user has saved in a storage which all tabs share. Each tab sends only the oldest message of a
  * channel, and nodes deduplicate by id. It does not use `PublishSender`, which would retry under any login and after any pause.
  *
- * A tab sees the writes of others late, and may overwrite them. A lock keeps two tabs from sending the same message, but not every
- * platform has locks, and a halted tab keeps its own. So nothing below relies on one:
+ * A tab sees other tabs' writes with a delay, and may overwrite them. A lock keeps two tabs from sending the same
+ * message, but some platforms have no locks, and a frozen tab does not release its lock. Correctness therefore rests on
+ * two other rules:
  * - A tab knows its own attempts, and corrects its entry in `senders` whenever it finds another value there.
- * - An outcome replaces its message in one write, so the tab that waits for it always finds one of the two.
+ * - A single write replaces a message with its outcome, so a waiting tab always finds one of the two.
  */
 
 import { type ErrorBody, type ErrorCode, HalodError } from '../../base/errors.js';
@@ -38,7 +39,7 @@ export interface OutboxPorts {
   onPending(messages: readonly SavedMessage[]): void;
   /** A message has left the outbox with an error. `isAwaited`: its `publish` gets the error too. */
   onUnsent(message: SavedMessage, error: ErrorBody, isAwaited: boolean): void;
-  /** A message stays in the outbox, but has failed for a while. It is called once for each message. */
+  /** Called once for each message that has been failing for `HELD_UP_MS`. The message stays in the outbox. */
   onHeldUp?(message: SavedMessage, error: ErrorBody): void;
   /** The storage has failed, for the first time since it last worked. */
   onStorageError(error: unknown): void;
@@ -46,12 +47,12 @@ export interface OutboxPorts {
 
 /** This tab's work on the oldest message of a channel. */
 interface Sending {
-  /** By `ref`, the oldest first: the wall-clock time of each attempt that may have stored the message. */
+  /** The wall-clock time of each attempt that may have stored the message, keyed by `ref`, oldest first. */
   readonly attempts: Map<number, number>;
   /** The connection of the latest attempt. */
   conn?: Connection;
   tries: number;
-  /** It waits for the lock or for an answer, until `retryAt` at most. */
+  /** True while the tab waits for the lock or for an answer. The wait ends at `retryAt` at the latest. */
   isInFlight: boolean;
   retryAt: number;
   /** The first failure after this time is reported. */
@@ -63,7 +64,7 @@ interface Sending {
 const MESSAGE_KEY = /^halod:(\d+):/;
 /** How often the storage is scanned for the changes of other tabs. A tab also waits this long before it repeats another tab's first attempt. */
 export const SCAN_MS = 1_000;
-/** After this time a tab sends without the lock, because the tab that has it may be halted or offline. */
+/** After this time a tab sends without the lock, because the tab that holds the lock may be frozen or offline. */
 const LOCK_WAIT_MS = 3_000;
 const HELD_UP_MS = 5_000;
 /** Temporary errors with which a node says that it has not stored the message. */
@@ -86,9 +87,9 @@ export class Outbox {
   #messages = new Map<string, SavedMessage>();
   /** By key: the callbacks of the messages that this client has saved. */
   readonly #waiting = new Map<string, PublishDone>();
-  /** By key. Each is also in `#messages`. */
+  /** Keyed by storage key. Invariant: each key is also in `#messages`. */
   readonly #sendings = new Map<string, Sending>();
-  /** This tab's name in `senders`. It is short enough for the padding of earlier releases. */
+  /** This tab's name in `senders`. It is short, so that it fits into the padding of messages saved by earlier releases. */
   readonly #tab: string;
   #scanAt = AT_ONCE;
   /** The keys of the messages that `onPending` got last, joined. */
@@ -193,7 +194,7 @@ export class Outbox {
     return undefined;
   }
 
-  /** Makes this tab's entry in `senders` agree with its attempts. `next`: the time of one that is about to begin. */
+  /** Updates this tab's entry in `senders` to match its attempts. `next` is the time of an attempt that is about to begin. */
   #recordAttempts(key: string, saved: SavedMessage, next?: number): SavedMessage {
     const [since = next] = this.#sendings.get(key)?.attempts.values() ?? [];
     if (saved.senders?.[this.#tab] === since) return saved;
@@ -290,7 +291,7 @@ export class Outbox {
     const sending = this.#sendings.get(key)!;
     const { conn, attempts, tries } = sending;
     this.stepAt = AT_ONCE;
-    // a late answer must not hurry the retry of a newer attempt
+    // a late answer to an older attempt must not trigger a retry while a newer attempt is in flight
     if (ref === Math.max(...attempts.keys())) {
       sending.isInFlight = false;
       sending.retryAt = now + retryDelayMs(tries - 1, this.#ports.random());
@@ -319,7 +320,7 @@ export class Outbox {
     const storage = this.#storage;
     const leaveOutcome = (): void =>
       storage.setItem(key, JSON.stringify({ outcome, time: this.#ports.time() } satisfies SavedOutcome));
-    // the tab that wrote the message may wait for the outcome, but a full storage may have no room for that
+    // leave the outcome for the tab that wrote the message; if the storage is too full for that, just remove the message
     if (this.#waiting.has(key) || !this.#tryStorage(leaveOutcome)) storage.removeItem(key);
     this.#remove(key);
     const isAwaited = this.#settlePublish(key, outcome);
@@ -346,7 +347,10 @@ export class Outbox {
   }
 }
 
-/** Whether the attempt has surely not stored the message. A node also answers `timeout` if the app was too slow to allow it. */
+/**
+ * Whether the error proves that the attempt did not store the message. A `timeout` proves that only if the node was
+ * still waiting for the app to allow the publish.
+ */
 function isRefusal({ code, message, retry }: ErrorBody): boolean {
   return !retry || REFUSALS.includes(code) || (code === 'timeout' && message.startsWith('the application '));
 }

@@ -57,7 +57,7 @@ export interface ConnectionPorts {
   flushSoon(): void;
   /** The driver answers with `setToken` or `tokenFailed`. Only for the option `token: 'callback'`. */
   requestToken(): void;
-  /** Only a client has events, and a publisher has none. */
+  /** Optional because a publisher, unlike a client, emits no events. */
   onProblem?(error: ErrorBody): void;
 }
 

@@ -61,7 +61,7 @@ export class PositionVector {
     const omitsOldest = named.size >= NEWEST_LOGS;
     if (unnamedAreLost || omitsOldest) {
       for (const log of [...this.#entries.keys()]) {
-        // of a log that has lost its end, only what the node names is left; the rest would cause the same gap again
+        // if the cluster has lost the log's last entries, go back to the node's position, or the same gap would come again
         const isCutShort = unnamedAreLost && (named.get(lostName(log)) ?? 0) >= this.#entries.get(log)!;
         if (!named.has(log) || isCutShort) this.#entries.delete(log);
         else if (!unnamedAreLost) break;

@@ -27,9 +27,9 @@ export class PendingPublish {
   firstSentAt = 0;
   /** True while no earlier attempt can have stored it. The attempt in flight, if any, is not considered. */
   isNotStored = true;
-  /** Since when every attempt has got `order`, although all earlier messages are acknowledged. */
+  /** The time since which every attempt has failed with `order`, although all earlier messages are acknowledged. */
   stuckSince = NEVER;
-  /** The application was told why it waits. */
+  /** True once `onProblem` has reported why this publish is delayed. */
   isReported = false;
   lastError: ErrorBody | undefined = undefined;
 

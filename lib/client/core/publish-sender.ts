@@ -34,7 +34,7 @@ const NOWHERE = 0;
 const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
-  /** What went wrong last, unless a node has accepted a connection since. It explains a publish that was never sent. */
+  /** The latest connection error, cleared when a node accepts a connection. It explains why a publish was never sent. */
   connectionProblem: string | undefined;
   readonly #ports: ConnectionPorts;
   /** The application's deadline, which is strict. The default one is extended while earlier publishes succeed. */
@@ -245,7 +245,8 @@ export class PublishSender {
     }
     const { error } = outcome;
     publish.lastError = error;
-    // a node that serves everything else may refuse a repeated id for as long as many nodes are away
+    // While many nodes are unreachable, an otherwise healthy node may keep refusing a reused id. Report this once, so
+    // that the application knows why the publish is delayed.
     if (error.code === 'copies' && publish.hasExplicitId && !publish.isReported) {
       const calledAt = publish.deadlineAt - (this.#deadlineMs ?? TIMEOUTS.publishDeadlineMs);
       publish.isReported = now - calledAt >= TIMEOUTS.commitMs;

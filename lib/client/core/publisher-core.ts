@@ -164,7 +164,7 @@ export class PublisherCore extends BaseCore {
     }
     for (const c of this.connections.values()) if (c.phase === 'ready') return c;
     const configured = this.#options.urls.map((url) => this.#connectIfDue(url, now));
-    // a node that is cut off refuses connections, but its table still names it as an owner
+    // the owner and the configured nodes may all be cut off and refuse connections, so try the table's other nodes too
     if (configured.every(({ tries }) => tries > 0))
       for (const { url } of this.#table?.nodes ?? []) this.#connectIfDue(url, now);
     return null;

@@ -26,7 +26,10 @@ export interface OutboxStorage {
 /** The user of the latest connection of any tab; '' if it was anonymous. */
 export const LAST_USER_KEY = 'halod:user';
 const COUNT_KEY = 'halod:count';
-/** Padding that reserves room for the `senders` of three tabs. A message is only sent once they are saved, which must work in a full storage too. */
+/**
+ * Padding that reserves room for three tabs in `senders`. A tab must add itself there before it sends the message, and
+ * that write has to succeed even if the storage is full.
+ */
 const SPARE_CHARS = 84;
 /** The number of this tab's latest message. The shared counter is not enough, because another tab's late write can set it back. */
 const lastNumbers = new WeakMap<OutboxStorage, number>();
@@ -46,9 +49,9 @@ export interface SavedMessage extends Author {
   readonly time: number;
   /** The value of `LAST_USER_KEY` at that time; null if no tab had connected yet. */
   readonly previous?: string | null | undefined;
-  /** By tab: when the first of its attempts began that may have stored the message. Each tab only changes its own entry. */
+  /** For each tab, the time of its earliest attempt that may have stored the message. A tab changes only its own entry. */
   readonly senders?: Readonly<Record<string, number | undefined>>;
-  /** The same for all tabs together that run a release up to 1.0.0-rc.3. */
+  /** Tabs that run 1.0.0-rc.3 or earlier share this one time instead of using `senders`. */
   readonly since?: number | undefined;
 }
 
@@ -79,7 +82,8 @@ export function saveMessage(
   time: number,
 ): string {
   const storage = options.outbox!;
-  // the clock orders the messages of tabs that do not see each other's writes yet, and the counter those after a clock was set back
+  // The clock orders messages from tabs that do not see each other's writes yet. The counters keep the order if the
+  // clock is set back.
   const count =
     Math.max(Math.floor(time * 1_000), Number(storage.getItem(COUNT_KEY)) || 0, lastNumbers.get(storage) ?? 0) + 1;
   lastNumbers.set(storage, count);

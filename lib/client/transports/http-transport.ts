@@ -252,7 +252,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.deliver({ type: 'pong' });
   }
 
-  /** Resolves with the response as a message: it has the same fields, except `type` and `ref`. */
+  /** Converts the HTTP response to a protocol message, which has the same fields plus `type` and `ref`. */
   async #call(
     type: ServerMessage['type'],
     ref: number,

@@ -21,7 +21,10 @@ export class Tabs {
   readonly #onChange: () => void;
   readonly #weight: number;
 
-  /** `askedUrl` has already been fetched, so the browser knows which version of HTTP its host uses. A `weight` below 1 lowers the rank. */
+  /**
+   * `askedUrl` has already been fetched, so the browser knows which version of HTTP its host uses. A `weight` below 1
+   * gives this request a lower priority than others.
+   */
   constructor(askedUrl: string, onChange: () => void, weight = 1) {
     this.#weight = weight;
     this.#onChange = onChange;

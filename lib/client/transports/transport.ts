@@ -23,7 +23,6 @@ export interface TransportConnection {
   close(code: number, reason: string): void;
 }
 
-/** What a client sends in the headers of its requests. */
 export interface HeaderOptions {
   readonly apiKey?: string | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;

@@ -1,11 +1,14 @@
-/** The request for a pattern's next page stays open like a poll, so it needs a place among the open requests of all tabs too. */
+/**
+ * A request for a pattern's next page stays open like a long poll. It therefore competes for one of the few open
+ * requests that a site's tabs share (tabs.ts). Its claim to such a request is called a place here.
+ */
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ServerMessage } from '../../wire/messages.js';
 import { Tabs } from './tabs.js';
 
 /** A pattern ranks below the channels of visible tabs, and above those of hidden ones. */
 const PATTERN_WEIGHT = 0.75;
-/** A place is kept for this long between two pages. */
+/** An unused place is kept for this long, so that the request for the next page can reuse it. */
 const KEPT_MS = 2_000;
 
 interface QueryPlace {
@@ -18,7 +21,7 @@ interface QueryPlace {
 export class WaitingQueries {
   readonly #places = new Set<QueryPlace>();
 
-  /** `ask` lets the node wait for messages only if it gets a signal. `helloUrl`: as for `Tabs`. */
+  /** `ask` must long-poll if it gets a signal, and otherwise request an immediate answer. `helloUrl` is the `askedUrl` of `Tabs`. */
   async run(helloUrl: string, ask: (signal?: AbortSignal) => Promise<ServerMessage>): Promise<ServerMessage> {
     const place = [...this.#places].find(({ request }) => !request) ?? this.#add(helloUrl);
     clearTimeout(place.timer);

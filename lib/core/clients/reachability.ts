@@ -1,6 +1,7 @@
 /**
- * Sends an error to the clients that this node cannot serve (log/health.ts), and disconnects them, so that they try another node.
- * The error names no channel, because that would end a subscription, which continues once the fault is over.
+ * Sends an error to the clients that this node cannot serve (log/health.ts), and disconnects them, so that they try
+ * another node. The error names no channel, because the client would then end that subscription instead of resuming it
+ * after the fault.
  */
 
 import { CLOSE, HalodError } from '../../base/errors.js';
@@ -13,12 +14,12 @@ import type { Sessions } from './session/sessions.js';
 const CHECK_INTERVAL_MS = 250;
 /** For this long, missing nodes may just be starting or restarting. */
 const GRACE_MS = 3_000;
-/** A client that still gets some of its channels has this long to move without a break. */
+/** A client that still receives some of its channels gets this long to move to another node before it is disconnected. */
 const MOVE_MS = 2_000;
 
 const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
 
-/** What happens to a session that is not served. Both times count from when that was first noticed. */
+/** What to do with a session that this node cannot serve. Both delays count from `UnservedSession.since`. */
 interface Treatment {
   readonly error: HalodError;
   readonly notifyAfterMs: number;
@@ -93,8 +94,9 @@ export class Reachability {
       if (error !== null) return { error, notifyAfterMs: 0, closeAfterMs: MOVE_MS };
     }
     if (outage === null || this.#outage === null) return null;
-    // The other nodes seem to be down, but a firewall may reject only this node. So each client is sent away once. One that comes
-    // during the outage has probably found no better node, and stays for history, presence and messages that are not stored.
+    // The other nodes seem to be down, but a firewall may be blocking only this node, so each client is disconnected
+    // once. A client that connects during the outage has probably found no better node. It may stay, since history,
+    // presence and ephemeral messages still work.
     const cameDuringOutage = since > this.#outage.since;
     return { error: outage, notifyAfterMs: GRACE_MS, closeAfterMs: cameDuringOutage ? NEVER : GRACE_MS + MOVE_MS };
   }

@@ -65,7 +65,8 @@ export class Surveys {
       send: (to, req) => this.#send(to, { ...question, req }),
       answerTypes: ['survey-answer'],
       timeoutMs: TIMEOUTS.readMs,
-      // A new link shows that the peer runs, and that its answer is lost. But a question to a peer without a link waits for one.
+      // If a link is replaced, the answer was lost with the old link, so stop waiting. This does not apply if a peer
+      // has no link yet, because the new link will then carry the question.
       endsOn: peers.every((peer) => network.linked.has(peer)) ? ['link-up'] : [],
     };
     requests.askAll([...peers, self], request, (answers, missing) =>

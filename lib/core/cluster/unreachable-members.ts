@@ -9,9 +9,12 @@ import type { PeerNetwork } from './peer-network.js';
 const CHECK_INTERVAL_MS = 250;
 /** A longer pause between two checks was a stall of this node, which says nothing about its peers. */
 const COUNTED_PAUSE_MS_MAX = 1_000;
-/** By this time a link that broke by chance is back, and a member that has died is suspected. */
+/** After this time, a briefly broken link would have reconnected, and a dead member would be suspected. */
 const BROKEN_LINK_MS = 2_000;
-/** A suspicion that other nodes confirm ends after 1.33 leases. One that takes this many leases may take much longer. */
+/**
+ * A suspected member counts as unreachable after this many lease periods. A suspicion that other nodes confirm ends
+ * after 1.33 periods, so one that lasts this long may go on for much longer.
+ */
 const SUSPICION_LEASES = 2.5;
 
 interface UnreachableParts {
@@ -26,7 +29,7 @@ export class UnreachableMembers {
   readonly #suspicionMs: number;
   /** For how long each live member has been suspected or without a link. */
   #silentMs = new Map<NodeId, number>();
-  /** Invariant: they are all in `#silentMs`. */
+  /** The unreachable members. Invariant: each is also in `#silentMs`. */
   readonly #ids = new Set<NodeId>();
   #checkedAt = 0;
 

@@ -87,7 +87,7 @@ export function senderOf({ as }: PublishItem, user: string, grants: Grants): str
   throw new HalodError('forbidden', `to publish on behalf of a user, this key needs the right publish:@${as}`);
 }
 
-/** An end closes the channel for everyone, so a client may only end a stream. @throws HalodError `forbidden` */
+/** Ending a channel closes it for everyone, so a client may do that only to stop a `writable`. @throws HalodError `forbidden` */
 export function checkMayEnd({ kind, stopsStream }: PublishItem, { isApp }: Grants): void {
   if (isEnd(kind) && !isApp && !stopsStream)
     throw new HalodError(

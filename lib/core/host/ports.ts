@@ -36,7 +36,7 @@ export interface NodePorts {
   revocationsChanged?(): void;
   /** A client of this user, or an anonymous one, was refused a channel that it wanted to read. */
   readonly onRefusal?: (user: string, error: HalodError) => void;
-  /** A publish that entered the cluster at this node was answered after this time. It is on the hot path. */
+  /** Reports the latency of a publish that entered the cluster at this node. It is called on the hot path. */
   readonly onPublishAnswered?: (ms: number) => void;
   /** Answers a question of `Core.inspect`, as work for slices.ts. It may read the core, and must not throw. */
   readonly inspect?: (question: string) => Generator<number, string>;

@@ -283,7 +283,7 @@ export class Channels {
     this.#takeover.prioritize(slot, now);
   }
 
-  /** Finishes a takeover in progress without rests, because a pattern needs all slots. */
+  /** Finishes a takeover in progress without pauses, because the reader of a pattern waits for all slots. */
   prioritizeAll(now: number): void {
     this.#takeover.prioritizeAll(now);
   }
@@ -322,7 +322,7 @@ export class Channels {
     this.#journal?.onHoldChanged(hold);
   }
 
-  /** Writes only these notes, and returns once they outlive this process. */
+  /** Writes only these notes, and returns once they would survive a crash of this process. */
   writeNotesNow(notes: ReadonlyMap<string, number>): void {
     this.#journal?.onNotesChanged(notes);
     this.#journal?.flush();

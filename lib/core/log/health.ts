@@ -12,7 +12,10 @@ import type { Copies } from './replication/copies.js';
 import type { Lease } from './replication/lease.js';
 import type { SlotLog } from './storage/log.js';
 
-/** A node that has tried for this long to regain its lease is cut off. After a stall, that takes only a few round trips. */
+/**
+ * A node counts as cut off once it has tried for this long to regain its lease. A node that has merely stalled regains
+ * it within a few round trips.
+ */
 const CUT_OFF_AFTER_MS = 2_000;
 /** See `shouldLeaveBalancer`. */
 const OUT_OF_BALANCER_MS_MAX = 60_000;
@@ -41,7 +44,10 @@ export class ClusterHealth {
     return this.lease.unconfirmedMs >= CUT_OFF_AFTER_MS;
   }
 
-  /** Why no channel gets new messages on this node; null if they do. Unless it `isCutOff`, the node still answers reads. */
+  /**
+   * The reason why no channel gets new messages on this node; null if there is no outage. Unless it `isCutOff`, the
+   * node still answers reads.
+   */
   get outage(): HalodError | null {
     if (this.isCutOff) return CUT_OFF;
     return this.#copies.refusesPublishes ? TOO_FEW_NODES : null;
@@ -52,22 +58,25 @@ export class ClusterHealth {
     return this.#peers.unreachableMembers();
   }
 
-  /** Why it is useless to wait for the channels of `owner`, which may be this node. Null during the first seconds of a fault. */
+  /**
+   * Returns an error if there is no point in waiting for `owner`, which may be this node. During the first seconds of a
+   * fault it still returns null.
+   */
   whyCannotReach(owner: NodeId): HalodError | null {
     if (this.isCutOff) return CUT_OFF;
     if (!this.unreachableMembers.has(owner)) return null;
     return new HalodError('unavailable', `this node cannot reach the node that owns a subscribed channel: ${owner}`);
   }
 
-  /** `whyCannotReach` for the channel's owner. */
   whyCannotRead(channel: string): HalodError | null {
     const { table, self } = this.#copies;
     return this.whyCannotReach(table?.ownerOf(table.slotOf(channel)) ?? self.id);
   }
 
   /**
-   * Whether this node is cut off from nodes that may be serving without it. It cannot tell that from a fault that has silenced
-   * them all. So the answer is yes only for a limited time, or the load balancer might be left without any node for good.
+   * Whether this node is cut off from nodes that may be serving without it. A fault that isolates every node looks the
+   * same from here. The result is therefore true only for a limited time, so that the load balancer is not left without
+   * nodes forever.
    */
   get shouldLeaveBalancer(): boolean {
     if (!this.isCutOff || this.lease.unconfirmedMs >= OUT_OF_BALANCER_MS_MAX) return false;
@@ -77,7 +86,10 @@ export class ClusterHealth {
 
   // may entries be missing?
 
-  /** The failed members without the retired ones, which were replaced and whose entries have enough copies again. */
+  /**
+   * The failed members that are not retired. A member is retired once it has been replaced and its entries have enough
+   * copies again.
+   */
   get awaitedMembers(): NodeId[] {
     return this.#withoutRetired(this.#copies.failedMembers);
   }

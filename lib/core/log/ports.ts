@@ -14,7 +14,7 @@ import type { Channel } from './storage/channel.js';
 
 /** What is known about the entries of a failed member. Its absence is repaired once `acks` nodes hold them again. */
 export interface RepairFacts {
-  /** The absence is repaired, and `owner` took part, so it has no entry that only these two nodes hold. */
+  /** The absence is repaired and `owner` took part in the repair, so no entry is held only by `owner` and the failed node. */
   wasRepairedWith(failed: NodeId, owner: NodeId): boolean;
   /** The absence is repaired and the member was replaced, so nothing depends on it any more. */
   isRetired(failed: NodeId): boolean;
@@ -83,8 +83,8 @@ export interface ChannelsPorts extends PeerFacts {
 }
 
 /**
- * Learns of each entry that this node has appended to some channels, when it is committed or when its commit is left to the next
- * owner. It must not call the core.
+ * Is notified of each entry that this node has appended to a watched channel, either when the entry is committed or
+ * when the slot moves before that. It must not call the core.
  */
 export interface CommitWatcher {
   watches(channel: string): boolean;

@@ -4,7 +4,7 @@ export interface ChannelStats {
   readonly underReplicated: number;
   /** Publishes that are not answered yet. */
   readonly inFlight: number;
-  /** What counts towards the memory for history, and all that history takes. */
+  /** `bytes` counts towards `--history-memory`. `totalBytes` also includes the overhead that does not count. */
   readonly bytes: number;
   readonly totalBytes: number;
   readonly channels: number;
@@ -13,7 +13,7 @@ export interface ChannelStats {
   readonly committed: number;
   /** Messages that retention removed. */
   readonly removed: number;
-  /** Those of them that were evicted because the node was full. */
+  /** The part of `removed` that was evicted because the node was full. */
   readonly evictedEarly: number;
   readonly gaps: number;
   /** How often a slot got an extra copy because the others did not confirm in time. */

@@ -1,6 +1,7 @@
 /**
- * How many bytes may be on their way to another node: as many as it has recently acknowledged within `QUEUE_MS`. A link delivers
- * in order, so this is about how long a probe or a lease request waits behind messages, whatever the speed of the link or the peer.
+ * Limits the bytes in flight to another node to what that node has recently acknowledged per `QUEUE_MS`. For example, a
+ * peer that acknowledges 30 MB/s gets a window of 3 MB. A link delivers in order, so a probe or a lease request waits
+ * behind messages for about `QUEUE_MS`, whatever the speed of the link or the peer.
  */
 
 /** Below the default timeout of a probe. A window only grows if the round trip is shorter than this. */

@@ -112,7 +112,7 @@ async function store(
 ): Promise<PublishedResult> {
   const { channel } = message;
   const { ownPublishes, intake } = context;
-  // a request over a connection has no order to keep with the app's calls, and must not become stale behind them
+  // a request over a connection skips the queue of the app's own calls: it needs no order with them, and could become stale there
   const isQueued = connection === undefined;
   if (isQueued && ownPublishes.isFull) throw intake.refusal();
   const firstTriedAt = context.now();
@@ -139,7 +139,10 @@ async function store(
   }
 }
 
-/** A refusal promises that no attempt was stored. After a timeout, only `exists` and `deleted` still hold for all attempts. */
+/**
+ * The error for a retry that is refused after an earlier attempt timed out. A refusal promises that no attempt was
+ * stored, but only `exists` and `deleted` hold for the earlier attempt too. Other codes become `unknown`.
+ */
 function afterTimeout(refusal: HalodError): HalodError {
   if (['exists', 'deleted', 'unknown'].includes(refusal.code)) return refusal;
   return new HalodError('unknown', `it is now refused with ${refusal.code}, but an earlier attempt may be stored`);

@@ -24,7 +24,7 @@ export function checkRights({ rights }: Pick<Principal, 'rights'>, callers: Allo
   throw lacksRight(kinds.length === 0 ? 'the API key itself' : `the right ${kinds.join(' or ')}`);
 }
 
-/** The refusal of a limited key, which the router counts. */
+/** A limited key lacks the right for a call. This has its own class so that the router can count such refusals. */
 export class MissingRight extends HalodError {}
 
 export function lacksRight(needed: string): HalodError {

@@ -147,7 +147,7 @@ export class PublishChecks {
   async #markIfStop(batch: Batch, end: PublishItem): Promise<PublishItem> {
     const isStop = await this.#mayBeStopped(end.channel).catch((error) => failBatchIfRetryable(batch, error));
     if (!isStop) return end;
-    // no schema checks the reason, so readers of the history must not be able to take it for the app's data
+    // no schema validates the reason, so allow only text or null; readers could mistake an object for the app's validated data
     const isTextOrNull = typeof end.data === 'string' && (end.data === 'null' || end.data.startsWith('"'));
     if (end.kind === 'failure' && !isTextOrNull)
       throw new HalodError('bad-request', 'the reason for stopping a stream must be a string or null');

@@ -75,7 +75,7 @@ export class PublishHook {
 
   /** Resolves with the message as it is to be stored. `user`: its sender as readers will see it. @throws HalodError */
   async check(sender: Sender, user: string, item: PublishItem): Promise<PublishItem> {
-    // the app sees a client's stop, so that it can refuse it
+    // an end without a message skips the hook, unless a client is stopping a stream, which the app may want to refuse
     if (onlyEnds(item) && !item.stopsStream) return item;
     const who = { user: item.as ?? sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
     return this.#ask(who, item).catch((error: unknown) => this.#acceptIfAlreadyStored(item, user, error));
@@ -114,7 +114,7 @@ export class PublishHook {
       const original = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
       const changed = await this.#onPublish?.(who, channel, validated === undefined ? original : validated, about);
       if (changed instanceof Error) throw changed;
-      // ignore the hook's result: storing it would set the key although `remove` succeeds, or add a message to a stop
+      // ignore the hook's result, which would turn the removal of a key into a write, or add a message to a stopped stream
       if (hasNoContent) return undefined;
       return changed === undefined ? validated : changed;
     };

@@ -227,7 +227,11 @@ export class Tokens {
     return null;
   }
 
-  /** Centrifugo's claims that restrict a token take effect, are refused, or cause a warning. @throws HalodError `unauthorized` */
+  /**
+   * Handles the Centrifugo claims that restrict a token. None is ignored silently: each takes effect, is refused, or
+   * causes a warning.
+   * @throws HalodError `unauthorized`
+   */
   #applyCentrifugoClaims(payload: JWTPayload): JWTPayload {
     const { caps, allow, channels, subs } = payload;
     if (caps && typeOf(channels) !== 'an object')

@@ -21,7 +21,7 @@ export function settingsFrom(fields: object): GroupSettings {
   return { choice: choiceFrom(match, channels), leaseMs: leaseMsFrom(lease), whenFull };
 }
 
-/** The core lowers the numbers to their maximums. */
+/** Upper limits are not checked here, because the core caps the numbers. */
 export function nextFrom(fields: object): { limit: number; waitMs: number; terms: WorkerTerms } {
   const known = knownFields(fields, ['limit', 'wait', 'id', 'lease', 'concurrency', 'match', 'channels']);
   const { limit = DEFAULT_LIMIT, concurrency = limit, wait = TIMEOUTS.pollWaitMs / 1_000, id, match, channels } = known;
@@ -78,7 +78,7 @@ export function renewalFrom(fields: object): BatchRenewal {
   return { receipt, done, failed, keep: [...Array(count).keys()].filter((i) => !settled.has(i)) };
 }
 
-/** Converts a worker's indexes to those of the core, of which the batch has `count`. */
+/** Converts a worker's indexes to the core's indexes. `count` is the number of items in the core's batch. */
 function indexesFrom(fields: Record<string, unknown>): Acknowledgement & { count: number; returned: number[] } {
   const { receipt: text, done, failed = [], returned = [] } = fields;
   const [, receipt, count, hex = '0'] = (typeof text === 'string' && RECEIPT.exec(text)) || [];

@@ -42,7 +42,7 @@ export class GroupService {
     this.#context = context;
   }
 
-  /** Counting the lag visits every waiting message, so workers that start do without it. */
+  /** The lag is optional because counting it visits every waiting message, and a starting worker does not need it. */
   put(name: string, fields: object, { withLag = false } = {}): Promise<GroupDefinition> {
     const stored = this.#ask<GroupSettings>((core, answer, now) =>
       core.putGroup(name, settingsFrom(fields), answer, now),
@@ -165,7 +165,7 @@ function definitionOf(name: string, { choice, leaseMs, whenFull = 'drop' }: Grou
   return { name, ...reads, lease: leaseMs / 1_000, whenFull };
 }
 
-/** One deadline for a call of several steps, each of which has its own. */
+/** Sets an overall deadline for a call with several steps, whose own timeouts would add up. */
 function inTime<T>(call: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const text = 'a node does not answer, or cannot store; see `halod status`';

@@ -98,8 +98,8 @@ class FastConnection {
     if (this.state === 'storing') return this.socket.pause().unshift(chunk);
     const { ports } = this.#parent;
     const context = ports.context();
-    // `node:http` limits the memory for answers that a client does not read. `writableLength` does not show such a
-    // client, because with TLS it counts a sent answer until the next turn
+    // If the client does not read its responses, hand over to `node:http`, which limits their memory. `writableLength`
+    // cannot detect such a client, because with TLS it includes a sent response until the next turn.
     if (context === null || this.socket.writableNeedDrain) return this.#handOver(chunk);
     if (this.#incoming !== null) return this.#receive(this.#incoming, chunk, context);
     const head = readSimpleHead(chunk);

@@ -144,7 +144,8 @@ async function loadConsolePage(): Promise<ReadonlyMap<string, StaticFile>> {
   await addDirectory(files, compiledPath('console/assets'), '/console/assets');
   const page = files.get('/console/assets/index.html');
   if (page === undefined) return files;
-  // the page's links are relative, because the node may be below a path, so each of its addresses needs its own
+  // The page's links are relative because the node may be mounted under a path, so `/console` and `/console/` need
+  // different links.
   for (const [path, assets] of Object.entries({ '/console': './console/assets/', '/console/': './assets/' }))
     files.set(path, { ...page, bytes: Buffer.from(page.bytes.toString().replaceAll('="./', `="${assets}`)) });
   return files;

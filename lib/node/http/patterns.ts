@@ -75,7 +75,7 @@ async function pageJson(kind: 'poll' | 'history', call: PatternCall, reading: Pa
   const { context, client, match } = reading;
   const isPoll = kind === 'poll' || waitMs > 0;
   const { balance } = context.core;
-  // a page of history waits only briefly, and may be for a client that this node has already admitted
+  // a full node still serves pages of history, because they wait only briefly and may be for a client that is already admitted
   if (kind === 'poll' && balance.isFull) throw balance.refusal();
   const allowance = admit(call, 'poll', context);
   const removeClient = kind === 'poll' ? balance.addClientWithoutSession() : undefined;

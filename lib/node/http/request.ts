@@ -90,7 +90,7 @@ export function channelsFrom(query: URLSearchParams): string[] {
 const RESUMED_AGE_MS = 5_000;
 
 export function credentialsFrom(request: Pick<IncomingMessage, 'headers'>, query: URLSearchParams): Credentials {
-  // the console sends the first of these behind a proxy that needs the second for its own login
+  // the console sends `halod-authorization` behind a proxy that needs `authorization` for its own login
   const bearer = bearerOf(String(request.headers['halod-authorization'] ?? request.headers.authorization ?? ''));
   const after = String(request.headers['last-event-id'] ?? query.get('after') ?? '');
   const isResuming = after !== '' && !isStartWord(after);

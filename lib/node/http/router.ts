@@ -121,7 +121,7 @@ export class Router {
     const admitted = await this.#admit(call, route.allow);
     const { ofApps, ofClients } = this.#context.bodies;
     const bodies = admitted.access.grants.isApp ? ofApps : ofClients;
-    // other calls may wait long for their answer, but do not keep their body
+    // only a publish keeps its body in memory until it is answered, so other calls release their budget once the body is read
     return bodies.run(call.response, name === 'publish' ? 'handled' : 'read', () =>
       route.handle(admitted, this.#context),
     );

@@ -21,7 +21,10 @@ export interface InspectedConnection extends ConnectionInfo {
   readonly pattern?: string | undefined;
   readonly isCatchingUp: boolean;
   readonly refusal: string | null;
-  /** `beganAt` is in the cluster's time. Absent for polls and patterns, which begin again with each request, and from older nodes. */
+  /**
+   * Absent for polls and patterns, which begin again with each request, and in answers from older nodes. `beganAt` is
+   * in the cluster's time.
+   */
   readonly subscription?: { readonly beganAt: number; readonly hasGotEntry: boolean };
 }
 
@@ -140,7 +143,7 @@ export function newest<Event extends LoggedEvent>(events: readonly Event[], coun
   return events.toSorted((a, b) => b.time - a.time).slice(0, count);
 }
 
-/** One of the patterns that includes the channel, preferably that with the same text. */
+/** Finds a pattern that matches the channel, preferring one that equals the channel's name. */
 function patternFor(channel: string, patterns: readonly string[]): string | undefined {
   const matching = patterns.filter((match) => new Selection({ names: [match], isLiteral: false }).includes(channel));
   return matching.includes(channel) ? channel : matching[0];

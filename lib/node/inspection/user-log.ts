@@ -85,7 +85,10 @@ export class UserLog {
     unidentified: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
   };
   readonly #polls = new RecentByUser<AnsweredPoll>(POLLED_CHANNELS_MAX);
-  /** By pattern, until when the user counts as reading it. Such polls have no session, even while they wait. */
+  /**
+   * For each pattern, the time until which the user counts as reading it. This is tracked here because polls of
+   * patterns have no session.
+   */
   readonly #patternPolls = new RecentByUser<ReadonlyMap<string, number>>(POLLED_CHANNELS_MAX);
 
   onRefusal(user: string, action: RefusedAction, channel: string, { code, message }: Omit<ErrorBody, 'retry'>): void {

@@ -107,7 +107,10 @@ function whichPattern({ channel: { channel }, connections }: Facts): Verdict | n
   return ['receiving', `reads the pattern ${pattern}; to learn what was published, ask about one of its channels`];
 }
 
-/** One late connection is enough, because that may be the page which stays empty. */
+/**
+ * Reports connections that subscribed after the last message. One is enough, because it may be the page on which the
+ * user sees nothing.
+ */
 function whyLate(facts: Facts, subscribed: readonly InspectedConnection[]): Verdict | null {
   const { channel, lastPublished } = facts.channel;
   if (lastPublished === null) return null;

@@ -12,14 +12,18 @@ import type { Intake } from './intake.js';
 
 /** One read from a socket. A body up to this size usually arrives with its headers, so making it wait would save no memory. */
 export const SMALL_BODY_BYTES = 64 * 1024;
-/** A reservation lasts for a number of checks. Each takes a turn of the event loop, so a slow node does not take the sender for slow. */
+/**
+ * A reservation expires after this many timer checks. Counting checks instead of time keeps a busy node from blaming
+ * the sender for its own delays.
+ */
 const RESERVATION = { checks: 10, checkMs: 25 } as const;
-/** Each waiting request keeps the first read of its body in memory. Further ones are refused at once. */
+/** The most requests that may wait, since each keeps the first chunk of its body in memory. Further requests are refused at once. */
 const WAITING_MAX = 1_024;
 const OVERDUE_CHECK_MS = 20;
 /**
- * Reading a refused body keeps its connection usable, but takes time from storing messages. While more than this rate is refused, and for
- * `pauseMs` afterwards, no body is read, and the connections are closed.
+ * Reading and discarding a refused body keeps its connection usable, but takes time away from storing messages.
+ * Discarding is therefore limited to `bytesPerMs`, with a burst of `burstMs` at that rate. Above the limit, and for up
+ * to `pauseMs` afterwards, connections are closed without reading the body.
  */
 const DISCARD = { bytesPerMs: 4 * 1024, burstMs: 4_000, pauseMs: 1_000 } as const;
 
@@ -38,9 +42,9 @@ export interface BodyBudgetPorts {
 export class BodyBudget {
   readonly #ports: BodyBudgetPorts;
   readonly #waiting = new Set<WaitingBody>();
-  /** It exceeds the limit when slow bodies have arrived in full. No other body is then begun. */
+  /** The reserved bytes. They can exceed the limit when slow bodies finish after losing their reservations. New bodies then wait. */
   #bytes = 0;
-  /** When the refused bodies so far would all have been read, at the rate of `DISCARD`. */
+  /** The time at which all bodies refused so far would have been read at `DISCARD.bytesPerMs`. */
   #discardedAt = 0;
   #refusalTimer: NodeJS.Timeout | null = null;
 
@@ -49,7 +53,8 @@ export class BodyBudget {
   }
 
   /**
-   * Calls `handle`, which reads the body, when there is room. The body counts until it is `read`, or until it is `handled`.
+   * Waits for room, and then calls `handle`, which must read the body. The reservation lasts until the body is read
+   * (`read`), or until `handle` has finished (`handled`).
    * @throws HalodError `overloaded`
    */
   run<T>(response: ServerResponse, until: 'read' | 'handled', handle: () => T | Promise<T>): T | Promise<T> {
@@ -135,7 +140,7 @@ export class BodyBudget {
   };
 }
 
-/** Call it before the body is read. */
+/** Tracks how much of the body has arrived. Call it before the body is read. */
 function arrivedPartOf(request: IncomingMessage, reservedBytes: number): ClientBacklog {
   const { socket } = request;
   const bodyStart = socket.bytesRead - socket.readableLength - request.readableLength;

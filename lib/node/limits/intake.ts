@@ -1,7 +1,8 @@
 /**
- * The one queue in front of the core for publishers of all kinds. They pass while the cluster keeps up, and only so many in one
- * turn of the event loop, so that frames of peers and timers never wait long. The others take turns. They wait before their input is
- * parsed, so a publisher that waits or is refused costs almost no processor time.
+ * Admission control: the single queue in front of the core for all kinds of publishers. Publishers pass while the
+ * cluster keeps up. Each turn of the event loop admits a limited amount, so that timers and frames from peers never
+ * wait long. The remaining publishers are served round-robin. They wait before their input is parsed, so waiting or
+ * being refused costs almost no CPU time.
  */
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
@@ -9,14 +10,18 @@ import { MESSAGE_OVERHEAD_BYTES } from '../../core/delivery/routing/publish-wind
 import type { Stats } from '../stats.js';
 
 export const BYTES_PER_TURN = 1024 * 1024;
-/** On a slow machine, the publishers' part of a turn ends earlier, by the clock. */
+/** Publishers also get at most this much time per turn, which matters on a slow machine. */
 const MS_PER_TURN = 25;
 /**
- * Node.js accepts one connection in a turn. With long turns, new publishers, peers and health checks would queue unseen in the system
- * for many seconds. So while each turn accepts a connection, publishers pause after this many bytes for this many turns.
+ * Node.js accepts only one connection per turn. With long turns, new publishers, peers and health checks would wait in
+ * the kernel's accept queue for many seconds. While every turn accepts a connection, publishers therefore pause for
+ * `turns` turns after each `bytes` bytes.
  */
 const ACCEPTING = { bytes: 256 * 1024, turns: 32 } as const;
-/** A resumed publisher may pass this much before the next one, because a pause costs as much as a small message. */
+/**
+ * A resumed publisher may send this much before the next publisher is resumed, because each pause costs as much as a
+ * small message.
+ */
 const BYTES_PER_RESUME = 64 * 1024;
 /** If the bodies of waiting requests are this large, further requests are refused at once. */
 const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
@@ -39,7 +44,7 @@ interface WaitingRequest extends IntakeWaiter {
 
 export interface IntakePorts {
   readonly stats: Pick<Stats, 'refusedOverload'>;
-  /** Whether the owners and the links keep up with what has passed. */
+  /** Whether the owners and the links keep up with the publishes admitted so far. */
   hasRoom(): boolean;
   now(): number;
 }
@@ -48,7 +53,7 @@ export class Intake {
   readonly #ports: IntakePorts;
   /** In the order of arrival. */
   readonly #waiting = new Set<IntakeWaiter>();
-  /** Those of `#waiting` that can be refused. Invariant: `#requestBytes` is their sum. */
+  /** The waiters in `#waiting` that can be refused. Invariant: `#requestBytes` is the sum of their bytes. */
   readonly #requests = new Set<WaitingRequest>();
   #requestBytes = 0;
   #bytesInTurn = 0;
@@ -85,7 +90,10 @@ export class Intake {
     this.#schedule();
   }
 
-  /** Counts messages that have passed, but reach the core in later slices. `bytes` is negative once they have. */
+  /**
+   * Counts admitted messages that will reach the core in later slices. Call it again with negative `bytes` once they
+   * have reached it.
+   */
   addInSlices(bytes: number): void {
     this.#bytesInSlices += bytes;
   }
@@ -104,7 +112,7 @@ export class Intake {
     this.#waiting.delete(waiter);
   }
 
-  /** Resolves when the bytes may pass. It never refuses, so it is for the rest of a call that has begun. */
+  /** Resolves when the bytes may pass, and never refuses. Use it for the later parts of a call that is already admitted. */
   async pass(bytes: number): Promise<void> {
     if (this.tryPass(bytes)) return;
     await new Promise<void>((resume) => this.wait({ resume }));
@@ -184,7 +192,7 @@ export class Intake {
     this.#resumedUpTo = this.#bytesInTurn + BYTES_PER_RESUME;
     next.resume();
     this.#resumed = null;
-    // a request continues in promises, and a tick that is queued from a microtask runs only after them
+    // a resumed request continues in microtasks, which must run first; a `nextTick` queued from a microtask runs after them all
     queueMicrotask(() => process.nextTick(this.#resumeNext));
   };
 }

@@ -1,4 +1,4 @@
-/** Takes the publishes of this process, those of the embedding app and of sources, through the intake in their order. */
+/** Passes this process's own publishes (from the embedding app and from sources) through the intake, in order. */
 
 import { LIMITS } from '../../base/limits.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
@@ -17,7 +17,10 @@ interface WaitingCall {
 
 export class OwnPublishes implements IntakeWaiter {
   readonly #intake: Intake;
-  /** Invariant: unless both are empty, this object waits for the intake or the lease. `#bytes` is their sum. */
+  /**
+   * Invariant: while either queue has calls, this object waits for the intake or the lease. `#bytes` is the size of the
+   * calls in both.
+   */
   readonly #queue = new Deque<WaitingCall>();
   readonly #retries = new Deque<WaitingCall>();
   #bytes = 0;
@@ -38,7 +41,7 @@ export class OwnPublishes implements IntakeWaiter {
     return this.#count === 0;
   }
 
-  /** An app's further calls must be refused. Sources need not ask, because each has only one batch under way. */
+  /** If true, the app's further calls must be refused. Sources need not check this, because each has only one batch in flight. */
   get isFull(): boolean {
     return this.#bytes + this.#count * CALL_BYTES >= LIMITS.ownPublishesBytesMax;
   }
@@ -59,8 +62,9 @@ export class OwnPublishes implements IntakeWaiter {
   }
 
   /**
-   * The loop that makes a large burst may block the process for so long that the lease lapses. The core would then refuse
-   * the whole queue, and the retries would be out of order. A node that is really cut off lets the core refuse them after a while.
+   * An app that publishes a large burst in a loop may block the process until the node's lease lapses. The core would
+   * then refuse the whole queue, and the retries would be out of order. The queue therefore waits for the lease, but
+   * only for `routeMs`, in case the node is really cut off.
    */
   #waitsForLease(): boolean {
     const { core, now } = this.#node();

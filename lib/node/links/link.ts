@@ -61,7 +61,6 @@ export interface LinkOwner {
   onAnnouncement(link: PeerLink, announcement: Announcement): void;
   /** The link has sent something, so the owner should check later whether an answer came. */
   onAwaitingAnswer(): void;
-  /** The link has become `isCongested`. */
   onCongested(link: PeerLink): void;
   /** Called exactly once. */
   onEnd(link: PeerLink, end: LinkEnd): void;

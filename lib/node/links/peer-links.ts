@@ -130,7 +130,10 @@ export class PeerLinks implements LinkOwner {
     return this.#up.size;
   }
 
-  /** False while a link is congested, unless it is stuck. This also slows ephemeral messages, which no owner answers. */
+  /**
+   * False while a link is congested, for at most `STUCK_AFTER_MS`. This gives backpressure even for ephemeral messages,
+   * which no owner acknowledges.
+   */
   hasRoom(): boolean {
     if (this.#congestedSince.size === 0) return true;
     for (const [link, since] of this.#congestedSince)

@@ -17,7 +17,10 @@ const SHARED_BYTES_MAX = 2 * 1024 * 1024;
 let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
 /** Readers that keep up are at the same position and are answered in turn, so they get the same page. */
 let lastPage: PageContent | undefined;
-/** An item keeps the whole frame or segment alive in which it lies, so on a quiet node a few items would keep many megabytes. */
+/**
+ * The cache is cleared after this time. Each item keeps its whole frame or segment in memory, so on a quiet node a few
+ * items could retain many megabytes.
+ */
 const SHARED_MS = 1_000;
 
 function forgetShared(): void {

@@ -36,9 +36,9 @@ export interface PatternReading {
   readonly client: ClientAccess;
   readonly match: string;
   readonly pendingReads: PendingReads;
-  /** Since when, by the wall clock, the client has read without a break. By default it begins with this page. */
+  /** The wall-clock time since which the client has been reading continuously. The default is the start of this request. */
   readonly since?: number;
-  /** The client may read the pattern, and the wait for a page begins. */
+  /** Called once the client is authorized, before the wait for a page begins. */
   onAllowed?(): void;
 }
 
@@ -79,7 +79,7 @@ export async function readPage(
   const messages = allowed.size === all.channels.size ? all.messages : all.messages.filter(isAllowed);
   const gaps = all.gaps.filter(isAllowed);
   context.stats.deliveries += messages.length;
-  // older messages have waited for the reader, and not for this node
+  // older messages do not count towards the delivery latency, because they were waiting for the reader
   for (const { entry } of messages) if (entry.time >= beganAt) context.trend.onDelivery(entry.time);
   context.stats.patternGaps += gaps.length;
   for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);

@@ -73,7 +73,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
 
   #pauseIfMustWait(frameBytes: number): boolean {
     const { intake, backlog } = this.context;
-    // a connection that had to wait for its quotas during its turn at the intake might never have both at once
+    // skip the quotas during the connection's turn at the intake, or it could alternate between the two waits forever
     if (!intake.hasTurn(this) && this.allowance?.pauseIfMustWait(this, this.session?.user ?? '')) return true;
     this.#bytesAtIntake = 0;
     // the frame is not parsed yet, so this is a guess

@@ -16,7 +16,7 @@ import type { Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import { mustRefuseAsStale } from './stale.js';
 
-/** No longer than a request may spend in the network, which is not part of its age either. */
+/** Shorter waits are not added to a message's age. A request may spend as long in the network, which is not counted either. */
 const NEGLIGIBLE_WAIT_MS = 10;
 
 type OnAnswered = (outcomes: readonly PublishOutcome[]) => void;
@@ -50,7 +50,11 @@ export async function allowReading(
   for (const channel of channels) checkMayRead(client, channel, context);
 }
 
-/** Passes on the app's decision about reading. If there is none, the user's log says why. @throws HalodError */
+/**
+ * Awaits the app's decision on whether the user may read. If the app fails to decide, records the reason in the user's
+ * log.
+ * @throws HalodError
+ */
 export async function logIfUndecided<T>(
   decision: T | Promise<T>,
   { user }: ClientAccess,
@@ -74,7 +78,7 @@ export function checkMayRead(client: ClientAccess, channel: string, { core, user
   throw refusal;
 }
 
-/** Waits at the intake. A large body is not refused any more, because the budget for bodies has admitted it. @throws HalodError */
+/** Waits at the intake. A large body is never refused here, because body-budget.ts has already admitted it. @throws HalodError */
 export function passIntake({ length }: string, { intake }: NodeContext): Promise<void> {
   return length > SMALL_BODY_BYTES ? intake.pass(length) : intake.passOrRefuse(length);
 }

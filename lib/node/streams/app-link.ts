@@ -32,10 +32,10 @@ export class AppWriterLink implements WriterLink {
   }
 
   append(chunk: unknown): Promise<unknown> {
-    // an invalid chunk throws before it gets a number, for which later chunks would wait in vain
+    // validate the chunk before numbering it, because later chunks would wait in vain for a skipped number
     const draft = draftOf(this.#channel, chunk, { as: this.#as });
     const now = this.#context.now();
-    // after a long pause the owner may have dropped the numbering, so it begins again under a new publisher name
+    // after a long pause the owner may have dropped the producer state, so start a new sequence under a new publisher name
     if (
       this.#writtenAt === undefined ||
       (this.#inFlight.size === 0 && now - this.#writtenAt > TIMEOUTS.publisherIdleMs)

@@ -1,4 +1,7 @@
-/** Ends each channel whose writer has died, so that its readers do not wait for ever. A node watches the lists of writers that it owns. */
+/**
+ * Ends each channel whose writer has died, so that its readers do not wait forever. Each node checks the `WRITER_LISTS`
+ * (writers.ts) that it owns.
+ */
 import { HalodError } from '../../base/errors.js';
 import { draftOf } from '../app/publish.js';
 import { append } from '../core-queries.js';
@@ -11,21 +14,24 @@ const CHECK_MS = 1_000;
  * is not blamed for a stall of this node, a step of its clock, or a time in which the cluster could not store heartbeats.
  */
 const SILENT_CHECKS_MAX = 8;
-/** In a split, the heartbeats may be going to the other side. But that side may also be dead, so the wait has to end. */
+/**
+ * During a partition the wait is longer, because heartbeats may be reaching the other side. It is still limited,
+ * because that side may be dead.
+ */
 const SILENT_CHECKS_IN_SPLIT = 60;
 const REASON = 'the writer of this stream has died, or cannot reach the nodes';
 
 interface Silence {
   /** The version of the writer's last heartbeat. */
   readonly version: string;
-  /** A check during a split counts as a fraction. */
+  /** The number of checks without a new heartbeat. A check during a partition counts as a fraction. */
   checks: number;
   isBeingEnded: boolean;
 }
 
 export class SilentWriters {
   readonly #context: () => NodeContext;
-  /** By the written channel. */
+  /** Keyed by the channel that is being written. */
   #silences = new Map<string, Silence>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -69,7 +75,7 @@ export class SilentWriters {
     const { core, now } = context;
     silence.isBeingEnded = true;
     try {
-      // a publisher's chunks and heartbeats take different connections, and either shows that it lives
+      // a recent chunk also proves that the writer is alive, since chunks and heartbeats use different connections
       const newest = await newestMessage(context, channel);
       const isWriting =
         newest !== undefined && Math.abs(core.clock.at(now()) - newest.time) < SILENT_CHECKS_MAX * CHECK_MS;

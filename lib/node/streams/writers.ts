@@ -1,8 +1,8 @@
 /**
  * The list of channels that a `writable` is writing. Clients may end these channels, and the nodes end one whose writer has died.
  *
- * The list is kept as keys of internal channels, so it has their copies and their failover. A key is the name of a written channel,
- * and each heartbeat of the writer sets it again. The written channel itself gets nothing but its chunks and its end.
+ * The list is stored as keys of internal channels, which gives it replication and failover. Each key names a channel
+ * that is being written, and every heartbeat sets the key again. That channel itself gets only its chunks and its end.
  */
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
@@ -27,7 +27,11 @@ export function removeWriter(context: CoreAccess, channel: string): Promise<void
   return setKey(context, channel, 'null');
 }
 
-/** True also if the channel has ended. Its owner then answers, and recognises the retry of a stop that has worked. @throws HalodError */
+/**
+ * Whether a client may end the channel. Also true if the channel has already ended, so that the retry of a successful
+ * stop reaches the owner, which deduplicates it.
+ * @throws HalodError
+ */
 export async function mayBeStopped(context: CoreAccess, channel: string): Promise<boolean> {
   const { entries } = await readState(context, listOf(channel));
   return entries.some(({ key }) => key === channel) || isEnd((await newestMessage(context, channel))?.kind);

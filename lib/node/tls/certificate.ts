@@ -150,7 +150,7 @@ function dateProblemOf({ cert, ca }: Files): string | undefined {
   return problems.every((problem) => problem !== undefined) ? `the certificate of --tls-ca ${problems[0]}` : undefined;
 }
 
-/** When the leaf or the last of the authorities expires, whichever comes first. */
+/** The earlier of two times: the expiry of the node's certificate, and that of the longest-lived CA certificate. */
 function expiryOf({ cert, ca }: Files): number {
   const times: number[] = [];
   if (cert !== undefined) times.push(expiryTimesOf(cert)[0]!);

@@ -37,7 +37,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
         render: (entry) => {
           // keeps a message in the user's own channel from being reported to the app as unreached
           context.unreached.onTaken(user, entry);
-          // older messages have waited for the client, and not for this node
+          // older messages do not count towards the delivery latency, because they were waiting for the client
           if (entry.time >= askedAt) context.trend.onDelivery(entry.time);
           return jsonOf(entry);
         },

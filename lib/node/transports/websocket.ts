@@ -47,7 +47,7 @@ export abstract class WebSocketConnection<Command> extends ClientPipeline<Comman
   #bytesReadAtPing = 0;
   #pausedAt: number | null = null;
 
-  /** `extraBytes`: what the protocol's first frame may have besides the token. */
+  /** `extraBytes` raises the size limit before authentication, for a protocol whose first frame carries more than the token. */
   constructor({ ws, allowance, keeper, context }: OpenedSocket, extraBytes = 0) {
     super(context, allowance);
     this.#keeper = keeper;

@@ -37,7 +37,7 @@ export interface GroupGap {
 
 export interface GroupBatch<M = WireMessage> {
   readonly messages: readonly M[];
-  /** For each message, counted from 1. Absent if the lease cannot be renewed, because a node is too old. */
+  /** The attempt number of each message, starting at 1. Absent if a node is too old to renew the lease. */
   readonly attempts?: readonly number[];
   readonly gaps?: readonly GroupGap[];
   readonly receipt: string;

@@ -93,7 +93,7 @@ export const WIRE_VERSIONS = { wire: 4, oldestWire: 2 } as const;
 export const WIRE_WITH_SUMMARY = 3;
 /** Nodes of this version or a later one read `slackMs` in a push. */
 export const WIRE_WITH_SLACK = 3;
-/** Nodes of an earlier version give their readers a hidden value as a plain one. */
+/** Nodes of an earlier version do not know hidden values of keys, and would show them to readers. */
 export const WIRE_WITH_HIDDEN_VALUES = 3;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */

@@ -1,4 +1,4 @@
-/** Messages between nodes about what groups of workers have not acknowledged, with the numbers 200 to 209. */
+/** The messages (numbers 200 to 209) with which nodes tell each other which entries the groups of workers still need. */
 
 import { LIMITS } from '../../base/limits.js';
 import { bool, uint } from './fields.js';
@@ -15,14 +15,14 @@ const group = textUpTo(LIMITS.groupNameBytesMax);
 export type Hold = ValueOf<typeof HOLD>;
 export const HOLD = record({
   group,
-  /** Of two holds of a group, the one with the higher version applies. It is a stamp from about the group's last change. */
+  /** The hold with the higher version wins. The version is roughly the stamp of the group's last change. */
   version: uint,
-  /** The first two are the group's `whenFull`. The others keep nothing. */
+  /** `drop` and `refuse` are the group's `whenFull`. An `abandoned` or `deleted` hold retains no messages. */
   mode: indexIn(['drop', 'refuse', 'abandoned', 'deleted'] as const),
   choice: record({ names: listOf(textUpTo(LIMITS.channelBytesMax), LIMITS.groupChannelsMax), isLiteral: bool }),
   /** The group needs the entries of its channels from this stamp on. */
   from: uint,
-  /** Slots in which it needs older entries too, the oldest first. So one long job holds back only its own slot. */
+  /** The slots in which the group also needs older entries, oldest first. This way, a long job holds back only its own slot. */
   earlier: listOf(record({ slot: uint, from: uint }), EARLIER_SLOTS_MAX),
   /** A node may have forgotten a channel with needed entries up to this stamp. Any node may raise it, whatever the version. */
   lostUpTo: uint,

@@ -46,10 +46,13 @@ const tableRequest = { req: uint, iteration: shortText };
 const groupRequest = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
 const indexes = listOf(uint, LIMITS.patternPageMax);
 const whenFull = optional(indexIn(['drop', 'refuse'] as const));
-/** What a worker says about itself (`WorkerTerms`); '' and 0 where it says nothing. */
+/** The worker's options (`WorkerTerms`). An option that is not set is '' or 0. */
 const worker = optional(record({ id: textUpTo(36), leaseMs: uint, concurrency: uint }));
 
-/** An entry that arrived late: its `own` place, the `place` for readers that had passed that, and the stamp at which it was known. */
+/**
+ * An entry that arrived late. `own` is its original place, and `place` is a later one for readers that had already
+ * passed `own`. `knownAt` is the stamp at which the entry arrived.
+ */
 const latePlace = record({ own: place, place, knownAt: uint });
 export type LatePlace = ValueOf<typeof latePlace>;
 
@@ -77,7 +80,10 @@ const MESSAGES = {
       opening: nullable(record({ choice, after: uint })),
       closeAt: uint,
       limit: uint,
-      /** With it, an `opening` in a later round rewinds the stream of this name, to `mergedUpTo` at the earliest. */
+      /**
+       * If present, an `opening` after the first round rewinds the named stream instead of replacing it. A rewind never
+       * goes back before `mergedUpTo`.
+       */
       progress: optional(record({ name: shortText, round: uint, mergedUpTo: uint })),
     },
   ],
@@ -97,7 +103,7 @@ const MESSAGES = {
       deletions: items,
       /** The original places of entries that arrived late. Those entries are sent at later places instead. */
       supersededPlaces: listOf(place),
-      /** Replaces `supersededPlaces` if the pull had `progress`. Further places will be known after `closedUpTo`. */
+      /** Replaces `supersededPlaces` if the pull had `progress`. Any late entry reported later has a `knownAt` above `closedUpTo`. */
       late: optional(record({ closedUpTo: uint, places: listOf(latePlace) })),
     },
   ],
@@ -113,7 +119,7 @@ const MESSAGES = {
   'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
   /** Named stamps that record late and lost entries (core/features/patterns/notes.ts). `isStarting`: see rollbacks.ts there. */
   'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax), isStarting: flag }],
-  /** Any other of these messages, on its way round a broken link. */
+  /** Wraps another of these messages, so that a third node can forward it when the direct link is broken. */
   'pattern-relay': [179, { from: nodeId, to: nodeId, message: (value: unknown) => list(value) }],
 
   /** Creates the group, which then reads what follows the place `after`. */

@@ -9,7 +9,10 @@ export interface PatternPlace {
   readonly stamp: number;
   /** Orders the entries that have the same stamp. It is usually their slot. */
   readonly rank: number;
-  /** Mostly absent: the reader's horizon or epoch (`horizonOf`), the name of a stream (`streamOf`), or both in this order. */
+  /**
+   * Usually absent. It holds the reader's horizon or epoch (`horizonOf`), the name of a stream (`streamOf`), or both in
+   * this order.
+   */
   readonly via?: string | undefined;
 }
 
@@ -33,7 +36,10 @@ export function streamOf({ via }: PatternPlace): string | undefined {
   return via?.replace(HORIZON, '') || undefined;
 }
 
-/** The reader gets the late entries that were known by this stamp at their own places; 0 if there are none. */
+/**
+ * The reader's horizon, or 0 if it has none. The reader gets the late entries that were known by this stamp at their
+ * original places (core/features/patterns/late-places.ts).
+ */
 export function horizonOf({ via }: PatternPlace): number {
   return via === undefined ? 0 : Number.parseInt(HORIZON.exec(via)?.[0] ?? '0', 36);
 }

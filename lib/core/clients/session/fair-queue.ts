@@ -63,7 +63,10 @@ export class FairQueue<S, M> {
     return { session, messages };
   }
 
-  /** It does not go by rounds, because the current one never ends while all users and addresses differ. */
+  /**
+   * Deletes the keys that no waiting session has. Deleting only those of finished rounds would leak memory, because the
+   * current round never ends while each new session has a new user and address.
+   */
   #deleteServed(): void {
     const waiting = new Set([...this.#queued.values()].flatMap(({ keys }) => keys));
     for (const key of this.#lastRoundOf.keys()) if (!waiting.has(key)) this.#lastRoundOf.delete(key);

@@ -30,7 +30,10 @@ export interface SessionSink {
   onAppRequest?(text: string): void;
   /** Handles an error while a session that had to wait is admitted, or in its first messages. If absent, it is thrown. */
   onUnexpectedError?(error: unknown): void;
-  /** This node cannot serve the session for now. If absent, the client gets the error as a message, and is then disconnected. */
+  /**
+   * Called when this node temporarily cannot serve the session. Without this method, the client is sent the error and
+   * then disconnected.
+   */
   onUnserved?(error: HalodError): void;
   /** Closes the connection after everything that was sent before. */
   close(code: number, reason: string): void;

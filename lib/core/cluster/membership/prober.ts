@@ -21,8 +21,8 @@ const INDIRECT_PINGS_MAX = 256;
 /** A helper sends its nack after this share of `probeTimeoutMs`, so that it arrives before the probe has failed. */
 const NACK_SHARE = 0.8;
 /**
- * Pings and acks queue behind the messages on their link. So a probe waits while its target has sent bulk data within `quietMs`,
- * but at most for `waitMs`, because a link may also be broken in one direction.
+ * Pings and acks queue behind other messages on their link. A probe therefore keeps waiting if its target has sent bulk
+ * data within the last `quietMs`. It waits at most `waitMs`, because the link may be broken in only one direction.
  */
 const BUSY = { quietMs: 1_000, waitMs: 3_000 } as const;
 

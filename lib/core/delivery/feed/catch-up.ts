@@ -179,8 +179,9 @@ export class ReaderCatchUp {
 }
 
 /**
- * Adds the original name of each lost log that `other` names so. Otherwise the two would seem to have nothing of that log in common,
- * and a stream from its beginning would report its removed entries as a gap.
+ * `position` may list a log under its `lostName` while `other` still uses the original name. This adds the original
+ * name to `position`. Otherwise the two positions would seem to share no entries of that log, so it would be read from
+ * its beginning, and its trimmed entries would be reported as a gap.
  */
 function withNamesOf(other: Position, position: Position): Position {
   const logs = [...position.keys()]

@@ -118,7 +118,7 @@ export class HistoryQueries {
   }
 
   onRead(from: NodeId, m: Read, now: number): void {
-    // an error now closes the peer's link, but in a delayed read it would stop this node
+    // validate before the read is delayed: an error here only closes the peer's link, but later it would stop this node
     checkAfter(m.after);
     const { channels, placement, network, requests } = this.#parts;
     channels.prioritize(placement.slotOf(m.channel), now);

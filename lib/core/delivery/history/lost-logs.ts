@@ -29,10 +29,13 @@ const SEARCH_VALID_FACTOR = 6;
 const SEARCH_MAX_FACTOR = 3;
 /** A search ends after this share of `lostLogSearchMs` if the answers show that the cluster has lost the entry. */
 const PROVEN_LOSS_FACTOR = 0.3;
-/** Readers that name ever later entries of a log cause at most one question in this time. */
+/** Peers are asked again at most once in this time, even if readers keep arriving with later positions in the log. */
 const ASK_AGAIN_MS = 1_000;
 
-/** The answers since a reader first named entry `s` of a log. Earlier ones may be from before that entry was written. */
+/**
+ * The peers' answers since a reader first named entry `s` of a log. Earlier answers do not count, because they may
+ * predate that entry.
+ */
 interface Evidence {
   readonly s: number;
   readonly since: number;
@@ -46,7 +49,7 @@ interface Search {
   readonly answered: Set<NodeId>;
   /** When to ask again, because questions and answers may be lost. */
   askAt: number;
-  /** Only for the search of a single log, in a cluster that has started from its disks. */
+  /** Set only if the search is for a single log, and the cluster has started with history from its disks. */
   evidence?: Evidence;
 }
 
@@ -167,7 +170,7 @@ export class LostLogs {
       search = { since: now, slot, answered: new Set(), askAt: now };
       this.#searches.set(key, search);
     }
-    // nodes that have begun empty may not know the one that has the history
+    // in a cluster that started empty, answers prove nothing, because the node with the history may not be known yet
     if (key === id && this.#clock.beganAt === 0 && s > (search.evidence?.s ?? 0)) {
       search.askAt = Math.min(search.askAt, now + ASK_AGAIN_MS);
       search.evidence = { s, since: now, heldUpTo: new Map() };
@@ -183,13 +186,16 @@ export class LostLogs {
     }
     if (evidence !== undefined && this.#provesLoss(evidence, s, now)) return true;
     if (now - Math.max(search.since, this.#copies.changedAt) < lostLogSearchMs) return false;
-    // no new message can come until more nodes are back, and those may bring the log
+    // keep waiting: nothing can be published until more nodes return, and those nodes may have the log
     if (this.#copies.refusesPublishes && !this.#health.expectsNoReturn) return false;
     const hasTimedOut = now - search.since >= SEARCH_MAX_FACTOR * lostLogSearchMs;
     return hasTimedOut || others.every((peer) => search.answered.has(peer.id));
   }
 
-  /** A reader only gets committed entries. So if too many nodes lack one, the cluster has gone back in time. */
+  /**
+   * Readers receive only committed entries. If too many nodes lack a reader's entry `s`, the cluster must therefore
+   * have lost it in a rollback.
+   */
   #provesLoss({ since, heldUpTo }: Evidence, s: number, now: number): boolean {
     if (now - since < PROVEN_LOSS_FACTOR * this.#store.options.lostLogSearchMs) return false;
     if ([...heldUpTo.values()].some((upTo) => upTo >= s)) return false;

@@ -90,7 +90,7 @@ interface PeerOrigin {
   readonly linkNumber: number;
 }
 
-/** What a publish from this node takes of the limits until it is answered. */
+/** What an unanswered publish from this node counts against the limits. */
 interface PublishCharge {
   readonly user: string;
   readonly bytes: number;
@@ -115,7 +115,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   owner: NodeId | null = null;
   attempts = 0;
   charge: PublishCharge | null = null;
-  /** The link to `sentTo` was open when it was last sent. */
+  /** Whether the link to `sentTo` was open when this publish was last sent. */
   wasLinked = false;
   /** An attempt may have reached an owner whose answer was lost. */
   hasLostAnswer = false;
@@ -191,7 +191,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     const isByOwner = !isRetryable;
     this.#router.onAttemptEnded(this, isByOwner);
     if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
-    // these codes would tell the publisher that no node has stored the message
+    // these codes promise that the message was not stored, which is uncertain if an earlier answer was lost
     const deniesStoring = !result.ok && (result.code === 'copies' || result.code === 'order');
     this.finish(this.hasLostAnswer && deniesStoring ? TIMED_OUT : result);
   }
@@ -250,7 +250,10 @@ export class PublishRouter {
     return this.#forwarded.size + this.#waiting.length;
   }
 
-  /** Whether the owners keep up. If not, publishers should wait. `publish` itself only refuses them at far higher limits. */
+  /**
+   * Whether the owners keep up. If not, publishers should wait. This is advisory: `publish` refuses messages only at
+   * far higher limits.
+   */
   hasRoom(now: number): boolean {
     return this.#windows.hasRoom(now);
   }
@@ -387,7 +390,7 @@ export class PublishRouter {
     for (const [req, publish] of this.#forwarded) {
       if (publish.sentTo === peer) {
         this.#forwarded.delete(req);
-        // a link that has just opened sends the frames that waited for it
+        // the publish may have arrived if the link was open, or has just opened and so sends its queued frames
         publish.hasLostAnswer ||= publish.wasLinked || hasLinkOpened;
         publish.done(SLOT_MOVED);
       } else if (publish.owner === peer) {

@@ -1,6 +1,7 @@
 /**
- * Counts this node's unanswered publishes by their owners, and says when the node should take no more for the moment. A slow
- * owner thus slows the publishers down. One that does not answer at all is left out, so that it does not stop the other channels.
+ * Backpressure for publishers. Counts this node's unanswered publishes per owner, and says when the node should pause
+ * accepting more. An owner that does not answer at all is *stuck*. Its publishes are not counted, so that it cannot
+ * block other owners' channels.
  */
 import type { NodeId } from '../../../wire/ids.js';
 import { SendWindow } from '../../runtime/send-window.js';
@@ -12,19 +13,19 @@ export const STUCK_AFTER_MS = 1_000;
 const OWNER_BYTES_MAX = 4 * 1024 * 1024;
 const TOTAL_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Only `PublishWindows` changes it. */
+/** The publishes in flight to one owner. Only `PublishWindows` may change the fields. */
 export interface OwnerLoad {
   readonly window: SendWindow;
-  /** Of the unanswered publishes that were added after `stuckUntil`. */
+  /** The total size of the unanswered publishes that were added after `stuckUntil`. */
   bytes: number;
   /** When the owner last answered, or had nothing to answer. */
   progressAt: number;
-  /** Infinite while the owner is stuck, which its next answer ends. */
+  /** When the owner last stopped being stuck. It is infinite from when the owner gets stuck until its next answer. */
   stuckUntil: number;
 }
 
 export class PublishWindows {
-  /** `undefined` stands for the owner of a slot that has none. */
+  /** Keyed by owner. The key `undefined` is for slots that have no owner. */
   readonly #loads = new Map<NodeId | undefined, OwnerLoad>();
   /** Invariant: the loads whose bytes fill their windows. */
   readonly #full = new Set<OwnerLoad>();

@@ -17,7 +17,10 @@ import { checkGroupName, GROUP_PREFIX, mismatchOf } from './names.js';
 import type { GroupSettings } from './storage.js';
 
 const ALL_GROUPS: ChannelChoice = { names: [`${GROUP_PREFIX}*`], isLiteral: false };
-/** The present is the same for all channels. A stream of the group's own would have to read its whole backlog to get there. */
+/**
+ * A choice without messages, which is read to find the current position. That position is the same for all channels,
+ * and a stream of the group's own channels would first have to read their whole backlog.
+ */
 const NO_MESSAGES: ChannelChoice = { names: [GROUP_PREFIX], isLiteral: true };
 /** A long wait is made of several requests of this length, so that a silent owner is noticed within `TIMEOUTS.groupCallMs`. */
 const OWNER_WAIT_MS = 3_000;
@@ -43,17 +46,20 @@ export interface WorkBatch {
   readonly items: readonly PatternItem[];
   readonly receipt: string;
   readonly leaseMs: number;
-  /** For each item, counted from 1. Absent without items, and if the group's owner is too old to renew leases. */
+  /**
+   * The attempt number of each item, starting at 1. Absent if there are no items, or if the group's owner is too old to
+   * renew leases.
+   */
   readonly attempts?: readonly number[] | undefined;
 }
 
-/** What a worker may say about itself when it asks for a batch. */
+/** The options that a worker can pass when it asks for a batch. */
 export interface WorkerTerms {
-  /** Asking again with the same id, at any node, gives the same batch until that is renewed or acknowledged. */
+  /** An idempotency key. A retry with the same id, at any node, gets the same batch until the batch is renewed or acknowledged. */
   readonly id?: string | undefined;
-  /** Instead of the group's lease. */
+  /** Overrides the group's lease duration for this batch. */
   readonly leaseMs?: number | undefined;
-  /** The most channels in the batch. */
+  /** The maximum number of channels in the batch. */
   readonly concurrency?: number | undefined;
   /** The call is refused if the group reads other channels. */
   readonly choice?: ChannelChoice | undefined;
@@ -66,7 +72,7 @@ export interface Acknowledgement {
   readonly failed?: readonly number[] | undefined;
 }
 
-/** The items in `keep` stay leased. The others are acknowledged, but only those in `done` are done. */
+/** The items in `keep` stay leased. All others leave the lease, and only those in `done` count as processed. */
 export interface BatchRenewal extends Acknowledgement {
   readonly keep: readonly number[];
 }
@@ -85,7 +91,10 @@ export class GroupCalls {
     this.#patterns = patterns;
   }
 
-  /** Creates the group, which begins now. If it exists with the same channels, only the given settings change; a `leaseMs` of 0 is not given. */
+  /**
+   * Creates a group that starts at the current position. If the group exists with the same channels, only the given
+   * settings change. A `leaseMs` of 0 counts as not given.
+   */
   put(group: string, { choice, leaseMs, whenFull }: GroupSettings, answer: ResultCallback<GroupSettings>): void {
     checkGroupName(group);
     checkChoice(choice);
@@ -179,7 +188,7 @@ export class GroupCalls {
     this.#call(() => ({ type: 'group-ack', group, receipt, done: done ?? null, failed }), withoutValue(answer));
   }
 
-  /** The answer is the length of the lease, which begins again. */
+  /** Restarts the lease, and answers with its duration. */
   renew(group: string, { receipt, keep, done = [], failed = [] }: BatchRenewal, answer: ResultCallback<number>): void {
     checkGroupName(group);
     checkReceipt(receipt, keep, done, failed);

@@ -1,6 +1,7 @@
 /**
- * A channel with a deep backlog would fill the ledger, and so hide the newer messages of all others. The ledger therefore *defers* it:
- * the group's read skips the channel, and this class reads it apart, as its workers get on, until it has caught up with that read.
+ * A channel with a deep backlog would fill the ledger, and so block the newer messages of all other channels. The
+ * ledger therefore *defers* such a channel: the group's main read skips it. This class reads the channel separately, at
+ * the pace of the workers, until it has caught up with the main read.
  */
 
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -16,9 +17,9 @@ export class DeepChannels {
   readonly #patterns: Pick<Patterns, 'reads' | 'questions'>;
   readonly #ledger: GroupLedger;
   readonly #onRead: ResultCallback<void>;
-  /** By channel: its read, and the deletions that the page may not know of. */
+  /** The pending read of each channel, with the deletions seen since it began, which its page may not reflect. */
   readonly #reads = new Map<string, { readonly cancel: () => void; readonly deletions: PatternItem[] }>();
-  /** By a channel's cursor: the gap that follows it. The ledger only takes a gap that the group's read has reached. */
+  /** Maps a channel's cursor to the gap that follows it. The ledger accepts that gap only once the main read has reached it. */
   readonly #gapsAhead = new WeakMap<PatternPlace, PatternPlace>();
 
   constructor(patterns: Pick<Patterns, 'reads' | 'questions'>, ledger: GroupLedger, onRead: ResultCallback<void>) {
@@ -56,7 +57,7 @@ export class DeepChannels {
     }
   }
 
-  /** Takes the items of the group's own read. */
+  /** Call it with the items of the main read, so that pending reads learn of deletions. */
   onItems(items: readonly PatternItem[]): void {
     if (this.#reads.size === 0) return;
     for (const item of items) if (fieldsOf(item)?.isDeletion) this.#reads.get(item.channel)?.deletions.push(item);

@@ -1,20 +1,26 @@
 /**
- * A batch that a worker has, and until when. Renewals are too frequent to store each, so a renewable lease is stored with a later end
- * than it has. Invariant: a renewal is only confirmed up to an end that is committed, so every later owner honours it.
+ * A worker's lease on a batch. Storing every renewal would be too expensive, so a renewable lease is stored with an
+ * expiry that is later than its real one. For example, a lease that expires at 8 s is stored as expiring at 32 s.
+ *
+ * Invariant: a renewal is confirmed only if a committed expiry covers it, so every later owner of the group honours the
+ * renewal.
  */
 import type { SavedLease } from './saved-ledger.js';
 
-/** How much later the stored end is. It is stored again when half of this is left, which is still enough for a failover. */
+/** How much later the stored expiry is. The lease is stored again when half of this is left, which is still enough for a failover. */
 const SLACK_MS = 24_000;
-/** Precedes the stored receipt of a lease that has lost some of its tasks. An older owner would misread its indexes, and so must not find it. */
+/**
+ * Prefixes the stored receipt of a lease that has only a part of its batch left. An owner of an older release would
+ * apply the worker's indexes to the wrong tasks, so the prefix keeps it from finding the lease.
+ */
 const PARTIAL_MARK = '~';
 
 export interface LeaseTerms {
   readonly receipt: string;
-  /** The worker's name for its call, with which it can ask for the same batch again. */
+  /** The idempotency key of the worker's call, with which the worker can ask for the same batch again. */
   readonly id: string | undefined;
   readonly durationMs: number;
-  /** Any other lease becomes renewable with its first renewal. */
+  /** If false, the lease becomes renewable when it is first renewed. */
   readonly isRenewable: boolean;
 }
 
@@ -57,7 +63,7 @@ export class GroupLease<Task> {
     return this.#tasks;
   }
 
-  /** Undefined once the worker has shown that it has the batch. */
+  /** Undefined after the worker's first renewal or acknowledgement, which proves that it has received the batch. */
   get id(): string | undefined {
     return this.#id;
   }
@@ -66,7 +72,10 @@ export class GroupLease<Task> {
     return this.#expiresAt;
   }
 
-  /** The batch may have been the answer to several calls, so one that has failed does not mean that no worker has it. */
+  /**
+   * Whether the batch may have been sent in answer to several calls. If so, a worker may have it even though one answer
+   * was not delivered.
+   */
   get isRepeated(): boolean {
     return this.#isRepeated;
   }
@@ -79,7 +88,10 @@ export class GroupLease<Task> {
     return this.#expiresAt + SLACK_MS / 2 > this.#writtenUntil;
   }
 
-  /** Keeps only the tasks for which `stays` returns true. It is called in their order, with their indexes in the batch. */
+  /**
+   * Keeps only the tasks for which `stays` returns true. `stays` gets the tasks in order, each with its index in the
+   * original batch.
+   */
   retain(stays: (task: Task, index: number) => boolean): void {
     const [tasks, indexes] = [[] as Task[], [] as number[]];
     for (let i = 0; i < this.#tasks.length; i++) {
@@ -108,7 +120,10 @@ export class GroupLease<Task> {
     this.#expiresAt = Math.min(this.#expiresAt, time + this.durationMs);
   }
 
-  /** Time in which the worker could not renew does not count, and a clock that goes back extends no lease. */
+  /**
+   * Moves the expiry with the clock. After a jump forwards, this gives the worker the chance to renew. After a jump
+   * backwards, it keeps the lease from getting longer.
+   */
   onClockJump(ms: number): void {
     if (this.#isRenewable || ms < 0) this.#expiresAt += ms;
   }
@@ -120,7 +135,7 @@ export class GroupLease<Task> {
     return [receipt, this.#writtenUntil, { ms: this.durationMs, id: this.#id, indexes: this.#indexes }];
   }
 
-  /** What `toSaved` has returned last is committed. */
+  /** Call it when the latest result of `toSaved` has been committed. */
   onCommitted(): void {
     this.#committedUntil = this.#writtenUntil;
   }

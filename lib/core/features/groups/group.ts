@@ -35,7 +35,7 @@ const STALE_MS = 1_000;
 /** If the cluster's time moves further than this between two ticks, the node has stalled or the clock was set. */
 const JUMP_MS = 1_000;
 
-/** Once the ledger has been too full to read on for this long, its deep channels are deferred. */
+/** If a full ledger has blocked reading for this long, its deep channels are deferred (deep-channels.ts). */
 const FULL_MS = 250;
 
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
@@ -80,7 +80,7 @@ export class Group {
   #storageVersion: string;
   #currentRead: { readonly waits: boolean; readonly cancel: () => void } | null = null;
   #readsBegun = 0;
-  /** The last read that has reached the present, or has found the group too far behind for that. */
+  /** The last read that either caught up with the newest messages, or found the group too far behind to catch up. */
   #lastCatchUp = { readNumber: 0, beganAt: Number.NEGATIVE_INFINITY };
   /** Since when messages that have had their last try have been waiting for a fresh read; null if none are. */
   #exhaustedAt: number | null = null;
@@ -131,7 +131,7 @@ export class Group {
   onRequest(request: WorkerRequest, reply: PatternReply): void {
     if (request.type === 'group-status') return this.#answerStatus(reply);
     this.#usedAt = this.#now;
-    // a node that asks again no longer waits for the first answer
+    // a retry replaces the earlier request with the same receipt, whose sender no longer waits for it
     if (request.type === 'group-next')
       this.#waiting = this.#waiting.filter(
         ({ request: old }) => old.type !== 'group-next' || old.receipt !== request.receipt,
@@ -140,7 +140,10 @@ export class Group {
     this.#schedule();
   }
 
-  /** Each worker writes the settings when it starts. The group goes on, because loading it again would extend the leases of dead workers. */
+  /**
+   * Applies new settings without reloading the group. Every worker writes the settings when it starts, and each reload
+   * would extend the leases of dead workers.
+   */
   onSettingsWritten(): void {
     this.#settings = this.#storage.read()!.settings;
     this.#storageVersion = this.#storage.version;
@@ -219,13 +222,13 @@ export class Group {
     this.#ledger.settle(lease, request, time);
     lease.renew(time);
     this.#needsSave ||= lease.needsSave;
-    // a repeated report changes nothing either, but the first one may not be committed yet
+    // a retried acknowledgement also leaves the tasks unchanged, but must wait because the original may not be committed yet
     const isOnlyRenewal = lease.tasks.length === count && request.done?.length === 0 && request.failed.length === 0;
     if (isOnlyRenewal && lease.isCommitted) this.#answer(call);
     else this.#unsaved.push(call);
   }
 
-  /** If the call has got a batch before, it gets the same again. */
+  /** If the call is a retry of one that got a batch, gives it the same batch and returns true. */
   #repeat(call: Call<NextRequest>, time: number): boolean {
     const { receipt, worker } = call.request;
     const lease = this.#ledger.leaseOf(receipt, worker?.id || undefined);
@@ -236,12 +239,12 @@ export class Group {
   }
 
   #handOut(workers: readonly Call<NextRequest>[], time: number): void {
-    // as long as no other worker wants its messages, a worker may renew or acknowledge them late
+    // leases expire only when a worker asks for messages, so until then a late renewal or acknowledgement still works
     this.#ledger.expireLeases(time);
     let gotLease = true;
     const unsavedBefore = this.#unsaved.length;
     for (const [i, call] of workers.entries()) {
-      // a call may be waiting beside its own repetition
+      // a call and its retry may both be in `workers`, and must get the same batch
       if (this.#unsaved.length > unsavedBefore && this.#repeat(call, time)) continue;
       // once a worker has got nothing, the later ones need not try
       gotLease &&= this.#lease(call.request, workers.length - i, time);
@@ -282,7 +285,7 @@ export class Group {
     const lease = this.#ledger.leaseOf(request.receipt);
     if (lease === undefined) return reply.send(answer);
     const tasks = request.type === 'group-next' ? lease.tasks : [];
-    // a repeated batch must keep its indexes, but not a message that was deleted meanwhile
+    // in a repeated batch, a gap replaces each message that was deleted meanwhile, so that the indexes stay the same
     const items = tasks.map(({ item, isGone }) =>
       isGone && lease.isRepeated ? gapItem(item.stamp, item.rank, item.channel, 'size') : item,
     );
@@ -357,7 +360,8 @@ export class Group {
     this.#lastPageAt = this.#now;
     if (!wasLoaded && this.#ledger.isLoaded) for (const lease of this.#ledger.leases) lease.onLoaded(this.#readClock());
     const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
-    // the group's next owner begins at the saved position, and may no longer be able to tell that those entries were not for it
+    // Save the position once it is past late entries that only one process knows of. The group's next owner starts at
+    // the saved position, and might otherwise get a gap for entries that were not in the group's channels.
     const hasPassedLate = this.#parts.patterns.late.hasPrivateBetween(this.#savedStamp, end.stamp);
     if ((hasMoved || hasPassedLate) && this.#ledger.isEmpty) this.#needsSave = true;
     this.#schedule();

@@ -26,7 +26,10 @@ export class HoldIndex implements BacklogIndex {
     this.#indexed.delete(backlog);
   }
 
-  /** A group's own dead letters are no work for it, and it must be able to publish them while it is full. */
+  /**
+   * Leaves out a group for its own dead-letter channel. The group does not process that channel, and must be able to
+   * publish to it even when full.
+   */
   find(channel: string): GroupBacklog[] {
     const backlogs = [...(this.#index.find({ name: channel }) ?? [])].map(({ backlog }) => backlog);
     return backlogs.filter(({ hold }) => channel !== deadLetterChannelOf(hold.group));

@@ -1,6 +1,7 @@
 /**
- * Sends holds to all nodes and to the journal. A node passes a new group's hold on before anything else, and begins each link with all
- * holds. So no node gets an entry, or a confirmation of one, from a peer that knows of a group which it does not know itself.
+ * Distributes holds (wire/peer/holds.ts) to all nodes and to the journal. A node forwards a new group's hold before
+ * anything else, and sends all holds first on each new link. By the time a node receives an entry or a confirmation
+ * from a peer, it therefore knows every group that the peer knows.
  */
 
 import type { NodeId } from '../../../wire/ids.js';
@@ -13,7 +14,7 @@ import { NEVER } from '../../runtime/timers.js';
 import type { StorageParts } from './storage.js';
 
 const ANSWER_MS = 1_000;
-/** As `req`: the sender waits for no confirmation. */
+/** The value of `req` when the sender needs no confirmation. */
 const NO_REQUEST = 0;
 
 export interface HoldParts extends StorageParts {
@@ -24,7 +25,7 @@ export interface HoldParts extends StorageParts {
 export class HoldSpread {
   readonly #parts: HoldParts;
   readonly #store: ChannelStore;
-  /** For each hold that the journal has, the linked peers that have it too. A hold that changes is a new object. */
+  /** For each journaled hold, the peers that have it too. A changed hold is a new object, so it starts without an entry here. */
   readonly #knownTo = new WeakMap<Hold, Set<NodeId>>();
   #sentFull: ReadonlySet<string>;
   #gossipCount = 0;
@@ -58,12 +59,15 @@ export class HoldSpread {
       endsOn: ANY_LINK_EVENT,
     };
     const peers = directory.livePeers().filter((id) => (network.wireOf(id) ?? WIRE_WITH_HOLDS) >= WIRE_WITH_HOLDS);
-    // one node may be silent, because it commits nothing without a peer, from which it gets the hold first
+    // one node may stay silent: it cannot commit without a peer, and that peer sends it the hold first
     const silentMax = this.#store.options.acks > 1 ? 1 : 0;
     requests.askAll(peers, request, (_, missing) => done(missing.size <= silentMax));
   }
 
-  /** Sends all nodes the holds that the store has changed, and one peer all that it may lack, in case its link with an owner is broken. */
+  /**
+   * Sends the holds that the store has changed to all nodes. Also picks one peer in rotation and sends it every hold
+   * that it may lack, in case that peer cannot reach a group's owner.
+   */
   gossip(): void {
     const peers = [...this.#parts.network.linked];
     const peer = peers[this.#gossipCount++ % peers.length];
@@ -105,13 +109,13 @@ export class HoldSpread {
   /** Returns the hold that applies now. */
   #apply(hold: Hold): Hold {
     const store = this.#store;
-    // until now, this node may have evicted the group's channels without noting it
+    // before the hold arrived, this node may have evicted the group's channels without raising `lostUpTo`
     const isNew = hold.mode !== 'deleted' && (store.holds.byGroup.get(hold.group)?.mode ?? 'deleted') === 'deleted';
     store.holds.merge(isNew ? { ...hold, lostUpTo: Math.max(hold.lostUpTo, store.evictedHereUpTo) } : hold);
     return store.holds.byGroup.get(hold.group)!;
   }
 
-  /** The first call for a hold writes it to the journal. */
+  /** Returns the peers that have the hold. The first call for a hold also writes it to the journal. */
   #peersWith(hold: Hold): Set<NodeId> {
     if (!this.#knownTo.has(hold)) {
       this.#knownTo.set(hold, new Set());

@@ -1,6 +1,7 @@
 /**
- * On the owner of a group: derives the group's hold from what is stored and committed. The stored group is the truth, so a new owner,
- * a restored backup and a group from an earlier release need no steps of their own. See docs/design/waiting-work.md.
+ * On the owner of a group: derives the group's hold, which tells retention what to keep, from the group's committed
+ * state. That state is the only source of truth, so a failover, a restored backup and a group from an earlier release
+ * need no special handling. See docs/design/waiting-work.md.
  */
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
@@ -17,11 +18,14 @@ import { readRecords } from './open-records.js';
 import { GroupStorage, type SavedGroup } from './storage.js';
 
 const CHECK_MS = 250;
-/** A group that no worker has used for this long keeps nothing beyond the limits of its channels, and refuses no publisher. */
+/** A group is abandoned if no worker has used it for this long. Normal retention then applies, and the group refuses no publishes. */
 const ABANDONED_MS = 7 * 86_400_000;
 /** An owner waits this long before it takes a group for abandoned or missing, because workers and nodes may be about to return. */
 const GRACE_MS = 3_600_000;
-/** After this time, an old hold of a deleted group can come back with a node that was down. It then ends as a missing group's does. */
+/**
+ * How long nodes remember that a group was deleted. If a returning node brings back the group's old hold later, the
+ * owner finds no such group, and ends the hold after `GRACE_MS`.
+ */
 const DELETED_KEPT_MS = 3_600_000;
 const NOTHING = { choice: { names: [], isLiteral: true }, from: 0, earlier: [], lostUpTo: 0 } as const;
 
@@ -31,7 +35,7 @@ interface Checked {
   readonly stamp: number;
   /** Since when the stamp has been the same. */
   readonly since: number;
-  /** The version of the hold that was derived from that write; null while it waits for the commit. */
+  /** The version of the hold that was derived from that write; null until the write is committed. */
   version: number | null;
 }
 
@@ -100,7 +104,7 @@ export class GroupHolds {
     const storage = new GroupStorage(this.#parts, group);
     const stamp = this.#stampOf(group);
     const hold = this.#holdOf(group, storage.read(), stamp, isOverdue);
-    // a next owner may lack an acknowledgement that is not committed, and would then need its messages
+    // wait for the commit, because a failover could lose an uncommitted acknowledgement, whose messages are then needed again
     const publishIfCommitted = (): void => {
       if (hold === null || !storage.isOwned) return done(null);
       if (!this.#isCommitted(group, stamp)) return void this.#parts.timers.after(RETRY_MS, publishIfCommitted);
@@ -123,13 +127,14 @@ export class GroupHolds {
     const version = Math.max(stamp, (known?.version ?? 0) + 1);
     const stampNow = store.stampAt(this.#parts.slices.now);
     if (saved === null) {
-      // a group of which nothing is stored here may still be on its way from a node that was down, or has restored a backup
+      // If nothing is stored here, the group is not necessarily deleted. It may still arrive from a node that was down
+      // or has restored a backup.
       const isDeleted = stamp > 0 || isOverdue;
       return isDeleted ? { group, version: Math.max(version, stampNow), mode: 'deleted', ...NOTHING } : null;
     }
     const { choice, whenFull = 'drop' } = saved.settings;
     const isAbandoned = isOverdue || (known?.mode === 'abandoned' && stamp < known.version);
-    // without a hold, the group's empty channels were forgotten like any others
+    // while the group had no active hold, its empty channels expired as usual, so older losses have left no trace
     const wasKept = known?.mode === 'drop' || known?.mode === 'refuse';
     const lostUpTo = wasKept ? 0 : Math.max(0, stampNow - store.options.emptyChannelTtlMs * STAMPS_PER_MS);
     return {

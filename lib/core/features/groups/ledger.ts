@@ -22,13 +22,17 @@ const ANSWER_BYTES = 2 * 1024 * 1024;
 /** After this many tries a message is handed out alone, so that one which crashes its worker takes no others with it. */
 const ALONE_FROM_TRIES = 2;
 /**
- * That is not enough for a worker that runs many batches at once. So a message whose lease runs out in this try or a later one is
- * suspected of crashing its worker, and the group leases one suspect at a time.
+ * A worker that runs many batches at once loses them all in a crash, so `ALONE_FROM_TRIES` is not enough. A message
+ * whose lease expires in this try or a later one is suspected of crashing its worker, and the group leases only one
+ * suspect at a time.
  */
 const SUSPECT_FROM_TRIES = 3;
 /** The wait after a worker has reported a failure. It doubles with each try. */
 const BACKOFF_MS = 1_000;
-/** Up to `channels` channels with more than `from` tasks can be deferred (deep-channels.ts). Each then has room for `tasks`. */
+/**
+ * A channel with more than `from` tasks can be deferred (deep-channels.ts), and then keeps `tasks` of them in the
+ * ledger. At most `channels` channels are deferred at once.
+ */
 const DEFERRED = { channels: 16, from: 200, tasks: 100 } as const;
 
 export interface Task {
@@ -58,11 +62,11 @@ interface Queue {
 export interface BatchSize {
   readonly messages: number;
   readonly channels: number;
-  /** The free channels are divided among this many workers that wait. */
+  /** The number of waiting workers, among which the free channels are divided. */
   readonly workers: number;
 }
 
-/** Indexes into a batch. A `done` of null means all. Messages that are in none of the lists are returned. */
+/** A worker's results, as indexes into its batch. A `done` of null means all messages. Unlisted messages go back to their queues. */
 export interface Settlement {
   readonly done: readonly number[] | null;
   readonly failed: readonly number[];
@@ -89,7 +93,7 @@ export class GroupLedger {
   readonly #leases = new Map<string, BatchLease>();
   /** The tasks that have had their last try, and that no worker has. */
   readonly #exhausted = new Set<Task>();
-  /** See `SUSPECT_FROM_TRIES`. They are not saved, because the next crash shows them to a new owner. */
+  /** See `SUSPECT_FROM_TRIES`. Suspects are not saved, because a new owner finds them again when their next lease expires. */
   readonly #suspects = new Set<Task>();
   /** The tasks that stand in for leased messages which are gone. */
   readonly #placeholders = new Set<Task>();
@@ -99,7 +103,10 @@ export class GroupLedger {
   /** Open messages of the saved ledger that have not been read again yet. */
   #toFind: (PatternPlace & Attempts)[] = [];
   #deadLetters: number;
-  /** The cursor of each deferred channel. Invariant: no task of the channel is after it, and it is not after `#readUpTo` once loaded. */
+  /**
+   * For each deferred channel, the place up to which it has been read. Invariant: no task of the channel is after this
+   * cursor. Once the ledger is loaded, no cursor is after `#readUpTo`.
+   */
   readonly #deferred: Map<string, PatternPlace>;
   readonly #deadLetterChannel: string;
 
@@ -275,7 +282,10 @@ export class GroupLedger {
     return this.#deferred;
   }
 
-  /** The deferred channels that may have open messages before the last one that was handed out. */
+  /**
+   * The deferred channels whose cursor is before `#handedOutUpTo`. They may have unacknowledged messages in between
+   * that are not in the ledger.
+   */
   get skipped(): ChannelCursor[] {
     return [...this.#deferred].filter(([, cursor]) => comparePlaces(cursor, this.#handedOutUpTo) < 0);
   }
@@ -304,8 +314,8 @@ export class GroupLedger {
   }
 
   /**
-   * `page`: the channel's items after `cursor`. `deletions`: those that `add` has had since it was asked for.
-   * Once they reach `readUpTo`, the channel is no longer deferred.
+   * Adds a page of a deferred channel's items that follow `cursor`. `deletions` are those that the main read has seen
+   * since the page was requested. Once the channel has caught up with `readUpTo`, it is no longer deferred.
    */
   refill(
     channel: string,
@@ -323,7 +333,7 @@ export class GroupLedger {
     this.#tasks.sort(byPlace);
     for (const deletion of deletions) this.#dropDeleted(deletion);
     const [next, end] = [items[taken.length], parsePlace(position)];
-    // a gap has the place of the last missing message, so one that follows may stand for skipped messages too
+    // a gap has the place of its last missing message, so even a gap after `#readUpTo` may cover skipped messages
     const hasCaughtUp =
       next === undefined
         ? !hasMore && comparePlaces(end, this.#readUpTo) >= 0
@@ -334,7 +344,7 @@ export class GroupLedger {
 
   // handing out
 
-  /** The lease with this receipt, or else that of the call with this id; undefined if there is none, or it has ended. */
+  /** Finds an active lease by its receipt, or else by the id of the worker's call. */
   leaseOf(receipt: string, id?: string): BatchLease | undefined {
     if (id === undefined || this.#leases.has(receipt)) return this.#leases.get(receipt);
     for (const lease of this.#leases.values()) if (lease.id === id) return lease;
@@ -379,7 +389,7 @@ export class GroupLedger {
 
   #freeQueues(): Queue[] {
     const free = [...this.#queues.values()].filter(({ leased }) => leased === 0);
-    // a new owner knows only the slot of a message that is gone, so its worker may have any channel of that slot
+    // only the slot of a placeholder is known, not its channel, so every channel of that slot counts as leased
     const busySlots = new Set([...this.#placeholders].map(({ item }) => slotOfPlace(item)));
     return busySlots.size === 0 ? free : free.filter(({ tasks }) => !busySlots.has(slotOfPlace(tasks[0]!.item)));
   }
@@ -393,7 +403,7 @@ export class GroupLedger {
     const unfinished = new Map<Queue, 'kept' | 'stopped'>();
     const finished: Task[] = [];
     lease.retain((task, i) => {
-      // a placeholder's channel is only a guess, so it neither follows nor leads other tasks
+      // a placeholder's channel is only a guess, so the rule about order does not apply to it
       const isInOrder = !(task.isGone && this.#placeholders.has(task));
       const earlier = isInOrder && unfinished.size > 0 ? unfinished.get(task.queue) : undefined;
       const isUndone = failedIndexes.has(i) || doneIndexes?.has(i) === false;
@@ -451,7 +461,7 @@ export class GroupLedger {
   }
 }
 
-/** Without the other fields of an item. */
+/** Copies only the place, because the argument may be a whole item. */
 function placeOf({ stamp, rank, via }: PatternPlace): PatternPlace {
   return { stamp, rank, via };
 }

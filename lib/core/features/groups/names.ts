@@ -17,7 +17,7 @@ export function checkGroupName(name: string): void {
   throw new HalodError('bad-request', `the name of a group has ${rule}, and begins with a letter or a digit`);
 }
 
-/** The error for a caller that expects the group to read other channels; null if they are the same, in any order. */
+/** Returns an error if the group does not read the channels that the caller expects. Their order does not matter. */
 export function mismatchOf(group: string, actual: ChannelChoice, expected: ChannelChoice): HalodError | null {
   const keyOf = ({ isLiteral, names }: ChannelChoice): string => [isLiteral, ...names.toSorted()].join('\n');
   if (keyOf(actual) === keyOf(expected)) return null;

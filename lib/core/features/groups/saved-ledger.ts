@@ -2,7 +2,7 @@
 import { comparePlaces, type PatternPlace, placeAfter } from '../../../wire/position/pattern-position.js';
 import { readRecords } from './open-records.js';
 
-/** What only a renewable lease has. `GroupLease` describes the fields. */
+/** The extra fields of a renewable lease, which `GroupLease` describes. */
 export interface SavedRenewal {
   readonly ms: number;
   readonly id?: string | undefined;
@@ -20,13 +20,14 @@ export interface SavedLedger {
   /** The number of dead letters. */
   readonly setAside: number;
   /**
-   * The real ledger, while it has skipped messages of deferred channels. The fields above then describe one that is before them all,
-   * so that an older owner repeats messages and loses none.
+   * The real ledger, if it has skipped messages of deferred channels (deep-channels.ts). An owner of an older release
+   * ignores this field. For such an owner, the fields above give a position before all open and skipped messages, so it
+   * redelivers messages instead of losing them.
    */
   readonly ahead?: SavedLedger & { readonly skipped: readonly ChannelCursor[] };
 }
 
-/** The ledger has taken no message of the channel after this place. */
+/** A deferred channel, and the place up to which the ledger has read it. */
 export type ChannelCursor = readonly [channel: string, after: PatternPlace];
 
 export function withSkipped(ledger: SavedLedger, skipped: readonly ChannelCursor[]): SavedLedger {

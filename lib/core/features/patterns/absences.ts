@@ -1,7 +1,10 @@
 /**
- * On the owner: decides whether the failure or the return of nodes may hide entries from readers, who then get a gap for all channels.
- * One failure hides nothing: the copies have all acknowledged entries, and the witnesses, which are the nodes that close stamps
- * meanwhile, recognise the others when they arrive (late-entries.ts).
+ * On the owner: decides whether readers may have missed entries because nodes failed or returned. If so, they get a gap
+ * for all channels. See "Absent nodes" in docs/design/patterns.md.
+ *
+ * The nodes that close stamps while another node is down are its *witnesses*. A single failure needs no gap: the copies
+ * have all acknowledged entries, and the witnesses recognise any other entries as late when the node returns
+ * (late-entries.ts).
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -12,15 +15,18 @@ import type { NoteParts, PatternNotes } from './notes.js';
 import { AWAY, absenceNote, type Repairs } from './repairs.js';
 import { FORGOT } from './rollbacks.js';
 
-/** `failed <node> <hash of witnesses>`. One such note names the witnesses by their processes, and one by their ids. */
+/**
+ * The note `failed <node> <hash of witnesses>` is written twice: with a hash of the witnesses' ids, and with one that
+ * includes their generations.
+ */
 const FAILED = 'failed';
-/** `passed <node>`: a reader has gone on without the node. */
+/** `passed <node>`: a reader has advanced while the node was absent. */
 const PASSED = 'passed';
-/** Earlier releases only note that patterns count as being read until this stamp. */
+/** Earlier releases write this note instead of `passed`. It means that patterns may have been read up to its stamp. */
 const READ = 'read';
 /** `back <node>`: the node has checked its `failed` and `passed` notes up to this stamp. */
 const BACK = 'back';
-/** After this time an absence counts as repaired, even without a note. */
+/** Failures within this time count as simultaneous. If they are further apart, the first counts as repaired even without a note. */
 const TOGETHER_MS = 60_000;
 
 const hashOf = (names: readonly string[]): number => hashText(names.join(), 0);
@@ -31,16 +37,20 @@ export class Absences {
   readonly #repairs: Repairs;
   /** Members whose return causes a gap: while they were cut off, they may have stored messages, or have had all copies of a slot. */
   readonly #partitioned = new Set<NodeId>();
-  /** Members that were down while too few were left to store anything, and since which stamp. */
+  /** The members that were down while too few nodes were up to store messages, each with the stamp at which that was noticed. */
   readonly #downInOutage = new Map<NodeId, number>();
   /**
-   * The only absent member, if it was seen to be unable to store messages. In a cluster of two, that means it refused connections.
-   * `wasReadOnReturn`: a pattern was read while that member had a link again, but no slots yet.
+   * The only absent member, if this node has seen that the member could not store messages. In a cluster of two, the
+   * evidence is that the member refused connections. `wasReadOnReturn` is true if a pattern was read after the member
+   * had reconnected, but before it owned slots again.
    */
   #stopped: { readonly id: NodeId; readonly generation: number; wasReadOnReturn: boolean } | null = null;
   /** The nodes for which the next read needs a `passed` note. */
   #unpassed: readonly Member[] = [];
-  /** This node's `back` note in the journal. A later failure is that of its previous process. */
+  /**
+   * The stamp of this node's `back` note as read from the journal. A `failed` note with a higher stamp is about this
+   * node's previous process.
+   */
   #backBeforeRestart = 0;
 
   constructor(parts: NoteParts, notes: PatternNotes, repairs: Repairs) {
@@ -49,7 +59,7 @@ export class Absences {
     this.#repairs = repairs;
   }
 
-  /** The journal has been read. */
+  /** Call it after the journal has been read. */
   onRestored(): void {
     this.#backBeforeRestart = this.#notes.stampOf(`${BACK} ${this.#parts.self}`);
   }
@@ -64,7 +74,7 @@ export class Absences {
     this.#checkAbsences({ isRead: true });
     this.#rememberStopped();
     if (absent.length < store.options.copies && !health.mayBeSplitWithRetired) return;
-    // a retired member does not turn the absence of another into a partition, unless it returns after all
+    // retired members (repairs.ts) do not count towards a partition, but cause a gap if they return after all
     let partitioned = absent.filter((id) => this.#repairs.isRetired(id));
     const { awaitedMembers } = health;
     const stopped = this.#stopped;
@@ -86,7 +96,10 @@ export class Absences {
     this.#stopped = { id: member.id, generation: member.record.generation, wasReadOnReturn: false };
   }
 
-  /** If the same process has returned, it was a firewall that refused the connections, so the member may have stored messages. */
+  /**
+   * If the member returns with the same generation, it never stopped, and a firewall refused the connections. It may
+   * then have stored messages, so it counts as partitioned.
+   */
   #settleStopped(): void {
     const stopped = this.#stopped;
     this.#stopped = null;
@@ -129,7 +142,7 @@ export class Absences {
     return silent.length < Math.max(2, channels.store.options.acks) ? [] : silent;
   }
 
-  // have the absent nodes had all copies of an entry?
+  // could the absent nodes hold the only copies of an entry?
 
   /** Each absence causes at most one gap. */
   #checkAbsences({ isRead }: { readonly isRead: boolean }): void {
@@ -140,7 +153,7 @@ export class Absences {
       if (this.#notes.stampOf(name) > 0) continue;
       const together = absent.filter(({ stateSince }) => Math.abs(stateSince - member.stateSince) < TOGETHER_MS);
       if (together.filter(({ id }) => !this.#repairs.isRepaired(id)).length >= acks) {
-        // they may return with their entries before any reader has passed those
+        // no gap is needed yet, because the nodes may return before any reader has passed their entries
         if (!isRead && together.filter(({ id }) => !this.#repairs.isOutlived(id)).length < copies) continue;
         this.#notes.addGap();
       }
@@ -150,7 +163,10 @@ export class Absences {
 
   // will the late entries of a returning node be recognised?
 
-  /** Adds a gap if readers have gone on without this node, and a witness of that is gone, has forgotten it, or need not get this node's entries. */
+  /**
+   * If readers advanced while this node was absent, the witnesses have to recognise its late entries. Adds a gap if
+   * they might not, because a witness is gone, has lost its closed stamps, or may no longer hold the slots.
+   */
   checkOwnReturn(owners: readonly NodeId[]): void {
     const { self, channels } = this.#parts;
     const notes = this.#notes;
@@ -176,7 +192,10 @@ export class Absences {
     return this.#failedAt(at).filter((id) => at > this.#notes.stampOf(`${BACK} ${id}`));
   }
 
-  /** The slots that the previous process owned in place of the `failed` nodes. None if the members have changed, or others took over. */
+  /**
+   * The slots that this node's previous process took over from the `failed` nodes. Empty if the members have changed
+   * since, or if that process was declared failed too.
+   */
   slotsInheritedFrom(failed: readonly NodeId[]): Slot[] {
     const { self, placement } = this.#parts;
     if (this.#lastFailureOf(self) > this.#backBeforeRestart) return [];

@@ -32,7 +32,7 @@ export function* answerQuestion(
   else reply.refuse();
 }
 
-/** The number of messages after the place that a worker would get. */
+/** Counts the messages after the given place, leaving out those that workers do not receive. */
 function* countWork(
   { store }: Channels,
   selection: Selection,
@@ -45,7 +45,7 @@ function* countWork(
     // equal stamps are ordered by slot
     let from = channel.slot.number > rank ? stamp : stamp + 1;
     for (let hasMore = true; hasMore; ) {
-      // retention may move the entries between two steps
+      // look the index up again in each step, because retention may have trimmed the channel meanwhile
       const first = store.entries.indexOfStamp(channel, from);
       const end = Math.min(channel.length, first + ENTRIES_PER_STEP);
       for (let i = first; i < end; i++) {

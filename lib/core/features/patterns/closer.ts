@@ -1,6 +1,7 @@
 /**
- * On the owner: closes stamps, that is, promises readers that no more entries come up to them. Before that it records whatever could
- * break the promise: a rollback (rollbacks.ts), absent nodes (absences.ts) and late entries (late-entries.ts).
+ * On the owner: closes stamps. Closing a stamp promises readers that no more entries will appear at or before it. This
+ * class first records whatever could break that promise: a rollback (rollbacks.ts), absent nodes (absences.ts) and late
+ * entries (late-entries.ts).
  */
 
 import type { NodeId } from '../../../wire/ids.js';
@@ -42,7 +43,7 @@ export class StampCloser {
     });
   }
 
-  /** The journal has been read. */
+  /** Call it after the journal has been read. */
   onRestored(): void {
     const closedUpTo = this.rollbacks.onRestored();
     this.late.adoptNotes();
@@ -67,7 +68,7 @@ export class StampCloser {
     this.notes.flush(this.rollbacks.isStarting);
   }
 
-  /** Call it in each flush. `isRead`: a reader waits. Returns whether a stamp may be closed for that reader now. */
+  /** Call it in each flush. `isRead` says whether a reader is waiting. Returns whether a stamp may be closed for that reader now. */
   prepare(isRead: boolean, now: number): boolean {
     if (!isRead && (!this.#needsCheck || this.notes.isEmpty)) return false;
     if (!this.#parts.channels.areAllReadable(now)) return false;
@@ -99,7 +100,10 @@ export class StampCloser {
     if (this.repairs.check(owners, now)) this.#recheck.setAt(now + pauseMs);
   }
 
-  /** Earlier owners may have closed stamps for a reader that is not here now, so each new table begins with a closed stamp. */
+  /**
+   * Closes a stamp under each new table, even without readers, because earlier owners may have closed stamps for a
+   * reader that is disconnected now.
+   */
   #closeFirstStamp(owners: readonly NodeId[], now: number): void {
     const { channels } = this.#parts;
     this.#hasClosedUnderTable = true;

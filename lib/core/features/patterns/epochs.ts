@@ -1,7 +1,10 @@
 /**
- * If the clocks go back during a rollback, the cluster uses the lost stamps again, so a stamp alone does not show that a position is
- * from before the rollback. Each possible rollback therefore begins an epoch, which is a stamp too, and later positions name it.
- * It takes the place of their horizon, which has no other effect once a reader has passed it.
+ * If the clocks go back during a rollback, the cluster reuses the lost stamps. For example, a reader is at stamp 90,
+ * the cluster is restored to 50, and new entries reach 100. The reader's position looks valid, but it would skip the
+ * new entries from 51 to 90.
+ *
+ * Each possible rollback therefore starts an *epoch*, identified by a stamp, and later positions include that epoch. It
+ * is stored in the field for the horizon (late-places.ts), which is unused once the reader has passed its horizon.
  */
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
@@ -11,15 +14,18 @@ import { WIRE_WITH_LATE_PLACES } from '../../../wire/peer/patterns.js';
 import { horizonOf, type PatternPlace, withEpoch } from '../../../wire/position/pattern-position.js';
 import type { NoteParts, PatternNotes } from './notes.js';
 
-/** `epoch <stamp>` */
+/** The note `epoch <stamp>`: an epoch starts at this stamp. */
 const EPOCH = 'epoch';
-/** This covers a clock in any wrong time zone, and ends well before the nodes drop the note, which they do not do in step. */
+/**
+ * How long positions include an epoch. This covers a clock that was set for any wrong time zone. It ends well before
+ * the epoch's note expires, because the nodes do not all drop the note at the same moment.
+ */
 const EPOCH_STAMPS = 18 * 3_600_000 * STAMPS_PER_MS;
 
 export class PositionEpochs {
   readonly #parts: NoteParts;
   readonly #notes: PatternNotes;
-  /** Readers must get the same object for an item, so that it is encoded once. */
+  /** Caches each item's copy with the epoch. All readers must get the same object, so that it is encoded only once. */
   readonly #marked = new WeakMap<PatternItem, PatternItem>();
 
   constructor(parts: NoteParts, notes: PatternNotes) {
@@ -27,7 +33,7 @@ export class PositionEpochs {
     this.#notes = notes;
   }
 
-  /** Call it just before the gap of a rollback is noted. That gap reaches the positions before the epoch. */
+  /** Call it just before recording the gap for a rollback. Readers whose positions are before the epoch get that gap. */
   begin(owners: readonly NodeId[]): void {
     const { self, network } = this.#parts;
     // an earlier release would give out positions without the epoch
@@ -36,7 +42,7 @@ export class PositionEpochs {
     this.#notes.raise(`${EPOCH} ${stamp}`, stamp);
   }
 
-  /** Whether the position was given out in a time that a rollback has undone. */
+  /** Whether the position was issued before a rollback, and lies in the range of stamps that are being reused. */
   isUndone(position: PatternPlace): boolean {
     return missingEpoch(position, this.#epochs) > 0;
   }
@@ -65,7 +71,7 @@ export class PositionEpochs {
   }
 }
 
-/** The epoch that the place should name but does not; 0 if there is none. A horizon that is still ahead stands in for it. */
+/** The epoch that the place should include but does not; 0 if there is none. A place whose horizon is still ahead needs no epoch. */
 function missingEpoch(place: PatternPlace, epochs: readonly number[]): number {
   let latest = 0;
   for (const epoch of epochs) if (epoch < place.stamp && epoch > latest) latest = epoch;

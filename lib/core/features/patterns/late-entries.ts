@@ -1,7 +1,10 @@
 /**
- * On the owner: entries that arrive from a returning node after this node has closed their stamps, that is, has promised readers that no
- * more entries come up to there. Each gets a second, later place for the readers that have passed its own (late-places.ts). All owners are
- * asked for each page, so this also works for slots that this node only copies. A note lets any later owner of the slot do the same.
+ * On the owner: handles *late entries*, which arrive from a returning node after this node has closed their stamps
+ * (closer.ts). Some readers have already passed such an entry's original (`own`) place, so the entry gets a second,
+ * later place for them. late-places.ts has an example.
+ *
+ * Every page is requested from all owners, so this node can also serve the late entries of slots for which it is only a
+ * copy. A `placed` note (notes.ts) lets any later owner of the slot serve them too.
  */
 
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -15,23 +18,29 @@ import type { NoteParts, PatternNotes } from './notes.js';
 import type { PatternRequests } from './requests.js';
 import type { Selection } from './selection.js';
 
-/** `placed <slot> <hash of the channel> <own stamp> <later stamp>`, with the stamp at which the entry was known. A gap's own stamp is 0. */
+/**
+ * The note `placed <slot> <hash of the channel> <own stamp> <later stamp>` records a later place. The note's stamp says
+ * when the entry became known. For a gap, `<own stamp>` is 0.
+ */
 const PLACED = 'placed';
-/** `late <node> <generation>`: up to this stamp, that process has given places that are in no note. */
+/** `late <node> <generation>`: that process has assigned later places up to this stamp that exist only in its memory. */
 const LATE = 'late';
 /** All owners together write about this many `placed` notes. */
 const NOTES_MAX = 400;
 /** Beyond this number, the oldest become one gap for all channels. */
 const RECORDS_MAX = 10_000;
-/** Far too short for the other nodes to replace this one, and so to let a reader pass a gap without it. */
+/**
+ * Losses in a channel within this time share one gap. That is safe because a failover takes far longer, so no reader
+ * can pass the gap without asking this node.
+ */
 const SAME_GAP_MS = 100;
 
 interface LateRecord extends Omit<LatePlace, 'own'> {
   /** Null if entries are missing, so that all readers get a gap. */
   readonly own: PatternPlace | null;
-  /** A record from a note has the hash of the name, until this node has found the channel. */
+  /** The channel's name. A record made from a note has only the name's hash until this node finds the channel. */
   channel: string | number;
-  /** `private`: only this process knows it. `shared`: it has written a note. `adopted`: another process has. */
+  /** Who wrote the record's note: no process (`private`), this process (`shared`), or another process (`adopted`). */
   readonly origin: 'private' | 'shared' | 'adopted';
 }
 
@@ -43,12 +52,15 @@ export class LateEntries {
   readonly #requests: PatternRequests;
   readonly #notes: PatternNotes;
   #records: LateRecord[] = [];
-  /** The records that have a note, by its name without the kind. */
+  /** The records that have a note, keyed by the note's name without the word `placed`. */
   readonly #noted = new Map<string, LateRecord>();
   #sharedCount = 0;
-  /** The channels that have got a gap since the last read. For a moment it stands for further missing entries too. */
+  /** The channels that have got a gap since the last read. They need no further gap before `until` (see `SAME_GAP_MS`). */
   #newGaps = { until: 0, channels: new Set<string>() };
-  /** Entries that have arrived before this process knew which slots the previous one had closed. */
+  /**
+   * Entries that may be late. They arrived after a restart, before this node knew for which slots its previous process
+   * had closed stamps.
+   */
   readonly #undecided: { readonly channel: Channel; readonly stamp: number }[] = [];
 
   constructor(parts: NoteParts, requests: PatternRequests, notes: PatternNotes) {
@@ -131,12 +143,18 @@ export class LateEntries {
     }
   }
 
-  /** Whether a reader at the stamp `after` may yet get a gap that one at `upTo` is spared, because it is past a process's private records. */
+  /**
+   * Whether the private records of any process end between the two stamps. If that process fails, a reader at `after`
+   * gets a gap, but a reader at `upTo` does not.
+   */
   hasPrivateBetween(after: number, upTo: number): boolean {
     return this.#notes.ofKind(LATE).some(([, stamp]) => stamp > after && stamp <= upTo);
   }
 
-  /** Only owners are asked for pages, so a reader would miss the private records of any other process. */
+  /**
+   * Adds a gap for the private records of any process that is not an owner. Readers would miss them, because only
+   * owners are asked for pages.
+   */
   onRead(): void {
     const notes = this.#notes;
     this.#newGaps.until = 0;
@@ -145,7 +163,7 @@ export class LateEntries {
       if (upTo > notes.missedUpTo && !isOwner(process)) notes.addGap(upTo);
   }
 
-  /** The items with stamps above `after` and up to `upTo`, and the places of all entries that were not known by `after`. */
+  /** Returns the items with stamps in (`after`, `upTo`], and the places of all late entries that became known later than `after`. */
   between(selection: Selection, after: number, upTo: number): { items: PatternItem[]; places: LatePlace[] } {
     const items: PatternItem[] = [];
     const places: LatePlace[] = [];

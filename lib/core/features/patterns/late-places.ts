@@ -1,9 +1,13 @@
 /**
- * On the reader's node: decides where a reader gets each late entry (late-entries.ts). The window has such an entry twice: at its own
- * place, and at a later one for readers that had passed the first before the entry arrived.
+ * On the reader's node: decides where a reader gets each late entry (late-entries.ts). The window has such an entry
+ * twice: at its original (`own`) place, and at a later place. Each reader must get exactly one of the two.
  *
- * A reader's horizon is a stamp. The reader gets the entries that were known by then at their own places, and the others at their later
- * places. The horizon rises as far as it can without hiding an entry that the reader is owed. Positions before it carry it.
+ * A stamp called the reader's *horizon* decides which. Entries that were known by that stamp come at their own places,
+ * and all others at their later places. The horizon rises as far as it can without hiding an entry that the reader
+ * still needs. The reader's position includes the horizon until the reader has passed it.
+ *
+ * For example, an entry with stamp 20 arrives at 50. A reader at 30 gets the entry at 50. A reader at 10 is given the
+ * horizon 50, so it gets the entry at 20 and skips it at 50.
  */
 
 import type { PatternItem } from '../../../wire/peer/pattern-items.js';
@@ -15,27 +19,30 @@ const keyOf = ({ stamp, rank }: PatternPlace): string => `${stamp} ${rank}`;
 
 export interface Horizon {
   readonly stamp: number;
-  /** The last place at which the reader is owed an entry. After it the horizon may rise. */
+  /**
+   * The last of the later places at which the reader still has to get an entry. The horizon may rise once the reader
+   * has passed it.
+   */
   readonly lastOwed: PatternPlace | null;
 }
 
 export class LatePlaces {
   /** By the later place. */
   readonly #byPlace = new Map<string, LatePlace>();
-  /** By an entry's own place, when it was first known. Two nodes may each have given it a later place. */
+  /** When each entry first became known, keyed by its own place. Two nodes may each have given the same entry a later place. */
   readonly #knownAt = new Map<string, number>();
-  /** No place here has a higher stamp. */
+  /** An upper bound on the stamps of all places in the two maps. */
   #upTo = 0;
 
   /** Returns whether the entry is new to this stream. */
   add(late: LatePlace): boolean {
     const { own, place, knownAt } = late;
     const first = this.#knownAt.get(keyOf(own));
-    // the own place of a rollback is only a bound, and may be that of an entry
+    // a rollback's `own` place only marks where the rollback begins, and must not hide a real entry at that place
     if (place.rank !== RANKS.rollback) this.#knownAt.set(keyOf(own), Math.min(first ?? knownAt, knownAt));
     if (knownAt < (this.#byPlace.get(keyOf(place))?.knownAt ?? Number.POSITIVE_INFINITY))
       this.#byPlace.set(keyOf(place), late);
-    // the gap that precedes a late deletion
+    // a late deletion is preceded by a gap, which must be shown or hidden together with it
     const rankOfGap = slotOfPlace(place) + RANKS.notStored;
     if (place.rank === own.rank + RANKS.late) this.#byPlace.set(keyOf({ ...place, rank: rankOfGap }), late);
     this.#upTo = Math.max(this.#upTo, knownAt);
@@ -48,7 +55,7 @@ export class LatePlaces {
     this.#upTo = Math.max(this.#upTo, own.stamp);
   }
 
-  /** The horizon with which a reader continues from this position. `knownUpTo`: all owners have sent what they knew by that stamp. */
+  /** The horizon with which a reader continues from this position. All owners have reported the late entries known by `knownUpTo`. */
   horizonAt(position: PatternPlace, knownUpTo: number): Horizon {
     let stamp = horizonOf(position);
     let lastOwed: PatternPlace | null = null;
@@ -74,7 +81,7 @@ export class LatePlaces {
     return (this.#knownAt.get(keyOf(item)) ?? 0) > horizon;
   }
 
-  /** No reader of the stream is before this stamp. */
+  /** Call it when no reader of the stream is before this stamp any more. */
   trimBefore(stamp: number): void {
     if (stamp <= this.#upTo || this.#knownAt.size + this.#byPlace.size === 0) return;
     this.#byPlace.clear();

@@ -53,14 +53,14 @@ export class PatternNotes {
     return this.#stamps.get(name) ?? 0;
   }
 
-  /** The notes of a kind, each with the rest of its name. */
+  /** The notes of one kind, with that first word removed from their names. */
   ofKind(kind: string): Note[] {
     const names = this.#names.get(kind) ?? [...this.#stamps.keys()].filter((name) => name.startsWith(`${kind} `));
     this.#names.set(kind, names);
     return names.map((name) => [name.slice(kind.length + 1), this.stampOf(name)]);
   }
 
-  /** How notes name the present process of a node. */
+  /** Identifies a node's current process in the names of notes. */
   processOf(id: NodeId): string {
     return `${id} ${this.#parts.membership.get(id)?.record.generation}`;
   }
@@ -83,7 +83,7 @@ export class PatternNotes {
     this.raise(MISSED, upTo);
   }
 
-  /** Returns the notes of a peer that are new here. */
+  /** Merges a peer's notes, and returns those that were new or had a higher stamp. */
   merge(notes: readonly Note[]): Note[] {
     const { channels } = this.#parts;
     const merged = notes.filter((note) => channels.store.closed.mergeNotes([note]));
@@ -98,7 +98,7 @@ export class PatternNotes {
     if (!this.isEmpty) for (const peer of peers) this.#outdatedPeers.add(peer);
   }
 
-  /** `isStarting`: see rollbacks.ts. */
+  /** Journals the changed notes and sends them to peers. `isStarting` is `Rollbacks.isStarting`. */
   flush(isStarting: boolean): void {
     if (this.#unsent.size + this.#outdatedPeers.size === 0) return;
     const { channels, network, self } = this.#parts;
@@ -111,7 +111,10 @@ export class PatternNotes {
     this.#outdatedPeers.clear();
   }
 
-  /** `oldest`: readers before this stamp get a gap anyway. If there are too many notes, the oldest go too. */
+  /**
+   * Drops the notes before `oldest`, since readers that far behind get a gap anyway. If too many remain, drops the
+   * oldest of those too.
+   */
   trimBefore(oldest: number): void {
     for (const [name, stamp] of [...this.#stamps].sort((a, b) => a[1] - b[1])) {
       const isTooMany = this.#stamps.size > LIMITS.notesMax / 2 && name.includes(' ');

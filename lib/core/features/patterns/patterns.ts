@@ -89,7 +89,7 @@ export class Patterns {
     }
   }
 
-  /** The journal has been read. */
+  /** Call it after the journal has been read. */
   onRestored(): void {
     this.#closer.onRestored();
   }

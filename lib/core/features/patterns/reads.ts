@@ -43,7 +43,10 @@ const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
 /** A round costs a frame to and from every node. So once `readers` reads have waited for a stream together, it gets one round per `everyMs`, after a `burst`. */
 const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
-/** A position that is further ahead of all closed stamps was given out before the cluster lost its history and its clock went back. */
+/**
+ * The tolerance for clock skew. If a position is further than this ahead of all closed stamps, the cluster has lost its
+ * history and its clock has gone back since it issued the position.
+ */
 const CLOCKS_DIFFER = 1_000 * STAMPS_PER_MS;
 /** A position that is a year ahead cannot come from this cluster. */
 const AHEAD_MAX = 365 * 86_400_000 * STAMPS_PER_MS;
@@ -66,9 +69,15 @@ export interface PatternQuery {
   readonly limit: number;
   /** How long to wait while there is no item. */
   readonly waitMs: number;
-  /** For a group. No items are kept for other readers, and its positions need no epoch, because a rollback takes them back too. */
+  /**
+   * Set for a group. The stream then keeps no items for other readers. Positions need no epoch (epochs.ts), because a
+   * group's position is rolled back together with the history.
+   */
   readonly isSoleReader?: boolean;
-  /** For a reader that looks for items which it has had: the position that it had reached. Late entries up to it come at both their places. */
+  /**
+   * Set when a group rereads items that it has had before: the position that it had reached. Up to there, late entries
+   * come at both their places (late-places.ts).
+   */
   readonly rereadUpTo?: PatternPlace | undefined;
   /** A stream that is opened for this read counts for this user. Absent for the app. */
   readonly user?: string;
@@ -224,7 +233,7 @@ export class PatternReads {
     this.#schedule(served.readers);
   }
 
-  /** A `pattern-wake` may have been lost. */
+  /** Call it when a `pattern-wake` may have been lost. */
   wakeAll(): void {
     for (const id of this.#served.keys()) this.onWake(id);
   }
@@ -254,7 +263,10 @@ export class PatternReads {
     else this.#schedule(readers);
   }
 
-  /** Waiting reads must learn of an outage, and must not depend on a relayed `pattern-wake`. */
+  /**
+   * Wakes all streams during a fault, so that waiting reads notice an outage and do not depend on a relayed
+   * `pattern-wake`, which can be lost. Also fails the reads of stalled streams.
+   */
   #checkHealth(now: number): void {
     if (this.#readers.size === 0) return;
     const { health, network } = this.#parts;
@@ -294,7 +306,10 @@ export class PatternReads {
     }
   }
 
-  /** No message can come while too few nodes are up, and a round would pass entries that the absent nodes may bring back. */
+  /**
+   * While too few nodes are up, no new message can arrive, and a round would move readers past entries that the absent
+   * nodes may bring back.
+   */
   #refuseFollowersInOutage(readers: SelectionReads): void {
     const error = this.#parts.health.outage?.toBody();
     if (error === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * Carries messages about patterns and groups round a broken link, through a third node. A client could move to another node instead,
- * but the owner of a group and a reader in an app cannot. Relayed messages may be lost or overtaken without any event of a link.
+ * Routes messages about patterns and groups through a third node when the direct link is broken. A client could move to
+ * another node instead, but a group's owner and a reader in an embedding app cannot. Relayed messages may be lost or
+ * reordered without any link event on this node.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -62,12 +63,12 @@ export class PatternRelay {
     network.send(hop, encodePattern({ type: 'pattern-relay', from: self, to, message: encodePattern(message) }));
   }
 
-  /** Returns the enclosed message if it is for this node, and otherwise passes it on, at most once. */
+  /** Returns the enclosed message if it is for this node, and otherwise forwards it. A message is relayed by at most one node. */
   open(peer: NodeId, envelope: PatternMessageOf<'pattern-relay'>): PatternMessage | null {
     const { network, health, slices, self } = this.#parts;
     const { from, to } = envelope;
     const message = decodePattern(envelope.message);
-    // a change may have waited in either link during a partition; if its caller still waits, it is sent again
+    // drop a change that may have been queued on a link during a partition; a caller that still waits will resend it
     const isChange = message.type === 'group-put' || message.type === 'group-delete';
     if (from === self || (isChange && health.mayBeOutdatedFrom(peer, slices.now))) return null;
     if (to === self) {

@@ -1,6 +1,7 @@
 /**
- * On the owner: records when the entries of a failed or damaged node have enough copies again. From then on that fault does not add
- * to the next one, although a failed node stays a member for a long time.
+ * On the owner: records when the entries of a failed or damaged node have enough copies again. The fault is then
+ * *repaired*, so the next failure does not count as a double fault, although the failed node stays a member for a long
+ * time. A repaired member whose address a new node has taken is *retired*.
  */
 
 import type { NodeId } from '../../../wire/ids.js';
@@ -14,11 +15,14 @@ import type { NoteParts, PatternNotes } from './notes.js';
 export const AWAY = 'away';
 /** `rejoined <node>`: the node has taken its slots over after it found its journal damaged. Its repair begins then. */
 const REJOINED = 'rejoined';
-/** `copied <node>`: after the faults up to this stamp, `acks` nodes again held all that this owner had committed. */
+/**
+ * `copied <node>`: this owner has recovered from all faults up to this stamp, so `acks` nodes again hold everything it
+ * has committed.
+ */
 const COPIED = 'copied';
-/** `repaired <absence>`: all owners have said so. */
+/** `repaired <absence>`: every owner has written a `copied` note that covers this absence. */
 const REPAIRED = 'repaired';
-/** `outlived <absence>`: it was repaired while too few nodes were absent to be all holders of a slot. */
+/** `outlived <absence>`: the absence was repaired while every slot still had a live holder. */
 const OUTLIVED = 'outlived';
 /** `replaced <absence>`: a new node has taken the member's address. That node may be down too by now. */
 const REPLACED = 'replaced';
@@ -65,7 +69,10 @@ export class Repairs implements RepairFacts {
     return this.#notes.stampOf(`${COPIED} ${owner}`);
   }
 
-  /** Repairs are only recorded once there is any note. This one starts that in a cluster in which no pattern is read. */
+  /**
+   * Writes the `replaced` notes. Repairs are tracked only once some note exists, so this also starts the tracking in a
+   * cluster without pattern readers.
+   */
   onTable(): void {
     for (const member of this.absent)
       if (this.#stampOf(REPLACED, member.id) === 0 && this.#parts.membership.isReplaced(member.id))
@@ -96,7 +103,10 @@ export class Repairs implements RepairFacts {
     return false;
   }
 
-  /** Before a damaged node has taken its slots over, other owners may still count the copies of its previous process. */
+  /**
+   * The damaged nodes that have taken their slots over again. A repair cannot begin earlier, because other owners may
+   * still be counting the copies that the node's previous process held.
+   */
   #rejoinedAfterDamage(now: number): { readonly id: NodeId; readonly at: number }[] {
     const notes = this.#notes;
     return [...openDamage(this.#parts.channels.store, now)].flatMap(([id, damagedAt]) => {

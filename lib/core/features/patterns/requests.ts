@@ -151,7 +151,7 @@ export class PatternRequests {
     const generation = membership.get(to)?.record.generation;
     const send = requests.replyTo(hop ?? to, (answer: WithoutReq<AnyAnswer>) => {
       if (hop === undefined) this.send(to, { ...answer, req });
-      // the link with the relaying node outlasts a restart of the node that has asked
+      // do not answer a requester that has restarted, which the link to the relaying node would not reveal
       else if (membership.get(to)?.record.generation === generation) this.relay.send(hop, to, { ...answer, req });
     });
     return { to, send, refuse: ({ code, message } = ASK_AGAIN) => send({ type: 'pattern-refusal', code, message }) };

@@ -1,7 +1,10 @@
 /**
- * On the owner: notices that the cluster has gone back in time, because it was restored from a backup or its journals have lost their
- * ends. Each owner writes a stamp that it closes to its journal before a reader learns of it. So after a restart of all nodes, a
- * position beyond those stamps proves that records are lost. The same stamps keep new entries above all positions if the clock goes back.
+ * On the owner: detects a *rollback*, in which the cluster goes back in time because it was restored from a backup or
+ * its journals have lost their last records.
+ *
+ * Each owner journals a closed stamp before any reader learns of it. After a restart of all nodes, a position beyond
+ * the journaled stamps therefore proves that records were lost. The journaled stamps also keep new entries above all
+ * positions if the clock goes back.
  */
 
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
@@ -19,11 +22,11 @@ const CLOSED = 'closed';
 const WITHOUT = 'without';
 /** `forgot <node>`: at this stamp the node has found that its journal lacks stamps which it had closed. */
 export const FORGOT = 'forgot';
-/** `rollback <stamp>`: positions after that stamp which were given out before the note's stamp get a gap. */
+/** `rollback <from>`: a reader gets a gap if its position is after the stamp `<from>` and was issued before the note's own stamp. */
 const ROLLBACK = 'rollback';
 /** A node has read a backup at this stamp. That loses nothing if the other nodes of its cluster have kept running. */
 const RESTORED = 'restored';
-/** At this stamp, nodes that knew of no closed stamp have closed their first. */
+/** At this note's stamp, nodes have started without knowing of any earlier closed stamp. */
 const BEGAN = 'began';
 /** After a restart of all nodes, patterns wait this long for the last ones, which may have closed the latest stamps. */
 const RETURN_WAIT_MS = 5_000;
@@ -36,7 +39,10 @@ export class Rollbacks {
   readonly #parts: NoteParts;
   readonly #notes: PatternNotes;
   readonly #ownNote: string;
-  /** With `--fsync always` no journal loses its end, and writes are dear. So the stamp in the journal may be this much too low. */
+  /**
+   * How far the closed stamp in the journal may lag behind. It is 0 except with `--fsync always`, where writes are
+   * expensive and journals lose no records.
+   */
   readonly #slack: number;
   /** The journal begins with a backup, or with the files of an earlier release. */
   readonly #isImported: boolean;
@@ -57,7 +63,7 @@ export class Rollbacks {
     this.#isImported = parts.ports.journal?.files[0]?.kind === 'import';
   }
 
-  /** This process has neither checked for a rollback, nor heard from one that has. Until then it closes no stamp. */
+  /** True until this process has checked for a rollback, or has heard from a peer that has checked. Meanwhile it closes no stamp. */
   get isStarting(): boolean {
     return this.#isStarting;
   }
@@ -67,7 +73,8 @@ export class Rollbacks {
     this.#writtenUpTo = this.#notes.stampOf(this.#ownNote);
     for (const [, stamp] of this.#notes.ofKind(CLOSED)) this.#raiseFloor(stamp + this.#slack);
     this.#lastOnDisk = Math.max(this.#lastClosed, this.#parts.channels.store.closed.highestStored);
-    // the directory of an earlier release names its members, and has only the closed stamps of upgraded peers
+    // Tell a backup from the data directory of an earlier release. Such a directory has a saved list of members, and no
+    // stamp that this node itself has closed.
     const isNewDirectory = this.#parts.ports.savedMembership?.read() === null;
     if (this.#isImported && (isNewDirectory || this.#writtenUpTo > 0)) {
       this.#closedInBackup = this.#lastClosed;
@@ -105,21 +112,27 @@ export class Rollbacks {
     else if (lastClosed === 0) this.#notes.raise(BEGAN, this.#notes.takeStamp());
     if (this.#slack > 0 || lastClosed === 0 || restoredAt > lastClosed) return;
     this.epochs.begin(owners);
-    // all readers are owed a gap anyway, which only has to follow the lost positions
+    // all readers get a gap anyway, so it is enough to move that gap past the lost positions
     if (lastClosed < this.#notes.missedUpTo) return this.#notes.addGap();
     const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.#closedBy(id));
-    // an entry is lost only if all its copies are
+    // an entry is lost only if all its copies are, so the rollback begins where the journals of `copies` owners have ended
     const lowest = ofLastOwners.sort((a, b) => a - b).slice(0, this.#parts.channels.store.options.copies);
     this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? lastClosed}`, this.#notes.takeStamp());
   }
 
-  /** All readers get this gap, because the position of a group has gone back with the history, and so proves nothing. */
+  /**
+   * Gives all readers a gap. A group's position is restored together with the history, so positions cannot show who has
+   * lost messages.
+   */
   #noteRestore(owners: readonly NodeId[]): void {
     this.epochs.begin(owners);
     this.#notes.addGap();
   }
 
-  /** A clock that is behind the last stamp that was kept has not passed the lost ones either, and a gap must follow those. */
+  /**
+   * The gap for a rollback must come after all lost stamps. If the clock is behind the last surviving stamp, it is
+   * behind the lost ones too, so new stamps jump ahead by `LOST_STAMPS`.
+   */
   #skipLostStamps(lastKept: number): void {
     const { channels, slices } = this.#parts;
     if (lastKept >= channels.store.stampAt(slices.now) + STAMPS_PER_MS) this.#raiseFloor(lastKept + LOST_STAMPS);
@@ -167,7 +180,10 @@ export class Rollbacks {
     channels.writeNotesNow(new Map(notes));
   }
 
-  /** A rollback is like a late entry: only readers that had passed its beginning get the gap at its later place. */
+  /**
+   * The rollbacks that became known after this stamp. Each is treated like a late entry (late-places.ts), so that only
+   * readers that had passed its beginning get its gap.
+   */
   after(after: number): LatePlace[] {
     return this.#notes.ofKind(ROLLBACK).flatMap(([text, knownAt]) => {
       if (knownAt <= after || !/^\d+$/.test(text) || Number(text) >= knownAt) return [];

@@ -1,6 +1,7 @@
 /**
- * On the owner: the items that were delivered recently, for one scan. They stay until the reader's node has merged them, also through
- * a change of the table, so a reader that keeps up does not depend on the history. Only slots that this node gains are read from there.
+ * On the owner: buffers recently delivered items for one scan. They stay until the reader's node has merged them, even
+ * if the table changes, so a reader that keeps up does not depend on the history. The history is read only for *gained*
+ * slots, which this node has just taken over.
  */
 
 import type { Slot } from '../../../wire/ids.js';
@@ -22,7 +23,10 @@ export class ScanBuffer {
   /** Invariant: `#items` has all delivered items above this stamp, except in gained slots. While it is null, nothing is buffered. */
   #after: number | null = null;
   #items: PatternItem[] = [];
-  /** The earlier tables since the buffer was last complete. A slot is gained unless this node owned it in each; in null it owned none. */
+  /**
+   * The earlier tables since the buffer was last complete. A slot counts as gained unless this node owned it in all of
+   * them. Null stands for a table in which this node owned no slots.
+   */
   #earlierTables: (Table | null)[] = [];
   /** The items of channels in gained slots, by channel, until `fill` has ended. */
   readonly #ofGained = new Map<string, PatternItem[]>();
@@ -67,7 +71,7 @@ export class ScanBuffer {
     if (this.#after === null || item.stamp <= this.#after) return;
     const isGained = this.needsFill && item.rank < RANKS.notStored && this.#isGained(item.rank);
     const items = isGained ? this.#ofGained.get(item.channel) : this.#items;
-    // the first new entries of a gained channel may push those of the earlier owner out of the history
+    // read a gained channel's history now, before new entries push out those of the previous owner
     if (items === undefined) return void this.#readHistory(this.#channels.store.channel(item.channel)!);
     items.push(item);
     this.#addBytes(bytesOfItem(item));
@@ -80,14 +84,14 @@ export class ScanBuffer {
     this.#keep(({ stamp }) => stamp > upTo);
   }
 
-  /** The new owners of lost slots send their stored entries, because only they learn of deletions. */
+  /** Drops the stored entries of slots that have moved away. The new owners send those, because only they learn of later deletions. */
   onTable(previous: Table): void {
     if (this.#after === null) return;
     this.#earlierTables.push(previous);
     this.#keep((item) => this.#channels.owns(slotOfPlace(item)) || (item.rank >= RANKS.notStored && !item.gap));
   }
 
-  /** Adds what the gained slots have stored. Call it once all channels are readable. It may be abandoned, and begun again. */
+  /** Adds the history of the gained slots. Call it once all channels are readable. It is safe to abandon it and start again. */
   *fill(selection: Selection): Generator<number, void> {
     const gained: Channel[] = [];
     yield* visitChannels(this.#channels.store, selection, this.#after!, (channel) => {
@@ -107,7 +111,10 @@ export class ScanBuffer {
     return this.#earlierTables.some((table) => table?.ownerOf(slot) !== this.#channels.copies.self.id);
   }
 
-  /** Replaces the channel's items with its history, but keeps those that retention has removed since. Returns their number. */
+  /**
+   * Replaces the channel's buffered items with its history, but keeps those that retention has removed since. Returns
+   * the new number of items.
+   */
   #readHistory(channel: Channel): number {
     const { store } = this.#channels;
     const { name, removedStamp } = channel;

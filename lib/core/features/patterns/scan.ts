@@ -107,7 +107,7 @@ export class PatternScan {
     const buffer = this.#buffer;
     if (buffer.needsFill) {
       yield* buffer.fill(this.selection);
-      // only a read of the whole history reports evicted channels
+      // the buffer cannot report evicted channels, so fall back to reading the whole history
       if (this.#evictedUpTo(now) > (buffer.after ?? 0)) buffer.clear();
     }
     this.#isRewound = false;
@@ -137,7 +137,7 @@ export class PatternScan {
     const retention = store.limits.knownOf(this.selection.pattern);
     const keptMs = Math.max(store.options.emptyChannelTtlMs, retention.messages === 0 ? 0 : retention.ageMs);
     const evictedUpTo = Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
-    // a group's channels are kept for it, so they are complete for longer
+    // a group's hold keeps its channels for longer, so they may be complete from an earlier stamp on
     return Math.min(evictedUpTo, store.holds.completeAfter(this.selection.choice));
   }
 }

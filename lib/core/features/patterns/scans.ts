@@ -171,7 +171,7 @@ export class PatternScans {
     const { placement, channels, slices } = this.#parts;
     for (const stream of this.#streams.values()) {
       stream.scan.onTable(this.#table);
-      // a node that has got the table first has asked already
+      // a reader's node that got the new table before this node may already have sent its rewinding pull
       if (stream.pull?.request.opening && stream.pull.closed === null) continue;
       stream.needsRewind = true;
       this.#refusePull(stream);
@@ -181,7 +181,7 @@ export class PatternScans {
     if (this.#streams.size > 0) channels.prioritizeAll(slices.now);
   }
 
-  /** A stream outlasts a broken link if its node can rewind it. */
+  /** A stream survives a broken link if the reader's node is alive and its release supports rewinding. */
   onPeerReset(peer: NodeId): void {
     const member = this.#parts.membership.get(peer);
     const isGone = member === undefined || !isLive(member);

@@ -55,7 +55,7 @@ export class PatternStream {
   readonly #settings: StreamSettings;
   #owners: readonly Owner[] = [];
   readonly #late = new LatePlaces();
-  /** The stamp of the gap of each rollback that is not merged yet, by the stamp at which the rollback begins. */
+  /** The rollbacks whose gaps are not merged yet. Maps the stamp at which a rollback begins to the stamp of its gap. */
   readonly #rollbacks = new Map<number, number>();
   /** The window cannot serve readers before this place, because it may lack a late entry or a deletion there. */
   #validFrom: PatternPlace = { stamp: 0, rank: 0 };
@@ -101,7 +101,7 @@ export class PatternStream {
     return this.#window;
   }
 
-  /** Whether the window has all that follows the place, as far as it goes. */
+  /** Whether the window is complete from this place to its end. */
   reaches(place: PatternPlace): boolean {
     return this.#window?.reaches(place) === true && comparePlaces(this.#validFrom, place) <= 0;
   }
@@ -170,7 +170,7 @@ export class PatternStream {
     this.#isWoken = true;
   }
 
-  /** Abandons the round under way. The next one asks the owners of that time for all that follows the window. */
+  /** Abandons the current round. The next round looks up the owners again, and asks them for everything after the window. */
   rewind(): void {
     this.#isPulling = false;
     this.#isOpening = true;
@@ -223,13 +223,17 @@ export class PatternStream {
     }
     this.#roundsDone = this.#roundsBegun;
     this.#isOpening = false;
-    // a reader whose horizon cannot cover a rollback yet would get its gap needlessly, so the next round closes that stamp first
+    // Do not merge until all owners have closed the stamp of the last rollback. Before that, horizons cannot rise to
+    // that stamp, so readers that have lost nothing would get the rollback's gap.
     const lastRollback = Math.max(0, ...this.#rollbacks.values());
     if (pages.some(({ late }) => late !== undefined && late.closedUpTo < lastRollback)) return;
     if (this.agreedUpTo > this.#window.upTo) this.#merge(this.#window, this.agreedUpTo);
   }
 
-  /** No scan may have seen the deletions just before a rewind. They are among the first page's items, unless that lacks some. */
+  /**
+   * Deletions just before a rewind may have reached no scan, so this takes them from the items of the first page. If
+   * that page is incomplete, the window stops serving the items that may have been deleted.
+   */
   #recoverDeletions(window: ItemWindow, { items, hasMore }: PatternMessageOf<'pattern-page'>): void {
     for (const item of items) {
       if (item.gap === undefined) window.addDeletion(item);
@@ -271,7 +275,10 @@ export class PatternStream {
   }
 }
 
-/** A gap comes just after the last entry that it stands for, so it may follow the position of a reader that has had that entry. */
+/**
+ * Whether the reader has already received the entries that this gap stands for. A gap sorts just after the last of its
+ * entries, so a reader positioned at that entry would otherwise get it.
+ */
 function isGapOfReadEntry({ gap, stamp, rank }: PatternItem, position: PatternPlace): boolean {
   if (gap === undefined || stamp !== position.stamp || position.rank >= RANKS.notStored) return false;
   const slot = rank - RANKS.notStored;

@@ -21,7 +21,7 @@ export class ItemWindow {
   #bytes = 0;
   /** The stamps of deletions that may apply to items here, by channel and message id. A repeated one moves to the end. */
   readonly #deletions = new Map<string, number>();
-  /** By channel: its items up to this stamp are given out as gaps. */
+  /** For each withdrawn channel, the stamp up to which readers get gaps instead of its items. */
   readonly #withdrawn = new Map<string, { readonly upTo: number; readonly reason: GapReason }>();
 
   constructor(after: number) {
@@ -77,7 +77,7 @@ export class ItemWindow {
     }
   }
 
-  /** Entries of the channel were missed that may have deleted any of its items here. */
+  /** Replaces the channel's items with gaps. Call it when entries of the channel were missed, because those may include deletions. */
   withdraw(channel: string, reason: GapReason): void {
     this.#withdrawn.set(channel, { upTo: this.#upTo, reason });
   }
@@ -93,7 +93,10 @@ export class ItemWindow {
     this.#deletions.set(name, stamp);
   }
 
-  /** Up to `limit` items that follow the place, and the place after them. `present` adapts each to the reader, or leaves it out. */
+  /**
+   * Returns up to `limit` items after the place, and the place at which they end. `present` adapts an item for the
+   * reader, or returns null to skip it.
+   */
   page(
     after: PatternPlace,
     limit: number,

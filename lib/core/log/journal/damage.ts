@@ -41,7 +41,7 @@ export function openDamage(store: ChannelStore, now: number): Map<NodeId, number
 export function noteLossIfUnrepairable(store: ChannelStore, copies: Copies, repairs: RepairFacts, now: number): void {
   const damaged = openDamage(store, now);
   if (damaged.size === 0 || !copies.isMember) return;
-  // with `acks` 1, a repair promises no second copy
+  // with `acks` 1, even a repaired absence does not guarantee a second copy
   const isCopied = (failed: NodeId): boolean =>
     store.options.acks > 1 && [...damaged.keys()].every((id) => repairs.wasRepairedWith(failed, id));
   const lacking = new Set([...damaged.keys(), ...copies.failedMembers.filter((id) => !isCopied(id))]);

@@ -163,7 +163,10 @@ export class KeyUpkeep {
     return isHidden ? null : 'hide';
   }
 
-  /** After the clock has gone back, stamps are ahead of it, and say nothing of a value's age. */
+  /**
+   * When the value was stored. If its stamp is in the future because the clock has gone back, this uses the time at
+   * which the node first saw the value.
+   */
   #storedAt(value: Newest): number {
     const ageMs = this.#ageOf(value.stamp);
     if (ageMs < 0 && !this.#seenAt.has(value)) this.#seenAt.set(value, this.#now);

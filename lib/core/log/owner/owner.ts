@@ -236,7 +236,7 @@ export class Owner {
     return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
   }
 
-  /** Deletions and the node's own upkeep of keys are never refused for a group. */
+  /** Refuses the entry if a full group reads its channel. Deletions and the entries of key-upkeep.ts are exempt. */
   #refusalByGroups(entry: Entry, slot: Slot): AppendResult | null {
     if (entry.kind === 'deletion' || isFromUpkeep(entry)) return null;
     const group = this.#store.work.fullGroupOf(entry.channel, (peer) => this.#copies.isHolder(peer, slot));

@@ -381,7 +381,10 @@ export class Delivery {
     this.#answerWaiting(({ channel }) => isLost(channel.slot), SLOT_MOVED);
   }
 
-  /** The next owner may commit the entry, but its watcher only gets entries of its own. */
+  /**
+   * Notifies the watcher now. The next owner may commit the entry, but a node's watcher sees only entries that the same
+   * node has appended.
+   */
   #leaveToNextOwner(publish: WaitingPublish): void {
     this.#passToWatcher(publish);
     this.#answer(publish, SLOT_MOVED);

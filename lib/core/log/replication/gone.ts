@@ -50,7 +50,7 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
     store.reportMissedIfLate(channel, removed.removedStamp);
   }
   store.deduplicator.learnRemoved(channel, removed.producers, now);
-  // the sender may have room for its idle channels only because they are packed
+  // pack idle channels at once, because the sender may have more of them than would fit in memory unpacked
   const isIdle = Math.max(channel.lastStamp, channel.removedStamp) < store.stampAt(now - store.options.idTtlMs);
   if (isIdle && !slot.isServed) store.tryToPack(channel);
 }

@@ -119,7 +119,7 @@ export class Lease {
     }
     if (this.isHeld) return;
     const isNewlyLost = this.#isNewlyLost(now);
-    // a node that is not stalled gets here at least once for each renewal
+    // this runs at least once per renewal interval, so any longer pause was a stall and does not count
     if (!wasHeld) this.#unconfirmedMs += Math.min(now - this.#lapsedAt, this.#leaseMs / RENEWALS_PER_LEASE);
     this.#lapsedAt = now;
     if (!isNewlyLost) return;

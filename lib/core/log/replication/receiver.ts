@@ -56,7 +56,7 @@ export class Receiver {
   #refusedSlots = new Set<Slot>();
   /** What the sender still holds of a slot. It belongs to the slot summary that follows (slot-summary.ts). */
   #survivors: readonly Survivor[] = [];
-  /** Consecutive entries of one log, which are recorded together: see `#recordReceived`. Invariant: null between pushes. */
+  /** The log of the current run of received entries (see `#recordReceived`). Invariant: null between pushes. */
   #receivedLog: SlotLog | null = null;
   #receivedUpTo = 0;
   /** The channel of the last of those entries. */
@@ -220,7 +220,7 @@ export class Receiver {
     peer?.queueRefusal({ slot, logId, heldUpTo });
   }
 
-  /** A push has the entries of each log together, so their sender is recorded only after the last of them. */
+  /** A push groups its entries by log, so it is enough to record the sender once, after the last entry of each run. */
   #recordReceived(peer: Peer | null, now: number): void {
     if (this.#receivedLog !== null) this.#recordSender(peer, this.#receivedLog, this.#receivedUpTo, now);
     this.#receivedLog = null;

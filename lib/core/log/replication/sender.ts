@@ -185,7 +185,7 @@ export class Sender {
   /** Number of entries that too few nodes or zones hold for a commit, in the slots that this node serves. */
   unconfirmed(): number {
     const { requiredHolders, otherZones, table } = this.#copies;
-    // the survivor of two nodes commits alone, but its entries still lack their copy
+    // in a cluster of two, the surviving node commits alone, but its entries still count as lacking a copy
     const holders = Math.max(requiredHolders, Math.min(this.#store.options.acks, table?.members.length ?? 0));
     let entries = 0;
     for (const { isServed, logs } of this.#store.slots) {

@@ -25,7 +25,7 @@ export class WaitingPublish {
   readonly since: number;
   /** The publisher has got its answer, which may be an error such as `timeout`. */
   isAnswered = false;
-  /** The `CommitWatcher` has got the entry. */
+  /** The entry has been passed to the `CommitWatcher`. */
   isWatched = false;
   /** Where the bytes of the stored entry are. */
   readonly #buffer: Buffer;

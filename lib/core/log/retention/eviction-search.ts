@@ -1,14 +1,17 @@
-/** Goes through a node's entries, the oldest first, for one step of eviction. It continues from one turn to the next. */
+/** A cursor over a node's entries, oldest first, for one step of eviction. It keeps its position from one turn to the next. */
 
 import type { Entries } from '../storage/entries.js';
 
-/** To begin again, a search passes the same entries again. It does so for at most this many a second, on average. */
+/**
+ * A restarted search has to skip the same held entries again. Restarts are spaced so that this averages at most this
+ * many entries a second.
+ */
 const PASSED_PER_SWEEP = 100_000;
 
 export class EvictionSearch {
   readonly #entries: Entries;
   #addresses: Iterator<number> | null = null;
-  /** The entries that were left in place because of holds, since the search began at the oldest. */
+  /** The number of entries that this search has skipped because of holds. */
   #passed = 0;
   #sweeps = 0;
   /** The segment in which the search has reached the newest entry. Invariant: null while `#passed` is 0. */
@@ -18,7 +21,10 @@ export class EvictionSearch {
     this.#entries = entries;
   }
 
-  /** Undefined at the end. The search then begins again, or, if it has passed entries, goes on when another segment is full. */
+  /**
+   * Returns the next address, or undefined at the end. A search that has skipped no entries then restarts from the
+   * oldest. Any other search waits until a new segment is opened, and resumes in the segment where it ended.
+   */
   next(): number | undefined {
     const { openSegmentNumber } = this.#entries;
     if (this.#addresses === null && this.#endedIn === openSegmentNumber) return undefined;
@@ -38,7 +44,7 @@ export class EvictionSearch {
     return this.#passed > 0;
   }
 
-  /** Call it about once a second. Returns whether a new search can be afforded by now. */
+  /** Call it about once a second. Returns whether enough time has passed to restart the search. */
   sweep(): boolean {
     return ++this.#sweeps * PASSED_PER_SWEEP >= this.#passed;
   }

@@ -23,10 +23,19 @@ const BULK = { rounds: 3, share: 3 / 4, excessMin: 1 / 100 } as const;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** In place of a user's key in `UserBytes`. */
 const ANY_USER = null;
-/** A backlog counts among the largest from the first of these shares of the largest one, and until it falls below the second. */
+/**
+ * A backlog counts as one of the largest once it reaches `from` times the size of the largest, and until it falls below
+ * `until` times that size.
+ */
 const AMONG_LARGEST = { from: 0.9, until: 0.75 } as const;
 
-/** Which entries a step evicts: those that no group needs, or work that only the largest backlogs, only groups that drop, or any groups need. */
+/**
+ * Which entries a step evicts:
+ * - `history`: entries that no group needs.
+ * - `largest`: work that only the groups in `#largest` need.
+ * - `dropping`: work that only groups with `whenFull: 'drop'` need.
+ * - `work`: the work of any group.
+ */
 type Step = 'history' | 'largest' | 'dropping' | 'work';
 
 type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
@@ -43,7 +52,10 @@ export class Eviction {
     dropping: new Map(),
     work: new Map(),
   };
-  /** The largest backlogs of groups that drop. There may be several, because groups that read the same channels can only lose together. */
+  /**
+   * The largest backlogs of `drop` groups. There may be several, because groups that read the same channels share their
+   * entries, and evicting an entry affects them all.
+   */
   #largest: readonly GroupBacklog[] = [];
   #evictedCount = 0;
   /** Where the search for the channels and producers of heavy users continues. */
@@ -93,7 +105,7 @@ export class Eviction {
 
   /** Call it about once a second. */
   sweep(): void {
-    // searches begin again, because they have passed entries that could not be removed yet, or were moved
+    // restart the searches, because entries that they skipped may have become removable, or may have moved
     for (const searches of Object.values(this.#searches))
       for (const [user, search] of searches)
         if ((user === ANY_USER || search.hasPassed) && (search.sweep() || this.#isStuck)) searches.delete(user);
@@ -118,8 +130,9 @@ export class Eviction {
   }
 
   /**
-   * Removes, in this order: the entries of deleted histories, work beyond its share, what heavy users have added, any messages that are
-   * not work, and empty channels. Only then do groups that refuse lose work, as when this node has had to replace others.
+   * Evicts in this order: cleared entries, work of `drop` groups beyond its share, what heavy users have added, other
+   * history, and empty channels. Only then do `refuse` groups lose work, for example after this node has taken over the
+   * slots of failed nodes.
    */
   *#evict({ inBulk }: { readonly inBulk: boolean }): Generator<number, void> {
     const { userBytes, holds } = this.#store;

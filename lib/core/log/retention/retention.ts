@@ -20,7 +20,10 @@ const CHECK_ALL_MS = 60_000;
 const SWEEP_CHANNELS_MIN = 1_000;
 /** If more than this share of the memory is used, empty channels are forgotten early, so that they push out no messages. */
 const NEARLY_FULL_SHARE = 0.9;
-/** Deleting a group may release a million messages of a channel. What exceeds this number is trimmed in slices (work-release.ts). */
+/**
+ * The most messages to trim in one turn from a channel that a group has held back. Deleting the group may release a
+ * million at once, so work-release.ts trims the rest in slices.
+ */
 const RELEASED_PER_TURN = 1_000;
 
 type Ports = Pick<ChannelsPorts, 'timeAt' | 'isTimeKnown' | 'slices'>;
@@ -134,7 +137,7 @@ export class Retention {
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
     if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);
     else if (idleMs >= CHECK_ALL_MS && this.#isNearlyFull) store.evictChannel(channel);
-    // until then, the deduplicator remembers recent clearings by the channel's object
+    // packing replaces the channel's object, which the deduplicator uses for `idTtlMs` to remember recent clearings
     else if (idleMs >= idTtlMs) store.tryToPack(channel);
   }
 

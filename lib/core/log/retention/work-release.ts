@@ -1,4 +1,7 @@
-/** Trims the messages that were kept only for a group, once it has acknowledged them, and warns of those that groups have lost. */
+/**
+ * Trims the messages that were kept only for a group, once the group has acknowledged them. Also warns when a group has
+ * lost messages.
+ */
 
 import type { NodeId } from '../../../wire/ids.js';
 import { COST, COST_PER_SHARE } from '../../runtime/slices.js';
@@ -11,8 +14,9 @@ const INTERVAL_MS = 250;
 const CHANNELS_PER_MS = 40;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /**
- * A failed node may return with entries from the last `beforeMs`, and no entry can be stored before one that was trimmed. So trimming
- * waits for `afterMs`, but only while new messages take less than this share of the memory, because they may push out other history.
+ * A failed node may return with entries from the `beforeMs` before its failure, and a channel cannot accept an entry
+ * that is older than one it has trimmed. Trimming therefore waits until the group has read `afterMs` past the failure.
+ * The wait ends early once new messages take `share` of the memory, because they may push out other history.
  */
 const FAILURE = { beforeMs: 90_000, afterMs: 60_000, share: 1 / 8 } as const;
 
@@ -59,7 +63,8 @@ export class WorkRelease {
     const { slices } = this.#ports;
     yield* this.#includeFrom(store.holds.takeNewlyHeldFrom());
     for (const channel of store.work.recount()) {
-      // nothing may yield between the end of this loop and the channel's count, after which it may get no further visit
+      // Yield before trimming, not after. The recount may drop the channel from its list, so the channel must still be
+      // fully trimmed when it is counted.
       yield COST.check;
       while (store.isOverLimit(channel) && store.mayRemoveFirst(channel)) {
         store.removeFirst(channel, 'size', slices.now);

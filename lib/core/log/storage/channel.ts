@@ -39,7 +39,7 @@ export interface Deletion {
   readonly askedAt: number;
 }
 
-/** What still matters of a channel that has no entries and no producers. */
+/** The state that must be kept when a channel without entries or producers is packed (packed-channel.ts). */
 export interface ChannelRemains
   extends Pick<
     Channel,
@@ -114,7 +114,7 @@ export class Channel {
     this.#lastEntryAt = now;
   }
 
-  /** Null if the channel has more than that, or its readers still have to get a gap. */
+  /** Null if the channel cannot be packed, because it has entries or producers, or its readers still have to get a gap. */
   get remains(): ChannelRemains | null {
     const isDelivered = !this.#isBehind && this.#parts.every(({ last, deliveredUpTo }) => deliveredUpTo === last);
     if (this.length > 0 || this.#producers.size > 0 || (this.slot.isServed && !isDelivered)) return null;
@@ -228,7 +228,7 @@ export class Channel {
     return this.#deletions !== null || this.#clearedStamp > this.#removedStamp;
   }
 
-  /** The number of ids that held deletions name. */
+  /** The number of message ids that the channel's stored deletions refer to. */
   get deletedIds(): number {
     return this.#deletions?.size ?? 0;
   }

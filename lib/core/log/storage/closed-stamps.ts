@@ -7,7 +7,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Slot } from '../../../wire/ids.js';
 import type { Note } from '../../../wire/peer/push.js';
 
-/** A wrong clock may have put stamps into the future, but only a faulty peer names one beyond ten years. */
+/** A wrong clock can put stamps into the future, but a stamp more than ten years ahead can only come from a faulty peer. */
 export const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
 
 export class ClosedStamps {
@@ -69,7 +69,10 @@ export class ClosedStamps {
     return this.#latest.owned.has(slot) ? this.#latest.stamp : (this.#earlier![slot] ?? 0);
   }
 
-  /** The previous process has closed this stamp. It counts for all slots, until a table shows which of them that process owned. */
+  /**
+   * Call it with the last stamp that this node closed before its restart. The stamp applies to all slots until
+   * `confirmAssumed` says which ones the node owned.
+   */
   assumeClosed(stamp: number): void {
     this.#assumed = stamp;
   }

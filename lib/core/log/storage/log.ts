@@ -10,7 +10,7 @@ import { assert } from '../../runtime/errors.js';
 
 /** A log keeps the addresses of at least this many recent entries until all copies have them. Older entries are found through their channels. */
 const RECENT_ENTRIES_MIN = 512;
-/** All logs without recent entries share it, so it must not be changed. */
+/** All logs without recent entries share this array, so it must not be changed. */
 const NO_ADDRESSES: number[] = [];
 
 export type Writer = NonNullable<Run['writer']>;

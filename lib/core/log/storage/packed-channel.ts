@@ -1,6 +1,6 @@
 /**
- * An empty channel is remembered for a day, so that a reader that returns learns whether it has missed anything. Meanwhile a short
- * string stands in for its objects, with one character for each byte of these numbers (wire/bytes.ts):
+ * An empty channel is remembered for a day, so that a returning reader learns whether it has missed anything. To save
+ * memory, the channel is *packed* into a short Latin-1 string with these fields (encoded as in wire/bytes.ts):
  *
  *   lastEntryAt  lastStamp  removedStamp  clearedStamp  removedClearing  hasExpired  soleUser  (log 8  last)*
  */
@@ -11,7 +11,7 @@ import type { ChannelRemains } from './channel.js';
 
 export type PackedChannel = string & { readonly isPackedChannel: true };
 
-/** Heap bytes of the two strings' headers, and of their place in a map. */
+/** The heap overhead of a packed channel: the string headers of its name and its data, and its map entry. */
 const OVERHEAD_BYTES = 88;
 
 class RemainsWriter extends ByteWriter {

@@ -19,7 +19,7 @@ interface ForgottenLog {
   readonly stamp: number;
 }
 
-/** All slots without active channels share it, so it must not be changed. */
+/** All slots without active channels share this array, so it must not be changed. */
 const NO_CHANNELS: Channel[] = [];
 const NO_LOGS: ReadonlyMap<LogId, ForgottenLog> = new Map();
 const NO_SUMMARIES: ReadonlyMap<NodeId | null, SlotSummary> = new Map();
@@ -43,9 +43,12 @@ export class SlotState implements ParentSlot {
   /** The same channels by name. One map for all slots would block the node for a quarter of a second when it grows. */
   #channelsByName: Map<string, Channel> | null = null;
   #lastChannel: Channel | null = null;
-  /** Idle channels (packed-channel.ts), in the order in which they were packed. Invariant: not empty, and no name is in both maps. */
+  /**
+   * Idle channels (packed-channel.ts), in the order in which they were packed. Invariant: null rather than empty, and
+   * no name is also in `#channelsByName`.
+   */
   #packed: Map<string, PackedChannel> | null = null;
-  /** The first of `#packed` has had no entry since this time, or since a later one. */
+  /** A lower bound on `lastEntryAt` of the first channel in `#packed`. */
   #packedIdleSince = 0;
   /** Invariant: no packed channel has had an entry with a higher stamp. */
   #packedUpTo = 0;
@@ -124,7 +127,7 @@ export class SlotState implements ParentSlot {
     return this.#lastChannel;
   }
 
-  /** A packed channel becomes active again. */
+  /** Unpacks the channel if it is packed. */
   findChannel(name: string): Channel | undefined {
     if (this.#lastChannel?.name === name) return this.#lastChannel;
     const channel = this.#channelsByName?.get(name) ?? this.#unpack(name);
@@ -270,7 +273,7 @@ export class SlotState implements ParentSlot {
     this.#channelsByName!.delete(channel.name);
     if (this.#lastChannel === channel) this.#lastChannel = null;
     if (this.#channels.length > 0) return;
-    // an array that was emptied keeps its room
+    // release the array, because an emptied array keeps its capacity
     this.#channels = NO_CHANNELS;
     this.#channelsByName = null;
   }
@@ -292,9 +295,12 @@ export class SlotState implements ParentSlot {
     return this.#packed !== null && this.#packedIdleSince <= since;
   }
 
-  /** Makes channels active again, in the order in which they were packed, up to the first that has had an entry since this time. */
+  /**
+   * Unpacks and yields channels in the order in which they were packed. Stops at the first one that has had an entry
+   * after `since`.
+   */
   *unpackIdle(since: number): Iterable<Channel> {
-    // the caller may pack a channel again, which puts it at the end
+    // bound the loop, because the caller may pack a channel again, which appends it to the map
     let left = this.#packed?.size ?? 0;
     for (const [name, packed] of this.#packed ?? []) {
       this.#packedIdleSince = unpackRemains(packed).lastEntryAt;

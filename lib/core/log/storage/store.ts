@@ -34,7 +34,7 @@ import { WaitingWork } from './work/waiting-work.js';
 
 /** Heap bytes of a deletion, including its share of lists and maps. */
 export const DELETION_BYTES = 150;
-/** Heap bytes of each such object that do not count towards the memory for history. */
+/** The heap bytes per object that `totalBytes` includes, but that do not count towards `--history-memory`. */
 export const BYTES_ON_TOP = { slot: 450, log: 450, channel: 200, producer: 110 } as const;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
@@ -47,7 +47,10 @@ const HEAVY_USER_SHARE = 1 / 8;
 const EVICTED_NAMES_SHARE = 1 / 64;
 /** An evicted channel is remembered for as long as any channel keeps messages, and at least this long. */
 const EVICTED_KEPT_MS_MIN = 3_600_000;
-/** The name of a note: a node has evicted a channel with entries up to its stamp, while it may have kept older ones for a group. */
+/**
+ * This note says that a node has evicted channels with entries up to its stamp. It is needed only with groups, whose
+ * holds keep a node from evicting strictly oldest first.
+ */
 const EVICTED_NOTE = 'evicted';
 
 export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate'> {
@@ -139,7 +142,7 @@ export class ChannelStore {
     for (const slot of this.#slots) yield* slot.iterateChannels();
   }
 
-  /** The active channels. Packed ones that have had no entry since this time become active as they are reached. */
+  /** Yields the active channels, and unpacks and yields those that have had no entry after `since`. */
   *activeAndIdleChannels(since: number): Generator<Channel> {
     for (const slot of this.#slots) {
       yield* slot.iterateChannels();
@@ -175,7 +178,7 @@ export class ChannelStore {
     return { channels, entries: this.#entryCount, producers, removed: this.#removedCount, bytes };
   }
 
-  /** Without packed channels. */
+  /** Does not include packed channels. */
   get channelCount(): number {
     return this.#channelCount;
   }
@@ -480,7 +483,10 @@ export class ChannelStore {
     return this.#exceeds(channel, limits) && !this.isFirstWork(channel);
   }
 
-  /** Whether a group may still need the oldest entry of the channel, which must have one. No limit of the channel applies to it. */
+  /**
+   * Whether a group may still need the channel's oldest entry, which is then exempt from the channel's limits. The
+   * channel must not be empty.
+   */
   isFirstWork(channel: Channel): boolean {
     return this.holds.hasGroups && this.entries.stampOf(channel.at(0)!) >= this.holds.untrimmedFrom(channel);
   }
@@ -623,7 +629,10 @@ export class ChannelStore {
     this.#wasEvictedElsewhere = true;
   }
 
-  /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so what they evicted is older than all that they sent here, unless a note says otherwise. */
+  /**
+   * Channels with entries up to this stamp may have been evicted. Other nodes evict oldest first, so whatever they
+   * evicted is older than everything they sent to this node. `EVICTED_NOTE` covers the exceptions.
+   */
   get evictedUpTo(): number {
     if (!this.#wasEvictedElsewhere) return this.#evictedUpTo;
     let beforeOldest = this.closed.floor;

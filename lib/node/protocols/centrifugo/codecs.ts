@@ -93,9 +93,11 @@ const HAS_TYPE: Readonly<Record<Extract<FieldType, string>, (value: unknown) => 
 };
 
 /**
- * The data of a publish as halod stores it. Protobuf carries bytes. Valid JSON is stored as JSON, so that clients of
- * other protocols get a value. The text is unchanged, except that an object or a list is put on one line, and that
- * a text over the limit loses its needless escapes: PHP and Python write six characters for each letter outside ASCII.
+ * Converts the data of a publish to the form that halod stores. Protobuf carries bytes, but valid JSON is stored as
+ * JSON, so that clients of other protocols get a value.
+ *
+ * The text changes in only two ways. An object or a list is put on one line. A text over the size limit loses its
+ * needless escapes, because PHP and Python write each non-ASCII letter as `\uXXXX`.
  * @throws HalodError `bad-request`, `too-large`
  */
 export function dataOf(sent: Data | typeof TOO_DEEP | undefined): Data {

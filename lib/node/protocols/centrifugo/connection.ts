@@ -193,7 +193,10 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.request({ type: 'publish', ref: id, messages: [{ channel, data: stored }] });
   }
 
-  /** At the session's limit, later commands wait for an answer, because these clients do not repeat a refused request. */
+  /**
+   * At the session's limit of open queries, later commands wait until a query is answered, because Centrifugo's clients
+   * do not retry a refused request.
+   */
   #queryPresence(ref: number, { channel = '' }: CommandOf<'presence'>): void {
     this.#presenceQueries ??= { refs: new Set() };
     const queries = this.#presenceQueries;

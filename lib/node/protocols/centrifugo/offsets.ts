@@ -71,8 +71,9 @@ export function epochOf(newest: Position, logs: Iterable<LogId>): Position {
 }
 
 /**
- * An empty position names no log whose loss would show, so its epoch has the cluster's time instead. That is written as entry 0
- * of a lost log, which earlier releases accept.
+ * A loss of history is normally detected by the logs in a position, but an empty position has none. Its epoch therefore
+ * contains the cluster's time instead. The time is encoded as the id of a lost log at entry 0, so that earlier releases
+ * can parse it.
  */
 const EMPTY_EPOCH = /^1~([0-9a-z]{8})-\.0$/;
 

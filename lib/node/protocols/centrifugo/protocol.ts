@@ -82,7 +82,8 @@ export const CENTRIFUGO_PROTOCOL: WebSocketProtocol = {
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
       context.authenticator.checkCaller(access, API_CALLERS);
       await context.bodies.ofApps.run(response, 'handled', async () => {
-        // Centrifugo ignores the type, so backends send any. Pages of other sites are refused by their origin.
+        // Centrifugo ignores the content type, so backends send arbitrary ones. The origin check still refuses
+        // cross-site requests.
         delete request.headers['content-type'];
         const body = await readBody(request, [], hasKey ? LIMITS.serverApiBodyBytesMax : LIMITS.clientFrameBytesMax);
         if (PUBLISHING.has(method)) {

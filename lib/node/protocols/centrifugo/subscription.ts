@@ -3,8 +3,9 @@
  * So when a message of another log arrives, the client is asked to resubscribe for a new epoch, and messages are
  * buffered meanwhile. A gap also makes the client resubscribe, and the reply then says that it has not recovered.
  *
- * Deletions are not sent, so they do not move the client's offset. Once they have left the history, that would look like a gap.
- * So if no message follows them, the client is asked to resubscribe before then, and the reply has an offset after them.
+ * Deletions are not sent, so they do not advance the client's offset. Once retention has removed them, resuming from
+ * that offset would look like a gap. If no message follows the deletions, the client is therefore asked to resubscribe
+ * before they are removed, and the reply gives it an offset after them.
  */
 
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
@@ -69,7 +70,7 @@ export class ChannelSubscription {
   /** The offset that entry 0 of `#log` would have. */
   #firstOffset = 0;
   #sentOffset = 0;
-  /** The entries after `#sentOffset` that were not sent. Null unless the subscription is live, and there are any. */
+  /** The entries after `#sentOffset` that were not sent. Null if there are none, or if the subscription is not live. */
   #skipped: { readonly last: Entry; readonly count: number; readonly timer: NodeJS.Timeout } | null = null;
 
   constructor(
@@ -146,11 +147,11 @@ export class ChannelSubscription {
   #skip(entry: Entry): void {
     if (!this.#isRecoverable) return;
     const { messages, ageMs } = this.#parent.historyLimitsOf(this.channel);
-    // random, so that the readers of a channel do not all come at once
+    // jitter keeps the readers of a channel from all resubscribing at once
     const waitMs = Math.min(ageMs / 2, SKIPPED_WAIT_MAX_MS) * (1 - Math.random() / 2);
     const { count = 0, timer = setTimeout(() => this.#interrupt(), waitMs).unref() } = this.#skipped ?? {};
     this.#skipped = { last: copyOf(entry), count: count + 1, timer };
-    // the first is leaving the history already, so only this connection can still tell that the client has missed nothing
+    // the first skipped entry is being trimmed, so resubscribe now, while this connection knows that nothing was missed
     if (count >= messages && !this.isServerSide) this.#interrupt();
   }
 

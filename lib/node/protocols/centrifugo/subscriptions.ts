@@ -82,7 +82,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
     const host = this.#host;
     if (type || !host.context.authenticator.acceptsTokens) return host.reply({ id, error: ERROR.notAvailable });
     if (!this.#byChannel.has(channel)) return host.reply({ id, error: ERROR.permissionDenied });
-    // clients give a subscription up after the error `tokenExpired` here, but get a new token after reconnecting
+    // disconnect, which makes clients fetch a new token; the error `tokenExpired` would make them give up the subscription
     const onExpired = (): void => host.dismiss(DISCONNECT.subscriptionExpired);
     this.#withToken(id, channel, token, onExpired, (grants) => {
       // the subscription may have ended meanwhile

@@ -4,7 +4,10 @@ import type { Slot } from '../../../../wire/ids.js';
 import type { Hold } from '../../../../wire/peer/holds.js';
 import type { ParentSlot } from '../log.js';
 
-/** Bytes that follow each added or removed entry at once, but acknowledgements only at the end of a recount. */
+/**
+ * A count of bytes. Added and removed entries change it immediately, but acknowledgements show only at the end of the
+ * next recount.
+ */
 export class ByteTally {
   #bytes = 0;
   #recounted = 0;
@@ -40,7 +43,10 @@ export class GroupBacklog {
   /** See `delayTrimming`. */
   #delay: { readonly from: number; readonly until: number; readonly addedBytes: number } | null = null;
   #lost = 0;
-  /** What this node has removed as a copy. The owner may still have it, so it only counts if this node takes the slot over. */
+  /**
+   * The needed messages that this node has removed from slots for which it is a copy. The owner may still have them, so
+   * they count as lost only if this node takes the slot over.
+   */
   readonly #lostOnCopy = new Map<ParentSlot, { readonly count: number; readonly upTo: number }>();
 
   constructor(hold: Hold) {
@@ -75,22 +81,23 @@ export class GroupBacklog {
     return this.#earlier.get(slot) ?? this.#hold.from;
   }
 
-  /** Like `from`, for the entries that the limits of their channels do not remove. */
+  /** The stamp from which entries are exempt from their channel's limits. It equals `from`, except after `delayTrimming`. */
   untrimmedFrom(slot: Slot): number {
     const from = this.from(slot);
     return this.#delay === null || from > this.#delay.until ? from : Math.min(from, this.#delay.from);
   }
 
   /**
-   * A late entry has a stamp that the hold has passed, but the group gets it at a later place. So entries from the stamp `from` on are
-   * not trimmed until the group has passed `until`. They do not count as work. `addedBytes` is that of the store.
+   * Keeps entries from the stamp `from` on until the group has passed `until`, without counting them as work. This
+   * protects late entries, which the group still needs although its hold has passed their stamps. `addedBytes` is the
+   * current `ChannelStore.addedBytes`.
    */
   delayTrimming(from: number, until: number, addedBytes: number): void {
     const earlier = this.#delay ?? { from, until, addedBytes };
     this.#delay = { ...earlier, from: Math.min(from, earlier.from), until: Math.max(until, earlier.until) };
   }
 
-  /** Ends the delay if the group has passed it, or if it began before the store had added this many bytes. */
+  /** Ends the delay if the group has passed its `until`, or if the delay began when the store's counter was below `addedBytes`. */
   expireDelay(addedBytes: number): void {
     if (this.#delay !== null && (this.oldestStamp > this.#delay.until || this.#delay.addedBytes < addedBytes))
       this.#delay = null;

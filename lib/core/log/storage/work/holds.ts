@@ -9,7 +9,10 @@ import type { ChannelChoice } from '../../../../wire/peer/patterns.js';
 import type { Channel } from '../channel.js';
 import { type ChannelGroups, GroupBacklog } from './backlog.js';
 
-/** Knows which channels a choice includes, which is a matter of patterns (features/groups/hold-index.ts). */
+/**
+ * Finds the groups that read a channel. This needs pattern matching, so a higher layer implements it
+ * (features/groups/hold-index.ts).
+ */
 export interface BacklogIndex {
   add(backlog: GroupBacklog): void;
   delete(backlog: GroupBacklog): void;
@@ -20,7 +23,7 @@ export class Holds {
   readonly #slotOf: (channel: string) => Slot;
   /** By group. It includes recently deleted groups, so that their older holds do not come back. */
   readonly #holds = new Map<string, Hold>();
-  /** By group. Invariant: it has each group of `#holds` that is not deleted, with that hold, and so has `#index`. */
+  /** Keyed by group. Invariant: this map and `#index` both have one backlog for each hold in `#holds` that is not deleted. */
   readonly #backlogs = new Map<string, GroupBacklog>();
   #index: BacklogIndex | null = null;
   /** Channels with the same groups share one object. */
@@ -139,7 +142,10 @@ export class Holds {
     return oldest;
   }
 
-  /** No node has forgotten a chosen channel that had entries after this stamp. It is infinity unless a group has this choice, or reads its only channel. */
+  /**
+   * The stamp after which no entry of the chosen channels was lost by forgetting its channel. It is infinite unless a
+   * group reads exactly this choice, or the choice is a single channel that a group reads.
+   */
   completeAfter(choice: ChannelChoice): number {
     let stamp = Number.POSITIVE_INFINITY;
     const only = choice.isLiteral && choice.names.length === 1 ? choice.names[0]! : null;

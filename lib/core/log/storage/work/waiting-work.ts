@@ -1,6 +1,7 @@
 /**
- * Measures the memory that unacknowledged messages (work) take on this node, and decides how much of it each group may have. It keeps
- * nothing for a pair of group and channel, so acknowledgements only show after a recount. See docs/design/waiting-work.md.
+ * Measures the memory that unacknowledged messages (*work*) take on this node, and decides how much each group may use.
+ * There is no counter per group and channel, so acknowledgements show only after a recount. See
+ * docs/design/waiting-work.md.
  */
 
 import { LIMITS } from '../../../../base/limits.js';
@@ -30,17 +31,20 @@ export interface WorkPorts {
 export class WaitingWork {
   readonly #ports: WorkPorts;
   readonly #holds: Holds;
-  /** A node is also full at `LIMITS.channelsMax` channels, so with much memory a channel counts for more than it takes. */
+  /**
+   * The bytes that a channel counts for. A node is also full at `LIMITS.channelsMax` channels, so each counts for at
+   * least its share of the memory under that limit.
+   */
   readonly #channelBytes: number;
-  /** The work of any group, and of any group that refuses. An entry counts once, however many groups need it. */
+  /** The total work of all groups, and of all `refuse` groups. An entry counts once, however many groups need it. */
   readonly #ofAll = new ByteTally();
   readonly #ofRefusing = new ByteTally();
-  /** The channels that had work at their last count, or have got some since, each with the number of that recount. */
+  /** The channels that may have work, each with the `#recountNumber` at which it was last counted or added. */
   readonly #channels = new Map<Channel, number>();
   #recountNumber = 0;
-  /** Groups that refuse, and are full on this node. The set is replaced when it changes. */
+  /** The `refuse` groups that are full on this node. Each change creates a new set, so that callers can compare by identity. */
   #full: ReadonlySet<string> = new Set();
-  /** The same of other nodes. Invariant: no set is empty. */
+  /** The full groups that each peer has announced. Invariant: no set is empty. */
   readonly #fullAtPeers = new Map<NodeId, ReadonlySet<string>>();
 
   constructor(ports: WorkPorts) {
@@ -157,7 +161,10 @@ export class WaitingWork {
     return this.#ofAll.bytes > Math.max(0, this.#bytesMax);
   }
 
-  /** The group's work, divided by what it may take. Work that can be dropped takes nothing away from a group that refuses. */
+  /**
+   * The fraction of its allowed memory that the group uses. The allowance of a `refuse` group is reduced only by other
+   * `refuse` groups.
+   */
   usedShareOf({ tally, refuses }: GroupBacklog): number {
     const ofOthers = (refuses ? this.#ofRefusing : this.#ofAll).bytes - tally.bytes;
     return tally.bytes / Math.max(1, GROUP_SHARE * (this.#bytesMax - ofOthers));
@@ -187,7 +194,7 @@ export class WaitingWork {
     return this.#full.size > 0 || this.#fullAtPeers.size > 0;
   }
 
-  /** The name of a group that reads the channel, refuses, and is full on this node or on another holder of the channel. */
+  /** The name of a `refuse` group that reads the channel and is full on this node or on another holder of the channel. */
   fullGroupOf(channel: string, isHolder: (peer: NodeId) => boolean): string | undefined {
     const isFull = (group: string): boolean =>
       this.#full.has(group) || [...this.#fullAtPeers].some(([peer, full]) => full.has(group) && isHolder(peer));

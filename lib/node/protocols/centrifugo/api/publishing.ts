@@ -23,7 +23,7 @@ export interface Caller {
   readonly socket: Duplex;
 }
 
-/** What a step of a call counts as at the intake, besides its data. */
+/** The overhead that each step of a call is charged at the intake, in addition to its data. */
 const STEP_BYTES = 1_024;
 
 /** Idempotency keys that can be used as message ids. Others are hashed. */
