@@ -53,7 +53,7 @@ const BACKUP_INTERVAL_MS = 20_000;
 /** What `publishUntilAcknowledged` sends. Its numbers are above those of all other writes. */
 const VOLLEY = { channels: 3, namesTried: 200, messages: 9, firstNumber: 10_000_000, bytes: 20 } as const;
 const AGREE_TIMEOUT_MS = 90_000;
-/** An outbox may retry for 90 s (docs/client.md), for example while nodes that lost their disks are still failed members. */
+/** An outbox may retry for 90 s (docs/offline.md), for example while nodes that lost their disks are still failed members. */
 const ANSWER_TIMEOUT_MS = 120_000;
 const SETTLE_MS = 15_000;
 /** Longer than in the simulator, because all nodes share a few cores. */

@@ -88,7 +88,7 @@ export function inPython(call: string): WorkerKind {
     python(t, urls, `${PYTHON}options.update(${JSON.stringify(options)})\nsay(raised(lambda: ${call}).code)`).said;
 }
 
-/** What docs/workers.md asks of a worker that has only HTTP: each of its loops takes one message at a time. */
+/** What docs/http-workers.md asks of a worker that has only HTTP: each of its loops takes one message at a time. */
 export const overHttp: WorkerKind = (t, urls, { concurrency, lease = 8, timeout = 600 }) => {
   const [said, end] = [[] as unknown[], new AbortController()];
   t.teardown(() => end.abort());

@@ -14,7 +14,7 @@ import type { GroupWork } from './work.js';
 
 /** A reader that has begun or resumed is up to date after this time. */
 const CONNECT_MS = 1_000;
-/** docs/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
+/** docs/reference/faults.md: for this long, a group's channels keep room for what a failed node has stored alone. */
 const LATE_WORK_MS = 60_000;
 
 interface Facts {

@@ -14,7 +14,7 @@ import type { Violation } from './violation.js';
 
 /** Readers get at least this long after the acknowledgement of a message, however long its publisher had to wait. */
 const DELIVERY_MS = 2_000;
-/** docs/hooks.md: a message is reported after five seconds. The request takes some time too. */
+/** docs/notifications.md: a message is reported after five seconds. The request takes some time too. */
 const UNREACHED_MS = 6_000;
 
 export class ProgressRules {
@@ -36,7 +36,7 @@ export class ProgressRules {
     }
   }
 
-  /** docs/faults.md: while many nodes are away, a repeated id may be refused with `copies`. Its client's later writes wait behind it. */
+  /** docs/reference/faults.md: while many nodes are away, a repeated id may be refused with `copies`. Its client's later writes wait behind it. */
   #waitsForAbsentNodes({ user, channel, calledAt }: Write, dueAt: number): boolean {
     const { writes, errors } = this.#history;
     const isToldWhy = (write: Write): boolean =>
@@ -54,7 +54,7 @@ export class ProgressRules {
     for (const write of unreached === undefined ? [] : writes) {
       if (!write.channel.startsWith('@') || write.outcome !== 'stored') continue;
       const reportAt = write.returnedAt + UNREACHED_MS;
-      // docs/hooks.md: a node that crashes does not report the messages of its last seconds
+      // docs/notifications.md: a node that crashes does not report the messages of its last seconds
       if (outages.some(({ kind, from, to }) => kind === 'down' && from <= reportAt && to >= write.calledAt)) continue;
       const time = this.#timeline.afterCalm(reportAt, SOON_MS);
       const what = `in ${write.channel}, ${describeWrite(write)} was not reported by ${seconds(time)}`;

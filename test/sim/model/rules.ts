@@ -191,7 +191,7 @@ class Judge {
     if (kind === 'state') return this.#checkState(channel, read, shown, earlier, report);
     const messages = shown.filter((write) => write.kind === 'publish');
     for (const [i, write] of messages.entries()) {
-      // docs/faults.md: a group keeps a message beyond its age, but after a split not always its id
+      // docs/reference/faults.md: a group keeps a message beyond its age, but after a split not always its id
       const isFreed = (other: Write) =>
         this.#isDivided(write) && write.returnedAt - other.calledAt > this.#settings.limitsOf(write.channel).ageMs;
       const twin = messages
@@ -278,7 +278,7 @@ class Judge {
       else if (event.type === 'deleted') {
         for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
       } else {
-        // docs/workers.md: a group still hands out a message that it has fetched if a gap hides the deletion
+        // docs/reference/workers.md: a group still hands out a message that it has fetched if a gap hides the deletion
         const writtenAt = this.#writes.get(event.text)?.calledAt ?? NEVER;
         const mayMissDeletion =
           reading.by === 'group' &&
@@ -337,7 +337,7 @@ class Judge {
     }
   }
 
-  /** docs/faults.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
+  /** docs/reference/storage.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
   #mayBeForgottenUnread({ calledAt, returnedAt }: Write): boolean {
     const isBackBy = returnedAt + (this.#timeline.isCalm(calledAt - RETURN_MS, calledAt) ? 0 : RETURN_MS);
     return this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, calledAt, isBackBy);

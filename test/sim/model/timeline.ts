@@ -3,7 +3,7 @@ import { NEVER, type Outage, type Period, type ReaderRecord, type Settings } fro
 
 /** docs/guarantees.md: callers and readers are served within this time after a fault. */
 export const SOON_MS = 10_000;
-/** docs/faults.md: for 30 s after a stall, and until the next heartbeat, a client takes a silent node for a slow link. */
+/** docs/reference/faults.md: for 30 s after a stall, and until the next heartbeat, a client takes a silent node for a slow link. */
 const PATIENT_MS = 34_000;
 /** A node that was down spends the end of its outage joining, so tables change then. */
 const REJOIN_MS = 1_000;

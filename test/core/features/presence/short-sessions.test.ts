@@ -154,7 +154,7 @@ for (const seed of SEEDS) {
     const events = eventsDuring(t, seed, (polled) => {
       for (const change of ['join', 'join', 'drain', 'drain', 'join', 'drain', 'drain'] as const) polled[change]();
     });
-    // docs/presence.md allows an event to come twice if nodes join or leave within seconds of each other
+    // docs/webhooks.md allows an event to come twice if nodes join or leave within seconds of each other
     const departures = events.filter((event) => /^(leave|vacated|disconnect) /.test(event));
     t.deepEqual(departures, []);
   });
