@@ -300,7 +300,7 @@ const CLUSTER_OPTIONS = [
    * To keep the nodes balanced, a join moves about 0.5·√slots more slots than strictly needed. The more slots there are, the
    * smaller the share of users that this surplus moves. The goal is that a join moves at most 1.05 × the strictly needed slots
    * with up to 8 nodes, and 1.15 × with up to 32. 4,096 slots miss this goal; 16,384 meet it, with a table of 32 KB (see
-   * docs/design/costs.md).
+   * docs/design/table.md).
    */
   option('slots', {
     kind: { type: 'integer', min: 16, max: 65_536, powerOfTwo: true },
