@@ -330,8 +330,8 @@ export class Node extends AppCalls {
     });
     this.#log('node', `${this.id} generation ${this.#identity.generation} at ${this.#url}`);
     const slowStart = setTimeout(() => {
-      const formerMembers = this.#disk!.ports.savedMembership?.read()?.members ?? [];
-      if (this.#stopping === null) this.#linkWarnings.warnIfWaiting(formerMembers.map(({ url }) => url));
+      const saved = this.#disk!.ports.savedMembership?.read() ?? null;
+      if (this.#stopping === null) this.#linkWarnings.warnIfWaiting(saved);
     }, WARN_OF_SLOW_START_AFTER_MS).unref();
     await serving.finally(() => clearTimeout(slowStart));
   }
@@ -377,6 +377,7 @@ export class Node extends AppCalls {
         this.#trend.onEvent(event);
         if (event.type !== 'member') return;
         if (event.id !== this.id) this.#starter.onMemberChange?.(event);
+        if (event.to === 'alive') setImmediate(() => this.#settings.checkZones(this.#url, this.#sharesPort));
         setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
       },
       onPublishAnswered: (ms) => this.stats.publishLatency.add(ms),

@@ -1,7 +1,8 @@
 /** Warns the operator when this node does not form one cluster with its seeds, or with other nodes that it has met. */
 
 import { escapeControls } from '../../base/control-characters.js';
-import { type DialFailure, isLive } from '../../core/cluster/membership/types.js';
+import { expectedMembers, type SavedMembership } from '../../core/cluster/membership/memory.js';
+import { type DialFailure, isLive, type Member } from '../../core/cluster/membership/types.js';
 import type { Core } from '../../core/core.js';
 import type { NodeId } from '../../wire/ids.js';
 import { isOtherRelease } from '../../wire/peer/handshake.js';
@@ -109,11 +110,12 @@ export class LinkWarnings {
   }
 
   /** Called if the node does not serve yet after some seconds. Warns if that is because it has found no running cluster. */
-  warnIfWaiting(formerUrls: readonly string[]): void {
+  warnIfWaiting(saved: SavedMembership | null): void {
     const { state, membership } = this.#ports.core();
     const members = membership.members().filter(isLive);
     if (state !== 'joining' || members.some(({ record }) => record.state !== 'joining')) return;
     const present = new Set(members.map(({ record }) => record.url));
+    const formerUrls = saved?.members.map(({ url }) => url) ?? [];
     const missing = [...new Set([...this.#failures.keys(), ...formerUrls])].filter(
       (url) => !present.has(url) && this.#failures.get(url) !== 'self',
     );
@@ -121,10 +123,19 @@ export class LinkWarnings {
     // a cluster may run behind a seed that answers, and a second one beside it would lose messages
     const answering = missing.find((url) => this.#answeringUrls.has(url));
     const advice =
-      answering === undefined
-        ? 'if they are gone for good, the option bootstrap lets it serve without them'
-        : `${answering} answers, but does not let it join`;
+      answering === undefined ? this.#adviceFor(members, saved) : `${answering} answers, but does not let it join`;
     this.#warn(`this node waits for the other nodes of its cluster${where}; ${advice}`);
+  }
+
+  /** Advises `bootstrap` only where the rules in founding.ts require it, because it can split a cluster. */
+  #adviceFor(joining: readonly Member[], saved: SavedMembership | null): string {
+    const isAlone = joining.length === 1;
+    const isAbsent = ({ id }: { id: NodeId }): boolean => !joining.some((member) => member.id === id);
+    const mayBeOutdated = saved?.hasLeft && expectedMembers(saved).some(isAbsent);
+    if (!isAlone && !mayBeOutdated)
+      return 'those that it has found are starting too, and will form the cluster with it';
+    if (this.#bootstrap) return 'unless they answer soon, it will start without them';
+    return 'if they are gone for good, the option bootstrap lets it serve without them';
   }
 
   #reportUnlessAcceptedSoon(seed: string, { code, text }: LinkEnd, isRepeated: boolean): void {
