@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import { BackupContent } from '../../lib/cli/backup/backup-content.js';
 import { runRestore } from '../../lib/cli/backup/restore.js';
 import { optionsToKeep } from '../../lib/cli/backup/restore-options.js';
-import { addOneCommand } from '../../lib/cli/start/start-command.js';
+import { addOneCommand, addOneHints } from '../../lib/cli/start/start-command.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import { DAY, MiB } from '../../lib/config/kinds.js';
 import type { GivenOptions } from '../../lib/config/options.js';
@@ -171,6 +171,15 @@ test('the command to add a node repeats all that decides what is kept, and no se
     `halod start --port 0 --seed '[::1]:7400' --history 5000 --history-age 7d --channels '{"it'\\''s:*":{"history":7}}' ` +
       "--history-memory 512MiB --data '/no/such folder-2' --fsync always",
   );
+});
+
+test('the other options that a new node needs are named without their values', (t) => {
+  const secrets = { clusterSecret: 's'.repeat(32), apiKey: 'k'.repeat(32), authUrl: 'http://127.0.0.1/auth?key=k' };
+  t.deepEqual(addOneHints(completeOptions({ ...secrets, zone: 'east', console: false })), [
+    'also give it the same --cluster-secret, --api-key, --auth-url, --no-console',
+    'also give it its own --zone',
+  ]);
+  t.deepEqual(addOneHints(completeOptions({ port: 0, cluster: 'shop', history: 5, bootstrap: true })), []);
 });
 
 test('forgotten members count as lost if as many as the copies failed together, and were not replaced', (t) => {

@@ -11,7 +11,7 @@ import { type ScaledNodes, Scaler } from '../scaler.js';
 import { nodeColour } from '../status.js';
 import { onHangup } from './hangup.js';
 import { describeExit, killAll, type NodeProcess, nodeCommand, startNodeProcess } from './processes.js';
-import { addOneCommand } from './start-command.js';
+import { addOneCommand, addOneHints } from './start-command.js';
 
 type ClusterOptions = Readonly<Record<string, string | number | true>>;
 
@@ -154,8 +154,10 @@ function printWelcome(nodes: readonly NodeProcess[], options: NodeOptions, scali
   const rows = nodes.map(({ id, url, pid }, i) => [colour(nodeColour(i), id), url, `${url}/console`, String(pid)]);
   for (const line of formatTable(['node', 'url', 'console', ...rightAligned('pid')], rows)) printLine(line);
   printLine();
-  if (scaling === null) printLine(`Add one      ${addOneCommand(options, nodes[0]!.url)}`);
-  else printLine(`Scales       with the load, from ${scaling.min} to ${scaling.max} nodes`);
+  if (scaling === null) {
+    printLine(`Add one      ${addOneCommand(options, nodes[0]!.url)}`);
+    for (const hint of addOneHints(options)) printLine(`             ${hint}`);
+  } else printLine(`Scales       with the load, from ${scaling.min} to ${scaling.max} nodes`);
   printLine(`Look at it   halod status --node ${nodes[0]!.url}`);
   printLine(`Kill one     kill -9 ${nodes.at(-1)!.pid}`);
   printLine('Stop all     Ctrl-C');

@@ -9,7 +9,7 @@ import type { Restored } from '../../core/log/ports.js';
 import { type AdminAct, describeAct } from '../../node/admin-log.js';
 import type { Node } from '../../node/node.js';
 import { colour, countOf, escaped, logTime, note, noteColour, noteWithTime, printJson, printLine } from '../output.js';
-import { addOneCommand, quoted } from './start-command.js';
+import { addOneCommand, addOneHints, quoted } from './start-command.js';
 
 function describeRestored({ messages, channels, damaged }: Restored): string {
   const found = `${countOf(messages, 'message')} of ${countOf(channels, 'channel')}`;
@@ -115,6 +115,7 @@ export class StartReporter {
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
     printLine(`  add one   ${addOneCommand(options, url)}`);
+    for (const hint of addOneHints(options)) printLine(`            ${hint}`);
     const tokenFlag = usesTokens(options) ? ' --token YOUR_TOKEN' : '';
     const credential = options.apiKey.length > 0 ? ' --api-key YOUR_KEY' : tokenFlag;
     printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}${credential}`);

@@ -8,6 +8,13 @@ import { storageOptionsOf } from '../../config/storage-options.js';
 import { formatBytes, formatDuration } from '../../config/values.js';
 import { escaped } from '../output.js';
 
+type OptionKeys = readonly (keyof NodeOptions)[];
+
+/** A new node does not need these options, or gets its own values from `addOneCommand`. */
+const NOT_INHERITED: OptionKeys = ['port', 'seeds', 'bootstrap', 'data', 'weight', 'workers'];
+/** If one node has these options, a new node needs them too, but their values may differ. */
+const PER_NODE: OptionKeys = ['host', 'advertise', 'adminPort', 'adminHost', 'zone', 'keyFile', 'tlsCert', 'tlsKey'];
+
 /** A value as one word of a shell command. */
 export function quoted(value: string): string {
   return /^[\w@%+=:,./-]+$/.test(value) ? value : `'${escaped(value).replaceAll("'", "'\\''")}'`;
@@ -15,8 +22,13 @@ export function quoted(value: string): string {
 
 /** The flags for all options that differ from their defaults, such as ` --copies 2 --acks 1`. */
 export function flagsOf(options: Partial<NodeOptions>): string {
-  const changed = OPTIONS.filter((spec) => spec.key in options && !isDeepStrictEqual(options[spec.key], spec.default));
-  return changed.map(({ name, key, kind }) => ` --${name} ${quoted(textOf(kind, options[key]))}`).join('');
+  return changedIn(options)
+    .map(({ name, key, kind }) => ` --${name} ${quoted(textOf(kind, options[key]))}`)
+    .join('');
+}
+
+function changedIn(options: Partial<NodeOptions>): typeof OPTIONS {
+  return OPTIONS.filter((spec) => spec.key in options && !isDeepStrictEqual(options[spec.key], spec.default));
 }
 
 function textOf({ type }: OptionKind, value: unknown): string {
@@ -27,10 +39,28 @@ function textOf({ type }: OptionKind, value: unknown): string {
 
 /** The command for a node that joins the one at `url`, with the same storage options. It never includes secrets. */
 export function addOneCommand(options: NodeOptions, url: string): string {
-  const { cluster, slots, preset } = options;
   const data = options.data === '' ? '' : unusedNameBeside(resolve(options.data));
-  const flags = flagsOf({ cluster, slots, preset, ...storageOptionsOf(options), data });
+  const flags = flagsOf({ ...repeatedOptions(options), data });
   return `halod start --port 0 --seed ${quoted(url.replace('http://', ''))}${flags}`;
+}
+
+/** Lines that name the options which `addOneCommand` leaves out. They show no values, because even a URL may hold a secret. */
+export function addOneHints(options: NodeOptions): string[] {
+  const repeated = repeatedOptions(options);
+  const omitted = changedIn(options).filter(({ key }) => !(key in repeated) && !NOT_INHERITED.includes(key));
+  const same: string[] = [];
+  const own: string[] = [];
+  for (const { key, name } of omitted)
+    (PER_NODE.includes(key) ? own : same).push(options[key] === false ? `--no-${name}` : `--${name}`);
+  const hints: string[] = [];
+  if (same.length > 0) hints.push(`also give it the same ${same.join(', ')}`);
+  if (own.length > 0) hints.push(`also give it its own ${own.join(', ')}`);
+  return hints;
+}
+
+function repeatedOptions(options: NodeOptions): Partial<NodeOptions> {
+  const { cluster, slots, preset } = options;
+  return { cluster, slots, preset, ...storageOptionsOf(options) };
 }
 
 function unusedNameBeside(path: string): string {
