@@ -25,7 +25,13 @@ export interface AdminAct {
   readonly result: string;
 }
 
+/** After this time a backup is logged again, so that a caller cannot hide later downloads by reusing an id. */
+const SAME_BACKUP_MS = 600_000;
+const REMEMBERED_BACKUPS_MAX = 100;
+
 export class AdminLog {
+  /** When each recent backup was logged, by its caller's address and its id. */
+  readonly #backupLoggedAt = new Map<string, number>();
   readonly #write: (act: AdminAct) => void;
 
   constructor(write: (act: AdminAct) => void) {
@@ -35,6 +41,18 @@ export class AdminLog {
   /** For an act that takes long, and is therefore logged when it begins. */
   onBegin(action: AdminAct['action'], caller: Duplex): void {
     this.#write({ action, target: {}, address: addressOf(caller), result: 'ok' });
+  }
+
+  /** `halod backup` reads each node several times. Its requests carry the same `id`, and only the first is logged. */
+  onBackup(caller: Duplex, id: string | undefined, now: number): void {
+    if (id !== undefined) {
+      const key = `${addressOf(caller)} ${id}`;
+      const loggedAt = this.#backupLoggedAt.get(key);
+      if (loggedAt !== undefined && now - loggedAt < SAME_BACKUP_MS) return;
+      if (this.#backupLoggedAt.size >= REMEMBERED_BACKUPS_MAX) this.#backupLoggedAt.clear();
+      this.#backupLoggedAt.set(key, now);
+    }
+    this.onBegin('backup', caller);
   }
 
   /** Logs the act when `outcome` settles, and passes that on. */

@@ -1,10 +1,12 @@
 /** What `halod start` logs without being asked to. */
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { escapeControls } from '../../lib/base/control-characters.js';
 import { API_KEY_ONLY } from '../../lib/node/auth/callers.js';
 import { ROUTES } from '../../lib/node/http/routes.js';
 import { call, post, startNode } from '../node/running.js';
-import { type Running, start } from './running.js';
+import { makeDirectory } from './backups.js';
+import { type Running, run, start } from './running.js';
 
 const TIME = /\d{4}-\d\d-\d\dT[\d:.]{12}Z/;
 const user = 'eve\u2028\u202e';
@@ -49,6 +51,16 @@ test.serial('every call that needs the API key itself leaves one line, and an in
     t.regex(JSON.parse(line).time, TIME);
     t.is(line, escapeControls(line));
   }
+});
+
+test.serial('each halod backup leaves one line', async (t) => {
+  const other = await startNode(t);
+  const command = startCommand(t, '--json', '--seed', other.url);
+  const { url } = JSON.parse(await command.line(() => true));
+  const folder = await makeDirectory(t);
+  for (const name of ['first', 'second']) t.like(await run(['backup', join(folder, name), '--node', url]), { code: 0 });
+  command.kill('SIGTERM');
+  t.is((await command.ended).stdout.match(/"action":"backup"/g)?.length, 2);
 });
 
 test.serial('changes of members are logged as JSON, after the ready line', async (t) => {

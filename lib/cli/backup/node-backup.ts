@@ -1,4 +1,5 @@
 /** Reads the answer of one node to `GET /v1/backup`, whatever its release, and notices if it is cut short or damaged. */
+import { randomUUID } from 'node:crypto';
 import {
   type BackupSource,
   type EndMark,
@@ -11,6 +12,9 @@ import { type Format1Converter, isFormat1 } from '../../node/store/legacy.js';
 import { recordsIn } from '../../node/store/records.js';
 import { CommandError } from '../failure.js';
 import { type NodeTarget, openStream, REQUEST_TIMEOUT_MS } from '../request.js';
+
+/** A process makes one backup. The id lets a node write one entry to its audit log for all the requests. */
+const HEADERS = { 'halod-backup-id': randomUUID() };
 
 export class NodeBackup {
   readonly #target: NodeTarget;
@@ -51,7 +55,11 @@ export class NodeBackup {
   }
 
   async *#chunks(): AsyncGenerator<Uint8Array> {
-    yield* await openStream(this.#target, '/v1/backup', { method: 'GET', signal: this.#abort.signal });
+    yield* await openStream(this.#target, '/v1/backup', {
+      method: 'GET',
+      headers: HEADERS,
+      signal: this.#abort.signal,
+    });
   }
 
   async #nextRecord(): Promise<Uint8Array | null> {

@@ -226,7 +226,7 @@ export function deleteGroup(call: Call, context: NodeContext): Promise<void> {
 }
 
 export async function backup({ request, response }: Call, context: NodeContext): Promise<void> {
-  context.adminLog.onBegin('backup', request.socket);
+  context.adminLog.onBackup(request.socket, request.headers['halod-backup-id']?.toString(), performance.now());
   await sendBackup(response, context);
 }
 
