@@ -133,7 +133,8 @@ export class Revoker {
 }
 
 function readUser(user: unknown): string {
-  if (typeof user !== 'string' || user === '') throw new HalodError('bad-request', 'a user is missing');
+  if (user === undefined || user === null || user === '') throw new HalodError('bad-request', 'a user is missing');
+  if (typeof user !== 'string') throw new HalodError('bad-request', 'user must be a string');
   return checkUser(user);
 }
 

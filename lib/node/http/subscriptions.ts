@@ -31,7 +31,8 @@ export function parseSubscriptions(body: string, { options, mistakes }: NodeCont
   const presence = new Map<string, PresenceRequest>();
   for (const item of channels) {
     const { channel, after = 'now', presence: wanted } = (item ?? {}) as Record<string, unknown>;
-    if (typeof channel !== 'string') throw new HalodError('bad-channel', 'each item of channels needs a field channel');
+    if (typeof channel !== 'string')
+      throw new HalodError('bad-channel', 'each item of channels needs a field channel, which must be a string');
     checkChannel(channel);
     mistakes.checkNames('field', Object.keys(item), ['channel', 'after', 'presence']);
     if (typeof after !== 'string') throw new HalodError('bad-position', 'after must be a string');

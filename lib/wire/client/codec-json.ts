@@ -152,7 +152,8 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
       return { type, ref: refOf(value), channel: channelOf(value) };
     case 'refresh': {
       const { token } = value;
-      if (typeof token !== 'string' || token.length > LIMITS.tokenBytesMax) throw plainError('unauthorized');
+      if (typeof token !== 'string') throw new HalodError('unauthorized', 'token must be a string');
+      if (token.length > LIMITS.tokenBytesMax) throw plainError('unauthorized');
       return { type, token };
     }
     case 'ping':
@@ -207,16 +208,17 @@ function readItem(item: unknown, dataOf: DataOf): PublishItem {
   if (kind === 'ephemeral' && publisher !== undefined) {
     throw new HalodError('bad-request', 'a message with "keep": false has no number: leave out publisher and seq');
   }
-  if (id !== undefined && typeof id !== 'string') throw plainError('bad-id');
+  if (id !== undefined && typeof id !== 'string') throw new HalodError('bad-id', 'id must be a string');
   if (publisher !== undefined && (typeof publisher !== 'string' || !PUBLISHER_NAME.test(publisher))) {
-    throw new HalodError('bad-request', 'publisher must be 8 to 32 base64url characters');
+    throw new HalodError('bad-request', 'publisher must be a string of 8 to 32 base64url characters');
   }
   if ((publisher === undefined) !== (seq === undefined)) {
     throw new HalodError('bad-request', 'publisher and seq must be given together');
   }
   if (seq !== undefined && (!isUint(seq) || seq === 0)) throw new HalodError('bad-request', 'seq counts from 1');
   if (ageMs !== undefined && !isUint(ageMs)) throw new HalodError('bad-request', 'ageMs must be a whole number');
-  if (as !== undefined && typeof as !== 'string') throw new HalodError('bad-request', 'as must be the name of a user');
+  if (as !== undefined && typeof as !== 'string')
+    throw new HalodError('bad-request', 'as must be a string that names a user');
   if (as !== undefined && publisher !== undefined) {
     throw new HalodError('bad-request', 'a numbered message must not have `as`: leave out `as`, or publisher and seq');
   }
@@ -387,7 +389,8 @@ function optionalBefore({ before }: Fields): { before?: string } {
 }
 
 function positionText(value: unknown): string {
-  if (typeof value !== 'string' || value.length > LIMITS.positionBytesMax) throw plainError('bad-position');
+  if (typeof value !== 'string') throw new HalodError('bad-position', 'a position must be a string');
+  if (value.length > LIMITS.positionBytesMax) throw plainError('bad-position');
   return value;
 }
 

@@ -19,7 +19,7 @@ export function readPresenceRequest(value: unknown): PresenceRequest | undefined
   }
   const { state, known, ageMs } = value as { state?: unknown; known?: unknown; ageMs?: unknown };
   if (known !== undefined && (typeof known !== 'string' || known.length > VERSION_CHARS_MAX)) {
-    throw new HalodError('bad-request', 'known must be the version of a list of members');
+    throw new HalodError('bad-request', 'known must be a string with the version of a list of members');
   }
   if (ageMs !== undefined && !isUint(ageMs)) throw new HalodError('bad-request', 'ageMs must be a whole number');
   return {

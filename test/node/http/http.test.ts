@@ -330,3 +330,21 @@ test('a body that is not valid UTF-8 is refused instead of being stored with oth
   t.is(reply.status, 400);
   t.like(reply.body.error, { code: 'bad-json' });
 });
+
+test('a number in place of a string is refused with an error that asks for a string', async (t) => {
+  const node = await startNode(t);
+  const fields = ['channel', 'id', 'as', 'key', 'replaces', 'publisher'];
+  const requests: (readonly [string, object])[] = [
+    ...fields.map((field) => ['publish', { channel: 'a', data: 1, [field]: 17 }] as const),
+    ...['disconnect', 'refresh', 'revoke'].map((path) => [path, { user: 17 }] as const),
+    ['revoke', { id: 17 }],
+    ['kick', { user: 17, channel: 'a' }],
+    ['kick', { user: 'ann', channel: 17 }],
+    ['subscribe', { channels: [{ channel: 17 }] }],
+    ['subscribe', { channels: [{ channel: 'a', after: 17 }] }],
+  ];
+  for (const [path, request] of requests) {
+    const { body } = await post(node, `/v1/${path}`, request);
+    t.regex(body.error.message, /must be a string/, `${path} ${JSON.stringify(request)}`);
+  }
+});

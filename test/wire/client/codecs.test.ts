@@ -170,6 +170,11 @@ test('an invalid message in a publish gets an error, and a valid one beside it d
   }
 });
 
+test('a position or token of another type gets an error that asks for a string', (t) => {
+  for (const fields of ['"type":"subscribe","after":17', '"type":"history","before":17', '"type":"refresh","token":17'])
+    t.regex(JSON.stringify(read(`{${fields},"ref":1,"channel":"a"}`)), /must be a string/, fields);
+});
+
 test('if a key is repeated, the last value counts, as in JSON.parse', (t) => {
   const { messages } = read(
     '{"messages":[{"channel":"x","data":1}],"type":"publish","ref":1,"messages":[{"channel":"a","data":[1],"data":{"b" : 2}} , {"d\\u0061ta":"]}","channel":"b"}]}',
