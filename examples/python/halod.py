@@ -20,6 +20,7 @@ import socket
 import threading
 import time
 import uuid
+import warnings
 from collections import OrderedDict, deque
 from concurrent.futures import Future
 from contextlib import closing, suppress
@@ -37,6 +38,8 @@ _SUSPECT_S = 5
 _SILENCE_MAX_S = 35
 # A node answers a publish within 20 s, including the time for the app's hook.
 _ANSWER_MAX_S = 20
+# An attempt to publish gets this long, however little patience is left.
+_ANSWER_MIN_S = 1
 # Nodes keep an id taken for two minutes, and for 4,096 messages. After that it may belong to a new message.
 _ID_TAKEN_MS = 120_000
 _IDS_MAX = 1_000
@@ -63,6 +66,11 @@ _REPORT_AFTER_S = 8
 _BEGINNING = "1~"
 # What the network, or a proxy that answers in place of a node, may raise.
 _BROKEN = (OSError, HTTPException, json.JSONDecodeError, UnicodeDecodeError)
+# The further keyword arguments of each call that a node understands.
+_PUBLISH_FIELDS = {"ageMs", "as", "encoding", "end", "ifAbsent", "keep", "key", "publisher", "replaces", "seq", "while"}
+_COMMON_PARAMETERS = {"age", "from", "relay", "token", "user"}
+_HISTORY_PARAMETERS = {"after", "before", "last", "limit", *_COMMON_PARAMETERS}
+_SUBSCRIBE_PARAMETERS = {"moves", "presence", *_COMMON_PARAMETERS}
 
 
 class Published(TypedDict):
@@ -139,12 +147,15 @@ class Halod:
     def publish(self, channel: str, data: Any, id: str | None = None, patience: float = 30, **more: Any) -> Published:
         """Returns once the message is stored. Retries for `patience` seconds with the same id, so it is stored only once.
 
-        `more`: other fields of the request, such as `keep=False`.
+        `patience=0` makes one attempt of up to 5 s. `more`: other fields of the request, such as `keep=False`.
         """
+        _warn_of_unknown("publish", more, _PUBLISH_FIELDS)
         body = {"channel": channel, "data": data, "id": id or str(uuid.uuid4()), **more}
-        began, delays, timeout = time.monotonic(), _delays(), _SUSPECT_S
+        began, delays, timeout = time.monotonic(), _delays(), float(_SUSPECT_S)
         while True:
             url = self._urls[0]
+            if patience > 0:
+                timeout = min(timeout, max(began + patience - time.monotonic(), _ANSWER_MIN_S))
             try:
                 with self._open(f"{url}/v1/publish", timeout, body) as answer:
                     return cast(Published, json.load(answer))
@@ -165,6 +176,7 @@ class Halod:
 
     def history(self, channel: str, *, on_gap: Callable[[str, str], object] | None = None, **query: Any) -> list[Message]:
         """Stored messages: the newest, or those `before` or `after` a position, at most `limit`. Tries each node once."""
+        _warn_of_unknown("history", query, _HISTORY_PARAMETERS)
         query = {name: value for name, value in query.items() if value is not None}
         for name in {"after", "before"} & query.keys():
             query[name] = _split(query[name]).get(channel, query[name])
@@ -187,6 +199,7 @@ class Halod:
 
         Where messages are missing, it calls `on_gap(channel, reason)`, or else raises the error `gap`.
         """
+        _warn_of_unknown("subscribe", query, _SUBSCRIBE_PARAMETERS)
         if last is not None and _is_word(after or "now"):
             after = f"last-{last}" if last else "now"
         reader = _Reader(channels, after or "now", query, on_gap)
@@ -271,8 +284,11 @@ class Halod:
                 if isinstance(error, HalodError) and not error.retry:
                     raise
                 self._move_on(url)
-                if not untried:
+                if untried:
+                    continue
+                if isinstance(error, HalodError):
                     raise
+                raise _unreachable(error) from error
 
     def _open(self, url: str, timeout: float, body: object = None, method: str | None = None) -> HTTPResponse:
         headers = {"Accept": "text/event-stream, application/json", "Content-Type": "application/json"}
@@ -966,6 +982,29 @@ def _split(position: str) -> dict[str, str]:
 def _gap_error(channel: str, reason: str, position: str | None = None) -> HalodError:
     text = f"messages of {channel!r} are missing, for the reason {reason!r}; pass on_gap to continue after such a gap"
     return HalodError("gap", text, position=position)
+
+
+def _unreachable(cause: Exception) -> HalodError:
+    """The error is also an instance of its cause's class, such as URLError, which programs for 1.0.0-rc.3 catch."""
+    methods = {"__str__": Exception.__str__, "__reduce__": lambda _: (_unreachable, (cause,))}
+    both: Any = type("HalodError", (type(cause), HalodError), methods)
+    error = both.__new__(both)
+    vars(error).update(vars(cause))
+    if isinstance(cause, OSError):
+        error.errno, error.strerror = cause.errno, cause.strerror
+    HalodError.__init__(error, "unreachable", str(cause), retry=True)
+    return cast(HalodError, error)
+
+
+def _warn_of_unknown(method: str, keywords: Iterable[str], known: set[str]) -> None:
+    """It only warns, because earlier releases accepted any keyword, and a newer node may know more of them."""
+    for name in sorted(set(keywords) - known):
+        text = f"{method}() got an unknown keyword argument {name!r}"
+        if name.rstrip("_") in known:
+            text += f"; write **{{{name.rstrip('_')!r}: ...}}"
+        elif (method, name) == ("publish", "timeout"):
+            text += "; use patience"
+        warnings.warn(text, stacklevel=3)
 
 
 def _error_of(body: Any) -> HalodError:

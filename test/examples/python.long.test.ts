@@ -177,6 +177,58 @@ say(raised(read).code)`,
   t.deepEqual(await program.ended(), [1, 2, 'forbidden']);
 });
 
+testWithPython('without an answer, history raises a HalodError that is also the error of the network', async (t) => {
+  const program = `
+import pickle, socket, halod as module
+from urllib.error import URLError
+module._ANSWER_MAX_S = 0.2
+server = socket.socket()
+server.bind(("127.0.0.1", 0))
+client = Halod(f"http://127.0.0.1:{server.getsockname()[1]}")
+down = raised(lambda: client.history("a"))
+server.listen()
+paused = raised(lambda: client.history("a"))
+for error, kind in (down, URLError), (pickle.loads(pickle.dumps(down)), URLError), (paused, socket.timeout):
+    say([error.code, error.retry, isinstance(error, kind), str(error).endswith("(unreachable)")])
+say(isinstance(down.reason, OSError))`;
+  const expected = ['unreachable', true, true, true];
+  t.deepEqual(await python(t, ['unused'], program).ended(), [expected, expected, expected, true]);
+});
+
+testWithPython('patience limits the wait for a silent node, and 0 makes one whole attempt', async (t) => {
+  const program = `
+import socket, halod as module
+now = 0
+def sleep(seconds):
+    global now
+    now += seconds
+def stay_silent(request, timeout):
+    sleep(timeout)
+    raise socket.timeout()
+time.monotonic, time.sleep, module.urlopen = lambda: now, sleep, stay_silent
+for patience in 1, 8, 30, 0:
+    now = 0
+    raised(lambda: halod.publish("a", 1, patience=patience))
+    say(round(now))`;
+  t.deepEqual(await python(t, ['http://unused.invalid'], program).ended(), [1, 8, 30, 5]);
+});
+
+testWithPython('an unknown keyword causes a warning in the calling code, and the call still works', async (t) => {
+  const program = `
+import warnings
+warnings.showwarning = lambda text, kind, file, *rest: say(f"{file}: {text}")
+halod.publish("a", 1, as_="bob", timeout=1)
+halod.publish("b", 1, key="k", ifAbsent=True, **{"as": "bob"})
+say(data(halod.history("a", limit=1, newest=1) + take(1, halod.subscribe("a", last=1, timeout=1))))`;
+  t.deepEqual(await python(t, [(await startNode(t)).url], program).ended(), [
+    "<string>: publish() got an unknown keyword argument 'as_'; write **{'as': ...}",
+    "<string>: publish() got an unknown keyword argument 'timeout'; use patience",
+    "<string>: history() got an unknown keyword argument 'newest'",
+    "<string>: subscribe() got an unknown keyword argument 'timeout'",
+    [1, 1],
+  ]);
+});
+
 const RELEASED_PROGRAM = `
 say([halod.publish("a/b", n, f"id-{n}", 5, **{"as": "ann"})["id"] for n in range(2)])
 messages = take(2, halod.subscribe("a/b", last=50))
