@@ -12,6 +12,7 @@ import type { WireMessage } from '../../lib/index.js';
 import { startCluster, startNode, until, within } from '../node/running.js';
 
 // All tests need the global context manager. `register` also sets a global tracer, but each test has its own, or none.
+// The provider is global, so this file runs in a worker of its own.
 new NodeTracerProvider().register();
 trace.disable();
 

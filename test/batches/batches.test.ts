@@ -1,0 +1,45 @@
+/** `npm test` runs every quick test exactly once, and files in one batch do not disturb each other. */
+import { execFile } from 'node:child_process';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import test from 'ava';
+import { ROOT } from '../architecture/sources.js';
+
+const FILES = {
+  'events.js': 'export const events = []; export const nextTurn = () => new Promise(setImmediate);',
+  'late.js': 'await 0;',
+  'a.test.js': `import { events, nextTurn } from './events.js';
+    test('waits', async (t) => {
+      t.teardown(() => nextTurn().then(() => events.push('teardown')));
+      await nextTurn();
+      t.deepEqual(events, ['concurrent']);
+    });
+    test('fails', (t) => { events.push('concurrent'); t.fail(); });`,
+  'b.test.js': `import { events } from './events.js';
+    test('waits', (t) => t.deepEqual(events, ['concurrent', 'teardown']));`,
+  'c.test.js': "import './late.js';\ntest('is late', (t) => t.pass());",
+  'd.long.test.js': "test('is long', (t) => t.pass());",
+};
+
+test('files take turns even after a failure, and one whose fixture has a top-level await runs alone', async (t) => {
+  const cwd = await mkdtemp(join(tmpdir(), 'halod-batches-'));
+  t.teardown(() => rm(cwd, { recursive: true }));
+  await mkdir(join(cwd, 'dist/test'), { recursive: true });
+  await symlink(join(ROOT, 'node_modules'), join(cwd, 'node_modules'));
+  await writeFile(join(cwd, 'package.json'), '{"type":"module","ava":{"cache":false}}');
+  for (const [name, code] of Object.entries(FILES))
+    await writeFile(join(cwd, 'dist/test', name), `import test from 'ava';\n${code}`);
+
+  const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd });
+  await node(join(ROOT, 'dist/test/batches/write.js'));
+  const failure = await t.throwsAsync(node('node_modules/.bin/ava', '--tap', '--config', 'dist/quick-tests.js'));
+  const results = (failure as Error & { stdout: string }).stdout.match(/^(?:not )?ok .*/gm) ?? [];
+  t.deepEqual(results.map((line) => line.replace(/ \d+ -/, '')).sort(), [
+    'not ok batch-1 › a › fails',
+    'ok batch-1 › a › waits',
+    'ok batch-1 › b › waits',
+    'ok c › is late',
+  ]);
+});
