@@ -22,7 +22,7 @@ test('a publish to a lone node succeeds with one copy', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(1);
   const out = cluster.publish(cluster.nodes[0]!, 'room', { text: 'hi' });
-  cluster.run(50);
+  cluster.runUntil(() => out.result !== undefined, 50);
   t.like(out.result, { ok: true, copies: 1 });
 });
 
@@ -266,7 +266,7 @@ test('history from any node has the requested number of messages, or as many as 
       },
       cluster.now,
     );
-    cluster.run(200);
+    cluster.runUntil(() => result !== undefined, 200);
     if (result?.ok !== true) throw new Error('not answered');
     return result.value;
   };
@@ -304,7 +304,7 @@ test('a node that cannot write the messages of a peer to its journal stops, inst
   cluster.startAll(2);
   const receiver = cluster.nodes.find((n) => !n.core.homeOf('room').self)!;
   const first = cluster.publish(receiver, 'room', 1);
-  cluster.run(100);
+  cluster.runUntil(() => first.result !== undefined, 100);
   t.true(first.result?.ok);
   fullDisks.add(receiver.index);
   // the owner replicates the message to the receiver, which would answer the publisher once it has stored it

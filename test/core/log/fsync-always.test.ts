@@ -71,7 +71,7 @@ test('one fsync on each node serves all messages that have arrived before it', (
     t.is(answers.filter(({ result }) => result !== undefined).length, 0);
     for (const index of [0, 1, 2]) sync(index);
   }
-  cluster.run(50);
+  cluster.runUntil(() => answers.every(({ result }) => result !== undefined), 50);
   t.is(answers.filter(({ result }) => result?.ok).length, 300);
 });
 
@@ -91,6 +91,6 @@ test('a single node whose fsync hangs refuses publishes, and goes on when it fin
   const second = cluster.publish(cluster.nodes[0]!, 'room', 2);
   cluster.run(10);
   sync(0);
-  cluster.run(10);
+  cluster.runUntil(() => second.result !== undefined, 10);
   t.true(second.result?.ok);
 });

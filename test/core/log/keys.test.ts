@@ -349,6 +349,6 @@ test('on a node whose keys take all they may, cleared values make room at once f
   t.is(codeOf(first.at(-1)!.result!), 'keys-full');
   cluster.publish(node!, 'room', null, undefined, 'deletion');
   const later = Array.from({ length: 50 }, (_, i) => set('other', `k${i}`));
-  cluster.run(1_000);
+  cluster.runUntil(() => later.every(({ result }) => result !== undefined), 1_000);
   t.deepEqual(new Set(later.map(({ result }) => codeOf(result!))), new Set(['ok']));
 });

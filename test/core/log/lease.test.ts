@@ -224,7 +224,7 @@ test('a node that is cut off while it joins refuses its waiting publishes', (t) 
   cluster.runUntil(() => newcomer.core.placement.table.members.length === 3, 1_000);
   cluster.isolate(newcomer);
   const early = cluster.publish(newcomer, 'room', 'stale', undefined, undefined, { key: 'key' });
-  cluster.run(5_000);
+  cluster.runUntil(() => early.result !== undefined, 5_000);
   t.false(early.result?.ok);
 });
 

@@ -116,6 +116,6 @@ test('the answer about a large room has its first thousand names, and is shared 
   fillRoom(cluster, size, size + 1);
   cluster.run(size * PRESENCE_TIMES.sharedPerReaderMs);
   askFirstNode(cluster, results);
-  cluster.run(20);
+  cluster.runUntil(() => results.length > 10, 20);
   t.is(results[10]!.count, size + 1);
 });
