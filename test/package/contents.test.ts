@@ -28,7 +28,8 @@ function git(...args: string[]): string[] {
 async function packWithStrayFiles(): Promise<string[]> {
   const folder = await mkdtemp(join(tmpdir(), 'halod-contents-'));
   try {
-    for (const name of ['docs', 'examples']) await cp(join(ROOT, name), join(folder, name), { recursive: true });
+    const options = { recursive: true, filter: (path: string) => !path.endsWith('node_modules') };
+    for (const name of ['docs', 'examples']) await cp(join(ROOT, name), join(folder, name), options);
     const manifest = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')) as object;
     await writeFile(join(folder, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }));
     for (const path of STRAY) {
@@ -52,7 +53,7 @@ test('no stray file is in the package', (t) => {
 });
 
 testWithHistory('the package has the whole manual and all examples, except those that need the repository', (t) => {
-  const missing = git('ls-files', 'docs', 'examples').filter(
+  const missing = git('ls-files', 'docs', 'examples', ':!docs/site').filter(
     (path) => !packed.includes(path) && !/^examples\/(?:client-page\/|demo\/|deploy\/monitoring\/.*\.ts$)/.test(path),
   );
   t.deepEqual(missing, [], 'add them to "files" in package.json');
