@@ -1,0 +1,43 @@
+# Runs each stage of .ci/run in a job of its own.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  stage:
+    name: ${{ matrix.stage }}
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [workflows, lint, types, package, site, test, long]
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    # The tests install Debian's packages, create network namespaces and mount small disks.
+    container:
+      image: node:20-bookworm
+      options: --init --privileged --shm-size 1g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The tests of upgrades build earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      # npm 10 builds again on `npm pack --ignore-scripts`, which tests call while other tests read the build.
+      - run: npm install --global npm@11
+      # Git and Firefox refuse a repository and a home directory that belong to another user.
+      - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
+      - run: .ci/run ${{ matrix.stage }}
