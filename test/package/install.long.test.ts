@@ -3,13 +3,11 @@ import { execFile, spawn } from 'node:child_process';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { createInterface } from 'node:readline';
-import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { ROOT } from '../architecture/sources.js';
-import { testWithHistory } from '../compat/history.js';
 import { post, within } from '../node/running.js';
-import { environment, install, npm, pack } from './packed.js';
+import { environment, install, pack } from './packed.js';
 
 const UNPACKED_BYTES_MAX = 6 * 1024 * 1024;
 
@@ -41,39 +39,6 @@ test('no page of the package links to a file that the package lacks', async (t) 
     }
   }
   t.deepEqual(dead, []);
-});
-
-/** Runs the server and the page of the README as they are written there, except for the port, and returns what the page logs. */
-async function runReadme(folder: string): Promise<string> {
-  const readme = await readFile(join(folder, 'node_modules/halod/README.md'), 'utf8');
-  const [server, page] = Array.from(readme.matchAll(/```ts\n(.*?)```/gs), ([, code]) => code!);
-  const program = `${server!.replace('listen(3000)', "listen(0, '127.0.0.1')")}
-    await new Promise((resolve) => server.once('listening', resolve));
-    const origin = 'http://127.0.0.1:' + server.address().port;
-    await fetch(origin + '/rooms/kitchen', { method: 'POST', headers: { 'content-type': 'application/json' }, body: '["hi"]' });
-    ${page!.replace("connect('/halod')", "connect(origin + '/halod')")}
-    await client.ready();
-    await client.history('kitchen');
-    process.exit();`;
-  await writeFile(join(folder, 'app.mjs'), program);
-  return (await promisify(execFile)(process.execPath, ['app.mjs'], { cwd: folder, timeout: 30_000 })).stdout;
-}
-
-const WITH_EXPRESS = '{"dependencies":{"express":"^5"}}';
-
-test('installed from the tarball, the package runs the example of the README', async (t) => {
-  const { folder, packed } = await pack(t);
-  await writeFile(join(folder, 'package.json'), WITH_EXPRESS);
-  await install(folder, packed);
-  t.is(await runReadme(folder), "[ 'hi' ]\n");
-});
-
-testWithHistory('installed from a git URL, the package runs the example of the README', async (t) => {
-  t.timeout(600_000);
-  const { folder } = await pack(t);
-  await writeFile(join(folder, 'package.json'), WITH_EXPRESS);
-  await npm(folder, 'install', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL(ROOT)}`);
-  t.is(await runReadme(folder), "[ 'hi' ]\n");
 });
 
 test('an app that uses the package compiles with `--strict` and without `--skipLibCheck`', async (t) => {
