@@ -63,7 +63,9 @@ test('every module that the client imports is served', async (t) => {
     seen.add(path);
     const { status, body } = await call(node, path);
     t.is(status, 200, path);
-    for (const [, target] of (body as string).matchAll(/(?:from|import)\s*['"]([^'"]+)['"]/g)) {
+    // doc comments have examples with imports
+    const code = (body as string).replace(/^\s*\/\*\*.*?\*\//gms, '');
+    for (const [, target] of code.matchAll(/(?:from|import)\s*['"]([^'"]+)['"]/g)) {
       t.true(target!.startsWith('.'), `${path} imports ${target}, which no browser can resolve`);
       wanted.push(new URL(target!, `http://x${path}`).pathname);
     }
