@@ -9,7 +9,7 @@ import { AVA_IMPORT, canShareWorker } from './isolation.js';
 const FOLDER = join('dist', 'test');
 const FILES_PER_BATCH = 20;
 /** More than a small machine has cores, because tests with real nodes spend much of their time waiting. */
-const CONCURRENCY = 4;
+const CONCURRENCY = 3;
 
 /** Writes a copy of a test file that gets `test` from turns.ts. Its lines stay in place, so the source map still fits. */
 function writeCopy(file: string): string {
