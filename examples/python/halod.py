@@ -38,8 +38,6 @@ _SUSPECT_S = 5
 _SILENCE_MAX_S = 35
 # A node answers a publish within 20 s, including the time for the app's hook.
 _ANSWER_MAX_S = 20
-# An attempt to publish gets this long, however little patience is left.
-_ANSWER_MIN_S = 1
 # Nodes keep an id taken for two minutes, and for 4,096 messages. After that it may belong to a new message.
 _ID_TAKEN_MS = 120_000
 _IDS_MAX = 1_000
@@ -147,15 +145,13 @@ class Halod:
     def publish(self, channel: str, data: Any, id: str | None = None, patience: float = 30, **more: Any) -> Published:
         """Returns once the message is stored. Retries for `patience` seconds with the same id, so it is stored only once.
 
-        `patience=0` makes one attempt of up to 5 s. `more`: other fields of the request, such as `keep=False`.
+        The last attempt may end after that time. `more`: other fields of the request, such as `keep=False`.
         """
         _warn_of_unknown("publish", more, _PUBLISH_FIELDS)
         body = {"channel": channel, "data": data, "id": id or str(uuid.uuid4()), **more}
-        began, delays, timeout = time.monotonic(), _delays(), float(_SUSPECT_S)
+        began, delays, timeout = time.monotonic(), _delays(), _SUSPECT_S
         while True:
             url = self._urls[0]
-            if patience > 0:
-                timeout = min(timeout, max(began + patience - time.monotonic(), _ANSWER_MIN_S))
             try:
                 with self._open(f"{url}/v1/publish", timeout, body) as answer:
                     return cast(Published, json.load(answer))

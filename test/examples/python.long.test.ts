@@ -195,24 +195,6 @@ say(isinstance(down.reason, OSError))`;
   t.deepEqual(await python(t, ['unused'], program).ended(), [expected, expected, expected, true]);
 });
 
-testWithPython('patience limits the wait for a silent node, and 0 makes one whole attempt', async (t) => {
-  const program = `
-import socket, halod as module
-now = 0
-def sleep(seconds):
-    global now
-    now += seconds
-def stay_silent(request, timeout):
-    sleep(timeout)
-    raise socket.timeout()
-time.monotonic, time.sleep, module.urlopen = lambda: now, sleep, stay_silent
-for patience in 1, 8, 30, 0:
-    now = 0
-    raised(lambda: halod.publish("a", 1, patience=patience))
-    say(round(now))`;
-  t.deepEqual(await python(t, ['http://unused.invalid'], program).ended(), [1, 8, 30, 5]);
-});
-
 testWithPython('an unknown keyword causes a warning in the calling code, and the call still works', async (t) => {
   const program = `
 import warnings
