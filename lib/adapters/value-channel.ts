@@ -63,7 +63,10 @@ export class ValueChannel<T> {
   readonly #channel: string;
   readonly #idPrefix = Math.random().toString(36).slice(2);
   #subscription: ReturnType<Node['subscribe']> | null = null;
-  /** By destination: the id of a node, or for all readers `STORED` or `NOT_STORED`. */
+  /**
+   * The open batch for each destination. For one node, the key is its id. For all readers, the key is the object
+   * `STORED` or `NOT_STORED` itself, so that stored and unstored values never share a message.
+   */
   readonly #batches = new Map<PublishOptions | string, Batch>();
   #lastId = 0;
   /** The ids of the newest stored messages that the listener has received, in order. */
@@ -178,8 +181,10 @@ export class ValueChannel<T> {
       }
       last = messages.at(-1) ?? last;
       if (messages.length === 0) await this.#untilReceived(last);
-      // stop at the listener's newest message, because an empty page may never come while others keep publishing
+      // Stop at the listener's newest message, because an empty page may never come while others keep publishing.
+      // `length` is undefined until a page has included that message.
       const length = last === undefined ? 0 : foundCountAfterMessage.get(this.#newestReceivedId);
+      // values are missing if the message that `position` names was not found, or if a split value lacks its beginning
       if (length !== undefined) return isPastPosition && !assembler.lacksFirstPart ? found.slice(0, length) : null;
       after = next;
     }

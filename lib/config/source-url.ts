@@ -9,7 +9,10 @@ export interface QueueAddress {
 
 /** All parts are percent-decoded. */
 export interface SourceUrl {
-  /** The option of the source that names what to read, which depends on the scheme. */
+  /**
+   * The option of the source that names what to read. It follows from the scheme, and so also identifies the kind of
+   * source: `table` is PostgreSQL, `stream` is Redis, and `topic` is Kafka.
+   */
   readonly key: 'table' | 'stream' | 'topic';
   /** Whether the scheme asks for TLS. */
   readonly isSecure: boolean;

@@ -69,6 +69,8 @@ export class ChannelState {
   onMessage(message: WireMessage): void {
     const changesKey = message.key !== undefined && message.keep !== false;
     if (!changesKey && !message.delete) return;
+    // The data of a deletion is the id of the deleted message, or null for the whole history. A deletion names no key,
+    // so subscriptions are notified that any key may have changed.
     const deletesHistory = message.delete && message.data === null;
     if (deletesHistory) return this.load();
     if (this.loading) this.#arrivedWhileLoading.push(message);
@@ -134,8 +136,9 @@ export class ChannelState {
 }
 
 /**
- * Whether the state comes from a node that lacks entries that the reader has, as happens just after a restore or a partition.
- * The values of those entries will not arrive as messages.
+ * Whether the state comes from a node that lacks entries that the reader has, as happens just after a restore or a
+ * partition. The values of those entries will not arrive as messages. Logs that the reader's position marks as lost
+ * (`lostName`) are skipped, because the reader has had a gap for them and nodes no longer look for them.
  */
 export function isBehind(statePosition: string, readerPosition = formatPosition(EMPTY_POSITION)): boolean {
   const state = parsePosition(statePosition);

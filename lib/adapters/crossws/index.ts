@@ -32,7 +32,9 @@ export function createSync(node: Node, { channel = 'crossws' }: SyncOptions = {}
     let isClosed = false;
     return {
       async subscribe(deliver) {
-        // crossws admits peers without waiting for this, so start early enough to deliver what is published meanwhile
+        // crossws admits peers without waiting for this subscription. `after: 'now'` would start only once it is
+        // active, and miss what is published meanwhile. `positionNow` looks up the position at the moment of the call,
+        // however late it resolves.
         const after = await positionNow(node, privateName(channel));
         if (isClosed) return;
         const onValue = ([from, message]: Sent): void => {

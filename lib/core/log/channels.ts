@@ -163,7 +163,10 @@ export class Channels {
 
   // the members
 
-  /** `machines`: the size of the cluster, in which earlier identities of a node do not count. */
+  /**
+   * `machines` is the size of the cluster. A node that came back under a new id is two members of the table, but one
+   * machine.
+   */
   setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
     this.#formerSlots.finishDiscarding();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
@@ -373,7 +376,10 @@ export class Channels {
     this.#barrier?.failIfStuck(this.copies.livePeers().length >= this.copies.requiredHolders);
   }
 
-  /** The interval is random, so that nodes do not all compare their slots at the same moment. */
+  /**
+   * Anti-entropy is the periodic check that each copy has what it was sent. The interval is random, so that nodes do
+   * not all compare their slots at the same moment.
+   */
   #scheduleAntiEntropy(): void {
     const { timers, random } = this.#ports;
     timers.after(this.store.options.syncIntervalMs * (0.5 + random.next()), (now) => this.#runAntiEntropy(now));

@@ -1,8 +1,12 @@
 /**
- * The one view of the cluster's health. A part that has to know whether this node can serve, whether entries may be missing,
- * whether another node may be writing, or whether a request may be outdated asks here.
- * The class has no state of its own: it combines the table, the links and the lease.
- * test/core/log/health.test.ts has a table of situations with the answer to each question.
+ * The one view of the cluster's health. A part that has to know whether this node can serve, whether entries may be
+ * missing, whether another node may be writing, or whether a request may be outdated asks here. The class has no state
+ * of its own: it combines the table, the links and the lease. test/core/log/health.test.ts has a table of situations
+ * with the answer to each question.
+ *
+ * The lease (replication/lease.ts) is the time for which this node may act as an owner. No leader grants it: answers
+ * from peers renew it. Without answers it first *lapses*, and requests wait. Later it is *lost*, and they fail. A
+ * request that has waited through such a loss is *stale*, even once the lease is back.
  */
 import { HalodError } from '../../base/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
@@ -27,6 +31,7 @@ export class ClusterHealth {
   /** Says whether this node itself is in touch with the cluster. */
   readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs'>;
   readonly #options: ChannelsOptions;
+  /** Knows the tables and the peers. The configured number of copies is `#options.copies`. */
   readonly #copies: Copies;
   readonly #peers: PeerFacts;
 
@@ -104,9 +109,12 @@ export class ClusterHealth {
   }
 
   /**
-   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are down to have all copies of an entry,
-   * and neither table nor links have changed for as long as the search for a lost log takes. With `acks` 1, messages may be
-   * lost with their node anyway, so failed members do not matter, and a tenth of the wait is enough.
+   * Whether each owner has all acknowledged entries of its slots by now. That needs fewer than `acks` nodes down, so
+   * that each entry is still on a live node. The table and the links must also have been stable for `lostLogSearchMs`,
+   * which gives the entries time to reach their owners.
+   *
+   * With `acks` 1, messages may be lost with their node anyway, so failed members do not matter, and a tenth of the
+   * wait is enough.
    */
   hasAllEntries(now: number): boolean {
     const { acks, lostLogSearchMs } = this.#options;
@@ -115,7 +123,11 @@ export class ClusterHealth {
     return acks === 1 || (this.awaitedMembers.length < acks && !this.mayBeSplit);
   }
 
-  /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
+  /**
+   * Whether so many nodes are down that an acknowledged entry may exist only on them, for example while the whole
+   * cluster restarts. A single failure never counts, even with `acks` 1, which accepts that a node's last messages may
+   * be lost with it.
+   */
   get mayLackEntries(): boolean {
     const down = this.#presentAndNextMembers();
     for (const { id, live } of this.#copies.table?.members ?? []) if (live) down.delete(id);
@@ -126,6 +138,8 @@ export class ClusterHealth {
   includesHolder(nodes: readonly NodeId[]): boolean {
     const { acks, whenShort } = this.#options;
     const known = this.#withoutRetired([...this.#presentAndNextMembers(), ...this.#copies.missingSince.keys()]);
+    // The fewest nodes that may have committed an entry. `whenShort` can let one node commit alone: always with
+    // `accept`, and by default in a cluster of one or two. `requiredHolders` would only say what a commit needs now.
     const holdersMin = whenShort === 'accept' || known.length <= 2 ? 1 : acks;
     return nodes.length >= acks && known.filter((id) => !nodes.includes(id)).length < holdersMin;
   }
@@ -137,13 +151,18 @@ export class ClusterHealth {
     return [...this.#presentAndNextMembers()].every((id) => isAnswering(id) || this.isReplaced(id));
   }
 
-  /** Whether all nodes that held the slot have failed, so that its history may be lost. False if a failed node wrote any of `logs`, which are held here. */
+  /**
+   * Whether all nodes that held the slot have failed, so that its history may be lost. `logs` are logs of the slot that
+   * this node holds. If a failed node wrote one of them, some of the history is here, so the result is false.
+   */
   hasLostHolders(slot: Slot, logs: readonly SlotLog[] = []): boolean {
     const { copies } = this.#options;
     const failed = new Set(this.#copies.failedMembers);
     if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
     // while a whole cluster restarts, only the next table has all its members, and so names the former holders
     const orders = [this.#copies.table?.orderOf(slot), this.#copies.nextTable?.orderOf(slot)];
+    // an outlived member failed earlier and its entries were copied again, so the next node in the order became a
+    // holder instead
     const wasHolder = (id: NodeId): boolean => !this.#peers.repairs().isOutlived(id);
     return orders.some((order) =>
       order
@@ -196,7 +215,8 @@ export class ClusterHealth {
   /** No member is down, no failed former member is still expected back, and neither the table nor a link has changed for `ms`. */
   isWholeFor(ms: number, now: number): boolean {
     if (this.#copies.failedMembers.length > 0 || !this.#isStableFor(ms, now)) return false;
-    // a former member is expected back for as long as removed keys are remembered for it
+    // A failed node may return with old values even after it was dropped from the members. Removed keys are remembered
+    // for `removedKeyTtlMs` to outrank such values, so the node is expected back for just as long.
     return [...this.#copies.missingSince.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
   }
 

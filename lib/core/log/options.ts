@@ -40,7 +40,10 @@ export interface ChannelsOptions {
   readonly rules: readonly ChannelRule[];
   /** The first limit whose pattern matches a channel applies. Only the owner checks limits, so they may differ between nodes. */
   readonly keyLimits: readonly KeyLimits[];
-  /** While a node that has failed may return, a removed key is remembered for up to this long. */
+  /**
+   * While a node that has failed may return, a removed key is remembered for up to this long. Otherwise that node could
+   * bring the key's old value back.
+   */
   readonly removedKeyTtlMs: number;
   /** A former holder discards a slot after this long, because it no longer receives the slot's deletions. */
   readonly formerHolderMs: number;

@@ -12,13 +12,21 @@ import type { Gap } from './append.js';
 import type { JournalFile } from './journal/journal-layout.js';
 import type { Channel } from './storage/channel.js';
 
-/** What is known about the entries of a failed member. Its absence is repaired once `acks` nodes hold them again. */
+/**
+ * What is known about the entries of a failed member. Its failure leaves them with fewer copies, so the owners copy
+ * them to other nodes. The member's absence is *repaired* once `acks` nodes hold the entries again.
+ */
 export interface RepairFacts {
   /** The absence is repaired and `owner` took part in the repair, so no entry is held only by `owner` and the failed node. */
   wasRepairedWith(failed: NodeId, owner: NodeId): boolean;
-  /** The absence is repaired and the member was replaced, so nothing depends on it any more. */
+  /**
+   * The absence is repaired and a new node has taken the member's address, so nothing depends on the member any more.
+   */
   isRetired(failed: NodeId): boolean;
-  /** The absence was repaired while each slot still had a holder. */
+  /**
+   * The absence was repaired while each slot still had a live holder, so the history of every slot has outlived the
+   * member.
+   */
   isOutlived(failed: NodeId): boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Writes a batch of messages as JSON, from the bytes of their entries. Making a string of each field, and bytes of those again, would
- * take a quarter of the time of a group's owner. The text is that of `entryJson`, which also writes special messages, such as binary ones.
+ * Writes a batch of messages as JSON, straight from the bytes of their entries. Decoding each field to a string and
+ * encoding it again would cost the node that owns a group a quarter of its time. The output must be the same as that of
+ * `entryJson`, to which this file leaves special messages, such as binary ones.
  */
 import { isUtf8 } from 'node:buffer';
 import { ByteWriter, bufferOver } from '../../wire/bytes.js';
@@ -28,6 +29,7 @@ class BatchWriter extends ByteWriter {
       const entry = this.#entry.read(buffer, start);
       this.reserve(entry.length + EXTRA_BYTES);
       if (i > 0) this.#ascii(',');
+      // the empty argument is `others`: in a batch, a position names no log but the entry's own
       if (entry.isOrdinary) this.#message(entry);
       else this.#utf8(entryJson(entry.toEntry(entry.log, entry.channel, '')));
     }
@@ -46,6 +48,8 @@ class BatchWriter extends ByteWriter {
     this.#lengthPrefixed(buffer, entry.channelAt);
     this.#ascii('","data":');
     this.at += buffer.copy(this.buffer, this.at, entry.dataAt, entry.start + entry.length);
+    // A position is `1~<log>.<s in base 36>` (wire/position/position.ts). `s` is the entry's number in its log, whereas
+    // `seq` is the number that its publisher gave it.
     this.#ascii(',"position":"1~');
     this.#bytes(buffer, entry.logAt, LOG_ID_BYTES);
     this.#number('.', entry.s, 36);

@@ -1,7 +1,8 @@
 /**
- * Tracks all connections to the port, and keeps descriptors free for new ones. The core limits the number of readers, so that a
- * reserve is left for other nodes, the app and monitoring. Any other connection may use that reserve too, but only until it is
- * needed: then the one whose last request is the oldest is closed.
+ * Tracks all connections to the port, and keeps file descriptors free for new ones. The core limits the number of
+ * readers, so that a reserve is left for other nodes, the app and monitoring. Connections that serve none of these,
+ * such as idle keep-alive connections, may borrow from the reserve. When descriptors run short, the borrower whose last
+ * request is the oldest is closed.
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

@@ -24,7 +24,8 @@ export async function readableChannels(
   if (decisions instanceof AppDecisions) {
     if (permissions.hasOutdatedDecisions(withDecisions(client, decisions.patterns))) decisions.forgetPatterns();
     const { patterns } = decisions;
-    // no client may read the channels of apps or of other users, whatever `authorize` says
+    // No client may read the channels of apps or of other users, whatever `authorize` says. The user is given as '', so
+    // that only the grants count, and not the right to one's own channel.
     const mayAsk = !isForApps(match) && !match.startsWith('@') && maySubscribe(client.grants, '', match);
     const scope = mayAsk ? await logIfUndecided(patterns.aboutPattern(match), client, [match], context) : 'none';
     if (scope === 'none') throw refusal(client, match, context);
@@ -40,14 +41,16 @@ export async function readableChannels(
   permissions.checkNotRevoked(client);
   // without the user's name, because a user named `*` does not own `@*`
   const isGranted = maySubscribe(client.grants, match.includes('*') ? '' : client.user, match);
+  // `maySubscribe` above checks only the grants; `permissions.maySubscribe` also checks kicks and the app's decisions
   if (!isGranted || !permissions.maySubscribe(clientWithDecisions, match)) throw refusal(client, match, context);
   for (const channel of allowed) if (!permissions.maySubscribe(clientWithDecisions, channel)) allowed.delete(channel);
   return allowed;
 }
 
 /**
- * The client with the app's decisions about patterns. They are dated no later than the client's first connection: a
- * kick does not end a pattern's subscription, so it must keep hiding its channel even after the app is asked again.
+ * The client with the app's decisions about patterns, backdated to its first connection at the latest. A kick only
+ * overrides decisions that were made before it. If a user who reads `room:*` is kicked from `room:1`, the subscription
+ * goes on without that channel. A newer date on the app's next decision about `room:*` would undo the kick.
  */
 function withDecisions(client: ClientAccess, { since }: PatternDecisions): ClientAccess {
   const { user, grants, firstConnectedAt } = client;

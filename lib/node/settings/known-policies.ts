@@ -40,7 +40,10 @@ export class KnownPolicies {
     return this.#byText.get(text)!;
   }
 
-  /** `sender` (null for policies from disk) is always right about itself; for other members, the later generation wins. */
+  /**
+   * `sender` (null for policies from disk) is always right about itself; for other members, the later generation wins.
+   * A member's generation rises each time it starts.
+   */
   learn({ policies, members }: MemberPolicies, sender: NodeId | null, now: number): void {
     const interned = policies.map((policy) => this.intern(policy));
     for (const { id, generation, url, validMs, policy: policyIndex } of members) {

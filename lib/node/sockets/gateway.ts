@@ -1,6 +1,10 @@
 /**
- * `/v1/socket/NAME`: opens byte streams to the addresses in the option `sockets`, and forwards a client that resumes one to the node
- * that holds it. This folder is only loaded if that option is set.
+ * `/v1/socket/NAME`: opens byte streams to the addresses in the option `sockets`, and forwards a client that resumes
+ * one to the node that holds it. This folder is only loaded if that option is set.
+ *
+ * A *socket* is such a stream between a client and a *service*, the TCP server at one of those addresses. A *tunnel* is
+ * this node's side of an open socket. A resumable socket sends its bytes in *packets* over a *carrier*, which is a
+ * WebSocket or HTTP requests. If the carrier breaks, the tunnel stays open for the client's next one.
  */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';

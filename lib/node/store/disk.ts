@@ -32,7 +32,9 @@ export class Disk {
       const retention = await RetentionFile.open(options, warn);
       const given = options.historyMemory;
       const hasPeers = options.seeds.length > 0 || (members.read()?.members.length ?? 0) > 0;
-      // the options are changed in place, because the journal already has this object
+      // A `--history-memory` that is too small for the stored history applies only at the second start in a row,
+      // because what this node evicts would also be removed from peers that copy from it. Without peers it applies at
+      // once. The options are changed in place, because the journal already has this object.
       if (hasPeers) Object.assign(options, { historyMemory: await retention.memoryFor(given) });
       if (options.historyMemory !== given)
         events.onWarning(describePostponedMemory(given, options.historyMemory), true);

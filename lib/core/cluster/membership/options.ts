@@ -134,7 +134,10 @@ export interface MembershipOptions {
   readonly version: string;
   /** URLs of nodes to join (reconnector.ts). The node's own URL belongs here only if it may lead to other nodes too. */
   readonly seeds: readonly string[];
-  /** The operator has listed this node's own URL too, and it is left out of `seeds`. */
+  /**
+   * The operator's list of seeds included this node's own URL, which was removed from `seeds` because it leads only to
+   * this node. It still counts towards the number of configured seeds.
+   */
   readonly omitsOwnSeed?: boolean;
   /** The members that this node knew before it was restarted. */
   readonly savedMembership?: SavedMembership | null;

@@ -5,7 +5,11 @@ import { TIMEOUTS } from '../../../base/timeouts.js';
 import { RecentIds } from '../../runtime/memory/known-ids.js';
 import type { Timers } from '../../runtime/timers.js';
 
-/** An id is a duplicate in its message's period and the two adjacent ones, so for at most `idTtlMs`, as at the owner. */
+/**
+ * Time is divided into periods of this length. Two messages with one id are duplicates if they were stored in the same
+ * period or in adjacent ones. They are then less than `idTtlMs` apart, which is within the time for which the owner
+ * deduplicates ids.
+ */
 const PERIOD_MS = TIMEOUTS.idTtlMs / 2;
 
 export class DeliveredIds {

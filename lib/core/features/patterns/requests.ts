@@ -88,7 +88,13 @@ export class PatternRequests {
     return new HalodError('not-upgraded', text).toBody();
   }
 
-  /** `done` is called once, and not before this returns. It gets `ASK_AGAIN` if the link breaks or the node fails. */
+  /**
+   * `done` is called once, and not before this returns. It gets `ASK_AGAIN` if the link breaks or the node fails.
+   *
+   * While the direct link is broken, the request is relayed through a third node, the *hop* (relay.ts). It may be lost
+   * there unnoticed, so it also ends with `ASK_AGAIN` after `RELAYED_MS`, or as soon as the direct link is back and can
+   * be used instead.
+   */
   ask<R extends PatternRequest>(to: NodeId, request: R, done: ResultCallback<AnswerTo<R>>): void {
     const { requests, timers } = this.#parts;
     const hop = this.relay.hopTo(to);

@@ -1,4 +1,8 @@
-/** A choice names channels by a pattern or a list, and a selection is its compiled form. Owners find a channel's selections in an index. */
+/**
+ * A `ChannelChoice` is plain data that names channels, by a pattern such as `orders:*` or by a list. A `Selection` is
+ * compiled from it to test channel names, as a RegExp is from its source. Owners find the selections that include a
+ * channel in an index.
+ */
 import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 import { matchesParts } from '../../../wire/wildcards.js';
 import { isForApps, isOfSource } from '../../delivery/grants.js';
@@ -22,7 +26,11 @@ export class Selection {
     return this.choice.names[0] ?? '';
   }
 
-  /** As in tokens, a private channel matches only a pattern with its prefix: `@*` includes `@alice`, but `*` does not. */
+  /**
+   * As in tokens, a private channel matches only a pattern with its prefix: `@*` includes `@alice`, but `*` does not.
+   * The same goes for channels between apps (`#…`). Those in which nodes record how far they have read a source such as
+   * Kafka (`#source:…`) do not even match `#*`.
+   */
   includes(channel: string): boolean {
     if (this.#names !== null) return this.#names.has(channel);
     const prefix = this.#textsBetweenStars[0]!;
@@ -46,7 +54,10 @@ interface TrieNode<T> {
 /** A channel can remember that no selection matches it, which makes its further messages cheaper. */
 export interface SearchedChannel {
   readonly name: string;
-  /** The number of selections that had ever been added to the index when none matched. Only the index sets it. */
+  /**
+   * The version of the index at which no selection matched. Adding a selection raises the version, and so invalidates
+   * this cached result. Only the index sets it.
+   */
   selectionsChecked?: number;
 }
 

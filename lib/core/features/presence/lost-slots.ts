@@ -1,6 +1,8 @@
 /**
- * When this node loses a slot, it gives the slot up: it drops the queued events, and records what the app knows for the new owner. That
- * runs in slices, because a node may lose 100,000 channels. A slot whose state is about to change is given up at once.
+ * The owner of a slot sends presence events (joins and leaves) to the app, the backend that uses halod. When this node
+ * loses a slot, it gives the slot up: it drops the queued events, and records whom it has reported as present, so that
+ * the new owner can continue from there. That runs in slices, because a node may lose 100,000 channels. A slot whose
+ * state is about to change is given up at once.
  */
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import type { PresenceMessage } from '../../../wire/peer/presence.js';
@@ -8,10 +10,16 @@ import { COST } from '../../runtime/slices.js';
 import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
 
-/** What the app knows about the channels of one slot. */
+/**
+ * For each channel of one slot: who was reported to the app as present (`subjects`), and whose latest event the app has
+ * not accepted yet (`unconfirmed`).
+ */
 export type AppState = Extract<PresenceMessage, { type: 'app-state' }>;
 
-/** Stops the slot's events. `prepared` is the new owner if it has followed the slot: kept its user lists up to date in advance. */
+/**
+ * Stops the slot's events. An owner sends `follow` messages to its likely successor, which then tracks the channels'
+ * users in advance. `prepared` is the id of the new owner if it has done so, and otherwise undefined.
+ */
 type GiveUp = (slot: Slot, lostAt: number, prepared: NodeId | undefined) => AppState;
 
 export class LostSlots {
@@ -75,7 +83,8 @@ export class LostSlots {
   #passOn(appState: AppState, prepared: NodeId | undefined): void {
     if (prepared === undefined) return void this.#toHandOver.push({ appState });
     if (appState.channels.length > 0) this.#toHandOver.push({ appState, prepared });
-    // the last `follow` message to the new owner may be older than the last events, so another one names what the app has not accepted
+    // The new owner must know whose events the app has not accepted. There may have been more such events since the
+    // last `follow` message, so it gets another with the current list.
     for (const { channel, unconfirmed: subjects } of appState.channels) {
       if (subjects.length > 0)
         this.#parts.send(prepared, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });

@@ -1,7 +1,10 @@
 /**
- * Keeps the journal within its budget on disk, by writing a snapshot of one shard of the slots after the other (journal-layout.ts).
- * A round gives every shard one. A snapshot is due after a certain amount of new records (the debt), so the work is spread evenly,
- * and the disk needs room for only one snapshot beside what it replaces.
+ * Keeps the journal within its budget on disk. The slots are divided into shards, and a snapshot of a shard replaces
+ * its earlier records (journal-layout.ts). Snapshots are written one at a time, so the disk needs spare room for only
+ * one. A *round* is one snapshot of every shard.
+ *
+ * Each new record adds its bytes to the *debt*, and each snapshot pays off a share of it. The next snapshot is due when
+ * the debt reaches that share, which spreads the work evenly.
  */
 
 import { assert } from '../../runtime/errors.js';
@@ -36,7 +39,10 @@ const EARLY_SHARE = 0.88;
 const BLOCKING_SHARE = 0.96;
 /** An early snapshot still waits for a debt of this share of the budget, in case the snapshots alone nearly fill the budget. */
 const EARLY_DEBT_SHARE = 1 / 640;
-/** If the next snapshot is due before the present one has ended, each byte of a new record writes this many bytes of the present one. */
+/**
+ * A snapshot is late if it is still being written when the next one is due. To catch up, the node then writes this many
+ * bytes of it for each byte of new records.
+ */
 const LATE_BYTES_PER_BYTE = 16;
 /** A snapshot that is on time rests for `REST_MS` after every `STEPS_AT_ONCE` steps, which keeps it below 50 MB/s. The disk also has new entries to write. */
 const REST_MS = 10;
@@ -125,7 +131,10 @@ export class Compaction {
     this.#nextStep.setAtLatest(now);
   }
 
-  /** Whether to rewrite the files for their number or size. Without new records nothing else would delete what has expired, or what exceeds a smaller memory. */
+  /**
+   * Whether to rewrite the files because they are too many or too large. Snapshots are normally driven by new records,
+   * so an idle node would otherwise never free the space of expired messages, or adapt to a lower `--history-memory`.
+   */
   #takeShrinkIfDue(now: number): boolean {
     const { files, freeBytes } = this.#port;
     if (files.length > FILES_MAX) return true;

@@ -9,9 +9,9 @@ import type { RepairFacts } from '../ports.js';
 import type { Copies } from '../replication/copies.js';
 import type { ChannelStore } from '../storage/store.js';
 
-/** The name of this note ends with the id of a node, which found its journal damaged at the note's stamp. */
+/** The note `damaged <node id>` says that the node found its journal damaged at the note's stamp. */
 const DAMAGED = 'damaged ';
-/** The name of this note ends with the id of a node, whose damage before the note's stamp is repaired. */
+/** The note `refilled <node id>` says that the damage which the node found before the note's stamp is repaired. */
 export const REFILLED = 'refilled ';
 /** Acknowledged entries up to this stamp may be lost. */
 const LOST = 'lost';

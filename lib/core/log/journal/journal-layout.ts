@@ -115,7 +115,11 @@ export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boole
   return kept.take();
 }
 
-/** `slot` is null for notes and holds. Survivors (slot-summary.ts) have the slot 'next', and are visited together with the summary that follows them. */
+/**
+ * Calls `visit` for each part of a record. `slot` is null for notes and holds, which belong to no slot. A list of
+ * survivors (slot-summary.ts) belongs to the summary that follows it, so `slotOfPart` returns 'next', and both are
+ * visited as one part.
+ */
 function visitParts(bytes: Buffer, visit: (slot: Slot | null, start: number, end: number) => void): void {
   for (let at = 0, start = 0; at < bytes.length; ) {
     const slot = slotOfPart(bytes, at);

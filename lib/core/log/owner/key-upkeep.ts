@@ -229,8 +229,10 @@ export class KeyUpkeep {
   }
 
   /**
-   * A copy that has missed a removal learns of it from the slot summary (slot-summary.ts). So a tombstone only has to outrank
-   * values that this node has never seen, and there are none once all nodes have been connected for a while.
+   * Forgets old tombstones, the entries that record a removal. They are not needed for values that this node once had,
+   * because a copy that still has such a value learns of its removal from the slot summary (slot-summary.ts). A
+   * tombstone only has to outrank values that this node has never seen, and there are none once all nodes have been
+   * connected for a while.
    */
   *#expireTombstones(): Generator<number, void> {
     const { keys, options } = this.#store;

@@ -215,7 +215,11 @@ export class Owner {
     return isBeatenClaim(this.#store.entries, this.#store.keys, channel, known) ? KEY_EXISTS : 'duplicate';
   }
 
-  /** Whether unreachable nodes may have cleared the channel after the `known` entry, which would free its id. */
+  /**
+   * Whether unreachable nodes may have cleared the channel after the `known` entry, which would free its id. For
+   * example, an app publishes the id `a`, clears the channel, and publishes `a` again. An owner that has missed the
+   * clearing would take the new message for a duplicate.
+   */
   #mayHaveBeenCleared(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
     const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#ports.health;
     if ((!mayLackEntries && !mayBeSplitting) || this.#ports.health.expectsNoReturn) return false;

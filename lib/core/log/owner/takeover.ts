@@ -74,7 +74,10 @@ export class Takeover {
   #lastRoundDueAt = 0;
   readonly #prioritized = new Set<Slot>();
   #areAllPrioritized = false;
-  /** The latest scheduled round, if more must follow. The time that it takes determines when the next begins. */
+  /**
+   * The latest scheduled round, if more must follow. The longer it takes, the later the next begins (`REST_FACTOR`), so
+   * busy peers are asked less often.
+   */
   #pacingRound: Round | null = null;
   readonly #nextRound: Timer;
   /** Slots whose round has ended, and that are about to be served. Invariant: this node owns them. */

@@ -338,7 +338,10 @@ export class Delivery {
     return this.#uncommitted.size > 0 || this.#toAnswer.length > 0;
   }
 
-  /** If entries are not committed in time, one more node gets a copy of them. */
+  /**
+   * If entries are not committed in time, one more node gets a copy of them. As with a hedged request, that node's
+   * confirmation can stand in for the one that is late.
+   */
   hedge(now: number): void {
     for (const [, pending] of this.#uncommitted) {
       const { since, log, s } = pending.peek()!;

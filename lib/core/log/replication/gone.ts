@@ -1,6 +1,8 @@
 /**
- * Describes to a copy what was removed from a slot, and applies such descriptions from other nodes. A node that has missed entries which are removed by now
- * cannot know what they deleted, so it removes all that the sender has removed. docs/design/channels.md has the reasons.
+ * Tells a copy what was removed from a slot, and applies such reports from other nodes. Suppose that a copy holds
+ * entries 1 to 5 of a channel, and is unreachable while the owner appends 6 to 20 and trims up to 10. One of the
+ * entries 6 to 10 may have deleted message 3, and the copy can no longer find out. So it removes all that the sender
+ * has removed, including 1 to 5. docs/design/channels.md has the reasons.
  */
 
 import { LIMITS } from '../../../base/limits.js';

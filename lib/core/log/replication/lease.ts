@@ -43,7 +43,11 @@ export class Lease {
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #unconfirmedMs = 0;
   #refusesUntil = 0;
-  /** Set when the lease is lost: the latest end of the refusals, and the process's total idle time so far. */
+  /**
+   * Set when the lease is lost, because old requests may still wait in sockets. `until` is the latest time up to which
+   * they are refused. `idleMs` is the process's total idle time at the loss: once that has grown, the sockets have been
+   * drained.
+   */
   #socketBacklog = { until: 0, idleMs: 0 };
   readonly #renewal: Timer;
   /** When each recent request was sent, by its number. */

@@ -23,7 +23,10 @@ const AT_ONCE = 0;
 
 /** The backlog of older entries waits while this many of its bytes are unconfirmed, because new entries would queue behind them. */
 const BACKLOG_WINDOW_BYTES = 512 * 1024;
-/** A joining peer is busy if a round trip takes longer than its fastest. The backlog then rests for this many times the excess. */
+/**
+ * A joining peer counts as busy if a round trip takes longer than its fastest one. Sending the backlog then pauses for
+ * this many times the difference: for 16 ms after a round trip that was 2 ms slower.
+ */
 const BUSY_REST_FACTOR = 8;
 const BUSY_REST_MS_MAX = 25;
 /** A joining peer gets no step of the backlog while a confirmation is later than this. */

@@ -1,7 +1,12 @@
 /**
- * Handles what peers send: pushes (entries, and facts about removed ones), confirmations, and how much of each log they hold.
- * It reads the journal in the same way. An entry is accepted only if it directly follows the last one held of its log.
- * Otherwise all further entries of its slot in this push are refused too, so that no message is stored without those before it.
+ * Handles what peers send: pushes (entries, and facts about removed ones), confirmations, and how much of each log they
+ * hold. It reads the journal in the same way. An entry is accepted only if it directly follows the last one held of its
+ * log. Otherwise all further entries of its slot in this push are refused too, so that no message is stored without
+ * those before it.
+ *
+ * Nodes compare their logs with three messages. An `offer` asks how much the peer holds of certain logs. An `ask`
+ * requests the missing entries of whole slots. An `inventory` answers either one with the last entry number of each
+ * log.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -34,7 +39,11 @@ interface WaitingAsk {
   readonly wereEntriesSent: boolean;
 }
 
-/** A run: the next `left` entries are all that is left of a log up to `upto`. Entries that directly continue a log need none. */
+/**
+ * A *run* announces a range of a log in which retention may have left holes. For example, a run from 5 up to 9 with two
+ * entries says that the other three were removed, so this node must not wait for them. `left` counts the entries that
+ * are still to be read. Entries that directly continue a log need no run.
+ */
 interface OpenRun {
   /** Null if this node does not know the log. Then the entries are refused. */
   readonly log: SlotLog | null;

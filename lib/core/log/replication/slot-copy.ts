@@ -36,7 +36,9 @@ interface MissingEntry {
   readonly progress: ReplicaProgress;
 }
 
-/** Consecutive entries of a push, which are all that is left of their log up to `upto`. */
+/**
+ * Consecutive entries of a push that are from one log. Any number up to `upto` that they skip was removed by retention.
+ */
 interface PlannedRun {
   readonly progress: ReplicaProgress;
   readonly entries: MissingEntry[];

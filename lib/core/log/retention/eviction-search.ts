@@ -3,8 +3,8 @@
 import type { Entries } from '../storage/entries.js';
 
 /**
- * A restarted search has to skip the same held entries again. Restarts are spaced so that this averages at most this
- * many entries a second.
+ * A search skips the entries that its step may not evict, such as those that a group needs, and has to skip them again
+ * after each restart. Restarts are spaced so that this averages at most this many entries a second.
  */
 const PASSED_PER_SWEEP = 100_000;
 

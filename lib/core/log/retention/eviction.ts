@@ -14,7 +14,10 @@ import type { GroupBacklog } from '../storage/work/backlog.js';
 import { neededFrom } from '../storage/work/holds.js';
 import { EvictionSearch } from './eviction-search.js';
 
-/** What a turn may spend at once for each byte that it has added: enough to remove as many bytes of the shortest entries. */
+/**
+ * The budget for immediate eviction (in the costs of runtime/slices.ts) that a turn gets for each byte that it has
+ * added. It is enough to free as many bytes as were added, even if all evicted entries are of the shortest kind.
+ */
 const COST_PER_ADDED_BYTE = 1 / 16;
 /** Entries are moved together without delay when the space between them exceeds this share of the memory for history. */
 const WASTED_SHARE_MAX = 1 / 4;
@@ -25,7 +28,8 @@ const WARNING_INTERVAL_MS = 10 * 60_000;
 const ANY_USER = null;
 /**
  * A backlog counts as one of the largest once it reaches `from` times the size of the largest, and until it falls below
- * `until` times that size.
+ * `until` times that size. The gap between the two keeps the set steady, because each addition to it restarts the
+ * search.
  */
 const AMONG_LARGEST = { from: 0.9, until: 0.75 } as const;
 

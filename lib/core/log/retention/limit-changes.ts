@@ -17,14 +17,20 @@ import type { ChannelStore } from '../storage/store.js';
 /** Above this share of the memory, the guess for the unknown limits of other members is lowered. The rest is room for new messages. */
 export const FULL_SHARE = 0.95;
 
-/** Messages, or for `keyAgeMs` values of keys, that one limit removes. `isOfRule`: their channels have a rule of their own. */
+/**
+ * How many messages a lowered limit has removed; for `keyAgeMs`, how many values of keys. `isOfRule` is true if the
+ * limit comes from a rule for certain channels, and false if it is the default.
+ */
 export interface Dropped {
   readonly limit: keyof HistoryLimits | 'keyAgeMs';
   readonly isOfRule: boolean;
   readonly messages: number;
 }
 
-/** What the journal had of the entries that the previous process held when it ended. */
+/**
+ * Counts the entries that the previous process held when it ended, as far as this process has found them in the
+ * journal.
+ */
 export interface FoundAtStart {
   readonly entries: number;
   /** Those of them that have become too old since. */

@@ -1,7 +1,11 @@
 /**
- * Removes the oldest messages of each channel that exceeds its limits for number, bytes or age. All nodes have them in the same
- * order, so all remove the same ones without telling each other. Empty channels are packed, and later forgotten. What a full node removes
- * beyond that is decided in eviction.ts.
+ * Removes the oldest messages of each channel that exceeds its limits for number, bytes or age. All nodes have them in
+ * the same order, so all remove the same ones without telling each other. Empty channels are packed, and later
+ * forgotten. What a full node removes beyond that is decided in eviction.ts.
+ *
+ * To *pack* a channel is to shrink its state to a short string (../storage/packed-channel.ts). To *forget* it is to
+ * delete that state. To *evict* it is to forget it early for lack of memory, and to record its name, so that it does
+ * not look new later.
  */
 
 import { LIMITS } from '../../../base/limits.js';
@@ -49,9 +53,13 @@ export class Retention {
     if (store.channelsOverLimit.size === 0) return;
     const idsFreeUpTo = store.stampAt(now - store.options.idTtlMs);
     for (const channel of store.channelsOverLimit) {
-      // A journal or a returning node may bring messages whose ids other nodes have long freed. Those ids are freed even before the
-      // cluster's time is known, because a wrongly free id only stores a retry twice, but a wrongly taken one loses a message.
+      // The id of a removed message normally stays taken for a while, so that a retry is deduplicated. But a journal or
+      // a returning node may bring messages so old that other nodes already accept their ids again, so those ids are
+      // freed at once. This does not wait for the cluster's time to be known, because it is the safer mistake: an id
+      // that is freed too early lets a retry be stored twice, whereas one that stays taken too long drops a new message
+      // as a duplicate.
       const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
+      // `store.work` lists the channels that may have messages which were kept for a group of workers
       let left = store.work.has(channel) ? RELEASED_PER_TURN : Number.POSITIVE_INFINITY;
       while (store.isOverLimit(channel) && store.mayRemoveFirst(channel) && left-- > 0)
         store.removeFirst(channel, 'size', now, /* freesId */ store.entries.stampOf(channel.at(0)!) < longExpired);
@@ -81,6 +89,7 @@ export class Retention {
   *#checkChannels(): Generator<number, void> {
     const store = this.#store;
     const { slices } = this.#ports;
+    // how long an empty channel is remembered
     const keptMs = Math.min(
       store.options.emptyChannelTtlMs,
       this.#isNearlyFull ? CHECK_ALL_MS : Number.POSITIVE_INFINITY,
@@ -94,6 +103,7 @@ export class Retention {
         return;
       }
       const channel = next.value;
+      // `limits.keptMs` is the age limit of messages: `ageMs`, or more while the limits of some members are unknown
       while (store.mayRemoveFirst(channel) && this.#isFirstOlderThan(channel.limits.keptMs, channel, slices.now)) {
         store.removeFirst(channel, 'age', slices.now);
         yield COST.check;
@@ -114,11 +124,14 @@ export class Retention {
     return channel.length < length;
   }
 
-  /** A message does not expire while a group needs it. */
+  /** A message does not expire while it is *work*, which means that a group of workers may still need it. */
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
     if (channel.length === 0 || this.#store.isFirstWork(channel)) return false;
     const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
-    // until the cluster's time is known, the local date may be wrong; a message that reuses an expired id proves that its own stamp has passed
+    // Until the cluster's time is known, the local clock may be far ahead, and would expire messages too early. There
+    // is one piece of evidence meanwhile: if an owner has accepted an id for the second time, the first message had
+    // expired by then. So ages are measured at the stamp of the second message. Without such a message, nothing
+    // expires.
     const surelyPassed = this.#ports.isTimeKnown()
       ? stampNow
       : Math.min(stampNow, this.#store.deduplicator.idUsedAgainAt(channel));
@@ -137,7 +150,8 @@ export class Retention {
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
     if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);
     else if (idleMs >= CHECK_ALL_MS && this.#isNearlyFull) store.evictChannel(channel);
-    // packing replaces the channel's object, which the deduplicator uses for `idTtlMs` to remember recent clearings
+    // Packing waits for `idTtlMs`, because it discards the channel's object. For that long, the deduplicator needs the
+    // object to look up when the channel's history was cleared.
     else if (idleMs >= idTtlMs) store.tryToPack(channel);
   }
 
@@ -146,8 +160,12 @@ export class Retention {
   }
 
   /**
-   * Release 1.0.0-rc.2 kept no record of the logs that it forgot, so a value from its files or nodes may belong to no known log.
-   * Values are sent before the logs of their slot, so this node has received all such values that are older than a log which it holds.
+   * Marks old values from unknown logs as received, by raising the slot's `unlistedUpTo` to their stamps. Without that
+   * mark, a peer could bring such a value back after its key was removed, because the value would look new.
+   *
+   * These values come from the files or nodes of release 1.0.0-rc.2, which kept no record of the logs that it forgot. A
+   * value is marked only if this node holds a log that is no older than the value's. Values are sent before the logs of
+   * their slot, so none of that age can still be missing.
    */
   countOldValuesAsSeen(slot: SlotState, now: number): void {
     const store = this.#store;
@@ -169,7 +187,8 @@ export class Retention {
     // values arrive before their logs, so a log that is still unknown after this time will not come
     if (now - (this.#store.withUnknownLogs.get(slot) ?? now) >= CHECK_ALL_MS) this.countOldValuesAsSeen(slot, now);
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
-    // kept values and the slot summary are only sent to a peer that lacks a log of their slot, so the newest log has to stay
+    // The newest log has to stay, because only a peer that lacks a log is sent the slot's kept values and its summary.
+    // The summary tells the peer which of its entries were removed here (../storage/keys/slot-summary.ts).
     const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);
     const newest = written.reduce((a, b) => (isLater(b, a!) ? b : a), written[0]);
     for (const log of [...slot.logs]) {

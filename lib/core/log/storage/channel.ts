@@ -190,7 +190,10 @@ export class Channel {
     return this.#clearedStamp;
   }
 
-  /** The stamp of the newest clearing whose entry is removed. Copies get this number in its place. */
+  /**
+   * The stamp of the newest clearing whose entry retention has removed. A copy can no longer be sent that entry, so it
+   * gets this stamp instead, and clears the channel up to it.
+   */
   get removedClearing(): number {
     return this.#removedClearing;
   }

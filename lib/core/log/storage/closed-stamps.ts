@@ -1,6 +1,8 @@
 /**
- * A node closes a stamp when it tells readers of a pattern that they have all entries of its slots up to there. From then on it gives
- * new entries higher stamps, and an entry with a lower one that still arrives is late (docs/design/patterns.md).
+ * A node closes a stamp when it tells readers of a pattern that they have all entries of its slots up to there. From
+ * then on it gives new entries higher stamps, and an entry with a lower one that still arrives is late
+ * (docs/design/patterns.md). For example, after stamp 100 is closed, a former owner returns with an entry stamped 90.
+ * Readers continue from 100, so they would miss it unless it were reported as late.
  */
 
 import { LIMITS } from '../../../base/limits.js';

@@ -70,7 +70,7 @@ export class Deduplicator {
   readonly #forgottenSeenAt = new Map<number, number>();
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
-  /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
+  /** See `idUsedAgainAt`. */
   readonly #idUsedAgainAt = new WeakMap<Channel, number>();
   readonly #lastClearings = new WeakMap<Channel, readonly Clearing[]>();
   readonly #slices: Slices;
@@ -126,14 +126,21 @@ export class Deduplicator {
     return null;
   }
 
+  /**
+   * The stamp of the channel's latest message that reused the id of an expired one which was still held here; 0 if none
+   * did.
+   */
   idUsedAgainAt(channel: Channel): number {
     return this.#idUsedAgainAt.get(channel) ?? 0;
   }
 
   /**
-   * Whether a received entry is a message of its own, although the entry at `other` has its id. That happens when the owner had
-   * forgotten the first message, which a journal or a node that was unreachable may still have. Every owner has forgotten it after
-   * `keptMs`. An owner that repeats an id of its own log has forgotten it too, unless it has marked the entry as a duplicate.
+   * Whether a received entry is a new message, although the entry at `other` has the same id. An app may reuse an id
+   * once the owner has forgotten the first message, but a journal or a node that was unreachable may still have that
+   * message.
+   *
+   * If both entries are in one log, their owner has already decided, by marking the second as a duplicate or not.
+   * Otherwise they are different messages if they are further apart than both `keptMs` and `idTtlMs`.
    */
   #isIdUsedAgain(entry: EntryReader, other: number, keptMs: number): boolean {
     const { log, time, isDuplicate } = entry;
@@ -417,8 +424,9 @@ export class Deduplicator {
   }
 
   /**
-   * If the channel is used again, it begins with the first seed, under which ids from before its clearing may still be remembered.
-   * Until they expire, only held messages count as duplicates: storing a retry twice is better than losing a message.
+   * Forgetting a channel also forgets that it was cleared. If the channel is used again, its ids are hashed with seed
+   * 0, and may match remembered ids that the clearing had freed. So this leaves a mark. Until the mark expires, only
+   * held messages count as duplicates, because storing a retry twice is better than losing a message.
    */
   onChannelForgotten(channel: Channel): void {
     this.expireProducers(channel, Number.POSITIVE_INFINITY);

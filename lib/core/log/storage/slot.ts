@@ -165,7 +165,10 @@ export class SlotState implements ParentSlot {
     return this.#forgottenLogs;
   }
 
-  /** Of the logs whose names this node has forgotten, it has received all entries up to this stamp. */
+  /**
+   * A slot lists only its latest forgotten logs by name (`forgottenLogs`), and this stamp stands in for the older,
+   * unlisted ones. An entry of an unknown log counts as already received if its stamp is no higher.
+   */
   get unlistedUpTo(): number {
     return this.#unlistedUpTo;
   }

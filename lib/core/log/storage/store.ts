@@ -184,8 +184,9 @@ export class ChannelStore {
   }
 
   /**
-   * What counts towards the memory for history. Eviction and the number of wanted nodes use this measure. No release may count more for
-   * the same content, or a full node would evict messages when it is upgraded.
+   * What counts towards the memory for history. Eviction and the number of wanted nodes use this measure. No release
+   * may count more for the same content, or a full node would evict messages when it is upgraded. The overhead in
+   * `BYTES_ON_TOP`, such as that of slots and logs, is only in `totalBytes`.
    */
   get bytes(): number {
     const { entries, deduplicator, deletions } = this;
@@ -418,7 +419,10 @@ export class ChannelStore {
     this.updateOverLimit(channel);
   }
 
-  /** A channel with a sole user counts as that user's memory. This moves it between accounts; null stands for no account. */
+  /**
+   * A channel to which only one user has written counts as that user's memory: in `userBytes` while it has entries, and
+   * in `userOverhead` while it is empty. This moves its bytes between these accounts; null stands for neither.
+   */
   #chargeChannel({ soleUser, name }: Channel, from: UserBytes | null, to: UserBytes | null): void {
     from?.addTo(soleUser, -CHANNEL_BYTES - name.length);
     to?.addTo(soleUser, CHANNEL_BYTES + name.length);
@@ -446,7 +450,10 @@ export class ChannelStore {
     return other === 'removed' || !this.entries.at(other).isOfLog(log.id);
   }
 
-  /** The held entry of a message that is stored twice may set another key than the new one, if an app has given two messages one id. */
+  /**
+   * Opens a dispute (keys/key-store.ts) for the entry that was already held when its message was stored again. It needs
+   * its own, because the two entries may set different keys if an app has given two messages one id.
+   */
   #disputeOther(channel: Channel, address: number, isNewDisputed: boolean, now: number): void {
     const entry = this.entries.at(address);
     if (!entry.hasTags || channel.isCleared(entry)) return;

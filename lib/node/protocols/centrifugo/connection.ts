@@ -118,6 +118,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       const own = `@${access.user}`;
       const channels = (access.subscriptions ?? []).filter((name) => !clientSide.has(name) && name !== own);
       const opened = this.#openSession(access, channels, connect.subs ?? {});
+      // each `TakeResult` is a function that builds a subscription's result at the moment when the reply is sent
       const welcome = (results: ReadonlyMap<string, TakeResult>): void => {
         if (clientSide.has(own)) this.#subscriptions.unsubscribeByServer(own);
         this.#sendConnectReply(id, access, results);
@@ -131,6 +132,9 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   /** Opens the session and its server-side subscriptions, skipping those that are refused permanently. @throws HalodError */
   async #openSession(access: Access, channels: readonly string[], resumeAt: NonNullable<CommandOf<'connect'>['subs']>) {
     const results = new Map<string, TakeResult>();
+    // Opens the session. Every subscription gets this function, but calls it only if there is no session yet. The
+    // protocol has no redirect, so this node serves the client itself (`relay`), and asks it to reconnect only when the
+    // node leaves (`movable`).
     const admit = (after: After): void => {
       if (!this.isClosed) this.admit(access, { relay: true, movable: 'when-leaving', after });
     };
@@ -230,6 +234,7 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       checkChannel(channel);
       // one frame may ask for a thousand pages, and other clients must have their turns in between
       await nextTurn();
+      // each answer is charged to the quotas of the user and the address, which are in debt once they are overdrawn
       if (this.isInDebt) throw rateError();
       await allowReading(session, [channel], context);
       const page = await queryHistory(context, channel, request);
@@ -287,6 +292,10 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.push(this.#codec.publicationFrameOf(entry, offset));
   }
 
+  /**
+   * `isMissed`: the client missed the message and asked to recover it, so it counts towards the quotas like a page of
+   * history.
+   */
   onBuffered(bytes: number, isMissed: boolean): void {
     if (isMissed) this.chargeAnswer(bytes);
     this.context.backlog.update(this);
@@ -307,6 +316,8 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
 
   override ping(): void {
     super.ping();
+    // the core does not know the tokens of single subscriptions, so the ping serves as the timer to check them for
+    // revocation
     this.#subscriptions.endRevoked();
   }
 
@@ -322,6 +333,10 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.#subscriptions.unsubscribeByServer(channel);
   }
 
+  /**
+   * Closes the connection once its commands are answered, whereas `disconnect` closes it at once. Both take
+   * Centrifugo's codes.
+   */
   dismiss({ code, reason }: EndReason): void {
     // deferred to avoid re-entering the core
     setImmediate(() => {

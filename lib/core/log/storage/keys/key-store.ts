@@ -209,7 +209,11 @@ export class KeyStore {
     return this.#keep(key, entry, isDeleted || entry.isErased);
   }
 
-  /** The key's value is an earlier message of the entry's publisher, and has a higher version only because it was stored again. */
+  /**
+   * Whether a retry has overtaken the entry. For example, a publisher sets a key in its messages 1 and 2, and another
+   * owner later stores a retry of 1. The retry (`kept`) then has the higher version, although 2 (`entry`) is the
+   * correct value.
+   */
   #isOvertakenBy(kept: Kept, entry: EntryReader): boolean {
     const isValue = kept.keys.newestOf(kept.key)!.version === kept.version;
     if (!isValue || kept.version <= entry.version || entry.seq === 0) return false;

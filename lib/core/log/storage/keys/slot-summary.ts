@@ -1,7 +1,11 @@
 /**
- * A node cannot remember forever what was deleted. So a copy that has missed something which the sender has forgotten since gets
- * a summary of the slot: how far the sender has received each log, and what it still holds (the survivors). The copy removes
- * every entry that the sender has received but no longer holds. This is how an observed-remove set does without tombstones (Bieniusa et al. 2012).
+ * A node cannot remember forever what was deleted. So a copy that has missed something which the sender has forgotten
+ * since gets a summary of the slot: how far the sender has received each log, and what it still holds (the survivors).
+ * The copy removes every entry that the sender has received but no longer holds. This is how an observed-remove set
+ * does without tombstones (Bieniusa et al. 2012).
+ *
+ * For example, a copy has a key's value from entry 7 of a log. If the sender has received that log up to 20, and holds
+ * neither entry 7 nor a value for the key, the key must have been removed.
  */
 import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 import type { LogId } from '../../../../wire/ids.js';

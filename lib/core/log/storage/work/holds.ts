@@ -1,6 +1,8 @@
 /**
- * The holds of all groups in the cluster (wire/peer/holds.ts), and which of them apply to a channel. They come from the groups'
- * owners and from the journal, in any order. See docs/design/waiting-work.md.
+ * A *hold* tells all nodes from which stamp on a group of workers still needs the messages of its channels, so that
+ * retention spares them (wire/peer/holds.ts). This class has the holds of all groups in the cluster, and finds those
+ * that apply to a channel. They come from the groups' owners and from the journal, in any order. See
+ * docs/design/waiting-work.md.
  */
 
 import type { Slot } from '../../../../wire/ids.js';
