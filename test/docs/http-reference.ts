@@ -33,7 +33,7 @@ function page(): string[] {
   return [
     '# HTTP API reference',
     '<!-- `npm run docs` writes this page from lib/node/http/calls.ts and call-texts.ts. -->',
-    'This page describes every HTTP call. It is made from [the OpenAPI document](../openapi.json), which you can import into an API client or a code generator. For examples, read [the HTTP guide](../http.md). Other pages list [the error codes](../errors.md), and [the events of streams and WebSockets](../protocol.md).',
+    'This page describes every HTTP call. It is made from the OpenAPI document, which is `docs/openapi.json` in the repository and `/v1/openapi.json` on every node. You can import that into an API client or a code generator. For examples, read [the HTTP guide](../http.md). Other pages list [the error codes](../errors.md), and [the events of streams and WebSockets](../protocol.md).',
     `Jump to ${tags.map(linkTo).join(', ')}.`,
     '## Conventions',
     DOCUMENT.info.description,

@@ -53,7 +53,7 @@ test('no stray file is in the package', (t) => {
 });
 
 testWithHistory('the package has the whole manual and all examples, except those that need the repository', (t) => {
-  const missing = git('ls-files', 'docs', 'examples', ':!docs/site').filter(
+  const missing = git('ls-files', 'docs', 'examples', ':!docs/site', ':!docs/openapi.json').filter(
     (path) => !packed.includes(path) && !/^examples\/(?:client-page\/|demo\/|deploy\/monitoring\/.*\.ts$)/.test(path),
   );
   t.deepEqual(missing, [], 'add them to "files" in package.json');

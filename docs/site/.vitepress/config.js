@@ -46,6 +46,7 @@ export default defineConfig({
         items: [
           { text: 'TypeScript', link: '/docs/reference/typescript' },
           { text: 'HTTP', link: '/docs/reference/http' },
+          { text: 'OpenAPI document', link: '/docs/openapi.json' },
         ],
       },
       { text: version, link: '/CHANGELOG' },

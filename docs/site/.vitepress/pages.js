@@ -36,6 +36,7 @@ export function collectPages(root, folder) {
 
   rmSync(folder, { recursive: true, force: true });
   write('public/halo.svg', read('lib/console/assets/halo.svg'));
+  linked.add(DOWNLOAD);
   // the loop also visits the paths that it adds
   for (const path of linked) {
     if (path === DOWNLOAD) write(`public/${path}`, read(path));
