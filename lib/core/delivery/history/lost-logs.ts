@@ -217,10 +217,13 @@ export class LostLogs {
   onInventory(from: NodeId, slots: readonly Slot[], held: readonly HeldLog[]): void {
     if (this.#searches.size === 0) return;
     const listed = new Set([...slots, ...held.map(({ slot }) => slot)]);
+    const wholeSlots = new Set(slots);
     const ends = new Map<LogId | Slot, number>(held.map(({ logId, heldUpTo }) => [logId, heldUpTo]));
     for (const [key, { slot, answered, evidence }] of this.#searches) {
       if (!listed.has(slot)) continue;
       answered.add(from);
+      // the answer to an offer lists only the offered logs, and says nothing of the slot's others
+      if (!wholeSlots.has(slot) && !ends.has(key)) continue;
       evidence?.heldUpTo.set(from, Math.max(evidence.heldUpTo.get(from) ?? 0, ends.get(key) ?? 0));
     }
   }
