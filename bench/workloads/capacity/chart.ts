@@ -22,7 +22,7 @@ const COLOURS: Readonly<Record<string, string>> = {
   'nats-js': '#2563eb',
 };
 const PANELS = [
-  { heading: 'Systems that keep messages', left: 64, width: 350 },
+  { heading: 'Systems that keep messages', left: 64, width: 300 },
   { heading: 'Beside a system that keeps none', left: 670, width: 165 },
 ];
 
@@ -40,7 +40,7 @@ function seriesOf({ name, title, rates, label }: Line, panel: number) {
     lineStyle: { width: isOwn ? 3.5 : 2 },
     endLabel: {
       show: true,
-      formatter: `${title}\n${label}`,
+      formatter: panel === 0 ? `${label} ${title}` : `${title}\n${label}`,
       color,
       fontSize: 13,
       lineHeight: 15,
