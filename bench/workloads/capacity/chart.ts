@@ -46,7 +46,7 @@ function seriesOf({ name, title, rates, label }: Line, panel: number) {
       lineHeight: 15,
       fontWeight: isOwn ? 'bold' : 'normal',
     },
-    labelLayout: { moveOverlap: 'shiftY' },
+    labelLayout: panel === 0 ? { moveOverlap: 'shiftY' } : undefined,
   };
 }
 
