@@ -22,7 +22,8 @@ test('if several nodes start at once after a crash, at most one gets the directo
   const directory = await mkdtemp(join(tmpdir(), 'halod-'));
   t.teardown(() => rm(directory, { recursive: true }));
   for (let round = 0; round < 20; round++) {
-    await leaveDeadSocket(join(directory, 'lock-dead'));
+    // if all three gave up in the last round, its socket is still there
+    await leaveDeadSocket(join(directory, `lock-dead${round}`));
     const results = await Promise.allSettled([1, 2, 3].map(() => lockDirectory(directory)));
     const locks = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
     t.true(locks.length <= 1, `${locks.length} locks in round ${round}`);
