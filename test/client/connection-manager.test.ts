@@ -3,6 +3,7 @@
 import test from 'ava';
 import { CLOSE, CLOSED_ABNORMALLY } from '../../lib/base/errors.js';
 import { TIMEOUTS } from '../../lib/base/timeouts.js';
+import { backoffMs } from '../../lib/client/core/backoff.js';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { L1, message, ScriptedClient } from './script.js';
 
@@ -142,6 +143,35 @@ test('tries all addresses in turn, with waits that grow up to the cap', (t) => {
   t.true(Math.max(...waits) <= 2_001);
   t.true(waits[0]! <= 101);
   t.true(Math.max(...waits.slice(10)) > 500);
+});
+
+/** The longest time between two attempts at the same one of three addresses, if every attempt ends with this code. */
+function longestRoundMs(code: number): number {
+  const s = new ScriptedClient({ urls: ['http://a', ...FALLBACKS] }).start();
+  const triedAt = new Map<string, number>();
+  let longestMs = 0;
+  for (let attempts = 1; attempts < 100; attempts++) {
+    const { id, url } = s.newestConnection;
+    longestMs = Math.max(longestMs, s.now - (triedAt.get(url) ?? s.now));
+    triedAt.set(url, s.now);
+    s.core.onClose(id, code, '', s.now);
+    while (s.connections.length === attempts) s.advance(Math.max(1, s.core.nextWakeAt() - s.now));
+  }
+  return longestMs;
+}
+
+test('while all nodes are down, tries each of them within the cap of the backoff', (t) => {
+  const roundMs = longestRoundMs(CLOSED_ABNORMALLY);
+  t.true(roundMs > CLIENT_LIMITS.backoffCapMs / 2 && roundMs <= CLIENT_LIMITS.backoffCapMs, `${roundMs} ms`);
+});
+
+test('many addresses shorten the backoff at most fivefold, and never below its base', (t) => {
+  t.is(backoffMs({}, 20, 1, 100), 2_000);
+  t.is(backoffMs({ backoffBaseMs: 5_000, backoffCapMs: 5_000 }, 20, 1, 3), 5_000);
+});
+
+test('keeps the full backoff while nodes refuse the client', (t) => {
+  for (const code of [CLOSE.tooMany, CLOSE.draining]) t.true(longestRoundMs(code) > CLIENT_LIMITS.backoffCapMs);
 });
 
 test('abandons a connection that does not open, or whose `connect` gets no answer', (t) => {

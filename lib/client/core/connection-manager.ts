@@ -187,9 +187,10 @@ export class ConnectionManager {
     if (token.shouldRenewAfter(c, code)) token.set(undefined);
     const wasReady = c.phase === 'ready';
     const wasStable = wasReady && now - c.phaseAt >= CLIENT_LIMITS.stableMs;
+    const isNodeGone = code === CLOSED_ABNORMALLY || code === CLOSE.timeout || (wasReady && code === CLOSE.draining);
     const waitMs = wasReady
-      ? this.#nodeSelector.backoffAfterLoss(wasStable, c.spreadMs)
-      : this.#nodeSelector.backoffAfterFailure();
+      ? this.#nodeSelector.backoffAfterLoss(wasStable, c.spreadMs, isNodeGone)
+      : this.#nodeSelector.backoffAfterFailure(isNodeGone);
     this.#connectAt = now + (reaction === 'elsewhere' && wasStable ? 0 : waitMs);
     this.#plannedMove = null;
     const what = c.phase === 'opening' ? 'no connection' : 'the connection was lost';

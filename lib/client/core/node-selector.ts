@@ -66,19 +66,19 @@ export class NodeSelector {
    * A connection that had been ready was lost. Starts over with the recommended nodes, and returns how long to wait
    * before the next attempt. `spreadMs`: the node's clients spread their reconnects over this time.
    */
-  backoffAfterLoss(wasStable: boolean, spreadMs: number): number {
+  backoffAfterLoss(wasStable: boolean, spreadMs: number, isNodeGone: boolean): number {
     if (wasStable) this.#tries = 0;
     this.#urls = [...new Set([...this.#fallbacks, ...this.#configured])];
     this.#index = 0;
     // if the connection was stable and other nodes are known, spreading is enough
-    const minMs = wasStable && this.#fallbacks.length > 0 ? 0 : this.#nextBackoffMs();
+    const minMs = wasStable && this.#fallbacks.length > 0 ? 0 : this.#nextBackoffMs(isNodeGone);
     return Math.max(this.#random.next() * spreadMs, minMs);
   }
 
   /** An attempt failed. Selects the next address, and returns how long to wait before trying it. */
-  backoffAfterFailure(): number {
+  backoffAfterFailure(isNodeGone = false): number {
     this.#selectNext();
-    return this.#nextBackoffMs();
+    return this.#nextBackoffMs(isNodeGone);
   }
 
   avoid(url: string, now: number): void {
@@ -109,7 +109,11 @@ export class NodeSelector {
     this.#index = (this.#index + 1) % this.#urls.length;
   }
 
-  #nextBackoffMs(): number {
-    return backoffMs(this.#options, this.#tries++, this.#random.next());
+  /**
+   * While nodes are gone, the waits for all addresses share the cap, so that dead addresses do not keep the client from a node
+   * that is back. After a refusal each wait may take the whole cap, because the cause may be an overloaded app.
+   */
+  #nextBackoffMs(isNodeGone: boolean): number {
+    return backoffMs(this.#options, this.#tries++, this.#random.next(), isNodeGone ? this.#urls.length : 1);
   }
 }
