@@ -166,8 +166,8 @@ test('while all nodes are down, tries each of them within the cap of the backoff
 });
 
 test('many addresses shorten the backoff at most fivefold, and never below its base', (t) => {
-  t.is(backoffMs({}, 20, 1, 100), 2_000);
-  t.is(backoffMs({ backoffBaseMs: 5_000, backoffCapMs: 5_000 }, 20, 1, 3), 5_000);
+  t.is(backoffMs({ urls: [] }, 20, 1, 100), 2_000);
+  t.is(backoffMs({ urls: [], backoffBaseMs: 5_000, backoffCapMs: 5_000 }, 20, 1, 3), 5_000);
 });
 
 test('keeps the full backoff while nodes refuse the client', (t) => {
