@@ -139,7 +139,7 @@ export class Consumer {
     } = this.#options;
     const timeoutMs = 1_000 * (this.#options.timeout ?? Math.max(DEFAULTS.timeoutS, group.lease));
     const pool = new HandlerPool({
-      handler,
+      handler: withDeclaredArguments(handler),
       concurrency,
       timeoutMs,
       scope: this.#link.handlerScope,
@@ -277,6 +277,14 @@ export class Consumer {
       error instanceof HalodError ? escapeControls(error.message) : error,
     );
   }
+}
+
+/**
+ * Passes the context only to a handler that requires a second argument. 1.0.0-rc.3 passed just the message, so a default
+ * value or a rest parameter may mean something else, as in `(message, db = pool)` or `console.log`.
+ */
+function withDeclaredArguments(handler: WorkHandler): WorkHandler {
+  return handler.length > 1 ? handler : (message) => (handler as (message: WireMessage) => unknown)(message);
 }
 
 /** Some libraries throw plain objects, which may not even convert to a string. */

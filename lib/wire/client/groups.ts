@@ -62,6 +62,8 @@ export interface WorkContext {
 /**
  * Handles one message, which is acknowledged when the result resolves. If the handler throws, the message is retried
  * after 1, 2, 4 and 8 s. After five attempts, it goes to the dead letter channel `#failed:<group>`.
+ *
+ * The handler receives `context` only if it declares a second parameter without a default value.
  */
 export type WorkHandler<D = unknown> = (message: WireMessage<D>, context: WorkContext) => unknown;
 

@@ -51,6 +51,17 @@ for (const where of ['publisher', 'node'] as const) {
     t.deepEqual(got, [{ n: 1 }, [7]]);
   });
 
+  test(`${where}: only a handler that requires a second argument gets the context`, async (t) => {
+    const node = await startNode(t, { apiKey });
+    const [host, got] = [hostOf(t, node), new Set<unknown>()];
+    await host.consume('default', ORDERS, (_, db: unknown = 'the pool') => got.add(db)).ready();
+    await host.consume('rest', ORDERS, (...all) => got.add(`${all.length} argument`)).ready();
+    await host.consume('context', ORDERS, (_, { attempt }) => got.add(`attempt ${attempt}`)).ready();
+    await node.publish('order:1', 1);
+    await until(() => got.size === 3);
+    t.deepEqual([...got].sort(), ['1 argument', 'attempt 1', 'the pool']);
+  });
+
   test(`${where}: channels run at once, and close finishes what has begun and returns the rest`, async (t) => {
     const node = await withWork(t, ['a1', 'a2', 'b1']);
     const [begun, { opened, open }] = [[] as unknown[], latch()];
