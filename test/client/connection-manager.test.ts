@@ -1,10 +1,12 @@
 /** How a client connects, follows redirects, backs off, and moves to another node. */
 
 import test from 'ava';
+import { plainError } from '../../lib/base/error-meanings.js';
 import { CLOSE, CLOSED_ABNORMALLY } from '../../lib/base/errors.js';
 import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { backoffMs } from '../../lib/client/core/backoff.js';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
+import { NO_CLUSTER } from '../../lib/core/clients/reachability.js';
 import { L1, message, ScriptedClient } from './script.js';
 
 const FALLBACKS = ['http://b', 'http://c'];
@@ -146,7 +148,7 @@ test('tries all addresses in turn, with waits that grow up to the cap', (t) => {
 });
 
 /** The longest time between two attempts at the same one of three addresses, if every attempt ends with this code. */
-function longestRoundMs(code: number): number {
+function longestRoundMs(code: number, reason = ''): number {
   const s = new ScriptedClient({ urls: ['http://a', ...FALLBACKS] }).start();
   const triedAt = new Map<string, number>();
   let longestMs = 0;
@@ -154,7 +156,7 @@ function longestRoundMs(code: number): number {
     const { id, url } = s.newestConnection;
     longestMs = Math.max(longestMs, s.now - (triedAt.get(url) ?? s.now));
     triedAt.set(url, s.now);
-    s.core.onClose(id, code, '', s.now);
+    s.core.onClose(id, code, reason, s.now);
     while (s.connections.length === attempts) s.advance(Math.max(1, s.core.nextWakeAt() - s.now));
   }
   return longestMs;
@@ -163,6 +165,21 @@ function longestRoundMs(code: number): number {
 test('while all nodes are down, tries each of them within the cap of the backoff', (t) => {
   const roundMs = longestRoundMs(CLOSED_ABNORMALLY);
   t.true(roundMs > CLIENT_LIMITS.backoffCapMs / 2 && roundMs <= CLIENT_LIMITS.backoffCapMs, `${roundMs} ms`);
+});
+
+test('while nodes are starting, tries each of them within the cap of the backoff', (t) => {
+  for (const error of [plainError('starting'), NO_CLUSTER])
+    t.true(longestRoundMs(CLOSE.draining, error.message) <= CLIENT_LIMITS.backoffCapMs, error.message);
+});
+
+test('says why it waits at an address that is silent, before or after the socket opens', (t) => {
+  const s = new ScriptedClient({ urls: ['http://a', 'http://b'] }).start();
+  s.advance(TIMEOUTS.openMs);
+  t.regex(s.core.state.reason, /no answer in time/);
+  s.advance(RECONNECT_MS);
+  s.core.onOpen(s.newestConnection.id, s.now);
+  s.advance(TIMEOUTS.silenceMs);
+  t.deepEqual(s.core.state, { state: 'connecting', reason: 'the node has not answered yet' });
 });
 
 test('many addresses shorten the backoff at most fivefold, and never below its base', (t) => {

@@ -31,6 +31,9 @@ interface PlannedMove {
 }
 
 const UNSERVED = 'the node cannot serve this client';
+const UNANSWERED = 'the node has not answered yet';
+/** Only the reason distinguishes a starting node from an overloaded app, because both close with 4503. */
+const STARTING = /(joined|nodes of) its cluster/;
 
 export class ConnectionManager {
   state: ClientState = { state: 'connecting', reason: 'not started' };
@@ -187,7 +190,10 @@ export class ConnectionManager {
     if (token.shouldRenewAfter(c, code)) token.set(undefined);
     const wasReady = c.phase === 'ready';
     const wasStable = wasReady && now - c.phaseAt >= CLIENT_LIMITS.stableMs;
-    const isNodeGone = code === CLOSED_ABNORMALLY || code === CLOSE.timeout || (wasReady && code === CLOSE.draining);
+    const isNodeGone =
+      code === CLOSED_ABNORMALLY ||
+      code === CLOSE.timeout ||
+      (code === CLOSE.draining && (wasReady || STARTING.test(reason)));
     const waitMs = wasReady
       ? this.#nodeSelector.backoffAfterLoss(wasStable, c.spreadMs, isNodeGone)
       : this.#nodeSelector.backoffAfterFailure(isNodeGone);
@@ -238,7 +244,16 @@ export class ConnectionManager {
   nextWakeAt(): number {
     if (this.next) return this.#plannedMove?.deadlineAt ?? NEVER;
     const main = this.readyMain;
-    return main ? Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main)) : this.#connectAt;
+    return main
+      ? Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main))
+      : Math.min(this.#connectAt, this.#reportSilenceAt);
+  }
+
+  /** A busy node may keep a new client waiting for `connectMs`, so the state says why well before that. */
+  get #reportSilenceAt(): number {
+    const { main, state } = this;
+    const mustReport = main?.phase === 'greeting' && state.state === 'connecting' && state.reason !== UNANSWERED;
+    return mustReport ? main.phaseAt + TIMEOUTS.silenceMs : NEVER;
   }
 
   tick(now: number): void {
@@ -247,6 +262,7 @@ export class ConnectionManager {
       if (this.#core.token.isMissing) this.#core.token.request();
       else this.#connect(now);
     }
+    if (now >= this.#reportSilenceAt) this.#setState({ state: 'connecting', reason: UNANSWERED });
     this.#tickMove(now);
   }
 

@@ -17,7 +17,8 @@ const GRACE_MS = 3_000;
 /** A client that still receives some of its channels gets this long to move to another node before it is disconnected. */
 const MOVE_MS = 2_000;
 
-const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
+/** Clients recognize a starting node by this text. */
+export const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
 
 /** What to do with a session that this node cannot serve. Both delays count from `UnservedSession.since`. */
 interface Treatment {
