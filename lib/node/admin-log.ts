@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { HalodError } from '../base/errors.js';
+import { remember } from '../base/remember.js';
 
 /** What an act applies to, with the names that the call uses. It never has a secret or the data of a message. */
 export type ActTarget = Readonly<Record<string, unknown>>;
@@ -49,8 +50,7 @@ export class AdminLog {
       const key = `${addressOf(caller)} ${id}`;
       const loggedAt = this.#backupLoggedAt.get(key);
       if (loggedAt !== undefined && now - loggedAt < SAME_BACKUP_MS) return;
-      if (this.#backupLoggedAt.size >= REMEMBERED_BACKUPS_MAX) this.#backupLoggedAt.clear();
-      this.#backupLoggedAt.set(key, now);
+      remember(this.#backupLoggedAt, key, now, REMEMBERED_BACKUPS_MAX);
     }
     this.onBegin('backup', caller);
   }

@@ -15,4 +15,6 @@ test('requests for a backup share an entry only if they have the same id and add
   t.false(isLogged('first', 'a', 9));
   t.true(isLogged('first', 'a', 10));
   t.deepEqual([isLogged(undefined, 'a', 10), isLogged(undefined, 'a', 10)], [true, true]);
+  for (let i = 0; i <= 100; i++) isLogged(`${i}`, 'a', 10);
+  t.deepEqual([isLogged('1', 'a', 10), isLogged('0', 'a', 10)], [false, true], 'only the oldest id is evicted');
 });
