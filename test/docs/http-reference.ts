@@ -55,6 +55,10 @@ function section(name: CallName): string[] {
     description,
     `**Access:** ${callersOf(name)}.${operator ? ' If the node has an admin port, only that port serves this call.' : ''}`,
     parameterTable(parameters.filter((parameter) => parameter.in === 'query' && !isCommon(parameter))),
+    parameterTable(
+      parameters.filter((parameter) => parameter.in === 'header'),
+      'Header',
+    ),
     ...(requestBody ? body('Request body', requestBody.content) : []),
     ...body(`Response ${status}`, responses[status]!.content),
   ];
@@ -91,9 +95,9 @@ function isCommon({ name }: OpenApiParameter): boolean {
   return COMMON_QUERY.some((common) => common === name);
 }
 
-function parameterTable(parameters: readonly OpenApiParameter[]): string {
+function parameterTable(parameters: readonly OpenApiParameter[], heading = 'Query parameter'): string {
   return table(
-    'Query parameter',
+    heading,
     parameters.map(({ name, required = false, schema, description = '' }) =>
       row(name, required, { ...schema, description }),
     ),

@@ -14,6 +14,8 @@ export interface CallSpec {
   readonly query?: readonly QueryName[];
   /** `channel` in the query is not a list, and is required unless the call also takes `match`. */
   readonly hasOneChannel?: true;
+  /** Optional request headers, each with its description. */
+  readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodySpec;
   /** The HTTP status of success; 200 if absent. */
   readonly status?: 101 | 202;
@@ -554,11 +556,15 @@ const CALLS_BY_PATH = {
   backup: {
     method: 'GET',
     path: '/v1/backup',
+    headers: {
+      'Halod-Backup-Id': 'Requests from one address with the same id share an audit log entry for ten minutes',
+    },
     answer: BINARY,
   },
   drain: {
     method: 'POST',
     path: '/v1/drain',
+    headers: { 'Halod-Wait': '`1` to keep the response open until the node has stopped' },
     status: 202,
     answer: object({ draining: FLAG, id: TEXT }),
     operator: true,

@@ -17,7 +17,7 @@ export type OpenApiContent = Readonly<Record<string, { readonly schema: Schema }
 
 export interface OpenApiParameter {
   readonly name: string;
-  readonly in: 'path' | 'query';
+  readonly in: 'path' | 'query' | 'header';
   readonly description?: string;
   readonly required?: boolean;
   readonly schema: Schema;
@@ -57,20 +57,23 @@ function contentOf(spec: BodySpec): OpenApiContent {
 
 function operationOf(operationId: CallName): Operation {
   const spec: CallSpec = CALLS[operationId];
-  const { path, query = [], body, status, answer } = spec;
+  const { path, query = [], headers = {}, body, status, answer } = spec;
   const { tag, summary, paragraphs } = CALL_TEXTS[operationId];
   const inPath = Array.from(
     path.matchAll(/\{(\w+)\}/g),
     ([, name]): OpenApiParameter => ({ name: name!, in: 'path', required: true, schema: { type: 'string' } }),
   );
   const inQuery = path.startsWith('/v1/') ? [...query, ...COMMON_QUERY] : [];
+  const inHeaders = Object.entries(headers).map(
+    ([name, description]): OpenApiParameter => ({ name, in: 'header', description, schema: { type: 'string' } }),
+  );
   const refusal = { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } };
   return {
     operationId,
     tags: [tag],
     summary,
     description: paragraphs.join('\n\n'),
-    parameters: [...inPath, ...inQuery.map((name) => queryParameterOf(name, spec))],
+    parameters: [...inPath, ...inQuery.map((name) => queryParameterOf(name, spec)), ...inHeaders],
     ...(body === undefined ? {} : { requestBody: { required: true, content: contentOf(body) } }),
     responses: {
       [status ?? 200]: { description: 'The call succeeded', content: contentOf(answer) },
