@@ -15,8 +15,12 @@ import inspect
 import json
 import logging
 import math
+import os
 import random
+import signal
 import socket
+import subprocess
+import sys
 import threading
 import time
 import uuid
@@ -38,6 +42,8 @@ _SUSPECT_S = 5
 _SILENCE_MAX_S = 35
 # A node answers a publish within 20 s, including the time for the app's hook.
 _ANSWER_MAX_S = 20
+# The longest wait before a retry.
+_BACKOFF_CAP_S = 10
 # Nodes keep an id taken for two minutes, and for 4,096 messages. After that it may belong to a new message.
 _ID_TAKEN_MS = 120_000
 _IDS_MAX = 1_000
@@ -47,6 +53,8 @@ _WORK_WAIT_S = 2
 _WORK_ANSWER_S = 2
 _LEASE_S = 8
 _TIMEOUT_S = 600
+# A worker's child process renews its leases this often.
+_RENEWER_TICK_S = 1
 # A worker checks its leases and handlers this often.
 _TICK_S = 0.02
 # A channel's messages wait this long for a handler, and then they go back to the group.
@@ -141,6 +149,7 @@ class Halod:
             raise ValueError("pass the address of a node")
         self._urls = [url.rstrip("/") for url in urls]
         self._key = key
+        self._last_key: str | None = None
 
     def publish(self, channel: str, data: Any, id: str | None = None, patience: float = 30, **more: Any) -> Published:
         """Returns once the message is stored. Retries for `patience` seconds with the same id, so it is stored only once.
@@ -149,7 +158,7 @@ class Halod:
         """
         _warn_of_unknown("publish", more, _PUBLISH_FIELDS)
         body = {"channel": channel, "data": data, "id": id or str(uuid.uuid4()), **more}
-        began, delays, timeout = time.monotonic(), _delays(), _SUSPECT_S
+        began, backoff, timeout = time.monotonic(), _Backoff(len(self._urls)), _SUSPECT_S
         while True:
             url = self._urls[0]
             try:
@@ -163,7 +172,7 @@ class Halod:
             if not failure.retry:
                 raise failure
             self._move_on(url)
-            delay = next(delays)
+            delay = backoff.after(failure)
             if time.monotonic() + delay > began + patience:
                 raise failure
             time.sleep(delay)
@@ -199,16 +208,17 @@ class Halod:
         if last is not None and _is_word(after or "now"):
             after = f"last-{last}" if last else "now"
         reader = _Reader(channels, after or "now", query, on_gap)
-        delays = _delays()
+        backoff = _Backoff(len(self._urls))
         while True:
             url, opened = self._urls[0], time.monotonic()
-            with closing(self._events(url, reader)) as events:
+            refusals: list[HalodError] = []
+            with closing(self._events(url, reader, refusals.append)) as events:
                 if (yield from reader.read(events)):
                     continue
             self._move_on(url)
             if time.monotonic() - opened > _SUSPECT_S:
-                delays = _delays()
-            time.sleep(next(delays))
+                backoff = _Backoff(len(self._urls))
+            time.sleep(backoff.after(refusals[0] if refusals else None))
 
     def consume(
         self,
@@ -245,7 +255,7 @@ class Halod:
             await asyncio.shield(ended)
             raise
 
-    def _events(self, url: str, reader: _Reader) -> Generator[_Event, None, None]:
+    def _events(self, url: str, reader: _Reader, on_refusal: Callable[[HalodError], object]) -> Generator[_Event, None, None]:
         """The events of one stream. They end if another attempt may succeed."""
 
         def is_alive() -> bool:
@@ -267,6 +277,7 @@ class Halod:
             has_expired = is_open and error.code == "unauthorized" and callable(self._key)
             if not (error.retry or has_expired or (error.code == "method-not-allowed" and reader.fall_back())):
                 raise
+            on_refusal(error)
 
     def _get(self, path: str) -> Any:
         untried = len(self._urls)
@@ -291,7 +302,7 @@ class Halod:
         if method == "PUT":
             # a worker does not need its group's lag, which takes long to count
             headers["Prefer"] = "return=minimal"
-        key = self._key() if callable(self._key) else self._key
+        key = self._last_key = self._key() if callable(self._key) else self._key
         if key:
             headers["Authorization"] = f"Bearer {key}"
         # escapes would count towards the limit of a message, so only halves of surrogate pairs get them
@@ -360,7 +371,7 @@ class _GroupLink:
 
     def retry(self, action: str, body: dict[str, Any], gives_up: Callable[[], bool]) -> Any:
         """Returns None if it has given up."""
-        report_at, delays, failures = time.monotonic() + _REPORT_AFTER_S, _delays(), 0
+        report_at, backoff, failures = time.monotonic() + _REPORT_AFTER_S, _Backoff(), 0
         has_ended, must_report = threading.Event(), threading.Event()
 
         def report() -> None:
@@ -380,7 +391,7 @@ class _GroupLink:
                     _in_thread(report)
                 if failures == _FAILURES_TO_REPORT:
                     must_report.set()
-                time.sleep(min(next(delays), 1))
+                time.sleep(min(backoff.after(failure), 1))
                 if gives_up():
                     return None
         finally:
@@ -444,6 +455,73 @@ class _Batch:
             self._report_at = time.monotonic() + 0.2
 
 
+class _Renewer:
+    """A child process that renews leases, because no thread can while a handler holds the global interpreter lock.
+
+    It keeps a batch for the group's lease, which is how long 1.0.0-rc.3 gave a handler. It ends with the worker, so a dead
+    worker's jobs still move on after `_LEASE_S`.
+    """
+
+    def __init__(self, halod: Halod, name: str, group_lease: float) -> None:
+        self._halod, self._name, self._seconds = halod, name, group_lease - _LEASE_S
+        self._process: subprocess.Popen[bytes] | None = None
+        # in a frozen app or an embedded interpreter, the executable is the app itself
+        is_python = os.path.basename(sys.executable or "").lower().startswith(("python", "pypy"))
+        if not is_python or hasattr(sys, "frozen"):
+            return
+        with suppress(OSError, NameError):
+            command, pipe = [sys.executable, "-I", "-S", __file__, "renew"], subprocess.PIPE
+            self._process = subprocess.Popen(command, bufsize=0, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL)
+            if not (self._process.stdout and self._process.stdout.readline()):
+                self.close()
+
+    @property
+    def is_running(self) -> bool:
+        return self._process is not None and self._process.poll() is None
+
+    def keep(self, receipt: str) -> None:
+        self._send(receipt, self._seconds, self._name, self._halod._urls, self._halod._last_key)
+
+    def release(self, receipt: str) -> None:
+        self._send(receipt, 0)
+
+    def close(self) -> None:
+        if self._process:
+            with self._process:
+                self._process.kill()
+
+    def _send(self, *fields: object) -> None:
+        if self._process and self._process.stdin and self.is_running:
+            with suppress(OSError):
+                self._process.stdin.write(json.dumps(fields).encode() + b"\n")
+
+    @staticmethod
+    def serve() -> None:
+        """The child's program. It ignores the signals after which a worker may still finish its job."""
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, signal.SIG_IGN)
+        parent = os.getppid()
+        leases: dict[str, tuple[float, _GroupLink]] = {}
+
+        def renew() -> None:
+            # the pipe outlives the worker if a handler has forked
+            while os.getppid() == parent:
+                for receipt, (until, link) in leases.copy().items():
+                    if time.monotonic() < until + _RENEWER_TICK_S:
+                        _in_thread(link.call, "/renew", {"receipt": receipt})
+                time.sleep(_RENEWER_TICK_S)
+            os._exit(0)
+
+        _in_thread(renew)
+        print("ready", flush=True)
+        for receipt, seconds, *target in map(json.loads, sys.stdin):
+            if seconds:
+                name, urls, key = target
+                leases[receipt] = time.monotonic() + seconds, _GroupLink(Halod(*urls, key=key), name, lambda _: None)
+            else:
+                leases.pop(receipt, None)
+
+
 @dataclasses.dataclass(eq=False)
 class _Lane:
     """The messages of one channel in one batch, which one thread runs in order. A lane without messages stands for the batch's gaps."""
@@ -480,7 +558,7 @@ class _Worker:
             raise HalodError("bad-request", "limit and concurrency must be whole numbers above 0")
         if options.timeout is not None and not options.timeout > 0:
             raise HalodError("bad-request", "timeout must be a number of seconds above 0")
-        self._name, self._options, self._loop = name, options, loop
+        self._halod, self._name, self._options, self._loop = halod, name, options, loop
         self._handler = _with_context(handler)
         self._settings = {**settings, **({"whenFull": options.when_full} if options.when_full else {})}
         self._link = _GroupLink(halod, name, lambda error: self._guarded(self._report, error))
@@ -490,6 +568,7 @@ class _Worker:
         self._batches: set[_Batch] = set()
         self._waiting: deque[_Lane] = deque()
         self._running: set[_Lane] = set()
+        self._renewer: _Renewer | None = None
         self._runners = 0
         # grows with each lane that ends quickly, so that quick handlers get many channels for one round trip
         self._prefetch = 0
@@ -504,6 +583,8 @@ class _Worker:
         # a plain handler may use what belongs to the caller's thread, such as a connection to SQLite
         runs_here = self._concurrency == 1 and self._options.timeout is None
         self._runners = int(runs_here)
+        if self._concurrency == 1 and not self._settings.get("lease") and group["lease"] > _LEASE_S:
+            self._renewer = _Renewer(self._halod, self._name, group["lease"])
         fetching = _in_thread(self._guarded, self._fetch, group)
         _in_thread(self._watch, fetching, self._options.timeout or max(_TIMEOUT_S, group["lease"]))
         self._guarded(self._serve if runs_here else self._ended.result)
@@ -535,12 +616,16 @@ class _Worker:
         # an id stays until it has brought a batch, because an earlier call with it may still be waiting at a stalled node
         body = {"id": uuid.uuid4().hex, "limit": self._options.limit, "wait": _WORK_WAIT_S, "lease": lease, **reads}
         while demand := self._wait_for_demand():
+            if self._renewer and not self._renewer.is_running:
+                body["lease"] = group["lease"]
             content = self._next({**body, "concurrency": demand})
             if content and (content["messages"] or "gaps" in content):
                 body["id"] = uuid.uuid4().hex
                 batch = _Batch(self._link, content)
                 with self._lock:
                     self._batches.add(batch)
+                    if self._renewer:
+                        self._renewer.keep(batch.receipt)
                     self._add([_Lane(batch, [])] if batch.gaps else _lanes_of(batch))
 
     def _wait_for_demand(self) -> int:
@@ -708,6 +793,8 @@ class _Worker:
         """Unless it is acknowledged, its lease runs out."""
         with self._lock:
             self._batches.discard(batch)
+            if self._renewer:
+                self._renewer.release(batch.receipt)
 
     # watching
 
@@ -724,6 +811,8 @@ class _Worker:
                 if self._is_closing() or len(self._running) == self._concurrency:
                     self._return_waiting()
                 if fetching.done() and not (self._batches or self._running):
+                    if self._renewer:
+                        self._renewer.close()
                     self._ended.set_result(None)
                     self._has_work.notify_all()
                 self._changed.notify_all()
@@ -797,7 +886,7 @@ def _takes_context(handler: Callable[..., object]) -> bool:
     # a decorator may supply further arguments itself, so the function inside has to ask for the context by its name or type
     if hasattr(handler, "__wrapped__") and any(p.kind == p.VAR_POSITIONAL for p in parameters):
         inner = list(inspect.signature(handler).parameters.values())
-        return len(inner) > 1 and (inner[1].name == "context" or "WorkContext" in str(inner[1].annotation))
+        return any((p.name == "context" and p.default is p.empty) or "WorkContext" in str(p.annotation) for p in inner[1:2])
     return sum(p.kind <= p.POSITIONAL_OR_KEYWORD and p.default is p.empty for p in parameters) == 2
 
 
@@ -1007,12 +1096,19 @@ def _error_of(body: Any) -> HalodError:
     return HalodError(body["error"]["code"], body["error"]["message"], body["error"]["retry"])
 
 
-def _delays() -> Iterator[float]:
+class _Backoff:
     """Seconds to wait before each retry: random, so that clients do not retry together, with a growing maximum."""
-    longest = 0.2
-    while True:
-        yield random.random() * longest
-        longest = min(10, 2 * longest)
+
+    def __init__(self, addresses: int = 1) -> None:
+        # while nodes are gone, the waits for up to five addresses share the cap, so that a node that is back is found soon
+        self._share = _BACKOFF_CAP_S / min(addresses, 5)
+        self._longest = 0.1
+
+    def after(self, error: HalodError | None) -> float:
+        """After a refusal the wait may take the whole cap, because the cause may be an overloaded app."""
+        self._longest = min(_BACKOFF_CAP_S, 2 * self._longest)
+        is_gone = error is None or error.code in ("unreachable", "starting", "draining")
+        return random.random() * (min(self._longest, self._share) if is_gone else self._longest)
 
 
 def _is_alive(url: str) -> bool:
@@ -1069,3 +1165,7 @@ def _parse_events(lines: Iterable[bytes]) -> Iterator[_Event]:
                 raise HalodError("unauthorized" if data["code"] == 4401 else "forbidden", data["reason"])
             yield _Event(name=name, id=fields.get("id", ""), data=data)
         fields = {}
+
+
+if __name__ == "__main__" and sys.argv[1:] == ["renew"]:
+    _Renewer.serve()

@@ -136,3 +136,49 @@ class Handler:
 halod.consume("work", Handler(), **options)`;
   t.deepEqual(await python(t, [(await startNode(t)).url], code).ended(), [1, 1]);
 });
+
+/** Unlike `CDLL`, `PyDLL` keeps the global interpreter lock during a call. */
+const holdingTheLock = (seconds: number): string => `${withJobs(1)}
+import ctypes
+def handle(message):
+    say("begun")
+    ctypes.PyDLL(None).sleep(${seconds})
+    stop.set()
+halod.consume("work", handle, **options)`;
+
+for (const [where, setUp] of [
+  ['with a child process', ''],
+  ['in a frozen app', 'sys.frozen = True'],
+]) {
+  testWithPython(`a handler that holds the interpreter lock for over 8 s keeps its job, ${where}`, async (t) => {
+    const node = await startNode(t);
+    const program = python(t, [node.url], setUp + holdingTheLock(10));
+    await until(() => program.said.length > 0);
+    node.consume('work', { match: 'job:*' }, () => t.fail('the job runs twice'));
+    t.deepEqual(await program.ended(), ['begun']);
+    t.like((await call(node, '/v1/groups/work')).body, { lag: 0 });
+  });
+}
+
+testWithPython('the child process does not keep the job of a worker that was killed', async (t) => {
+  const node = await startNode(t);
+  await node.consume('work', { match: 'job:*' }, () => {}, { lease: 3_600 }).close();
+  const program = python(t, [node.url], holdingTheLock(60));
+  await until(() => program.said.length > 0);
+  await program.kill();
+  const attempts: number[] = [];
+  node.consume('work', { match: 'job:*' }, (_, { attempt }) => attempts.push(attempt));
+  await until(() => attempts.length > 0);
+  t.deepEqual(attempts, [2]);
+  t.like((await call(node, '/v1/groups/work')).body, { lease: 3_600 });
+});
+
+testWithPython('a decorated handler keeps the default value of a parameter named `context`', async (t) => {
+  const code = `${withJobs(1)}
+import functools
+def handle(message, context="its own"):
+    stop.set()
+    say(context)
+halod.consume("work", functools.wraps(handle)(lambda *all: handle(*all)), **options)`;
+  t.deepEqual(await python(t, [(await startNode(t)).url], code).ended(), ['its own']);
+});

@@ -236,3 +236,17 @@ testWithHistory('it also works with a node of 1.0.0-rc.1, which only takes GET',
   t.teardown(() => node.close({ drain: false }));
   t.deepEqual(await python(t, [node.url], RELEASED_PROGRAM).ended(), ITS_OUTPUT);
 });
+
+testWithPython('addresses share the cap of the backoff while nodes are gone, but not after a refusal', async (t) => {
+  const code = `
+import random, halod as module
+from unittest.mock import Mock
+random.random = lambda: 1
+for error in (ConnectionRefusedError(), HalodError("starting", "", True), HalodError("overloaded", "", True)):
+    module._is_alive, module.urlopen = lambda _: True, Mock(side_effect=error)
+    for call in (lambda: halod.publish("a", 1), lambda: next(halod.subscribe("a"))):
+        time.sleep = Mock(side_effect=[None] * 10 + [HalodError("aborted", "")])
+        raised(call)
+        say(time.sleep.call_args[0][0])`;
+  t.deepEqual(await python(t, ['http://a', 'http://b'], code).ended(), [5, 5, 5, 5, 10, 10]);
+});
