@@ -11,12 +11,6 @@ export interface WritableOptions {
   readonly as?: string;
 }
 
-/** The options of `node.writable`. */
-export interface NodeWritableOptions extends WritableOptions {
-  /** Lets users who may publish to the channel stop the stream. Default: `false`. */
-  readonly stoppable?: boolean;
-}
-
 /** How a writer reaches its channel: through an embedded node, or through a publisher. */
 export interface WriterLink {
   /** Resolves once the other methods may be called. */

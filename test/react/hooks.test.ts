@@ -38,7 +38,7 @@ test.serial('a stream shows its text and how it has ended, also to a component t
     'stopped aé': () => Promise.all([stream.stop(), stream.stop()]),
   };
   for (const [shown, end] of Object.entries(endings)) {
-    const writer = room.node.writable(shown, { stoppable: true }).getWriter();
+    const writer = room.node.writable(shown).getWriter();
     await room.show(answer(shown));
     // the bytes of é come in two chunks
     for (const chunk of ['a', Uint8Array.of(0xc3), Uint8Array.of(0xa9)]) await writer.write(chunk);
@@ -56,7 +56,7 @@ test.serial('a stop before the writer has begun takes effect at its first chunk'
   const room = await open(t, answer('answer'), 0, { authorize: () => true });
   const stopped = stream.stop();
   await act(() => t.throwsAsync(room.client.publish('answer', null, { end: true }), { code: 'forbidden' }));
-  await room.node.writable('answer', { stoppable: true }).getWriter().write('a');
+  await room.node.writable('answer').getWriter().write('a');
   await act(() => stopped);
   await untilShows(t, room, 'stopped a');
 });

@@ -10,4 +10,4 @@ export type { WhenFull, WorkHandler } from '../../../lib/wire/client/groups.js';
 export type { ChannelFigures, ConnectionInfo, UserFigures, UserIncident } from '../../../lib/wire/client/inspection.js';
 export type { After, ListedDeletion, PatternGap } from '../../../lib/wire/messages.js';
 export type { StartOptions } from '../../../lib/wire/queries.js';
-export type { NodeWritableOptions, WritableOptions } from '../../../lib/writer/channel-writer.js';
+export type { WritableOptions } from '../../../lib/writer/channel-writer.js';

@@ -92,6 +92,6 @@ export function checkMayEnd({ kind, stopsStream }: PublishItem, { isApp }: Grant
   if (isEnd(kind) && !isApp && !stopsStream)
     throw new HalodError(
       'forbidden',
-      'only an app, with the API key, may end a channel, unless a `writable` that is `stoppable` is writing it',
+      'only an app, with the API key, may end a channel, unless a `writable` is writing it',
     );
 }

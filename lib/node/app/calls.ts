@@ -43,7 +43,7 @@ import type {
   Presence,
   StartOptions,
 } from '../../wire/queries.js';
-import { ChannelWriter, type NodeWritableOptions } from '../../writer/channel-writer.js';
+import { ChannelWriter, type WritableOptions } from '../../writer/channel-writer.js';
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
@@ -168,8 +168,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /**
    * Returns a stream that publishes each chunk as a message. Closing the stream ends the channel and its subscriptions.
-   * If the stream is aborted or this process dies, subscribers receive an error. With `stoppable`, users may stop the
-   * stream, which then fails with `ended`.
+   * If the stream is aborted or this process dies, subscribers receive an error. If a user stops the stream, it fails
+   * with `ended`.
    * @throws HalodError `bad-channel`, `bad-request`
    * @example
    * ```ts
@@ -178,13 +178,11 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * await writer.close();
    * ```
    */
-  writable<C extends string>(channel: C, options: NodeWritableOptions = {}): WritableStream<SentData<C, 'output'>> {
+  writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
     return new WritableStream(
-      new ChannelWriter(
-        new AppWriterLink(() => this.#ready.then(() => this.context), channel, as, options.stoppable === true),
-      ),
+      new ChannelWriter(new AppWriterLink(() => this.#ready.then(() => this.context), channel, as)),
     );
   }
 

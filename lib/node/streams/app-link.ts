@@ -12,7 +12,6 @@ export class AppWriterLink implements WriterLink {
   readonly #whenReady: () => Promise<NodeContext>;
   readonly #channel: string;
   readonly #as: string;
-  readonly #isStoppable: boolean;
   #context!: NodeContext;
   #publisher = '';
   #seq = 0;
@@ -22,11 +21,10 @@ export class AppWriterLink implements WriterLink {
   #writtenAt: number | undefined;
 
   /** `whenReady` resolves once the node serves. `as`: the user that readers see as the sender. */
-  constructor(whenReady: () => Promise<NodeContext>, channel: string, as: string, isStoppable: boolean) {
+  constructor(whenReady: () => Promise<NodeContext>, channel: string, as: string) {
     this.#whenReady = whenReady;
     this.#channel = channel;
     this.#as = as;
-    this.#isStoppable = isStoppable;
   }
 
   async ready(): Promise<void> {
@@ -60,7 +58,7 @@ export class AppWriterLink implements WriterLink {
 
   async heartbeat(): Promise<void> {
     if (this.#context.core.state === 'left') throw new HalodError('aborted', 'the node was closed');
-    await recordHeartbeat(this.#context, this.#channel, this.#isStoppable);
+    await recordHeartbeat(this.#context, this.#channel);
   }
 
   leave(): Promise<void> {

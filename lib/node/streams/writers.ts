@@ -1,9 +1,8 @@
 /**
- * The list of channels that a `writable` is writing. The nodes end such a channel if its writer has died.
+ * The list of channels that a `writable` is writing. Clients may end these channels, and the nodes end one whose writer has died.
  *
  * The list is stored as keys of internal channels, which gives it replication and failover. Each key names a channel
- * that is being written, and every heartbeat sets the key again. The value says whether clients may stop the stream.
- * The channel itself gets only its chunks and its end.
+ * that is being written, and every heartbeat sets the key again. That channel itself gets only its chunks and its end.
  */
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
@@ -18,8 +17,8 @@ import { append, type CoreAccess, readHistory, readState } from '../core-queries
 export const WRITER_LISTS: readonly string[] = Array.from({ length: 64 }, (_, i) => `${SOURCE_PREFIX}writers:${i}`);
 
 /** @throws HalodError `ended` if the channel has ended, which is how an idle writer learns that it was stopped */
-export async function recordHeartbeat(context: CoreAccess, channel: string, isStoppable = true): Promise<void> {
-  const [newest] = await Promise.all([newestMessage(context, channel), setKey(context, channel, `${isStoppable}`)]);
+export async function recordHeartbeat(context: CoreAccess, channel: string): Promise<void> {
+  const [newest] = await Promise.all([newestMessage(context, channel), setKey(context, channel, 'true')]);
   if (isEnd(newest?.kind)) throw plainError('ended');
 }
 
@@ -35,8 +34,7 @@ export function removeWriter(context: CoreAccess, channel: string): Promise<void
  */
 export async function mayBeStopped(context: CoreAccess, channel: string): Promise<boolean> {
   const { entries } = await readState(context, listOf(channel));
-  const writer = entries.find(({ key }) => key === channel);
-  return writer ? writer.data === 'true' : isEnd((await newestMessage(context, channel))?.kind);
+  return entries.some(({ key }) => key === channel) || isEnd((await newestMessage(context, channel))?.kind);
 }
 
 /** @throws HalodError */

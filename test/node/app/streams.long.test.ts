@@ -24,9 +24,7 @@ async function setUp(t: ExecutionContext, kind: 'node' | 'publisher', count = 1,
     t.teardown(() => client.close());
     return client;
   };
-  const writable = (channel: string) =>
-    kind === 'node' ? nodes.at(-1)!.writable(channel, { stoppable: true }) : app.writable(channel);
-  return { nodes, kill, login, open: (channel: string) => writable(channel).getWriter(), writable };
+  return { nodes, kill, login, open: (channel: string) => app.writable(channel).getWriter(), app };
 }
 
 /** The text of the stream, and then how it has failed. */
@@ -70,7 +68,7 @@ for (const kind of ['node', 'publisher'] as const) {
 
   for (const state of ['busy', 'idle']) {
     test(`${kind}: a user who may publish stops the stream, which cancels the ${state} source`, async (t) => {
-      const { writable, login } = await setUp(t, kind, 1, { history: 100_000 });
+      const { app, login } = await setUp(t, kind, 1, { history: 100_000 });
       let cancelled: unknown;
       const source = new ReadableStream({
         start: (controller) => controller.enqueue('a'),
@@ -82,7 +80,7 @@ for (const kind of ['node', 'publisher'] as const) {
           cancelled = reason;
         },
       });
-      const piped = t.throwsAsync(source.pipeTo(writable('answer')), { code: 'ended' });
+      const piped = t.throwsAsync(source.pipeTo(app.writable('answer')), { code: 'ended' });
       await firstChunk(login('ann'), 'answer');
       await t.throwsAsync(stop(login('bob'), 'answer'), { code: 'forbidden' });
       await t.throwsAsync(stop(login('ann'), 'room'), { code: 'forbidden' }, 'this channel is no stream');
@@ -127,17 +125,6 @@ test('a node that may be split off waits longer for a silent writer, which may b
   await whole.kill();
   t.regex(await read(whole.login('bob'), 'answer'), /has died/);
   await t.notThrowsAsync(split.nodes[0]!.publish('answer', 'b'));
-});
-
-test('no user can stop a stream of a node without `stoppable`, as in 1.0.0-rc.3', async (t) => {
-  const { nodes, login } = await setUp(t, 'node');
-  const [writer, ann] = [nodes[0]!.writable('answer').getWriter(), login('ann')];
-  await writer.write('a');
-  for (const end of [true, 'error'] as const)
-    await t.throwsAsync(ann.publish('answer', null, { end }), { code: 'forbidden' });
-  await writer.write('b');
-  await writer.close();
-  t.is(await read(ann, 'answer'), 'ab');
 });
 
 test('`onPublish` sees a stop and may refuse it, but the schema does not', async (t) => {
