@@ -18,7 +18,6 @@ import { type Facts, type Run, readFacts, readRun, type Survivor } from '../../.
 import type { HeldLog, ReplicationMessage } from '../../../wire/peer/replication.js';
 import { Contradiction } from '../../runtime/errors.js';
 import type { ChannelsPorts } from '../ports.js';
-import type { Channel } from '../storage/channel.js';
 import { keptNameOf } from '../storage/keys/keys.js';
 import type { SlotLog } from '../storage/log.js';
 import type { ChannelStore } from '../storage/store.js';
@@ -65,11 +64,6 @@ export class Receiver {
   #refusedSlots = new Set<Slot>();
   /** What the sender still holds of a slot. It belongs to the slot summary that follows (slot-summary.ts). */
   #survivors: readonly Survivor[] = [];
-  /** The log of the current run of received entries (see `#recordReceived`). Invariant: null between pushes. */
-  #receivedLog: SlotLog | null = null;
-  #receivedUpTo = 0;
-  /** The channel of the last of those entries. */
-  #receivedChannel: Channel | null = null;
   #twoOwners = 0;
   /** Invariant: true only during `restore`, so a peer can never make this node skip entries in this way. */
   #acceptsHoles = false;
@@ -112,14 +106,7 @@ export class Receiver {
    * @throws an error if the bytes are malformed or contradict what is held; then the link must be closed
    */
   push(peer: Peer | null, pushed: Uint8Array, now: number): Uint8Array[] {
-    try {
-      return this.#receiveParts(peer, bufferOver(pushed), now);
-    } finally {
-      this.#recordReceived(peer, now);
-    }
-  }
-
-  #receiveParts(peer: Peer | null, bytes: Buffer, now: number): Uint8Array[] {
+    const bytes = bufferOver(pushed);
     const forJournal: Uint8Array[] = [];
     let pendingFrom = 0;
     this.#run = null;
@@ -130,7 +117,6 @@ export class Receiver {
       if (length <= HEAD_BYTES || at + length > bytes.length) malformed('length of a part');
       const part = partAt(bytes, at);
       let isNew = true;
-      if (part !== PART.entry) this.#recordReceived(peer, now);
       if (part === PART.entry) {
         isNew = !this.#isInRepeatedRun;
         this.#receiveEntry(peer, bytes, at, now);
@@ -165,11 +151,8 @@ export class Receiver {
     if (log === null) return this.#refuse(peer, slot, entry.log, /* heldUpTo */ 0);
     if (run === null) {
       if (s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
-      if (log !== this.#receivedLog) this.#recordReceived(peer, now);
       this.#storeEntry(log, entry, now);
-      this.#receivedLog = log;
-      this.#receivedUpTo = s;
-      return;
+      return this.#recordSender(peer, log, s, now);
     }
     if (s > run.upto || slot !== log.slot.number || !entry.isOfLog(log.id)) malformed('entry of a run');
     this.#storeEntry(log, entry, now);
@@ -182,8 +165,7 @@ export class Receiver {
     if (entry.s <= log.end) return this.#checkIsSame(log, entry);
     if (log.isOwn) throw new Contradiction(`log ${log.id} of this process is written by another one`);
     const channel = this.#store.addReceived(log, entry.buffer, entry.start, entry, now);
-    if (channel === null || channel === this.#receivedChannel) return;
-    this.#receivedChannel = channel;
+    if (channel === null) return;
     this.#delivery.onEntryReceived(channel);
     this.#ports.received?.(channel.name, now);
   }
@@ -227,13 +209,6 @@ export class Receiver {
   #refuse(peer: Peer | null, slot: Slot, logId: LogId, heldUpTo: number): void {
     this.#refusedSlots.add(slot);
     peer?.queueRefusal({ slot, logId, heldUpTo });
-  }
-
-  /** A push groups its entries by log, so it is enough to record the sender once, after the last entry of each run. */
-  #recordReceived(peer: Peer | null, now: number): void {
-    if (this.#receivedLog !== null) this.#recordSender(peer, this.#receivedLog, this.#receivedUpTo, now);
-    this.#receivedLog = null;
-    this.#receivedChannel = null;
   }
 
   /** The sender of entries holds them, which counts as a confirmation. */
