@@ -15,14 +15,14 @@ import type { LogId, NodeId } from '../../../lib/wire/ids.js';
 const NUMBERED = { publisher: 'publisher', explicitId: '' };
 
 /** An empty store whose clock always shows this time. */
-function storeAt(time: number): ChannelStore {
+function storeAt(time: number, onGap = (): void => undefined): ChannelStore {
   return new ChannelStore(CHANNELS_DEFAULTS, {
     slotOf: () => 0,
     timeAt: () => time,
     slices: new Slices(() => undefined),
     isServed: () => true,
     isReadable: () => false,
-    onGap: () => undefined,
+    onGap,
   });
 }
 
@@ -117,4 +117,20 @@ test('a deletion that two owners have stored with the same stamp leaves no memor
   t.true(store.deletions.count > 0);
   store.removeUpTo(store.channel('room')!, store.stampAt(0), 0);
   t.is(store.deletions.count, 0);
+});
+
+test('a value that a peer has erased causes an immediate gap only if retention has removed its deletion', (t) => {
+  const value = entryIn('value123', 1_000, { key: 'colour' });
+  const deletion = entryIn('deletion', 2_000, { kind: 'deletion', data: '"id-value123"' });
+  for (const isRemoved of [false, true]) {
+    let gaps = 0;
+    const [owner, peer] = [storeAt(5_000, () => void gaps++), storeAt(5_000)];
+    for (const store of [owner, peer]) store.removeFirst(receive(store, value)!, 'size', 0);
+    const channel = receive(peer, deletion)!;
+    if (isRemoved) peer.removeFirst(channel, 'size', 0);
+    t.is(owner.keys.count, 1);
+    for (const kept of peer.keys.keptIn(0)) owner.addKept(peer.keys.read(kept), 0);
+    t.is(owner.keys.count, 0);
+    t.is(gaps, isRemoved ? 1 : 0);
+  }
 });

@@ -28,6 +28,8 @@ const RECONNECT_MS = 30_000;
 const HIDDEN_MS_MAX = 3_600_000;
 /** A dispute waits this long, so that the rest of the other owner's log can arrive first. */
 const DISPUTE_WAIT_MS = 1_000;
+/** An erased value waits this long for its deletion. */
+const DELETION_WAIT_MS = 1_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 const TOMBSTONES_EVICTED =
   'removals fill their eighth of --history-memory while several nodes are away, so keys that only those nodes have may come back with them; bring them back soon, or raise it';
@@ -38,7 +40,7 @@ const NO_VALUE = 'null';
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
 interface UpkeepPorts
-  extends Pick<ChannelsPorts, 'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'warn'> {
+  extends Pick<ChannelsPorts, 'slices' | 'slotOf' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'warn'> {
   readonly health: ClusterHealth;
   isReadable(channel: string): boolean;
 }
@@ -79,6 +81,7 @@ export class KeyUpkeep {
   *#work(): Generator<number, void> {
     const { keys } = this.#store;
     yield* this.#settleDisputes();
+    yield* this.#settleEarlyErasures();
     for (const ofChannel of keys.withBound) {
       for (const value of [...ofChannel.bound]) {
         if (!this.#ports.isReadable(ofChannel.channel)) break;
@@ -107,6 +110,27 @@ export class KeyUpkeep {
       if (this.#ports.isReadable(dispute.channel)) this.#settle(name, dispute);
       else if (waitedMs > disputeTtlMs) disputes.delete(name);
       yield COST.send;
+    }
+  }
+
+  /**
+   * Publishes a removal for each erased value whose deletion has not come. Unlike a gap, the removal also reaches
+   * readers that resume later. A copy keeps the erasure while it is the key's newest entry, in case it takes over.
+   */
+  *#settleEarlyErasures(): Generator<number, void> {
+    const { keys, deletions } = this.#store;
+    for (const erasure of deletions.earlyErasures) {
+      const { channel, key, user, version, since, owesGap } = erasure;
+      const newest = keys.of(channel)?.newestOf(key);
+      const isCurrent = newest?.version === version && newest.length === 0;
+      const canPublish = this.#ports.isReadable(channel) && !this.#copies.refusesPublishes;
+      const isDue = canPublish && this.#now - since >= DELETION_WAIT_MS;
+      if (isDue && owesGap) this.#store.addGap(channel, this.#now);
+      if (isDue && (isCurrent || newest === undefined))
+        this.#publishAfter(version, { channel, user, key, data: NO_VALUE });
+      const isObsolete = !isCurrent && !this.#copies.owns(this.#ports.slotOf(channel));
+      if (isDue || isObsolete) deletions.earlyErasures.delete(erasure);
+      yield isDue ? COST.send : COST.check;
     }
   }
 

@@ -8,11 +8,13 @@ import { COST, type Slices, type Work } from '../../runtime/slices.js';
 import { ALL_MESSAGES, type Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
 import { type Entries, editOf, hasSameNumber } from './entries.js';
+import { EarlyErasures } from './keys/early-erasures.js';
 import type { KeyStore } from './keys/key-store.js';
 
 export class Deletions {
   /** Channels that may begin with cleared entries, which a full node removes first. Invariant: none of them is empty. */
   readonly cleared = new Set<Channel>();
+  readonly earlyErasures = new EarlyErasures();
   readonly #entries: Entries;
   readonly #deduplicator: Deduplicator;
   readonly #keys: KeyStore;
@@ -55,6 +57,7 @@ export class Deletions {
     channel.addDeletion({ stamp, id, askedAt });
     this.#count += channel.deletedIds;
     if (id === ALL_MESSAGES) return this.#clear(channel, stamp, now);
+    this.earlyErasures.onDeletion(channel.name, id, stamp);
     this.#keys.onDeletion(channel.name, id, stamp);
     this.eraseNamed(channel, id);
   }

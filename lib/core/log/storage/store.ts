@@ -336,7 +336,8 @@ export class ChannelStore {
 
   /**
    * Adds the value of a key, or a deletion, that retention has removed from its channel on another node. If that changes the
-   * channel's state, its readers get a gap, which makes them load the state again.
+   * channel's state, its readers get a gap, which makes them load the state again. If it only erases a value, the
+   * gap is deferred, because the deletion should follow (keys/early-erasures.ts).
    */
   addKept(entry: EntryReader, now: number): void {
     // the journal stores the entry with its data, even if this node knows that it is deleted
@@ -363,10 +364,16 @@ export class ChannelStore {
     if (channel.isCleared(entry)) return false;
     const valuesBefore = this.keys.count;
     const isDeleted = this.deletions.isDeletedById(channel, entry);
+    const isSameVersion = this.keys.of(channel.name)?.newestOf(keptNameOf(entry)!)?.version === entry.version;
     const isNewValue = this.keys.addKeptEntry(entry, isDeleted, now);
     if (entry.isDeletion) this.deletions.eraseNamed(channel, idToDelete(entry)!);
-    const hasChanged = isNewValue || this.keys.count < valuesBefore;
-    if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
+    const { earlyErasures } = this.deletions;
+    const isMissedDeletion =
+      entry.isDeletion && earlyErasures.onDeletion(channel.name, idToDelete(entry)!, entry.stamp);
+    const hasChanged = isNewValue || isMissedDeletion || this.keys.count < valuesBefore;
+    const precedesDeletion = isNewValue && isSameVersion && !isDeleted;
+    if (precedesDeletion) earlyErasures.add(entry, channel.slot.isServed, now);
+    else if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
     return isNewValue && !isDeleted;
   }
 
@@ -580,6 +587,11 @@ export class ChannelStore {
     if (channel === undefined) return;
     this.valuesGoneAt.set(channel, now);
     if (slot.isServed) this.#ports.onGap(channel, now);
+  }
+
+  /** Gives the readers of a served channel a gap. */
+  addGap(name: string, now: number): void {
+    this.#ports.onGap(this.channel(name) ?? this.addChannel(name, this.slot(this.#ports.slotOf(name)), now), now);
   }
 
   // forgetting
