@@ -56,6 +56,7 @@ export class StampCloser {
     const merged = this.notes.merge(notes);
     this.rollbacks.onNewNotes(merged, isStarting);
     if (merged.length > 0) this.late.adoptNotes();
+    this.repairs.onNotes();
     this.#needsCheck = true;
   }
 

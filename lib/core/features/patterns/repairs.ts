@@ -6,7 +6,7 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { Member } from '../../cluster/membership/types.js';
-import { openDamage, REFILLED } from '../../log/journal/damage.js';
+import { DAMAGED, openDamage, REFILLED } from '../../log/journal/damage.js';
 import type { RepairFacts } from '../../log/ports.js';
 import type { SlotLog } from '../../log/storage/log.js';
 import type { NoteParts, PatternNotes } from './notes.js';
@@ -77,6 +77,19 @@ export class Repairs implements RepairFacts {
     for (const member of this.absent)
       if (this.#stampOf(REPLACED, member.id) === 0 && this.#parts.membership.isReplaced(member.id))
         this.#notes.raise(absenceNote(REPLACED, member), this.#notes.takeStamp());
+  }
+
+  /**
+   * A node that joins empty shares no entry with a failed one, so it counts as having taken part in the finished
+   * repairs. Damage to its journal during the join is then a single fault.
+   */
+  onNotes(): void {
+    const { self, channels } = this.#parts;
+    const { store, copies } = channels;
+    if (copies.isMember || store.slots.some(({ logs }) => logs.length > 0)) return;
+    // a damaged journal may be empty because it has lost such entries
+    if (this.#notes.stampOf(DAMAGED + self) > 0) return;
+    for (const [, at] of this.#notes.ofKind(REPAIRED)) this.#notes.raise(`${COPIED} ${self}`, at);
   }
 
   /** Call it while all channels are readable. Returns whether this node still waits for copies of its slots. */

@@ -10,7 +10,7 @@ import type { Copies } from '../replication/copies.js';
 import type { ChannelStore } from '../storage/store.js';
 
 /** The note `damaged <node id>` says that the node found its journal damaged at the note's stamp. */
-const DAMAGED = 'damaged ';
+export const DAMAGED = 'damaged ';
 /** The note `refilled <node id>` says that the damage which the node found before the note's stamp is repaired. */
 export const REFILLED = 'refilled ';
 /** Acknowledged entries up to this stamp may be lost. */

@@ -46,6 +46,27 @@ test('a torn journal causes no gap after a node was replaced, whether or not pat
     }
 });
 
+test('a new node whose journal is torn while it joins causes no gap if the earlier failure was repaired', (t) => {
+  const cluster = new FaultyCluster(3);
+  follow(cluster, cluster.nodes[0]!);
+  cluster.stop(1);
+  const { core } = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16, url: cluster.nodes[1]!.url });
+  cluster.runUntil(() => core.channels.store.sizes.entries > 0, 1_000);
+  cluster.stop(3);
+  cluster.startTorn(3);
+  t.false(cluster.reportsLoss);
+});
+
+test('a node whose damaged journal is empty does not count as a new one', (t) => {
+  const cluster = new FaultyCluster(4);
+  follow(cluster, cluster.nodes[0]!);
+  cluster.stop(1, 2);
+  cluster.replace(1);
+  cluster.restart(cluster.nodes[2]!, [], TORN);
+  cluster.rejoin();
+  t.true(cluster.reportsLoss);
+});
+
 test('journals that are torn one after the other cause no gap', (t) => {
   const cluster = new FaultyCluster(3);
   for (const index of [1, 2, 1]) {
