@@ -183,6 +183,23 @@ test('a message that was perhaps stored is sent again only while its id is surel
   }
 });
 
+test('a message that is written or retried before the client notices a dead network outlasts any outage', (t) => {
+  for (const begin of [(tab: Tab) => tab.wait(1_000).write('a'), (tab: Tab) => tab.write('a').answer('copies')]) {
+    const browser = new Browser();
+    const tab = begin(new Tab(browser).connect('ann')).wait(1_000).lose();
+    browser.time += 9 * HOUR_MS;
+    t.deepEqual([tab.connect('ann').sent(), tab.unsent], [['a'], []]);
+  }
+});
+
+test('on a silent connection, messages wait for the answer to one ping', (t) => {
+  const tab = new Tab(new Browser()).connect('ann').wait(1_000).write('a').write('b');
+  const { client } = tab;
+  t.deepEqual([tab.sent(), client.takeSent(client.newestConnection, 'ping').length], [[], 1]);
+  client.receive(client.newestConnection, { type: 'pong' });
+  t.deepEqual([tab.wait(0).sent(), tab.answer().sent()], [['a'], ['b']]);
+});
+
 test('an attempt that surely stored nothing does not count', (t) => {
   const browser = new Browser();
   new Tab(browser).connect('ann').write('a').answer('too-many');
@@ -285,9 +302,9 @@ test('a full storage is still emptied, and a failing one is reported once', (t) 
   browser.charsMax = browser.chars;
   t.deepEqual(tab.connect('ann').answer().sent(), ['b']);
   browser.charsMax = 0;
-  t.is(tab.answer('copies').wait(1_000).wait(1_000).storageErrors.length, 1);
+  t.is(tab.answer('copies').idle(1_000).idle(1_000).storageErrors.length, 1);
   browser.charsMax = Number.POSITIVE_INFINITY;
-  t.deepEqual(tab.wait(1_000).sent(), ['b']);
+  t.deepEqual(tab.idle(1_000).sent(), ['b']);
 });
 
 test('a damaged entry is reported and removed, and the keys of the app stay', (t) => {

@@ -71,6 +71,11 @@ const HELD_UP_MS = 5_000;
 const REFUSALS: readonly ErrorCode[] = ['copies', 'draining', 'overloaded', 'starting', 'too-many', 'unavailable'];
 /** A retry must reach the channel's owner while the owner still remembers the message's id from the first attempt. */
 const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
+/**
+ * After a longer silence, the node has to answer a ping before a message is sent. A client takes seconds to notice a dead
+ * network. An attempt in that time would have an unknown outcome, and could be repeated only for `RETRY_WITHIN_MS`.
+ */
+const SILENCE_MAX_MS = 250;
 export const OUTCOME_KEPT_MS = 3_600_000;
 const IN_FLIGHT_MAX = 32;
 /** A time that is always in the past. */
@@ -97,6 +102,8 @@ export class Outbox {
   /** The connection whose user was last saved under `LAST_USER_KEY`. */
   #recordedConnection: Connection | undefined;
   #isStorageFailing = false;
+  /** Any message from the node ends this wait. If none comes, the core replaces the connection. */
+  #awaitsPong = false;
 
   constructor(core: ClientCore, options: OutboxOptions, ports: OutboxPorts) {
     this.#options = options;
@@ -114,6 +121,8 @@ export class Outbox {
 
   /** Gets every message from a node, before the core does. */
   onMessage(m: ServerMessage, now: number): void {
+    if (this.#awaitsPong) this.stepAt = AT_ONCE;
+    this.#awaitsPong = false;
     if (m.type === 'connected') this.stepAt = this.#scanAt = AT_ONCE;
     if (m.type !== 'published' && m.type !== 'error') return;
     for (const [key, { attempts }] of this.#sendings) {
@@ -274,6 +283,11 @@ export class Outbox {
       this.#end(key, saved, failure('unknown', why));
     } else if (!c.knowsKeys && needsKeySupport(message)) this.#end(key, saved, { error: notUpgraded().toBody() });
     if (isOtherTabSending || !this.#messages.has(key)) return false;
+    if (earlier.length === 0 && now - c.heardAt > SILENCE_MAX_MS) {
+      if (!this.#awaitsPong) c.send({ type: 'ping' });
+      this.#awaitsPong = true;
+      return false;
+    }
     // recorded first, because the page may be gone before the answer
     this.#recordAttempts(key, saved, time);
     const ref = this.#core.sender.nextRef();
