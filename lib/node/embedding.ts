@@ -36,7 +36,7 @@ export type PreparedRequest = IncomingMessage & { readonly session?: any; readon
 
 /**
  * Identifies a client by its HTTP request or WebSocket upgrade. Return `null` for an anonymous client, and throw to
- * refuse the client.
+ * refuse the client. If the error has `retry: true`, the client tries again.
  */
 export type Authenticate = (
   request: PreparedRequest,

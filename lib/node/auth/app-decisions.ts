@@ -9,6 +9,7 @@ import { remember } from '../../base/remember.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { Action, Decisions } from '../../core/delivery/grants.js';
 import type { AskedPattern, Authorize, Who } from '../embedding.js';
+import { textOfThrown } from './app-errors.js';
 import { PatternDecisions } from './pattern-decisions.js';
 
 export interface DecisionsPorts {
@@ -94,10 +95,15 @@ export class AppDecisions implements Decisions {
   async #callAuthorize(action: Action, channel: string, pattern?: AskedPattern): Promise<boolean> {
     try {
       const patternIfAny = pattern === undefined ? [] : [pattern];
-      return (await withTimeout(this.#ports.authorize(this.#who, action, channel, ...patternIfAny))) === true;
+      const answer: unknown = await withTimeout(this.#ports.authorize(this.#who, action, channel, ...patternIfAny));
+      if (answer && answer !== true)
+        this.#ports.warn(
+          `authorize returned a value of type ${typeof answer}, which denies access; only true allows it`,
+        );
+      return answer === true;
     } catch (error) {
       if (error instanceof HalodError) throw error;
-      this.#ports.warn(`authorize failed for ${action} ${JSON.stringify(channel)}: ${(error as Error).message}`);
+      this.#ports.warn(`authorize failed for ${action} ${JSON.stringify(channel)}: ${textOfThrown(error)}`);
       throw new HalodError('unavailable', 'the application could not decide; try again');
     }
   }

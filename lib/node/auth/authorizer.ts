@@ -10,6 +10,7 @@ import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../core/deli
 import { checkChannel, checkUser } from '../../wire/names.js';
 import type { Authenticate, Authorize, Embedding, Middleware, Who } from '../embedding.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
+import { asksForRetry, isNetworkError, RETRY_ADVICE, textOfThrown } from './app-errors.js';
 import { type Principal, readInfo } from './tokens.js';
 
 export type AppCallbacks = Pick<Embedding, 'use' | 'authenticate' | 'authorize' | 'onPublish'>;
@@ -49,10 +50,18 @@ export class Authorizer {
     return this.#authenticate !== undefined;
   }
 
-  /** @throws HalodError `unauthorized` if the app refuses the client */
+  /** @throws HalodError `unauthorized` if the app refuses the client, `unavailable` if it cannot decide now */
   async identify(request: IncomingMessage): Promise<Principal> {
+    if (this.#middleware !== undefined)
+      await withTimeout(runMiddleware(request, this.#middleware)).catch((error: unknown) => {
+        // session middleware comes from a library, which does not mark an outage of its store with `retry`
+        throw this.#errorForClient(
+          'the Express middleware in `use`',
+          error,
+          asksForRetry(error) || isNetworkError(error),
+        );
+      });
     try {
-      if (this.#middleware !== undefined) await withTimeout(runMiddleware(request, this.#middleware));
       const identity = await withTimeout(this.#authenticate!(request));
       if (identity instanceof Error) throw identity;
       if (identity && !isIdentity(identity))
@@ -61,10 +70,18 @@ export class Authorizer {
       const info = readInfo(identity?.info);
       return { user, grants: this.#grantsOf({ user, info: identity?.info }, request), info, keyId: '' };
     } catch (error) {
-      if (error instanceof HalodError) throw error;
-      this.#ports.warn(`authenticate refused a client: ${(error as Error).message}`);
-      throw new HalodError('unauthorized', 'refused by the application');
+      throw this.#errorForClient('authenticate', error, asksForRetry(error));
     }
+  }
+
+  #errorForClient(callback: string, error: unknown, isTemporary: boolean): HalodError {
+    if (error instanceof HalodError) return error;
+    if (isTemporary) {
+      this.#ports.warn(`${callback} failed, so the client tries again: ${textOfThrown(error)}`);
+      return new HalodError('unavailable', 'the application could not decide; try again');
+    }
+    this.#ports.warn(`${callback} refused a client: ${textOfThrown(error)}; ${RETRY_ADVICE}`);
+    return new HalodError('unauthorized', 'refused by the application');
   }
 
   /** Adds `authorize` to a token's grants: both must allow each action. `request`: null for a new token on an open connection. */

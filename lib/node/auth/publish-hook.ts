@@ -18,6 +18,7 @@ import type { OnPublish, Who } from '../embedding.js';
 import { readStart } from '../read-text.js';
 import { readAnswer } from './app-answer.js';
 import { withTimeout } from './app-decisions.js';
+import { asksForRetry, isAccident, RETRY_ADVICE } from './app-errors.js';
 
 /** An error text is cut here, because it may be a whole page. */
 const REASON_CHARACTERS_MAX = 500;
@@ -58,6 +59,7 @@ export class PublishHook {
   readonly #hasHookOrSchema: boolean;
   readonly #hasApiKey: boolean;
   readonly #ports: PublishHookPorts;
+  #hasWarnedOfResult = false;
 
   constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
     this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : createRemoteHook(options, ports.warn));
@@ -115,7 +117,12 @@ export class PublishHook {
       const changed = await this.#onPublish?.(who, channel, validated === undefined ? original : validated, about);
       if (changed instanceof Error) throw changed;
       // ignore the hook's result, which would turn the removal of a key into a write, or add a message to a stopped stream
-      if (hasNoContent) return undefined;
+      if (hasNoContent) {
+        if (changed === false) this.#warnOfResult('false, which is ignored');
+        return undefined;
+      }
+      if (looksUnintended(changed, validated ?? data))
+        this.#warnOfResult(`${changed}, which is stored in place of the client's data`);
       return changed === undefined ? validated : changed;
     };
     const decision = findReplacement().catch((error: unknown) => this.#throwForAppError(error));
@@ -153,12 +160,22 @@ export class PublishHook {
     return { edit, result };
   }
 
+  /** Warns only once, because the app may mean it. */
+  #warnOfResult(result: string): void {
+    if (this.#hasWarnedOfResult) return;
+    this.#hasWarnedOfResult = true;
+    this.#ports.warn(`onPublish returned ${result}; return nothing to accept a message, and throw to refuse it`);
+  }
+
   /** What the app throws is a refusal, unless it has `retry: true`. */
   #throwForAppError(error: unknown): never {
     if (error instanceof NoAnswer) throw error;
     const text = (error instanceof Error ? error.message : String(error)).slice(0, REASON_CHARACTERS_MAX);
-    if ((error as { retry?: unknown } | null | undefined)?.retry !== true)
+    if (!asksForRetry(error)) {
+      if (isAccident(error))
+        this.#ports.warn(`onPublish or a schema failed, so the message is refused: ${text}; ${RETRY_ADVICE}`);
       throw new HalodError('refused', text || 'refused by the application');
+    }
     this.#ports.warn(`onPublish failed, so the client tries again: ${text}`);
     throw unavailable();
   }
@@ -176,6 +193,12 @@ export class PublishHook {
 /** `end: 'error'` (the kind `failure`) and `end: true` without data close the channel, and give readers no message. */
 function onlyEnds({ kind, data }: PublishItem): boolean {
   return kind === 'failure' || (kind === 'end' && data === 'null');
+}
+
+/** Whether a hook's result looks like a verdict, or like the count that `push` or a database returns, instead of new data. */
+function looksUnintended(result: unknown, data: unknown): boolean {
+  if (result === null) return data !== null;
+  return (typeof result === 'boolean' || typeof result === 'number') && typeof result !== typeof data;
 }
 
 function unavailable(): NoAnswer {

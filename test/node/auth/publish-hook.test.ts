@@ -119,6 +119,7 @@ test('the schema and the hook see all data that readers get as a message', async
   });
   t.teardown(() => node.close({ drain: false }));
   const client = clientOf(t, [node.url]);
+  await client.ready();
   t.is(await outcomeOf(client.publish('room', null, { key: 'a', keep: false })), 'refused: no text');
   t.is(await outcomeOf(client.publish('room', 1, { end: true, id: 'one' })), 'refused: no text');
   await client.publish('room', 'bye', { end: true });
