@@ -36,6 +36,7 @@ export function readChannelPatterns(patterns: ChannelPatterns): ParsedChannelOpt
   return entries.map(([pattern, options]) => {
     const where = `channels, ${JSON.stringify(pattern.slice(0, 50))}`;
     const invalid = (problem: string): OptionError => new OptionError('channels', `${where}: ${problem}`);
+    if ('~standard' in Object(options)) throw invalid('a schema must be given as { schema: … }');
     if (typeof options !== 'object' || options === null || Array.isArray(options))
       throw invalid('must be an object such as {"history": 100}');
     const parsed: Record<string, unknown> = {};

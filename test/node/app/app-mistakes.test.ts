@@ -39,6 +39,12 @@ test('only a rule that an earlier one hides completely gets a warning', (t) => {
   ]);
 });
 
+test('a schema that is hidden, or given in place of a rule, is reported', async (t) => {
+  const schema = { '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => ({ value }) } } as const;
+  t.regex(hiddenRules({ '*': { history: 1 }, 'a:*': { schema } }).join(), /a:\* never applies/);
+  await t.throwsAsync(createNode({ port: 0, channels: { a: schema } } as object), { message: /as \{ schema: / });
+});
+
 test.serial('a node gives that warning when it starts', async (t) => {
   const warning = once(process, 'warning');
   const node = await createNode({ port: 0, channels: { '*': { history: 5 }, 'a:*': { keyAge: '1s' } } });
