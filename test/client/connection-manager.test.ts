@@ -324,7 +324,7 @@ test('a close code that forbids reconnecting ends the client and its subscriptio
   s.flush();
   const unsent = s.publish('one', '2');
   s.lose(connection, CLOSE.forbidden, 'forbidden: not you');
-  t.like(s.core.state, { state: 'closed', error: { code: 'forbidden' } });
+  t.like(s.core.state, { state: 'closed', error: { code: 'forbidden', message: 'not you' } });
   t.like(s.ended, [{ channel: 'one', error: { code: 'forbidden' } }]);
   t.like(sent.outcome, { error: { code: 'unknown' } });
   t.like(unsent.outcome, { error: { code: 'forbidden' } });
@@ -347,7 +347,7 @@ test('the pending calls of a refused client fail with the reason', (t) => {
 test('a connection that never opened is not reported as lost', (t) => {
   const s = new ScriptedClient().start();
   s.lose(s.newestConnection, CLOSED_ABNORMALLY, 'fetch failed');
-  t.is(s.core.state.reason, 'no connection (1006: fetch failed)');
+  t.is(s.core.state.reason, `no connection to ${s.connections[0]!.url} (fetch failed)`);
 });
 
 test('reconnects after every close code that allows it', (t) => {

@@ -157,7 +157,8 @@ export abstract class BaseCore {
     if (reaction !== 'token' && reaction !== 'stop') return false;
     if (reaction === 'token' && this.token.onRefused(now)) return true;
     const why = `the node refused this ${this.#name} (${code}${reason && `: ${reason}`})`;
-    this.close(why, new HalodError(errorOfClose(code), reason || why).toBody());
+    const errorCode = errorOfClose(code);
+    this.close(why, new HalodError(errorCode, reason.replace(`${errorCode}: `, '') || why).toBody());
     return true;
   }
 

@@ -199,8 +199,9 @@ export class ConnectionManager {
       : this.#nodeSelector.backoffAfterFailure(isNodeGone);
     this.#connectAt = now + (reaction === 'elsewhere' && wasStable ? 0 : waitMs);
     this.#plannedMove = null;
-    const what = c.phase === 'opening' ? 'no connection' : 'the connection was lost';
-    this.#setState({ state: 'connecting', reason: `${what} (${code}${reason && `: ${reason}`})` });
+    const what = c.phase === 'opening' ? `no connection to ${c.url}` : 'the connection was lost';
+    const why = code === CLOSED_ABNORMALLY ? reason || 'network error' : `${code}${reason && `: ${reason}`}`;
+    this.#setState({ state: 'connecting', reason: `${what} (${why})` });
   }
 
   /**

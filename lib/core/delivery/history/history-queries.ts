@@ -28,7 +28,7 @@ const QUERY_TIMES = {
 } as const;
 
 const NO_ANSWER = failure(
-  new HalodError('timeout', 'the owner of the channel does not answer, or cannot confirm yet what it holds'),
+  new HalodError('timeout', 'the owner of the channel does not answer, or is still catching up; try again'),
 );
 const TOO_MANY = failure(plainError('too-many'));
 const TOO_FEW_NODES = failure(

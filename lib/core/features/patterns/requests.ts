@@ -37,7 +37,7 @@ export type AnswerTo<R extends PatternRequest> = PatternMessageOf<(typeof ANSWER
 export const ASK_AGAIN = plainError('moved').toBody();
 export const NO_ANSWER = new HalodError(
   'timeout',
-  'a node does not answer, or cannot confirm yet what it holds',
+  'a node does not answer, or is still catching up; try again',
 ).toBody();
 
 /** A relayed request may be lost unnoticed, so it is made again after this time. */
