@@ -6,6 +6,8 @@ import type { PatternGap, WireMessage } from '../wire/messages.js';
 
 const REMOVALS_MAX = 16_384;
 const LOADS_AT_ONCE = 16;
+/** Nodes forget a `refresh` after five minutes, so a reader that gets no page for almost that long may have missed one. */
+const OFFLINE_MAX_MS = 240_000;
 
 export type PatternValues = Map<string, Map<string, unknown>>;
 
@@ -20,6 +22,10 @@ export class PatternKeys {
   /** The versions of recent removals, because an older value may still arrive. */
   readonly #removals = new Map<string, string>();
   #changedChannels = new Set<string>();
+  /** The values are those that the user may read after this change of access. */
+  #accessChangedAt = 0;
+  /** By the wall clock, which goes on while a device sleeps. */
+  #updatedAt = 0;
 
   constructor(match: string, values: PatternValues, ask: (request: PageQuestion) => Promise<PageAnswer>) {
     this.#match = match;
@@ -37,15 +43,20 @@ export class PatternKeys {
   /** The position is taken first, so that no change is missed. */
   async load(): Promise<void> {
     const wholePattern = { channel: '', match: this.#match };
-    const { position } = await this.#ask({ ...wholePattern, after: 'now' });
+    const { position, accessChangedAt = 0 } = await this.#ask({ ...wholePattern, after: 'now' });
     this.#replace(this.#values.keys(), await this.#readPages(wholePattern));
     this.position = position;
+    this.#accessChangedAt = accessChangedAt;
+    this.#updatedAt = Date.now();
   }
 
   /** Applies the changes in a page, and reads again the channels whose values a gap or a deletion may have changed. */
   async follow(page: PageAnswer): Promise<void> {
     // a gap without a channel may concern any of them, and may set the position back
     if (page.gaps?.some(({ channel }) => channel === '')) return this.load();
+    const hasAccessChanged = (page.accessChangedAt ?? 0) > this.#accessChangedAt;
+    if (hasAccessChanged || Date.now() - this.#updatedAt > OFFLINE_MAX_MS) return this.load();
+    this.#updatedAt = Date.now();
     if (comparePositions(page.position, this.position) <= 0) return;
     const items = itemsOf(page).filter(({ position }) => comparePositions(position, this.position) > 0);
     const stale = [...new Set(items.filter((item) => this.#needsReload(item)).map(({ channel }) => channel))];

@@ -223,6 +223,7 @@ export type ServerMessage =
       edited?: readonly WireMessage[];
       more?: true;
       gaps?: readonly PatternGap[];
+      accessChangedAt?: number;
     }
   | {
       type: 'presence';

@@ -229,6 +229,7 @@ const POLLED = {
   messages: list(MESSAGE),
   gap: described(FLAG, 'Whether messages are missing'),
   'gaps?': described(GAPS, 'The channels in which messages are missing'),
+  'accessChangedAt?': described(COUNT, 'With `match`, when the user was last kicked or refreshed'),
   'ended?': described(list(TEXT), 'The channels that have ended'),
   'presence?': described(list(ANYTHING), 'Members and their changes, if the request has `presence`'),
   'next?': described(list(TEXT), 'The URLs to try if this node fails'),
@@ -301,6 +302,7 @@ const CALLS_BY_PATH = {
       'edited?': described(list(MESSAGE), 'With `after`, the edits up to `position`'),
       'more?': described(FLAG, 'Another page of the state follows'),
       'gaps?': described(GAPS, 'With `match`, the channels in which messages are missing'),
+      'accessChangedAt?': described(COUNT, 'With `match`, when the user was last kicked or refreshed'),
     }),
   },
   state: {

@@ -18,6 +18,7 @@ export function pageFrame(page: Page): Buffer {
 }
 
 function isSame(a: Page, b: Page): boolean {
+  if (a.accessChangedAt !== b.accessChangedAt) return false;
   if (a.position !== b.position || a.gap || b.gap || a.messages.length !== b.messages.length) return false;
   return a.messages === b.messages || a.messages.every((message, i) => message === b.messages[i]);
 }

@@ -83,7 +83,9 @@ export async function readPage(
   for (const { entry } of messages) if (entry.time >= beganAt) context.trend.onDelivery(entry.time);
   context.stats.patternGaps += gaps.length;
   for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);
-  return { messages, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
+  const page = { messages, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
+  const accessChangedAt = context.core.permissions.accessChangedAt(client);
+  return accessChangedAt === undefined ? page : { ...page, accessChangedAt };
 }
 
 function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {

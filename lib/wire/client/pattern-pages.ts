@@ -19,6 +19,8 @@ export type PageQuestion = Pick<ClientMessageOf<'history'>, 'channel' | 'match' 
 /** `messages` has entries of every kind, as a stream has. In a page of the state, `position` is the `after` of the next page. */
 export interface PageAnswer extends Pick<History, 'messages' | 'position' | 'gap' | 'more'> {
   readonly gaps?: readonly PatternGap[];
+  /** When the user was last kicked or refreshed, which may have changed the channels that the pattern yields. */
+  readonly accessChangedAt?: number;
 }
 
 /** @throws HalodError `bad-channel` */

@@ -41,6 +41,10 @@ export class Permissions {
     return grants.decisions !== undefined && grants.decisions.firstAskedAt <= this.#revocations.refreshedAt(user);
   }
 
+  accessChangedAt({ user }: ClientAccess): number | undefined {
+    return this.#revocations.accessChangedAt(user);
+  }
+
   #forbidden(client: ClientAccess, channel: string): HalodError {
     const why = whyRefused(client, 'subscribe', channel);
     return new HalodError('forbidden', `this client may not read ${JSON.stringify(channel)}: ${why}`);

@@ -47,6 +47,8 @@ export class Revocations {
   readonly #entries = new Map<string, Revocation>();
   readonly #wallNow: () => number;
   readonly #tokenLifetimeMs: number;
+  /** The results of `accessChangedAt` by user. It is built again after an entry was added. */
+  #accessChanges: Map<string, number> | undefined;
 
   constructor(wallNow: () => number, tokenLifetimeMs: number) {
     this.#wallNow = wallNow;
@@ -92,6 +94,7 @@ export class Revocations {
       until: bannedUntil,
       expiresAt: Math.max(appliesUpTo + keptMs, bannedUntil),
     };
+    this.#accessChanges = undefined;
     this.#entries.set(key, entry);
     return entry;
   }
@@ -130,6 +133,7 @@ export class Revocations {
       const isPlausible = entry.expiresAt > now && entry.expiresAt <= now + KEPT_MS_MAX;
       if (!isPlausible || (known !== undefined && !isNewer(entry, known))) continue;
       this.#entries.set(key, entry);
+      this.#accessChanges = undefined;
       added.push(entry);
     }
     if (this.#entries.size > LIMITS.revocationsMax) this.#removeExpired(now);
@@ -169,6 +173,17 @@ export class Revocations {
   /** When the app last asked for a `refresh` of the user; `NOT_REVOKED` if none is kept. */
   refreshedAt(user: string): number {
     return this.#appliesUpTo('refresh', user);
+  }
+
+  /** When the user was last kicked or refreshed; undefined if no such entry is kept. */
+  accessChangedAt(user: string): number | undefined {
+    this.#accessChanges ??= new Map(
+      this.all
+        .filter(({ kind }) => kind === 'kick' || kind === 'refresh')
+        .sort((a, b) => a.version - b.version)
+        .map(({ subject, version }) => [subject, Math.ceil(version)]),
+    );
+    return this.#accessChanges.get(user);
   }
 
   /** The time up to which tokens, connections and decisions are revoked. */
