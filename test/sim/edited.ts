@@ -2,9 +2,10 @@
  * Creates mutants of the product, which are copies with a deliberate bug, by editing its compiled JavaScript. So the product
  * itself needs no switches for them.
  */
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { existsSync, readFileSync } from 'node:fs';
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 export interface Edit {
@@ -17,27 +18,53 @@ export interface Edit {
   readonly alsoEdit?: Edit;
 }
 
-/** The folders that the simulator needs. */
-const FOLDERS = ['lib/base', 'lib/wire', 'lib/reader', 'lib/core', 'lib/client', 'test/sim'];
 const DIST = fileURLToPath(new URL('../..', import.meta.url));
 const NODE_MODULES = fileURLToPath(new URL('../../../node_modules', import.meta.url));
+/** The quoted path in a static or dynamic import. */
+const RELATIVE_IMPORT = /(?<=from |import |import\()['"](\.[^'"]*\.js)['"]/g;
 
 /**
- * Copies the product and the simulator, makes the edits, and calls `use` with the copy's version of `module`, a path such as
- * `lib/core/core`. That imports only from the copy, so a mutant never mixes with the original product.
+ * Calls `use` with a version of `module`, a path such as `lib/core/core`, that has the edits. Only the edited modules and those
+ * that depend on them are copied. The rest is shared with the original, so V8 does not have to optimize it again for each mutant.
  */
 export async function withEdit<M, T>(edits: Edit | readonly Edit[], module: string, use: (module: M) => T): Promise<T> {
+  const entry = join(DIST, `${module}.js`);
+  const copies = new Map<string, string>();
+  for (const [file, code] of await editedModules(edits)) copies.set(join(DIST, 'lib', `${file}.js`), code);
+  const importers = importersBelow(entry);
+  // the loop also visits the modules that it adds
+  for (const path of copies.keys())
+    for (const importer of importers.get(path) ?? [])
+      if (!copies.has(importer)) copies.set(importer, readFileSync(importer, 'utf8'));
+  if (!copies.has(entry)) throw new Error(`${module} depends on none of the edited modules`);
+
   const folder = await mkdtemp(join(tmpdir(), 'halod-edited-'));
+  const urlOf = (path: string) => pathToFileURL(copies.has(path) ? join(folder, relative(DIST, path)) : path);
   try {
-    const filter = (path: string) => !/\.(?:map|d\.ts)$/.test(path);
-    for (const name of FOLDERS) await cp(join(DIST, name), join(folder, name), { recursive: true, filter });
     await writeFile(join(folder, 'package.json'), '{"type":"module"}');
     await symlink(NODE_MODULES, join(folder, 'node_modules'));
-    for (const [file, code] of await editedModules(edits)) await writeFile(join(folder, 'lib', `${file}.js`), code);
-    return use((await import(pathToFileURL(join(folder, `${module}.js`)).href)) as M);
+    for (const [path, code] of copies) {
+      const linked = code.replace(RELATIVE_IMPORT, (_, imported) => `"${urlOf(join(dirname(path), imported))}"`);
+      await mkdir(new URL('.', urlOf(path)), { recursive: true });
+      await writeFile(urlOf(path), linked);
+    }
+    return use((await import(urlOf(entry).href)) as M);
   } finally {
     await rm(folder, { recursive: true });
   }
+}
+
+/** For each module that `entry` depends on, the modules that import it. */
+function importersBelow(entry: string): Map<string, string[]> {
+  const importers = new Map<string, string[]>([[entry, []]]);
+  for (const path of importers.keys()) {
+    for (const [, name] of readFileSync(path, 'utf8').matchAll(RELATIVE_IMPORT)) {
+      const imported = join(dirname(path), name!);
+      // the match may be in a comment or in the text of an edit
+      if (existsSync(imported)) importers.set(imported, [...(importers.get(imported) ?? []), path]);
+    }
+  }
+  return importers;
 }
 
 /** The code of each module after the edits, by `file`. Rejects if an edit does not fit. */
