@@ -1,6 +1,6 @@
 /** The package as npm publishes it, for tests that install it outside the repository. */
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -26,12 +26,20 @@ export async function npm(folder: string, ...args: string[]): Promise<string> {
   return stdout;
 }
 
+/** `npm pack` takes many seconds, so the tests of a file share its result. */
+let packing: Promise<{ packed: Packed; tarball: Buffer }> | undefined;
+
 /** Packs the current build of halod into a new folder, which is deleted after the test. */
 export async function pack(t: ExecutionContext): Promise<{ folder: string; packed: Packed }> {
   const folder = await mkdtemp(join(tmpdir(), 'halod-package-'));
   t.teardown(() => rm(folder, { recursive: true }));
-  const json = await npm(ROOT, 'pack', '--json', '--ignore-scripts', '--pack-destination', folder);
-  return { folder, packed: (JSON.parse(json) as Packed[])[0]! };
+  packing ??= npm(ROOT, 'pack', '--json', '--ignore-scripts', '--pack-destination', folder).then(async (json) => {
+    const packed = (JSON.parse(json) as Packed[])[0]!;
+    return { packed, tarball: await readFile(join(folder, packed.filename)) };
+  });
+  const { packed, tarball } = await packing;
+  await writeFile(join(folder, packed.filename), tarball);
+  return { folder, packed };
 }
 
 /** Installs the packed halod and the dependencies in the folder's `package.json`. */
