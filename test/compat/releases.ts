@@ -1,8 +1,8 @@
 /** The releases that users have, oldest first, and how to get one of them running. */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ROOT } from '../architecture/sources.js';
 
@@ -28,6 +28,7 @@ export const LAST_RELEASE = RELEASES.at(-1)!;
 
 /** Ignored by git, and emptied by `npm ci`. */
 const CACHE = join(ROOT, 'node_modules/.cache/halod-releases');
+const run = promisify(execFile);
 
 /** False in a shallow clone, or in a folder that is not a clone. */
 export function isInCheckout({ commit }: Release): boolean {
@@ -43,13 +44,12 @@ export async function buildRelease({ commit }: Release): Promise<string> {
   if (existsSync(built)) return built;
   await mkdir(CACHE, { recursive: true });
   const folder = await mkdtemp(`${built}-`);
-  const run = promisify(execFile);
   try {
     await run('git', ['archive', '--output', join(folder, 'sources.tar'), commit], { cwd: ROOT });
     await run('tar', ['-xf', 'sources.tar'], { cwd: folder });
     // up to 1.0.0-rc.1 the scripts were a part of lib
     const scripts = existsSync(join(folder, 'scripts')) ? 'scripts' : 'lib/build';
-    for (const part of ['lib', scripts]) await compile(folder, part);
+    await compile(folder, ['lib', scripts]);
     // the scripts read files of packages by their paths; the link must not stay, because it leads to a folder above it
     await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
     await run(process.execPath, [`dist/${scripts}/assets.js`], { cwd: folder });
@@ -64,14 +64,11 @@ export async function buildRelease({ commit }: Release): Promise<string> {
   }
 }
 
-async function compile(folder: string, part: string): Promise<void> {
-  const { default: ts } = await import('typescript');
-  const compilerOptions = { target: ts.ScriptTarget.ES2023, module: ts.ModuleKind.ESNext, verbatimModuleSyntax: true };
-  for (const name of await readdir(join(folder, part), { recursive: true })) {
-    if (!name.endsWith('.ts') || name.endsWith('.d.ts') || name.startsWith('sim')) continue;
-    const target = join(folder, 'dist', part, name.replace(/ts$/, 'js'));
-    const source = await readFile(join(folder, part, name), 'utf8');
-    await mkdir(dirname(target), { recursive: true });
-    await writeFile(target, ts.transpileModule(source, { compilerOptions }).outputText);
-  }
+/** Compiles the sources in the `parts` of `folder` into its `dist`. */
+async function compile(folder: string, parts: readonly string[]): Promise<void> {
+  const output = { target: 'es2023', module: 'esnext', verbatimModuleSyntax: true, rootDir: '.', outDir: 'dist' };
+  const compilerOptions = { ...output, noCheck: true, noResolve: true, types: [] };
+  const config = join(folder, 'tsconfig.unchecked.json');
+  await writeFile(config, JSON.stringify({ compilerOptions, include: parts, exclude: ['lib/sim'] }));
+  await run(process.execPath, [join(ROOT, 'node_modules/typescript-native/bin/tsc'), '--project', config]);
 }

@@ -69,7 +69,7 @@ async function errorsIn(t: ExecutionContext, paths: readonly string[]): Promise<
   }
   await writeFile(join(folder, 'given.d.ts'), GIVEN);
   await writeFile(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions: OPTIONS }));
-  return failureOf(folder, join(ROOT, 'node_modules/typescript/bin/tsc'));
+  return failureOf(folder, join(ROOT, 'node_modules/typescript-native/bin/tsc'));
 }
 
 test('every block of TypeScript in the manual compiles', async (t) => {
