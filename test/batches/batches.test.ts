@@ -1,4 +1,4 @@
-/** `npm test` runs every quick test exactly once, and files in one batch do not disturb each other. */
+/** Every test runs exactly once, and files in one batch do not disturb each other. */
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,6 +6,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { ROOT } from '../architecture/sources.js';
+import { hasDeadlines } from './isolation.js';
+import { FOLDER, longLanes } from './lanes.js';
 
 const FILES = {
   'events.js': 'export const events = []; export const nextTurn = () => new Promise(setImmediate);',
@@ -33,8 +35,7 @@ test('files take turns even after a failure, and one whose fixture has a top-lev
     await writeFile(join(cwd, 'dist/test', name), `import test from 'ava';\n${code}`);
 
   const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd });
-  await node(join(ROOT, 'dist/test/batches/write.js'));
-  const failure = await t.throwsAsync(node('node_modules/.bin/ava', '--tap', '--config', 'dist/quick-tests.js'));
+  const failure = await t.throwsAsync(node(join(ROOT, 'dist/test/batches/main.js'), 'quick', '--tap'));
   const results = (failure as Error & { stdout: string }).stdout.match(/^(?:not )?ok .*/gm) ?? [];
   t.deepEqual(results.map((line) => line.replace(/ \d+ -/, '')).sort(), [
     'not ok batch-1 › a › fails',
@@ -42,4 +43,18 @@ test('files take turns even after a failure, and one whose fixture has a top-lev
     'ok batch-1 › b › waits',
     'ok c › is late',
   ]);
+});
+
+test('each file is in one lane, and the slowest come first', (t) => {
+  const names = ['cli/log', 'core/hostile-frames', 'node/hostile', 'sim/judge/judge', 'tutorial/tutorial'];
+  const lanes = longLanes(names.map((name) => `${name}.long.test.js`));
+  t.deepEqual(Object.fromEntries(lanes.map(({ name, files }) => [name, files.map((file) => file.split('.')[0])])), {
+    'real-time': ['tutorial/tutorial', 'cli/log'],
+    waiting: ['node/hostile'],
+    computing: ['sim/judge/judge', 'core/hostile-frames'],
+  });
+});
+
+test('a file has deadlines if its fixture starts real nodes', (t) => {
+  t.true(hasDeadlines(join(FOLDER, 'node/young-node.test.js'), FOLDER));
 });

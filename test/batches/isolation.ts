@@ -1,4 +1,4 @@
-/** Tells from its compiled text whether a test file may share a worker with others. In doubt, it may not. */
+/** Tells from its compiled text whether a test file may share a worker with others, or run at a low priority. In doubt, it may not. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { transformSync } from 'esbuild';
@@ -16,6 +16,8 @@ const REASONS_TO_RUN_ALONE = [
   /\bruns in a worker of its own\b/,
 ];
 
+const SIGNS_OF_DEADLINES = /\bsetTimeout\b|\btimeout[(:]|\bcreateNode\b.* from '\./;
+
 /** Many files import the same fixtures, which are examined only once. */
 const harmless = new Set<string>();
 
@@ -30,20 +32,30 @@ function hasTopLevelAwait(code: string): boolean {
   }
 }
 
-/** Also looks at the fixtures that `file` imports from `folder`. */
-export function canShareWorker(file: string, folder: string): boolean {
+/** The code of `file`, and of the fixtures that it imports from `folder`. */
+function* codeWithFixtures(file: string, folder: string): Generator<string> {
   const modules = new Set([file]);
   // the loop also visits the modules that it adds
   for (const module of modules) {
-    if (harmless.has(module)) continue;
     const code = readFileSync(module, 'utf8');
-    if (module === file && !AVA_IMPORT.test(code)) return false;
-    if (REASONS_TO_RUN_ALONE.some((reason) => reason.test(code)) || hasTopLevelAwait(code)) return false;
+    yield code;
     for (const [, relative] of code.matchAll(/^import .*'(\.[^']*)';$/gm)) {
       const imported = join(dirname(module), relative!);
       if (imported.startsWith(folder) && existsSync(imported)) modules.add(imported);
     }
   }
-  for (const module of modules) harmless.add(module);
-  return true;
+}
+
+export function canShareWorker(file: string, folder: string): boolean {
+  for (const code of codeWithFixtures(file, folder)) {
+    if (harmless.has(code)) continue;
+    if (REASONS_TO_RUN_ALONE.some((reason) => reason.test(code)) || hasTopLevelAwait(code)) return false;
+    harmless.add(code);
+  }
+  return AVA_IMPORT.test(readFileSync(file, 'utf8'));
+}
+
+/** Whether the file may fail if it gets little CPU time. */
+export function hasDeadlines(file: string, folder: string): boolean {
+  return [...codeWithFixtures(file, folder)].some((code) => SIGNS_OF_DEADLINES.test(code));
 }

@@ -1,15 +1,11 @@
-/**
- * Joins the quick tests into batches, and writes the configuration with which `npm test` runs them. AVA starts a worker for each
- * file, and loading AVA and halod into it takes longer than the tests of most files. A batch pays for that only once.
- */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, sep } from 'node:path';
+/** Writes the files that AVA reads: batches of tests, and the configuration of each lane. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { AVA_IMPORT, canShareWorker } from './isolation.js';
+import { FOLDER, type Lane } from './lanes.js';
 
-const FOLDER = join('dist', 'test');
-const FILES_PER_BATCH = 20;
-/** More than a small machine has cores, because tests with real nodes spend much of their time waiting. */
-const CONCURRENCY = 3;
+const FILES_PER_BATCH = 25;
+let batchCount = 0;
 
 /** Writes a copy of a test file that gets `test` from turns.ts. Its lines stay in place, so the source map still fits. */
 function writeCopy(file: string): string {
@@ -21,21 +17,33 @@ function writeCopy(file: string): string {
   return copy;
 }
 
-const quick = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' })
-  .filter((file) => /(?<!\.long)\.test\.js$/.test(file))
-  .map((file) => file.replaceAll(sep, '/'))
-  .sort();
-const sharing = quick.filter((file) => canShareWorker(join(FOLDER, file), FOLDER));
-const files = quick.filter((file) => !sharing.includes(file));
-for (let number = 1; sharing.length > 0; number++) {
-  const batch = `batch-${number}.js`;
-  const imports = sharing.splice(0, FILES_PER_BATCH).map((file) => `import './${writeCopy(file)}';\n`);
-  writeFileSync(join(FOLDER, batch), imports.join(''));
-  files.push(batch);
+/**
+ * AVA starts a worker for each file, and loading AVA and halod into it takes longer than the tests of most files. A batch pays
+ * for that only once. Returns the batches, which take longest, followed by the files that must run alone.
+ */
+export function writeBatches(files: readonly string[]): string[] {
+  const sharing = files.filter((file) => canShareWorker(join(FOLDER, file), FOLDER));
+  const alone = files.filter((file) => !sharing.includes(file));
+  const batches: string[] = [];
+  while (sharing.length > 0) {
+    const batch = `batch-${++batchCount}.js`;
+    const imports = sharing.splice(0, FILES_PER_BATCH).map((file) => `import './${writeCopy(file)}';\n`);
+    writeFileSync(join(FOLDER, batch), imports.join(''));
+    batches.push(batch);
+  }
+  return [...batches, ...alone];
 }
 
-const { ava } = JSON.parse(readFileSync('package.json', 'utf8')) as { ava: object };
-const config = { ...ava, concurrency: CONCURRENCY, files: files.map((file) => `dist/test/${file}`) };
-// Batches take longest, so they start first.
-const order = "(a, b) => b.includes('batch-') - a.includes('batch-')";
-writeFileSync('dist/quick-tests.js', `export default { ...${JSON.stringify(config)}, sortTestFiles: ${order} };\n`);
+/** Returns the path of the configuration. */
+export function writeConfig(name: string, { files, settings }: Lane): string {
+  const { ava } = JSON.parse(readFileSync('package.json', 'utf8')) as { ava: object };
+  // with its cache, AVA would reorder the files
+  const config = { ...ava, ...settings, cache: false, files: files.map((file) => `dist/test/${file}`) };
+  const path = `dist/ava-${name}.js`;
+  writeFileSync(
+    path,
+    `const order = ${JSON.stringify(files.map((file) => resolve(FOLDER, file)))};
+export default { ...${JSON.stringify(config)}, sortTestFiles: (a, b) => order.indexOf(a) - order.indexOf(b) };\n`,
+  );
+  return path;
+}

@@ -45,8 +45,7 @@ for (const family of FAMILIES) {
   for (const name of SAMPLES[family.name] ?? names) {
     test.serial(`the simulation of ${family.name} detects the mutant: ${name}`, async (t) => {
       await letAvaReport();
-      const lines: string[] = [];
-      t.true(await runMutants(family, (line) => lines.push(line), name), lines.join('\n'));
+      t.true(await runMutants(family, t.log, name));
     });
   }
 }

@@ -1,0 +1,57 @@
+/** Divides test files into lanes, which run side by side, so that the cores have work while tests with real nodes wait. */
+import { join } from 'node:path';
+import { hasDeadlines } from './isolation.js';
+
+export const FOLDER = join('dist', 'test');
+
+export interface Lane {
+  readonly name: 'real-time' | 'waiting' | 'computing';
+  /** Relative to `FOLDER`, in the order in which they start. */
+  readonly files: readonly string[];
+  /** Overrides AVA's configuration in package.json. */
+  readonly settings: object;
+}
+
+/** These tests use virtual time or none. */
+const COMPUTING = /^(?:architecture|core|sim|types|wire)\//;
+/** These long tests mostly wait for the timers of nodes and clients. */
+const WAITING = /^(?:client|node)\//;
+/** The slowest long tests start first, so that none of them is left to run alone at the end. */
+const SLOWEST = ['tutorial/', 'connectors/', 'surroundings/', 'process/', 'sim/judge/', 'sim/mutants', 'sim/'];
+
+const COMPUTING_SETTINGS = {
+  concurrency: 2,
+  // at the lowest priority, a test may hardly run for minutes
+  timeout: '15m',
+  // V8's options apply only to whole processes
+  workerThreads: false,
+  nodeArguments: ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'],
+};
+
+export function quickLanes(files: readonly string[]): Lane[] {
+  const [computing, others] = partition(files, onlyComputes);
+  return [
+    { name: 'real-time', files: others, settings: { concurrency: 3 } },
+    { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
+  ];
+}
+
+export function longLanes(files: readonly string[]): Lane[] {
+  const slowest = SLOWEST.flatMap((prefix) => files.filter((file) => file.startsWith(prefix)));
+  const [computing, timed] = partition([...new Set([...slowest, ...files])], onlyComputes);
+  const [waiting, others] = partition(timed, (file) => WAITING.test(file));
+  return [
+    { name: 'real-time', files: others, settings: { concurrency: 2, timeout: '5m' } },
+    { name: 'waiting', files: waiting, settings: { concurrency: 1, timeout: '5m' } },
+    { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
+  ];
+}
+
+function onlyComputes(file: string): boolean {
+  return COMPUTING.test(file) && !hasDeadlines(join(FOLDER, file), FOLDER);
+}
+
+function partition(files: readonly string[], isFirst: (file: string) => boolean): [string[], string[]] {
+  const first = files.filter(isFirst);
+  return [first, files.filter((file) => !first.includes(file))];
+}

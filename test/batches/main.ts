@@ -1,0 +1,42 @@
+/** `main.js quick|long [options of AVA]` runs the quick or the long tests, with one process of AVA for each lane. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import { constants, setPriority } from 'node:os';
+import { sep } from 'node:path';
+import { createInterface } from 'node:readline';
+import { FOLDER, type Lane, longLanes, quickLanes } from './lanes.js';
+import { writeBatches, writeConfig } from './write.js';
+
+const AVA = 'node_modules/ava/entrypoints/cli.mjs';
+const [suite, ...options] = process.argv.slice(2);
+const isLong = suite === 'long';
+
+/** Resolves with a line for the summary. */
+async function run(lane: Lane): Promise<string> {
+  const began = performance.now();
+  const isComputing = lane.name === 'computing';
+  const node = (isComputing && process.env['COMPUTING_NODE']) || process.execPath;
+  const colors = process.stdout.isTTY && process.stdout.hasColors() ? ['--color'] : [];
+  const args = [AVA, '--config', writeConfig(`${suite}-${lane.name}`, lane), ...colors, ...options];
+  const ava = spawn(node, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  await once(ava, 'spawn');
+  // the workers inherit the priority, so they cannot starve tests that have deadlines
+  if (isComputing) setPriority(ava.pid!, constants.priority.PRIORITY_LOW);
+  // only whole lines, because the lanes share the output
+  createInterface({ input: ava.stdout }).on('line', (line) => console.log(line));
+  const [code] = await once(ava, 'close');
+  if (code !== 0) process.exitCode = 1;
+  const seconds = Math.round((performance.now() - began) / 1_000);
+  return `# the ${lane.name} lane ${code === 0 ? 'passed' : 'FAILED'} after ${seconds} s`;
+}
+
+const files = readdirSync(FOLDER, { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.js') && file.endsWith('.long.test.js') === isLong)
+  .map((file) => file.replaceAll(sep, '/'))
+  .sort();
+const lanes = isLong
+  ? longLanes(files)
+  : quickLanes(files).map((lane) => ({ ...lane, files: writeBatches(lane.files) }));
+const summary = await Promise.all(lanes.filter((lane) => lane.files.length > 0).map(run));
+console.log(summary.join('\n'));
