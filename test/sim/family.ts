@@ -54,12 +54,13 @@ export interface Family<Scenario extends SimScenario = SimScenario, Outcome exte
   readonly mutants: readonly Mutant[];
 }
 
-/** Runs the seeds from 1 to `seedsMax` until `violationOf` one is found, and describes that. */
+/** Runs `likelySeed` and then the seeds from 1 to `seedsMax` until `violationOf` one is found, and describes that. */
 export function firstViolation(
-  seedsMax: number,
+  { seedsMax, likelySeed = 1 }: { seedsMax: number; likelySeed?: number | undefined },
   violationOf: (seed: number) => SimViolation | undefined,
 ): string | undefined {
-  for (let seed = 1; seed <= seedsMax; seed++) {
+  const seeds = Array.from({ length: seedsMax }, (_, i) => i + 1);
+  for (const seed of seeds.sort((a, b) => Number(b === likelySeed) - Number(a === likelySeed))) {
     const violation = violationOf(seed);
     if (violation !== undefined)
       return `seed ${seed} of ${seedsMax}, ${violation.rule}: ${violation.what.slice(0, 140)}`;

@@ -40,12 +40,12 @@ export const FAMILY: Family<DeliveryScenario, DeliveryOutcome> = {
   mutants: DELIVERY_MUTANTS.map((mutant) => ({ ...mutant, detect: () => detect(mutant) })),
 };
 
-function detect({ scenarios, seedsMax, profiles }: DeliveryMutant): string | undefined {
+function detect({ scenarios, seedsMax, likelySeed, profiles }: DeliveryMutant): string | undefined {
   for (const scripted of SCENARIOS.filter(({ scenario }) => scenarios?.includes(scenario.profile))) {
     const [first] = brokenRules(scripted, 'mutant');
     if (first !== undefined) return `scenario "${scripted.name}", ${first.slice(0, 140)}`;
   }
-  return firstViolation(seedsMax, (seed) => {
+  return firstViolation({ seedsMax, likelySeed }, (seed) => {
     for (const profile of profiles) {
       const [first] = runDelivery(makeDeliveryScenario(seed, profile)).violations;
       if (first !== undefined) return { ...first, rule: `${profile}, ${first.rule}` };

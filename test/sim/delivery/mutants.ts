@@ -15,6 +15,8 @@ export interface DeliveryMutant {
   readonly profiles: readonly DeliveryProfile[];
   /** Each profile runs with seeds 1 to this, until a run detects it. */
   readonly seedsMax: number;
+  /** A seed that has detected it before, and is tried first. */
+  readonly likelySeed?: number;
   /** It is detected within seconds, so the test suite includes it. */
   readonly quick?: boolean;
   /** The reason why no run can detect it. */
@@ -49,6 +51,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     edit: { file: 'core/log/channels', find: 'this.store.channel(channel)?.isBehind !== true', replace: 'true' },
     profiles: ['arrivals'],
     seedsMax: 8,
+    likelySeed: 2,
     quick: true,
   },
   {
@@ -297,6 +300,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     },
     profiles: ['short-history', 'split'],
     seedsMax: 40,
+    likelySeed: 11,
     quick: true,
   },
   {
@@ -315,6 +319,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     },
     profiles: ['small-side'],
     seedsMax: 40,
+    likelySeed: 4,
     quick: true,
   },
   {

@@ -68,7 +68,7 @@ export const FAMILY: Family<MembershipScenario, MembershipOutcome> = {
 };
 
 function detect({ runsMax, profile }: MembershipMutant): string | undefined {
-  return firstViolation(runsMax, (seed) => {
+  return firstViolation({ seedsMax: runsMax }, (seed) => {
     const scenario = makeMembershipScenario(seed, profile);
     try {
       return runMembership(scenario).violations[0];

@@ -63,8 +63,8 @@ export const FAMILY: Family<OwnershipScenario, OwnershipOutcome> = {
   })),
 };
 
-function detect({ runsMax, scenarios, rule }: OwnershipMutant): string | undefined {
-  return firstViolation(runsMax, (seed) => {
+function detect({ runsMax, likelySeed, scenarios, rule }: OwnershipMutant): string | undefined {
+  return firstViolation({ seedsMax: runsMax, likelySeed }, (seed) => {
     const scenario = typeof scenarios === 'string' ? makeOwnershipScenario(seed, scenarios) : scenarios;
     return runOwnership(scenario, { onlyRule: rule }).violations[0];
   });

@@ -22,6 +22,8 @@ export interface OwnershipMutant {
   readonly scenarios: OwnershipProfile | OwnershipScenario;
   /** Number of scenarios within which the rule must detect the mutant. */
   readonly runsMax: number;
+  /** A seed that has detected it before, and is tried first. */
+  readonly likelySeed?: number;
 }
 
 export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
@@ -60,6 +62,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
     rule: 'every slot has an owner',
     scenarios: 'churn',
     runsMax: 40,
+    likelySeed: 15,
   },
   {
     name: 'joining nodes own slots',
@@ -116,6 +119,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
     rule: 'one cluster is founded',
     scenarios: 'churn',
     runsMax: 300,
+    likelySeed: 109,
   },
   {
     name: 'a leaving node gives up its slots at once',
@@ -125,6 +129,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
     rule: 'a leaving node owns its slots',
     scenarios: 'churn',
     runsMax: 40,
+    likelySeed: 18,
   },
   {
     name: 'a node reuses parts of an earlier table for other members',
@@ -134,6 +139,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
     rule: 'one table in the end',
     scenarios: 'churn',
     runsMax: 40,
+    likelySeed: 31,
   },
   {
     name: 'a node serves only the slots that it gets in its first seconds',

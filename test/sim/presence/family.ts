@@ -18,8 +18,8 @@ export const FAMILY: Family<PresenceScenario & { readonly profile: PresenceProfi
   mutants: PRESENCE_MUTANTS.map((mutant) => ({ name: mutant.name, edit: mutant, detect: () => detect(mutant) })),
 };
 
-function detect({ runsMax, profile, rule }: PresenceMutant): string | undefined {
-  return firstViolation(runsMax, (seed) =>
+function detect({ runsMax, likelySeed, profile, rule }: PresenceMutant): string | undefined {
+  return firstViolation({ seedsMax: runsMax, likelySeed }, (seed) =>
     runPresence(makePresenceScenario(seed, profile)).violations.find((violation) => violation.rule === rule),
   );
 }

@@ -11,6 +11,8 @@ export interface PresenceMutant extends Edit {
   readonly rule: PresenceViolation['rule'];
   readonly profile: PresenceProfile;
   readonly runsMax: number;
+  /** A seed that has detected it before, and is tried first. */
+  readonly likelySeed?: number;
 }
 
 export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
@@ -31,6 +33,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     rule: 'wrong list',
     profile: 'trouble',
     runsMax: 20,
+    likelySeed: 9,
   },
   {
     name: 'a new owner does not wait for the reports of other nodes',
@@ -104,6 +107,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     rule: 'wrong picture',
     profile: 'trouble',
     runsMax: 200,
+    likelySeed: 58,
   },
   {
     name: 'a new owner sends no snapshots',
