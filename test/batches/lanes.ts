@@ -21,7 +21,7 @@ const SLOWEST = ['tutorial/', 'connectors/', 'surroundings/', 'process/', 'sim/j
 
 const COMPUTING_SETTINGS = {
   concurrency: 2,
-  // at the lowest priority, a test may hardly run for minutes
+  // at a low priority, a test may take many times as long
   timeout: '15m',
   // V8's options apply only to whole processes
   workerThreads: false,

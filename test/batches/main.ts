@@ -21,8 +21,8 @@ async function run(lane: Lane): Promise<string> {
   const args = [AVA, '--config', writeConfig(`${suite}-${lane.name}`, lane), ...colors, ...options];
   const ava = spawn(node, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   await once(ava, 'spawn');
-  // the workers inherit the priority, so they cannot starve tests that have deadlines
-  if (isComputing) setPriority(ava.pid!, constants.priority.PRIORITY_LOW);
+  // Its workers then yield to tests that have deadlines. At the lowest priority, they would stand still on a busy machine.
+  if (isComputing) setPriority(ava.pid!, constants.priority.PRIORITY_BELOW_NORMAL);
   // only whole lines, because the lanes share the output
   createInterface({ input: ava.stdout }).on('line', (line) => console.log(line));
   const [code] = await once(ava, 'close');

@@ -40,10 +40,10 @@ export function writeConfig(name: string, { files, settings }: Lane): string {
   // with its cache, AVA would reorder the files
   const config = { ...ava, ...settings, cache: false, files: files.map((file) => `dist/test/${file}`) };
   const path = `dist/ava-${name}.js`;
-  writeFileSync(
-    path,
-    `const order = ${JSON.stringify(files.map((file) => resolve(FOLDER, file)))};
-export default { ...${JSON.stringify(config)}, sortTestFiles: (a, b) => order.indexOf(a) - order.indexOf(b) };\n`,
-  );
+  const lines = [
+    `const order = ${JSON.stringify(files.map((file) => resolve(FOLDER, file)))};`,
+    `export default { ...${JSON.stringify(config)}, sortTestFiles: (a, b) => order.indexOf(a) - order.indexOf(b) };`,
+  ];
+  writeFileSync(path, lines.join('\n'));
   return path;
 }
