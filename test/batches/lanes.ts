@@ -13,7 +13,7 @@ export interface Lane {
 }
 
 /** These tests use virtual time or none. */
-const COMPUTING = /^(?:architecture|core|sim|types|wire)\//;
+const COMPUTING = /^(?:architecture|core|sim|types|wire)\/|^bench\/traffic/;
 /** These long tests mostly wait for the timers of nodes and clients. */
 const WAITING = /^(?:client|node)\//;
 /** The slowest long tests start first, so that none of them is left to run alone at the end. */
