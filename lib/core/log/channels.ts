@@ -171,6 +171,7 @@ export class Channels {
     this.#formerSlots.finishDiscarding();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
+    this.store.stamps.onTable(table, this.copies.self.id);
     // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
     if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
     noteLossIfUnrepairable(this.store, this.copies, this.#ports.repairs(), now);
@@ -310,7 +311,7 @@ export class Channels {
   closeStamps(stamp: number, now: number): number {
     const { store, copies } = this;
     const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
-    return store.closed.close(Math.max(wanted, store.stampAt(now)), copies.table!.iteration, () =>
+    return store.closed.close(Math.max(wanted, store.stamps.present(now)), copies.table!.iteration, () =>
       copies.servedSlots(),
     );
   }
@@ -405,6 +406,7 @@ export class Channels {
     if (this.#earlyFlushError !== null) throw this.#earlyFlushError;
     this.#appendsSinceFlush = 0;
     this.#hasReceived = false;
+    this.store.stamps.onStamp(this.store.closed, this.store.closed.floor, now);
     this.lease.update(now);
     this.#journal?.flush();
     this.#barrier?.releaseSynced();

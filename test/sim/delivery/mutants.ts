@@ -102,9 +102,9 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'an owner may order a new message before those that it already has',
     edit: {
-      file: 'core/log/storage/store',
-      find: 'slot.lastStamp + 1,',
-      replace: '',
+      file: 'core/log/storage/stamp-clock',
+      find: 'Math.max(nextOfSlot,',
+      replace: 'Math.max(',
     },
     profiles: ['wrong-date'],
     seedsMax: 5,

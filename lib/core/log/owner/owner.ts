@@ -280,7 +280,7 @@ export class Owner {
   /** Begins a log to which only this process appends. Its name is partly random, so nodes need not agree on it. */
   #beginLog(slot: SlotState, now: number): SlotLog {
     const { id, generation } = this.#copies.self;
-    const time = this.#store.nextStamp(slot, now) / STAMPS_PER_MS;
+    const time = this.#store.stamps.next(slot, now) / STAMPS_PER_MS;
     let name: LogId;
     do name = newLogName(time, this.#ports.random.name(4));
     while (slot.findLog(name) !== undefined);

@@ -29,6 +29,7 @@ import { SlotLog, type Writer } from './log.js';
 import { type KeptLimits, LongestLimits } from './longest-limits.js';
 import { PRODUCER_BYTES } from './producers.js';
 import { type SlotPorts, SlotState } from './slot.js';
+import { StampClock } from './stamp-clock.js';
 import { Holds } from './work/holds.js';
 import { WaitingWork } from './work/waiting-work.js';
 
@@ -76,6 +77,7 @@ export class ChannelStore {
   readonly evictedNames: EvictedNames;
   /** For each slot, the stamp up to which readers of patterns were promised that no entry will follow. */
   readonly closed: ClosedStamps;
+  readonly stamps: StampClock;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
   /** When a slot summary last removed values of a channel. Other nodes may have forgotten that channel, including entries that this node never received. */
@@ -111,6 +113,7 @@ export class ChannelStore {
       onUnpacked: (channel, packedBytes) => this.#onUnpacked(channel, packedBytes),
     };
     this.closed = new ClosedStamps(options.slots);
+    this.stamps = new StampClock(this.closed, ports);
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.userOverhead = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
@@ -266,8 +269,9 @@ export class ChannelStore {
     return Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS;
   }
 
-  nextStamp(slot: SlotState, now: number): number {
-    return Math.max(this.stampAt(now), slot.lastStamp + 1, this.closed.floor + 1);
+  #raiseStamp(slot: SlotState, stamp: number, now: number): void {
+    slot.raiseStamp(stamp);
+    this.stamps.onStamp(slot, stamp, now);
   }
 
   /** Appends a publish to a log of this process. `askedAt` is when its publisher first tried it, which matters for a deletion. */
@@ -276,7 +280,7 @@ export class ChannelStore {
     assert(log.isOwn && slot.isServed, 'a process appends only to its own log of a slot that it serves');
     const part = channel.partOf(log);
     const s = log.end + 1;
-    const stamp = this.nextStamp(slot, now);
+    const stamp = this.stamps.next(slot, now);
     const segment = this.entries.segmentWithRoom(roomFor(unplaced));
     const start = segment.end;
     const isFirst = channel.isNew && !this.evictedNames.has(slot.number, channel.name);
@@ -316,7 +320,7 @@ export class ChannelStore {
   #onLate(channel: Channel, address: number, now: number): void {
     this.#ports.onLate?.(channel, address);
     if (!this.holds.hasGroups) return;
-    const afterNewPlace = this.nextStamp(this.slot(channel.slot.number), now);
+    const afterNewPlace = this.stamps.next(this.slot(channel.slot.number), now);
     for (const backlog of this.holds.of(channel))
       backlog.delayTrimming(this.entries.stampOf(address), afterNewPlace, this.#addedBytes);
     this.work.include(channel);
@@ -357,7 +361,7 @@ export class ChannelStore {
       if (other !== undefined) this.#disputeOther(channel, other, /* isNewDisputed */ true, now);
     }
     // the key's next value must get a higher version than this one
-    slot.raiseStamp(entry.stamp);
+    this.#raiseStamp(slot, entry.stamp, now);
     if (slot.seenUpTo(entry.log) === undefined) this.withUnknownLogs.set(slot, now);
     this.#addedBytes += entry.length;
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
@@ -404,7 +408,7 @@ export class ChannelStore {
     const other = this.deduplicator.add(channel, entry, log, now);
     this.#chargeUser(channel, entry);
     channel.insert(address, part, entry, this.entries, now);
-    this.slot(entry.slot).raiseStamp(stamp);
+    this.#raiseStamp(this.slot(entry.slot), stamp, now);
     this.closed.onStored(stamp);
     this.#entryCount++;
     this.#addedBytes += length;
@@ -575,7 +579,7 @@ export class ChannelStore {
       this.deletions.markJournalStale();
     }
     channel.raiseRemovedStamp(stamp);
-    this.slot(channel.slot.number).raiseStamp(stamp);
+    this.#raiseStamp(this.slot(channel.slot.number), stamp, now);
     if (hadUndelivered) this.#ports.onGap(channel, now);
   }
 
