@@ -18,6 +18,7 @@ const USERS_PER_NODE = 500;
 interface Options {
   readonly nodes: number[];
   readonly through: string[];
+  readonly loads: string[];
   readonly variants: (keyof typeof VARIANTS)[];
   readonly seed: number;
   readonly allocations?: boolean;
@@ -37,6 +38,7 @@ const command = new Command('npm run bench -- traffic')
     oneOrMore(Object.keys(ENTRANCES)),
     Object.keys(ENTRANCES),
   )
+  .option('--loads <names>', 'light, heavy', oneOrMore(Object.keys(LOADS)), Object.keys(LOADS))
   .option(
     '--variants <names>',
     `where copies go: ${Object.keys(VARIANTS).join(', ')}`,
@@ -46,7 +48,7 @@ const command = new Command('npm run bench -- traffic')
   .option('--allocations', 'also estimate the bytes that the nodes allocate')
   .option('--seed <number>', 'of the random times and delays', wholeNumber(0), 1);
 
-await run<Options>(command, async ({ nodes: counts, through, variants, seed, allocations }) => {
+await run<Options>(command, async ({ nodes: counts, through, loads, variants, seed, allocations }) => {
   const { slots } = CHANNELS_DEFAULTS;
   shareLayouts();
   for (const name of variants) {
@@ -55,8 +57,8 @@ await run<Options>(command, async ({ nodes: counts, through, variants, seed, all
       console.log(`${name}, ${nodes} nodes`);
       const cluster = new LoadedCluster({ seed, nodes, slots, usersPerNode: USERS_PER_NODE, variant });
       for (const entrance of through) {
-        for (const [weight, load] of Object.entries(LOADS)) {
-          const { frames, bytes, calls } = cluster.measure(load, ENTRANCES[entrance]!);
+        for (const weight of loads) {
+          const { frames, bytes, calls } = cluster.measure(LOADS[weight]!, ENTRANCES[entrance]!);
           console.log(
             `  ${entrance}, ${weight} load: ${frames.toFixed(3)} frames, ${bytes.toFixed(0)} bytes and ${calls.toFixed(0)} calls a message`,
           );
