@@ -22,11 +22,11 @@ import type {
   PresenceState,
   Subscription,
 } from '../client/index.js';
-import type { ReceivedData, ReceivedFrom, SentData } from '../wire/channel-types.js';
+import type { ListedData, ReceivedData, ReceivedFrom, SentData } from '../wire/channel-types.js';
 import { subscribeWhenPossible, type ViewStatus } from './status.js';
 import type { View, ViewSource } from './view.js';
 import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
-import { ViewedChannels } from './viewed-channels.js';
+import { ViewedChannels, type ViewRequest } from './viewed-channels.js';
 import { type PatternStateView, ViewedPatternState } from './viewed-pattern-state.js';
 import { ViewedPresence } from './viewed-presence.js';
 import { type StateView, ViewedState } from './viewed-state.js';
@@ -101,11 +101,11 @@ export function useClient(): Client<ReceivedData<`@${string}`>> {
 export function useChannel<T = unknown, C extends string = string>(
   channel: C | null,
   options?: ViewOptions,
-): ChannelView<ReceivedData<C, T>, SentData<C, 'input', T>>;
+): ChannelView<ListedData<C, T>, SentData<C, 'input', T>>;
 export function useChannel<T = unknown>(channel: string, options?: ViewOptions): ChannelView<T>;
 export function useChannel(channel: string | null, options: ViewOptions = {}): ChannelView {
   const create = (source: ViewSource): ViewedChannel => new ViewedChannel(source, options);
-  return useView(useChannels().view([channel, options.last, options.after], create));
+  return useView([channel, options.last, options.after], create);
 }
 
 /**
@@ -122,7 +122,7 @@ export function useChannel(channel: string | null, options: ViewOptions = {}): C
  * ```
  */
 export function useStream<C extends string>(channel: TextChannel<C> | null): StreamView {
-  return useView(useChannels().view([channel, 'stream'], (source) => new ViewedStream(source)));
+  return useView([channel, 'stream'], (source) => new ViewedStream(source));
 }
 
 /** For a channel with other data, the compiler shows this text in its error. */
@@ -155,7 +155,7 @@ export function useChannelState(channel: string | ChannelPattern | null): ViewSt
   const isPattern = typeof channel === 'object' && channel !== null;
   const create = (source: ViewSource): View<ViewStatus> => new (isPattern ? ViewedPatternState : ViewedState)(source);
   // `isPattern` keeps a pattern and a channel with the same text from sharing a view
-  return useView(useChannels().view([isPattern ? channel.match : channel, isPattern], create));
+  return useView([isPattern ? channel.match : channel, isPattern], create);
 }
 
 /**
@@ -242,7 +242,14 @@ export function usePresence<S>(channel: string | null, state?: S): SharedPresenc
   return present as SharedPresence<S>;
 }
 
-function useView<Shown>({ listen, snapshot, initial }: View<Shown>): Shown {
+/** The component keeps its view, because the provider forgets it while `<Activity>` hides the component. */
+function useView<Shown>(request: ViewRequest, create: (source: ViewSource) => View<Shown>): Shown {
+  const channels = useChannels();
+  // biome-ignore lint/correctness/useExhaustiveDependencies: both arguments are new objects in each render
+  const { listen, snapshot, initial } = useMemo(
+    () => channels.view(request, create),
+    [channels, JSON.stringify(request)],
+  );
   return useSyncExternalStore(listen, snapshot, initial);
 }
 

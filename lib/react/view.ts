@@ -83,9 +83,13 @@ export abstract class View<Shown> {
     const subscription = this.subscribe(this.#position);
     this.#subscription = subscription;
     // `<Activity>` can show a component again, which then still has its previous view
+    const previous = this.#status;
     this.setStatus(STARTING);
     watchStatus(this.source.client(), subscription, (status) => {
-      if (this.#subscription === subscription) this.setStatus(status);
+      // a subscription that resumes after the end does not learn that the channel has failed
+      const hasFailed =
+        status.status === 'closed' && !status.error && (previous.error as HalodError)?.code === 'aborted';
+      if (this.#subscription === subscription) this.setStatus(hasFailed ? previous : status);
     });
   }
 

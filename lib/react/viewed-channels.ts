@@ -2,6 +2,8 @@
 import type { Client } from '../client/index.js';
 import type { View, ViewSource } from './view.js';
 
+export type ViewRequest = [channel: string | null, ...options: unknown[]];
+
 export class ViewedChannels {
   /** undefined if the app passed a client, which only the app closes. */
   readonly #connect: (() => Client) | undefined;
@@ -25,11 +27,11 @@ export class ViewedChannels {
   };
 
   /** Components that ask with the same `request` share a view. */
-  view<V extends View<unknown>>(request: [channel: string | null, ...unknown[]], create: (source: ViewSource) => V): V {
+  view<V extends View<unknown>>(request: ViewRequest, create: (source: ViewSource) => V): V {
     const key = JSON.stringify(request);
     const onShownChange = (isShown: boolean): void => {
       if (isShown) this.#views.set(key, view);
-      else this.#views.delete(key);
+      else if (this.#views.get(key) === view) this.#views.delete(key);
     };
     const view =
       (this.#views.get(key) as V | undefined) ?? create({ channel: request[0], client: this.client, onShownChange });

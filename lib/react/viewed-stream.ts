@@ -38,8 +38,6 @@ export class ViewedStream extends View<StreamView> {
   #hasEnded = false;
   /** Set if all chunks have expired from the history. A new chunk clears it, because the writer may only have been idle. */
   #expired: Error | undefined;
-  /** Resolves at the first chunk, or when the subscription closes. Undefined after that. */
-  #untilBegun: Promise<void> | undefined;
 
   /** Always from the start, because a subscription that resumes after the end would not learn how the stream ended. */
   protected subscribe(): Subscription {
@@ -47,13 +45,6 @@ export class ViewedStream extends View<StreamView> {
     const subscription = client.subscribe(this.channel, { after: 'start' });
     this.#chunks = new MessageList();
     this.#joinChunks();
-    this.#untilBegun = new Promise((resolve) => {
-      const onBegun = (): void => {
-        this.#untilBegun = undefined;
-        resolve();
-      };
-      subscription.once('message', onBegun).once('close', onBegun);
-    });
     const change = (apply: () => void): void => {
       apply();
       this.#joinChunks();
@@ -80,17 +71,29 @@ export class ViewedStream extends View<StreamView> {
   readonly #stop = async (): Promise<void> => {
     const { channel } = this;
     const client = this.source.client();
-    const untilBegun = this.#untilBegun;
     const publishStop = (): Promise<unknown> =>
       client.publish(channel, STOPPED, { end: 'error' }).catch((error: HalodError) => {
         if (error.code !== 'ended') throw error;
       });
-    // nodes refuse a stop until the writer has begun, so try again after the first chunk
-    await publishStop().catch((error: HalodError) => {
-      if (error.code !== 'forbidden' || !untilBegun) throw error;
-      return untilBegun.then(publishStop);
-    });
+    let onRender = ignore;
+    // listening keeps the subscription open, even if the component unmounts or changes its channel
+    const stopListening = this.listen(() => onRender());
+    const isEarly = this.#awaitsFirstChunk();
+    try {
+      await publishStop();
+    } catch (error) {
+      // nodes refuse a stop until the writer has begun, so try again after the first chunk
+      if ((error as HalodError).code !== 'forbidden' || !isEarly) throw error;
+      while (this.#awaitsFirstChunk()) await new Promise<void>((resolve) => (onRender = resolve));
+      await publishStop();
+    } finally {
+      stopListening();
+    }
   };
+
+  #awaitsFirstChunk(): boolean {
+    return this.#chunks.messages.length === 0 && ['connecting', 'streaming'].includes(this.snapshot().status);
+  }
 
   /** Checks whether the whole stream has expired. Its end has then expired too, so it would seem to be streaming forever. */
   #onGap(subscription: Subscription): void {

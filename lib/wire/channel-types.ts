@@ -35,6 +35,13 @@ export type ReceivedData<Name extends string, Otherwise = unknown> = IsDeclared 
   ? Or<AfterJson<DataOf<Name, 'output'>>, Otherwise>
   : Otherwise;
 
+/** What `useChannel` lists. It shows the user's own message as it was sent, until the stored one arrives. */
+export type ListedData<Name extends string, Otherwise = unknown> = IsDeclared extends true
+  ? Or<Widened<AfterJson<DataOf<Name, 'output'>>, DataOf<Name, 'input'>>, Otherwise>
+  : Otherwise;
+
+type Widened<Data, Other> = [Other] extends [Data] ? Data : Data | Other;
+
 /** What readers of `{ match }` or `{ channels }` get: the data of any channel that they may read. */
 export type ReceivedFrom<Reads, Otherwise = unknown> = IsDeclared extends true
   ? Reads extends { readonly match: infer Match extends string }

@@ -247,6 +247,31 @@ test.serial('a change of one key among thousands neither copies the others nor c
 // React has `Activity` since version 19.2
 if (React.Activity) {
   test.serial(
+    'a list that is hidden and shown again catches up, and still knows that its channel has failed',
+    async (t) => {
+      const inMode = (mode: string) => createElement(React.Activity, { mode } as never, createElement(List, {}));
+      const room = await open(t, inMode('visible'));
+      const whileHidden = async (action?: () => Promise<unknown>): Promise<void> => {
+        await room.show(inMode('hidden'));
+        await act(() => new Promise((resolve) => setTimeout(resolve)));
+        await action?.();
+        await room.show(inMode('visible'));
+      };
+      await untilShows(t, room, 'connected ');
+      await whileHidden(() => room.node.publish('room', 1));
+      await untilShows(t, room, 'connected 1');
+      await whileHidden(() => room.node.publish('room', 'it broke', { end: 'error' }));
+      await untilShows(t, room, 'closed 1');
+      t.is(channel.error?.message, 'it broke');
+      await whileHidden();
+      // this renders after a round trip to the node
+      await act(() => channel.loadOlder());
+      await untilShows(t, room, 'closed 1');
+      t.is(channel.error?.message, 'it broke');
+    },
+  );
+
+  test.serial(
     'a component that is hidden and shown again does not keep the error of its earlier subscription',
     async (t) => {
       let isAllowed = false;

@@ -61,6 +61,16 @@ test.serial('a stop before the writer has begun takes effect at its first chunk'
   await untilShows(t, room, 'stopped a');
 });
 
+test.serial('an early stop takes effect after the component has moved on to another channel', async (t) => {
+  const room = await open(t, answer('answer'), 0, { authorize: () => true });
+  const stopped = stream.stop();
+  await room.show(answer('other'));
+  await untilShows(t, room, 'streaming ');
+  await room.node.writable('answer').getWriter().write('a');
+  await act(() => stopped);
+  t.like((await room.node.history('answer')).messages.at(-1), { data: 'stopped', end: 'error' });
+});
+
 test.serial('a stream says that its beginning is gone, and drops deleted text', async (t) => {
   const room = await open(t, null, 0, { history: 2 });
   for (const id of 'abc') await room.node.publish('answer', id, { id });

@@ -11,6 +11,7 @@ const CHANNELS = `
     'chat:*': { schema: z.object({ text: z.string() }), history: 50 },
     'answer:*': { schema: z.string() },
     'team:*:due': { schema: z.object({ at: z.string().transform((text) => new Date(text)) }) },
+    tagged: { schema: z.object({ tags: z.array(z.string()).default([]) }) },
     '@*': { schema: z.boolean() },
   };
   export interface Tree { children: Tree[]; at: [number, number] }
@@ -92,6 +93,7 @@ const TYPED = `
   app.send({ channel: 'chat:1', data: null, key: id }, () => {});
   ✗ app.send({ channel: «chat:{id}», data: 1 }, () => {});
   is<Chat>()(useChannel(maybe ? «chat:{id}» : null).messages[0].data);
+  is<string[] | undefined>()(useChannel('tagged').messages[0].data.tags);
   ✗ useChannel('chat:1').publish({ txet: 1 });
   is<Chat | undefined>()(useChannelState(maybe ? 'chat:1' : null).state.get(id));
   ✗ useChannelState('chat:1').set(id, 1);
