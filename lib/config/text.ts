@@ -2,7 +2,7 @@
  * Decodes text as editors and shells save it: UTF-8 or UTF-16, with or without a byte order mark, with any line ending. Other
  * encodings cannot be told apart, so they are refused. Errors name the line but never quote it, because it may hold a secret.
  */
-import { readFile } from 'node:fs/promises';
+import { readFileOrPipe } from './file-or-pipe.js';
 
 const LINE_FEED = 0x0a;
 const LINE_END = /\r\n|\r|\n/;
@@ -11,7 +11,7 @@ const BYTE_ORDER_MARKS = /^\ufeff+/;
 /** The text has `\n` as its line ending. @throws Error that names the file and the cause */
 export async function readTextFile(path: string): Promise<string> {
   try {
-    return decodeText(await readFile(path));
+    return decodeText(await readFileOrPipe(path));
   } catch (error) {
     const { message, code } = error as NodeJS.ErrnoException;
     const namesFile = message.includes(`'${path}'`);

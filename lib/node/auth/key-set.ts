@@ -2,10 +2,10 @@
  * The public keys for checking tokens, from a file or from the issuer's URL. They are read again every minute, so a key
  * stops working soon after the issuer has removed it. While the issuer cannot be reached, the known keys stay valid for a day.
  */
-import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { createLocalJWKSet, JSONWebKeySet, JWSHeaderParameters } from 'jose';
 import { HalodError } from '../../base/errors.js';
+import { readFileOrPipe } from '../../config/file-or-pipe.js';
 import { OptionError } from '../../config/options.js';
 import { decodeText, parseJsonText } from '../../config/text.js';
 import { readText } from '../read-text.js';
@@ -104,7 +104,7 @@ export class KeySet {
   async #read(): Promise<void> {
     this.#triedAt = this.#ports.now();
     try {
-      const text = isUrl(this.#source) ? await download(this.#source) : decodeText(await readFile(this.#source));
+      const text = isUrl(this.#source) ? await download(this.#source) : decodeText(await readFileOrPipe(this.#source));
       await this.#replace(parseJsonText(text) as JSONWebKeySet);
     } catch (error) {
       return this.#onFailure(`${this.#source} does not give a JSON Web Key Set: ${reasonOf(error)}`);

@@ -1,6 +1,6 @@
 /** Reads certificates and keys. OpenSSL's errors name neither the file nor the cause, and it accepts empty files. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { readFileOrPipe } from '../../config/file-or-pipe.js';
 import { OptionError } from '../../config/options.js';
 import { decodeText } from '../../config/text.js';
 
@@ -59,7 +59,7 @@ function checkKey(text: string, certificates: string): void {
 
 async function readPem(option: string, path: string, check: (text: string) => void): Promise<string> {
   try {
-    const bytes = await readFile(path);
+    const bytes = await readFileOrPipe(path);
     // DER and PKCS #12 begin with the tag of an ASN.1 sequence
     const isDer = bytes[0] === 0x30 && !bytes.includes('-----BEGIN');
     if (isDer) throw new Error('it is in a binary format such as DER or PKCS #12; convert it to PEM with openssl');
