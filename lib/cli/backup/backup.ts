@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { existsSync, fstatSync, fsyncSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, fstatSync, fsyncSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -22,6 +22,7 @@ import type { CommonOptions } from '../request.js';
 import { undoOnFailure } from '../undo.js';
 import { BackupMerger } from './backup-merger.js';
 import { hasChanged, type ReachedNode, type Survey, survey, whyUnreadable } from './backup-survey.js';
+import { followLinks } from './link-target.js';
 import { NodeBackup } from './node-backup.js';
 
 /** A backup waits this long for a cluster that is changing. That is enough for a dead node to be declared failed. */
@@ -158,7 +159,7 @@ async function copyNode(node: ReachedNode, write: Write, converter: Format1Conve
 async function intoFile(name: string, fill: (write: Write) => Promise<EndMark>): Promise<EndMark> {
   if (existsSync(name) && !statSync(name).isFile())
     throw new UsageError(`${name} is not a regular file; use - to write to standard output`);
-  const file = existsSync(name) ? realpathSync(name) : name;
+  const file = await followLinks(name);
   // backups that overlap must not write to the same file
   const unfinished = `${file}.${randomBytes(4).toString('hex')}.unfinished`;
   const undo = (): void => rmSync(unfinished, { force: true });

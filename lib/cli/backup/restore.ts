@@ -65,6 +65,8 @@ function notesOn({ end }: Backup, data: string): string[] {
 
 /** Reads the whole file, because damage is only found while its records are read. */
 function readBackup(file: string, content: BackupContent): Backup {
+  if (!statSync(file).isFile())
+    throw new UsageError(`${file} is not a regular file; if the backup comes from a pipe, save it to a file first`);
   const header = readHeader(file);
   if (header === null) throw new UsageError(`${file} was not written by halod backup, or was cut short`);
   const refuse = ({ kind, offset }: Damage): never => {
