@@ -20,7 +20,7 @@ export class TokenSource {
     const fail = (error: unknown): void => {
       if (request !== this.#latest) return;
       this.#endRequest();
-      onFailure(error instanceof Error ? error : new Error(String(error)));
+      onFailure(error instanceof Error ? error : new Error(String((error as Error | null)?.message ?? error)));
     };
     clearTimeout(this.#timer);
     this.#timer = setTimeout(fail, CLIENT_LIMITS.getTokenMs, 'getToken did not answer in time');

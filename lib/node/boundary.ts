@@ -7,6 +7,7 @@
 
 import { plainError } from '../base/error-meanings.js';
 import { HalodError } from '../base/errors.js';
+import { textOfThrown } from '../base/thrown.js';
 import { InvariantBroken, JournalError } from '../core/runtime/errors.js';
 import type { Log } from './log.js';
 import type { Stats } from './stats.js';
@@ -50,7 +51,7 @@ export class Boundary {
 
 /** Describes an error in one line, with its stack. A JournalError needs none: its message says what to do. */
 export function describeError(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!(error instanceof Error)) return textOfThrown(error);
   if (error instanceof JournalError) return error.message;
   const lines = (error.stack ?? error.message).split('\n');
   return lines.map((line) => line.trim()).join(' ');

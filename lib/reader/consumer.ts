@@ -9,6 +9,7 @@ import { escapeControls } from '../base/control-characters.js';
 import { HalodError } from '../base/errors.js';
 import { warnOfMisspellings } from '../base/misspelling.js';
 import { ceilingMs } from '../base/retry.js';
+import { textOfThrown } from '../base/thrown.js';
 import type {
   ConsumeOptions,
   GroupBatch,
@@ -287,12 +288,10 @@ function withDeclaredArguments(handler: WorkHandler): WorkHandler {
   return handler.length > 1 ? handler : (message) => (handler as (message: WireMessage) => unknown)(message);
 }
 
-/** Some libraries throw plain objects, which may not even convert to a string. */
 function errorOf(thrown: unknown): Error {
   if (thrown instanceof Error) return thrown;
   if (typeof thrown !== 'object' || thrown === null) return new Error(String(thrown));
-  const { message } = thrown as Partial<Error>;
-  return new Error(typeof message === 'string' ? message : 'an object was thrown', { cause: thrown });
+  return new Error(textOfThrown(thrown), { cause: thrown });
 }
 
 function checkOptions(options: ConsumeOptions): void {

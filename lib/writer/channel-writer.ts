@@ -4,6 +4,7 @@
  */
 import { HalodError } from '../base/errors.js';
 import { PUBLIC_LIMITS } from '../base/public-limits.js';
+import { textOfThrown } from '../base/thrown.js';
 
 /** The options of `writable`. */
 export interface WritableOptions {
@@ -18,7 +19,7 @@ export interface WriterLink {
   /** Resolves once the chunk is stored. Chunks are stored in the order of the calls. @throws HalodError if the chunk is invalid */
   append(chunk: unknown): Promise<unknown>;
   end(data: string | null, end: true | 'error'): Promise<unknown>;
-  /** Rejects with `ended` if the channel has ended, and with `aborted` if the node or publisher is closed. */
+  /** Rejects with `ended` if a user or the app has ended the channel, and with `aborted` if the nodes have, or the link is closed. */
   heartbeat(): Promise<void>;
   /** Tells the nodes that no more heartbeats will come. */
   leave(): Promise<void>;
@@ -31,6 +32,8 @@ const IN_FLIGHT_MAX = 64;
 const REASON_CHARACTERS_MAX = Math.floor(PUBLIC_LIMITS.dataBytesMax / 6) - 1;
 /** The heartbeat errors that end the stream. Any other error may be temporary, or come from a node that is too old for heartbeats. */
 const FINAL_ERRORS: readonly string[] = ['ended', 'aborted', 'forbidden', 'unauthorized'];
+/** The first try may use a connection that the node closed while this process was stalled. */
+const WHY_ENDED_TRIES = 2;
 
 /** The sink of the stream. */
 export class ChannelWriter {
@@ -42,6 +45,10 @@ export class ChannelWriter {
   #lastHeartbeat: Promise<void> = Promise.resolve();
   /** The writer is ending the channel itself, so `ended` is no longer a failure. */
   #isEnding = false;
+  /** Nodes end a channel only if they have had a heartbeat. An old node or a proxy may accept none. */
+  #isWatched = false;
+  /** Set once the channel is known to have ended. Resolves with the error for the app. */
+  #whyEnded: Promise<unknown> | undefined;
 
   constructor(link: WriterLink) {
     this.#link = link;
@@ -63,8 +70,12 @@ export class ChannelWriter {
       stored.catch((error: unknown) => this.#fail(error));
       this.#chunks.push(stored);
     } catch (error) {
-      this.#fail(error);
-      throw error;
+      const halves = codeOf(error) === 'too-large' ? halvesOf(chunk) : undefined;
+      if (halves === undefined) {
+        this.#fail(error);
+        throw error;
+      }
+      for (const half of halves) if (!this.#isEnding) await this.write(half);
     }
     if (this.#chunks.length > IN_FLIGHT_MAX) await this.#chunks.shift();
   }
@@ -74,10 +85,10 @@ export class ChannelWriter {
     await this.#end(null, true);
   }
 
-  /** Ignores the error `ended`, which would otherwise replace the reason with which the pipe rejects. */
+  /** Succeeds if the channel has already ended, because an error would replace the reason with which the pipe rejects. */
   async abort(reason: unknown): Promise<void> {
     await this.#end(reasonOf(reason), 'error').catch((error: unknown) => {
-      if (codeOf(error) !== 'ended') throw error;
+      if (this.#whyEnded === undefined) throw error;
     });
   }
 
@@ -89,7 +100,7 @@ export class ChannelWriter {
       await this.#leave();
     } catch (error) {
       // after any other error the channel may be open, and the nodes end it when they miss the heartbeats
-      if (codeOf(error) === 'ended') await this.#leave();
+      if (this.#whyEnded !== undefined) await this.#leave();
       else clearInterval(this.#timer);
       throw error;
     }
@@ -100,22 +111,45 @@ export class ChannelWriter {
     if (this.#isEnding) return;
     this.#isEnding = true;
     this.#controller.error(error);
-    if (codeOf(error) === 'ended') void this.#leave();
+    if (this.#whyEnded !== undefined) void this.#leave();
     else this.abort(error).catch(() => undefined);
   }
 
   /**
-   * Turns the error `unknown` into `ended` if the channel has ended. A chunk that is being retried when a user stops
-   * the stream fails with `unknown`, which would hide the stop from the app.
+   * Apps take `ended` for a deliberate stop, but the error of a publish cannot tell. It is also `ended` if the nodes gave
+   * up on this writer, and it is `unknown` if the chunk was being retried when a user stopped the stream.
    */
   async #explain(error: unknown): Promise<never> {
-    if (codeOf(error) !== 'unknown') throw error;
-    const answer = await this.#link.heartbeat().catch((refusal: unknown) => refusal);
-    throw codeOf(answer) === 'ended' ? answer : error;
+    if (codeOf(error) === 'ended') this.#whyEnded ??= this.#askWhyEnded(error);
+    if (codeOf(error) === 'unknown' && this.#whyEnded === undefined) await this.#heartbeat().catch(() => undefined);
+    throw (await this.#whyEnded) ?? error;
+  }
+
+  /** If no node answers, the result is that failure, so that the app does not mistake an unfinished job for a stopped one. */
+  async #askWhyEnded(ended: unknown): Promise<unknown> {
+    let answer: unknown;
+    for (let i = 0; i < WHY_ENDED_TRIES; i++) {
+      answer = await this.#link.heartbeat().then(
+        () => ended,
+        (refusal: unknown) => refusal,
+      );
+      if (FINAL_ERRORS.includes(codeOf(answer))) return answer;
+    }
+    return this.#isWatched ? answer : ended;
+  }
+
+  async #heartbeat(): Promise<void> {
+    try {
+      await this.#link.heartbeat();
+      this.#isWatched = true;
+    } catch (error) {
+      if (codeOf(error) === 'ended') this.#whyEnded ??= Promise.resolve(error);
+      throw error;
+    }
   }
 
   #sendHeartbeat(): Promise<void> {
-    this.#lastHeartbeat = this.#link.heartbeat().catch((error: unknown) => {
+    this.#lastHeartbeat = this.#heartbeat().catch((error: unknown) => {
       if (FINAL_ERRORS.includes(codeOf(error))) this.#fail(error);
     });
     return this.#lastHeartbeat;
@@ -123,7 +157,7 @@ export class ChannelWriter {
 
   #leave(): Promise<void> {
     clearInterval(this.#timer);
-    return briefly(this.#lastHeartbeat.then(() => this.#link.leave()));
+    return briefly(Promise.all([this.#lastHeartbeat, this.#whyEnded]).then(() => this.#link.leave()));
   }
 }
 
@@ -145,5 +179,18 @@ function codeOf(error: unknown): string {
 
 function reasonOf(reason: unknown): string {
   if (reason === undefined) return 'aborted';
-  return (reason instanceof Error ? String(reason.message) : String(reason)).slice(0, REASON_CHARACTERS_MAX);
+  const text = textOfThrown(reason);
+  // readers take this text for a deliberate stop, which it is only if the app passes the string or forwards another stop
+  const resemblesStop = text === 'stopped' && reason !== text && codeOf(reason) !== 'aborted';
+  return resemblesStop ? 'Error: stopped' : text.slice(0, REASON_CHARACTERS_MAX);
+}
+
+/** Only text and bytes can be split. */
+function halvesOf(chunk: unknown): unknown[] | undefined {
+  if (chunk instanceof ArrayBuffer) return halvesOf(new Uint8Array(chunk));
+  if (typeof chunk !== 'string' && !(chunk instanceof Uint8Array)) return undefined;
+  const middle = Math.floor(chunk.length / 2);
+  const splitsCharacter = typeof chunk === 'string' && chunk.codePointAt(middle - 1)! > 0xffff;
+  const at = splitsCharacter ? middle - 1 : middle;
+  return at > 0 ? [chunk.slice(0, at), chunk.slice(at)] : undefined;
 }

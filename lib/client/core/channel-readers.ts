@@ -326,7 +326,10 @@ export class ChannelReaders {
 
   /** The channel has ended, with an error if `reason` is set. The node leaves it to the client to unsubscribe. */
   #onChannelEnd(reader: ChannelReader, reason: unknown, now: number): void {
-    const error = reason === undefined ? undefined : new HalodError('aborted', String(reason)).toBody();
+    const error =
+      reason === undefined
+        ? undefined
+        : new HalodError('aborted', String((reason as Error | null)?.message ?? reason)).toBody();
     this.#unsubscribeOnAll(reader.channel);
     this.#deleteReader(reader.channel, error, now);
   }

@@ -6,10 +6,10 @@
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { remember } from '../../base/remember.js';
+import { textOfThrown } from '../../base/thrown.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { Action, Decisions } from '../../core/delivery/grants.js';
 import type { AskedPattern, Authorize, Who } from '../embedding.js';
-import { textOfThrown } from './app-errors.js';
 import { PatternDecisions } from './pattern-decisions.js';
 
 export interface DecisionsPorts {

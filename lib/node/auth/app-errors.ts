@@ -20,7 +20,3 @@ export function isNetworkError(error: unknown): boolean {
 export function isAccident(error: unknown): boolean {
   return [TypeError, ReferenceError, SyntaxError].some((type) => error instanceof type) || isNetworkError(error);
 }
-
-export function textOfThrown(error: unknown): string {
-  return String((error as Partial<Error> | null | undefined)?.message ?? error);
-}

@@ -3,6 +3,7 @@
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import { HalodError } from '../../base/errors.js';
 import { remember } from '../../base/remember.js';
+import { textOfThrown } from '../../base/thrown.js';
 import type { Permissions } from '../../core/clients/access/permissions.js';
 import type { ClientAccess } from '../../core/clients/access/revocations.js';
 import type { Action, Grants } from '../../core/delivery/grants.js';
@@ -10,7 +11,7 @@ import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../core/deli
 import { checkChannel, checkUser } from '../../wire/names.js';
 import type { Authenticate, Authorize, Embedding, Middleware, Who } from '../embedding.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
-import { asksForRetry, isNetworkError, RETRY_ADVICE, textOfThrown } from './app-errors.js';
+import { asksForRetry, isNetworkError, RETRY_ADVICE } from './app-errors.js';
 import { type Principal, readInfo } from './tokens.js';
 
 export type AppCallbacks = Pick<Embedding, 'use' | 'authenticate' | 'authorize' | 'onPublish'>;

@@ -29,7 +29,7 @@ export const CALL_TEXTS: Readonly<Record<CallName, CallText>> = {
     tag: 'Publish',
     summary: 'Keep a streamed answer alive',
     paragraphs: [
-      'Call this before the first chunk of a streamed answer, and then every two seconds. After about nine seconds without a heartbeat or a chunk, the nodes end the channel with an error. The call fails with `ended` once a user has stopped the answer.',
+      'Call this before the first chunk of a streamed answer, and then every two seconds. After about nine seconds without a heartbeat or a chunk, the nodes end the channel with an error. The call fails with `ended` once a user has stopped the answer, and with `aborted` once the nodes have ended it.',
     ],
   },
   deleteWriter: {

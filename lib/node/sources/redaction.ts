@@ -1,4 +1,6 @@
 /** Turns what a source throws into one line for operators, without the password of its URL. */
+
+import { textOfThrown } from '../../base/thrown.js';
 import type { SourceOptions } from '../../config/source.js';
 import { parseSourceUrl } from '../../config/source-url.js';
 
@@ -28,7 +30,7 @@ function remedyForTls(text: string): string {
 function messagesOf(error: unknown): string[] {
   const messages = new Set<string>();
   for (let cause = error, depth = 0; cause !== undefined && depth < CAUSES_MAX; depth++) {
-    messages.add((cause instanceof Error ? cause.message : String(cause)).replace(/\.$/, ''));
+    messages.add(textOfThrown(cause).replace(/\.$/, ''));
     cause = cause instanceof AggregateError ? cause.errors[0] : (cause as Error | null)?.cause;
   }
   return [...messages].filter((message) => message !== '');

@@ -6,7 +6,7 @@ import { HalodError } from '../../base/errors.js';
 import { draftOf } from '../app/publish.js';
 import { append } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
-import { newestMessage, removeWriter, WRITER_LISTS } from './writers.js';
+import { newestMessage, removeWriter, WRITER_DIED, WRITER_LISTS } from './writers.js';
 
 const CHECK_MS = 1_000;
 /**
@@ -19,7 +19,6 @@ const SILENT_CHECKS_MAX = 8;
  * because that side may be dead.
  */
 const SILENT_CHECKS_IN_SPLIT = 60;
-const REASON = 'the writer of this stream has died, or cannot reach the nodes';
 
 interface Silence {
   /** The version of the writer's last heartbeat. */
@@ -80,7 +79,7 @@ export class SilentWriters {
       const isWriting =
         newest !== undefined && Math.abs(core.clock.at(now()) - newest.time) < SILENT_CHECKS_MAX * CHECK_MS;
       if (isWriting || this.#silences.get(channel) !== silence) return;
-      const result = await append(context, draftOf(channel, REASON, { end: 'error', id: core.newId() }), now());
+      const result = await append(context, draftOf(channel, WRITER_DIED, { end: 'error', id: core.newId() }), now());
       if (result.ok || !new HalodError(result.code, result.message).retry) await removeWriter(context, channel);
     } catch (error) {
       if (!(error instanceof HalodError)) context.boundary.handleError(error);

@@ -16,10 +16,24 @@ import { append, type CoreAccess, readHistory, readState } from '../core-queries
 /** The channels that keep the list. There are many, to spread the heartbeats over the nodes. All nodes must agree on them. */
 export const WRITER_LISTS: readonly string[] = Array.from({ length: 64 }, (_, i) => `${SOURCE_PREFIX}writers:${i}`);
 
-/** @throws HalodError `ended` if the channel has ended, which is how an idle writer learns that it was stopped */
+/** The error with which the nodes end the channel of a silent writer. */
+export const WRITER_DIED = 'the writer of this stream has died, or cannot reach the nodes';
+
+/**
+ * The errors tell a writer who has ended its channel.
+ * @throws HalodError `ended` if it was a user or the app, and `aborted` if it was the nodes
+ */
 export async function recordHeartbeat(context: CoreAccess, channel: string): Promise<void> {
-  const [newest] = await Promise.all([newestMessage(context, channel), setKey(context, channel, 'true')]);
+  const recorded = setKey(context, channel, 'true');
+  // an end is reported even if the heartbeat cannot be stored
+  const [newest] = await Promise.all([newestMessage(context, channel), recorded.catch(() => undefined)]);
+  if (newest?.kind === 'failure' && newest.data === JSON.stringify(WRITER_DIED))
+    throw new HalodError(
+      'aborted',
+      'the nodes ended this stream because its heartbeats stopped; retry in a new channel',
+    );
   if (isEnd(newest?.kind)) throw plainError('ended');
+  await recorded;
 }
 
 /** @throws HalodError */

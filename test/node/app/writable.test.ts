@@ -1,0 +1,72 @@
+/** How a `writable` reports failures, and what it does with large chunks. streams.long.test.ts waits for real heartbeats. */
+import test, { type ExecutionContext } from 'ava';
+import { HalodError } from '../../../lib/base/errors.js';
+import { publisher } from '../../../lib/client/index.js';
+import { createNode } from '../../../lib/index.js';
+import { WRITER_DIED } from '../../../lib/node/streams/writers.js';
+import { ChannelWriter } from '../../../lib/writer/channel-writer.js';
+
+async function setUp(t: ExecutionContext, kind: 'node' | 'publisher') {
+  const node = await createNode({ port: 0 });
+  t.teardown(() => node.close({ drain: false }));
+  const app = kind === 'node' ? node : publisher(node.url);
+  t.teardown(() => app.close({ drain: false }));
+  const stored = async (channel: string) => (await node.history(channel)).messages.map(({ data }) => data);
+  return { node, stored, open: (channel: string) => app.writable(channel).getWriter() };
+}
+
+for (const kind of ['node', 'publisher'] as const) {
+  test(`${kind}: a writer learns whether it was stopped or taken for dead`, async (t) => {
+    const { node, open } = await setUp(t, kind);
+    for (const [code, reason] of Object.entries({ ended: 'stopped', aborted: WRITER_DIED })) {
+      for (const next of ['write', 'close'] as const) {
+        const channel = `${code}:${next}`;
+        const writer = open(channel);
+        await writer.write('a');
+        await node.publish(channel, reason, { end: 'error' });
+        await t.throwsAsync(Promise.all([writer[next]('b'), writer.closed]), { code });
+        await t.throwsAsync(open(channel).closed, { code });
+      }
+    }
+  });
+
+  test(`${kind}: large text and bytes are split, but characters and objects are not`, async (t) => {
+    const { open, stored } = await setUp(t, kind);
+    const text = '😀'.repeat(40_001);
+    const bytes = Buffer.from(text);
+    for (const [channel, chunk] of Object.entries({ text, bytes })) {
+      const writer = open(channel);
+      await writer.write(chunk);
+      await writer.close();
+      const parts = (await stored(channel)).slice(0, -1).map((part) => Buffer.from(part as string));
+      t.true(Buffer.concat(parts).equals(bytes));
+    }
+    await t.throwsAsync(open('object').write({ text }), { code: 'too-large' });
+  });
+}
+
+test('readers get the text of whatever a source throws, and no failure looks like a stop', async (t) => {
+  const { open, stored } = await setUp(t, 'node');
+  const reasons = {
+    quota: { message: 'quota' },
+    'an object was thrown': Object.create(null),
+    'Error: stopped': new Error('stopped'),
+    stopped: 'stopped',
+  };
+  for (const [text, reason] of Object.entries(reasons)) {
+    await open(text).abort(reason);
+    t.deepEqual(await stored(text), [text]);
+  }
+});
+
+test('a writer that cannot ask who ended its channel reports a stop only if the nodes never had a heartbeat', async (t) => {
+  for (const [code, accepted] of Object.entries({ ended: 0, unavailable: 1 })) {
+    let heartbeats = 0;
+    const refuse = () => Promise.reject(new HalodError('ended'));
+    const heartbeat = async (): Promise<void> => {
+      if (++heartbeats > accepted) throw new HalodError('unavailable');
+    };
+    const sink = new ChannelWriter({ append: refuse, end: refuse, heartbeat, leave: async () => {} });
+    await t.throwsAsync(new WritableStream(sink).close(), { code });
+  }
+});
