@@ -1,10 +1,11 @@
 /** `halod disconnect`, `halod kick` and `halod revoke`: end a user's connections or access, on all nodes of a cluster. */
 
 import { readTime } from '../config/time.js';
+import { ALL_USERS, describeLockout, reachesIntoFuture } from '../core/clients/access/revocations.js';
 import type { RevokeResult } from '../node/auth/revoker.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
-import { countOf, escaped, formatCount, printJson, printLine } from './output.js';
+import { countOf, escaped, formatCount, note, printJson, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
 
 export function runDisconnect(user: string, options: CommonOptions): Promise<void> {
@@ -47,11 +48,19 @@ function readBefore(text: string): string {
   }
 }
 
-async function postAndReport(options: CommonOptions, path: string, body: object, successText: string): Promise<void> {
+async function postAndReport(
+  options: CommonOptions,
+  path: string,
+  body: { readonly user: string | undefined; readonly [field: string]: unknown },
+  successText: string,
+): Promise<void> {
   const result = await call<RevokeResult>(options, path, body);
   const { nodes, missing } = result;
   if (options.json) printJson(result);
   else printLine(`${escaped(successText)} on ${countOf(nodes, 'node')}`);
+  const before = result.before === undefined ? 0 : Date.parse(result.before);
+  if (reachesIntoFuture(before, Date.now()))
+    note(`warning: ${escaped(describeLockout(body.user ?? ALL_USERS, before))}`);
   if (missing === 0) return;
   const subject = `${formatCount(missing)} ${missing === 1 ? 'node has' : 'nodes have'}`;
   const message = `${subject} not confirmed it yet, and will apply it once reachable`;

@@ -62,7 +62,7 @@ export class Core {
   readonly balance: Parts['balance'];
   readonly permissions: Parts['permissions'];
   /** Lets the host save revocations, and restore them before `start`. New ones go through `revoke`. */
-  readonly revocations: Pick<Revocations, 'all' | 'merge'>;
+  readonly revocations: Pick<Revocations, 'all' | 'merge' | 'lockedOutUntil'>;
   readonly #ports: NodePorts;
   readonly #parts: Parts;
   readonly #inbox: PeerInbox;

@@ -8,7 +8,7 @@ import { LIMITS } from '../../base/limits.js';
 import { duration, YEAR } from '../../config/kinds.js';
 import { readTime } from '../../config/time.js';
 import { readValue } from '../../config/values.js';
-import type { RevocationRequest } from '../../core/clients/access/revocations.js';
+import { ALL_USERS, describeLockout, type RevocationRequest } from '../../core/clients/access/revocations.js';
 import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { Core } from '../../core/core.js';
 import { checkChannel, checkName, checkUser } from '../../wire/names.js';
@@ -39,7 +39,7 @@ export interface RevokeOptions {
 
 /** The result of `node.revoke`. */
 export interface RevokeResult extends RevocationResult {
-  /** The time that the node understood as `before`, in ISO 8601, if the call had that option. */
+  /** The time that the node understood as `before`, in ISO 8601, if the call had that option. If a future time is in force, it is that time. */
   readonly before?: string;
 }
 
@@ -70,11 +70,13 @@ export class Revoker {
 
   restore(core: Core): void {
     core.revocations.merge(this.#toRestore);
+    this.#warnOfLockout(ALL_USERS);
   }
 
   /** Called when this node or another one has revoked something. */
   onChange(): void {
     this.#toRestore = this.#ports.core().revocations.all;
+    this.#warnOfLockout(ALL_USERS);
     this.#file?.save().catch((error: Error) => {
       this.#ports.warn(`could not write revocations to --data: ${error.message}`);
     });
@@ -111,11 +113,18 @@ export class Revoker {
     if (user === undefined && before === undefined) {
       throw new HalodError('bad-request', 'say which tokens to revoke: with id, user or before');
     }
-    const allUsers = '';
-    const subject = user === undefined ? allUsers : readUser(user);
+    const subject = user === undefined ? ALL_USERS : readUser(user);
     if (before === undefined) return this.#revoke({ kind: 'user', subject });
     const time = readTime(before, 'before', Date.now());
-    return { ...(await this.#revoke({ kind: 'user', subject, before: time })), before: new Date(time).toISOString() };
+    const result = await this.#revoke({ kind: 'user', subject, before: time });
+    this.#warnOfLockout(subject);
+    const inForce = this.#ports.core().revocations.lockedOutUntil(subject) ?? time;
+    return { ...result, before: new Date(inForce).toISOString() };
+  }
+
+  #warnOfLockout(subject: string): void {
+    const until = this.#ports.core().revocations.lockedOutUntil(subject);
+    if (until !== null) this.#ports.warn(describeLockout(subject, until));
   }
 
   async #revoke(request: RevocationRequest): Promise<RevocationResult> {

@@ -150,3 +150,24 @@ test('only apps can revoke access, and a call with missing, extra or invalid fie
   }
   t.deepEqual(node.core.revocations.all, []);
 });
+
+test('a future time that locks out all users causes a warning, and can be corrected on any node', async (t) => {
+  const nodes = await startCluster(t, 2, { tokenSecret: [SECRET] });
+  const warnings: string[] = [];
+  nodes[1]!.on('warning', (text) => warnings.push(text));
+  const statusWith = async (claims: JWTPayload): Promise<number> =>
+    (await call(nodes[0]!, '/v1/user', { headers: { authorization: `Bearer ${await sign(claims)}` } })).status;
+  const tomorrow = secondsFromNow(86_400);
+  await nodes[0]!.revoke({ before: tomorrow });
+  t.is(await statusWith({ iat: secondsFromNow(2) }), 401);
+  t.regex(warnings.join(), /all users are locked out until/);
+
+  await nodes[1]!.revoke({ before: secondsFromNow(-600) });
+  t.is(await statusWith({ iat: secondsFromNow(2) }), 200);
+  t.is(await statusWith({ iat: secondsFromNow(-300) }), 401);
+
+  // apps ban a user in this way, and a later logout must not end the ban
+  const ban = await nodes[0]!.revoke({ user: 'bob', before: tomorrow });
+  t.like(await nodes[0]!.revoke({ user: 'bob', before: Date.now() }), { before: ban.before });
+  t.is(await statusWith({ iat: secondsFromNow(2) }), 401);
+});

@@ -43,6 +43,20 @@ export const ALL_USERS = '';
 /** A time before all others, so that no token or connection is older. */
 const NOT_REVOKED = -1;
 
+/** The clocks of nodes and apps may differ by this much. */
+const CLOCK_SKEW_MS = 60_000;
+
+/** Whether a revocation up to this time also refuses tokens that have yet to be issued. */
+export function reachesIntoFuture(before: number, now: number): boolean {
+  return before > now + CLOCK_SKEW_MS;
+}
+
+export function describeLockout(user: string, until: number): string {
+  const why = `until ${new Date(until).toISOString()}, because a revocation also covers tokens that are issued up to then`;
+  if (user !== ALL_USERS) return `the user ${JSON.stringify(user)} is locked out ${why}`;
+  return `all users are locked out ${why}; to end this, revoke again with the current time`;
+}
+
 export class Revocations {
   readonly #entries = new Map<string, Revocation>();
   readonly #wallNow: () => number;
@@ -82,7 +96,10 @@ export class Revocations {
     if (known === undefined && this.#entries.size >= LIMITS.revocationsMax) {
       throw new HalodError('overloaded', `at most ${LIMITS.revocationsMax} revocations may be in force at a time`);
     }
-    const appliesUpTo = Math.max(known?.before ?? 0, before ?? now);
+    const earlier = known?.before ?? 0;
+    // A future time locks out all users, so the next call may correct it. The tokens that it has revoked so far stay revoked.
+    const endsLockout = kind === 'user' && subject === ALL_USERS && reachesIntoFuture(earlier, now);
+    const appliesUpTo = Math.max(endsLockout ? now : earlier, before ?? now);
     const bannedUntil = until ?? known?.until ?? 0;
     const keptMs = this.#keptMs(kind, subject, appliesUpTo);
     const entry: Revocation = {
@@ -168,6 +185,12 @@ export class Revocations {
     if (this.#entries.size === 0 || user === '') return false;
     const entry = this.#entries.get(keyOf('kick', user, channel));
     return entry !== undefined && (allowedAt <= entry.before || this.#wallNow() < entry.until);
+  }
+
+  /** The future time until which even new tokens of the user, or of `ALL_USERS`, are refused; null if there is none. */
+  lockedOutUntil(user: string): number | null {
+    const before = this.#appliesUpTo('user', user);
+    return reachesIntoFuture(before, this.#wallNow()) ? before : null;
   }
 
   /** When the app last asked for a `refresh` of the user; `NOT_REVOKED` if none is kept. */
