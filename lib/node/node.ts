@@ -571,6 +571,7 @@ export class Node extends AppCalls {
     // after a drain the connections are closed last, because `halod drain` waits on one until --data is unlocked
     const wasDrained = this.#draining !== null;
     if (!wasDrained) await this.#listeners.close();
+    await this.#accessControl.revoker.close();
     await this.#disk?.close();
     this.#unreached.reportAll();
     if (this.#gracefulStopSince !== null)

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { LIMITS } from '../../base/limits.js';
 import { OptionError } from '../../config/options.js';
 import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/peer/revocations.js';
-import { readTextIfThere, syncToDisk, writeAtomically } from '../store/directory.js';
+import { readTextIfThere, writeAtomically } from '../store/directory.js';
 
 export const REVOCATIONS_FILE = 'revocations.json';
 
@@ -62,6 +62,5 @@ export class RevocationFile {
     // the file has the format of the message with which nodes exchange revocations
     const message = encodeRevocations({ type: 'revocations', req: 0, wantsYours: false, items: this.#revocations() });
     await writeAtomically(join(this.#directory, REVOCATIONS_FILE), JSON.stringify(message), 0o600);
-    await syncToDisk(this.#directory);
   }
 }

@@ -13,6 +13,7 @@ import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { Core } from '../../core/core.js';
 import { checkChannel, checkName, checkUser } from '../../wire/names.js';
 import type { Revocation } from '../../wire/peer/revocations.js';
+import { WriteRetry } from '../store/write-retry.js';
 import { RevocationFile } from './revocation-file.js';
 
 /** The options of `node.kick`. */
@@ -56,6 +57,8 @@ export class Revoker {
   #file: RevocationFile | null = null;
   /** The revocations for a new core: those in the file or, if the core is recreated in this process, those of the last one. */
   #toRestore: readonly Revocation[] = [];
+  #saving: Promise<void> | undefined;
+  readonly #retry = new WriteRetry(() => this.#save());
 
   constructor(ports: RevokerPorts) {
     this.#ports = ports;
@@ -77,8 +80,20 @@ export class Revoker {
   onChange(): void {
     this.#toRestore = this.#ports.core().revocations.all;
     this.#warnOfLockout(ALL_USERS);
-    this.#file?.save().catch((error: Error) => {
+    this.#save();
+  }
+
+  /** Resolves when all revocations are on disk, or a last attempt has failed. */
+  async close(): Promise<void> {
+    await this.#saving;
+    this.#retry.close();
+    await this.#saving;
+  }
+
+  #save(): void {
+    this.#saving = this.#file?.save().catch((error: Error) => {
       this.#ports.warn(`could not write revocations to --data: ${error.message}`);
+      this.#retry.schedule();
     });
   }
 

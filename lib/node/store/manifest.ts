@@ -56,7 +56,12 @@ export class Manifest {
     if (text === this.#text) return this.#writing;
     this.#text = text;
     const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 };
-    this.#writing = this.#writing.then(() => writeFile(this.#path, text, options)).catch(() => undefined);
+    this.#writing = this.#writing
+      .then(() => writeFile(this.#path, text, options))
+      .catch(() => {
+        // makes the next call try again
+        this.#text = '';
+      });
     return this.#writing;
   }
 }

@@ -2,6 +2,7 @@
  * The file `members` in the directory of `--data`: the members of the cluster, and whether this node has left it. From it, the
  * first node that is back after an outage knows which others to wait for. Without `--data` this is lost when the process ends.
  */
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
@@ -12,6 +13,7 @@ import {
   type SavedMembership,
 } from '../../core/cluster/membership/memory.js';
 import { readIfThere, setAside, writeAtomically } from './directory.js';
+import { WriteRetry } from './write-retry.js';
 
 export const MEMBERS_FILE = 'members';
 /** Members that were leaving are in a second file with this suffix, because earlier releases would wait for them. */
@@ -23,6 +25,7 @@ export class MembersFile {
   readonly #warn: (text: string) => void;
   #saved: SavedMembership | null;
   #writing: Promise<void> | null = null;
+  readonly #retry = new WriteRetry(() => this.write(this.#saved!));
 
   private constructor(path: string | null, saved: SavedMembership | null, warn: (text: string) => void) {
     this.#path = path;
@@ -52,6 +55,8 @@ export class MembersFile {
   /** Resolves when the latest state has been written, or writing it has failed. */
   async close(): Promise<void> {
     await this.#writing;
+    this.#retry.close();
+    await this.#writing;
   }
 
   async #writeLatest(path: string): Promise<void> {
@@ -61,6 +66,7 @@ export class MembersFile {
         await this.#writeBoth(path, written!);
       } catch (error) {
         this.#warn(`could not write ${path}: ${(error as Error).message}`);
+        this.#retry.schedule();
       }
     }
     this.#writing = null;
