@@ -12,6 +12,7 @@ import { lockDirectory } from '../../node/store/lock.js';
 import { type Damage, frameOf, readHeader, recordsOf } from '../../node/store/records.js';
 import { CommandError, UsageError } from '../failure.js';
 import { escaped, printJson, printLine } from '../output.js';
+import { nodeDirectories } from '../start/data-layout.js';
 import { flagsOf, quoted } from '../start/start-command.js';
 import { undoOnFailure } from '../undo.js';
 import { shortcomingsOf } from './backup.js';
@@ -35,7 +36,7 @@ export async function runRestore(
   file: string,
   options: { readonly data: string; readonly json?: true },
 ): Promise<void> {
-  const { data } = options;
+  const [data = options.data] = nodeDirectories(options.data, 1);
   checkFormat(data); // throws if a later release wrote the directory, or if it cannot be read
   const content = new BackupContent();
   const backup = readBackup(file, content);
@@ -44,7 +45,7 @@ export async function runRestore(
   await install(backup, data);
 
   const { cluster, slots } = backup.header;
-  const flags = `--data ${quoted(resolve(data))} --cluster ${quoted(cluster)} --slots ${slots}${flagsOf(kept.options)}`;
+  const flags = `--data ${quoted(resolve(options.data))} --cluster ${quoted(cluster)} --slots ${slots}${flagsOf(kept.options)}`;
   const command = `halod start ${flags}`;
   const notes = [...notesOn(backup, data), ...kept.reasons];
   if (options.json) return printJson({ data, cluster, slots, command, notes });
@@ -57,8 +58,8 @@ function notesOn({ end }: Backup, data: string): string[] {
   const impliedEnd: EndMark = { lacks: [], isWhole: true, options: [], revocations: null };
   const notes = shortcomingsOf(end ?? impliedEnd);
   if (end === null) notes.push(NO_END_MARK);
-  const workerData = join(data, 'worker-1');
-  if (existsSync(workerData))
+  const [workerData] = nodeDirectories(data, /* workers */ 2);
+  if (workerData !== data)
     notes.push(escaped(`--workers does not read ${data} itself; for that, restore to ${workerData}`));
   return notes;
 }

@@ -11,6 +11,7 @@ import { coreOptions } from '../../node/core-options.js';
 import type { SeedRefusal } from '../../node/links/link-warnings.js';
 import { Node, type Reloadable } from '../../node/node.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
+import { nodeDirectories, unreadDataWarning } from './data-layout.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
 import { onHangup } from './hangup.js';
 import { reload } from './reload.js';
@@ -24,8 +25,9 @@ const EXIT_BY_SIGNAL = { SIGINT: 130, SIGTERM: 143 } as const;
 
 export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: string | undefined): Promise<number> {
   const sources = { flags, environment: process.env, configFile };
-  const { options, json } = await resolveOptions(sources);
-  if (options.workers > 1 && cluster.isPrimary) return runWorkers(options, json);
+  const { options: given, json } = await resolveOptions(sources);
+  if (given.workers > 1 && cluster.isPrimary) return runWorkers(given, json);
+  const options = withOwnDirectory(given);
   tuneGarbageCollector();
   const startedAt = performance.now();
   let fail!: (error: Error) => void;
@@ -45,6 +47,8 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
   );
   const reporter: StartReporter = new StartReporter(node, json);
   for (const warning of joinedSecrets(process.env)) reporter.warn(warning);
+  const unreadData = cluster.isPrimary ? unreadDataWarning(given.data, 1) : undefined;
+  if (unreadData !== undefined) reporter.warn(unreadData);
   const ended = new Promise<number>((resolve, reject) => {
     node.once('closed', () => resolve(EXIT.done));
     node.once('superseded', () =>
@@ -65,6 +69,10 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
   }
 }
 
+function withOwnDirectory(options: NodeOptions): NodeOptions {
+  return { ...options, data: nodeDirectories(options.data, 1)[0] ?? '' };
+}
+
 async function start(node: Node, options: NodeOptions, reporter: StartReporter, startedAt: number): Promise<void> {
   await node.start();
   if (cluster.isWorker) joinGroup(node);
@@ -72,7 +80,7 @@ async function start(node: Node, options: NodeOptions, reporter: StartReporter, 
 }
 
 function reloadOnHangup(node: Reloadable, running: NodeOptions, sources: OptionSources, reporter: StartReporter): void {
-  const readOptions = async (): Promise<NodeOptions> => (await resolveOptions(sources)).options;
+  const readOptions = async (): Promise<NodeOptions> => withOwnDirectory((await resolveOptions(sources)).options);
   // An alarm also goes to stderr, which is all that `halod cluster` shows. A worker needs none, because its stdout is passed on.
   const warn = (text: string): void => reporter.warn(text, { isAlarm: !cluster.isWorker });
   let lastReload = Promise.resolve();

@@ -15,7 +15,8 @@ import type { NodeOptions } from '../../config/options.js';
 import { bareAddress, listenUrl } from '../../node/listen-url.js';
 import type { Node } from '../../node/node.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
-import { colour, logTime, note, printJson, printLine } from '../output.js';
+import { colour, escaped, logTime, note, printJson, printLine } from '../output.js';
+import { nodeDirectories, unreadDataWarning } from './data-layout.js';
 import { onHangup } from './hangup.js';
 import { describeExit, MAIN } from './processes.js';
 import { SharedPort } from './shared-port.js';
@@ -76,12 +77,15 @@ export async function runWorkers(options: NodeOptions, json: boolean): Promise<n
   const conflict = (why: string) => new UsageError(`--workers cannot be used with ${why}`, 'bad-option');
   if (options.advertise !== '') throw conflict('--advertise, because each worker has its own address');
   if (options.keyFile !== '') throw conflict('--key-file, because each worker has its own key; use --data');
+  const warning = unreadDataWarning(options.data, options.workers);
+  if (warning !== undefined) note(`warning: ${escaped(warning)}`);
   return new WorkerGroup(options, json).run();
 }
 
 class WorkerGroup {
   readonly #options: NodeOptions;
   readonly #json: boolean;
+  readonly #directories: readonly string[];
   /** The keys of these three maps are the workers' indexes, which begin at 1. */
   readonly #workers = new Map<number, Worker>();
   readonly #serving = new Map<number, ServingMessage>();
@@ -103,6 +107,7 @@ class WorkerGroup {
   constructor(options: NodeOptions, json: boolean) {
     this.#options = options;
     this.#json = json;
+    this.#directories = nodeDirectories(options.data, options.workers);
   }
 
   async run(): Promise<number> {
@@ -130,9 +135,9 @@ class WorkerGroup {
 
   /** Whether all workers have run before, and have fixed ports. Then they start together, as each other's seeds. */
   get #workersKnowEachOther(): boolean {
-    const { data, port, workers } = this.#options;
+    const { data, port } = this.#options;
     if (data === '' || port === 0) return false;
-    return Array.from({ length: workers }, (_, i) => join(data, `worker-${i + 1}`, 'members')).every(existsSync);
+    return this.#directories.every((directory) => existsSync(join(directory, 'members')));
   }
 
   /** Calls `onReady` when the worker, or a process that replaces it, serves and the shared port is open. */
@@ -186,7 +191,7 @@ class WorkerGroup {
     // with --port 7400, worker 1 listens on 7401; the admin port is not shared, so worker 1 uses that port itself
     const own = ['--workers', '1', '--json', '--port', String(port === 0 ? 0 : port + index)];
     if (adminPort !== null) own.push('--admin-port', String(adminPort === 0 ? 0 : adminPort + index - 1));
-    if (data !== '') own.push('--data', join(data, `worker-${index}`));
+    if (data !== '') own.push('--data', this.#directories[index - 1]!);
     // workers that know each other start together, perhaps with other ports than before, so each gets the same seeds
     const others = this.#workersKnowEachOther
       ? Array.from({ length: workers }, (_, i) => listenUrl(host, port + i + 1, tlsCert !== ''))
