@@ -1,4 +1,5 @@
 /** Reads what people type into flags, variables and files of secrets. Errors never quote it, because it may be a secret. */
+import { checkIsSecret } from './not-secret.js';
 import { OptionError } from './options.js';
 import { readTextFile } from './text.js';
 
@@ -34,6 +35,7 @@ export async function readSecretsFile(path: string, label: string): Promise<stri
   for (const [i, line] of lines.entries()) {
     if (line === '' || COMMENT.test(line)) continue;
     const where = `${path}, line ${i + 1}`;
+    checkIsSecret(line, `${label}: ${where}`);
     if (ASSIGNMENT.test(line)) fail(`${where}: write the secret alone, without NAME=`);
     if (/[\p{Cc}\u200b-\u200f\u2060\ufeff]/u.test(line)) fail(`${where}: it contains an invisible character`);
     secrets.push(readTyped(line, `${label}: ${where}`));

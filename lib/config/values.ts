@@ -2,8 +2,10 @@
  * Reads the values of options from text (flags, environment), JSON or `createNode`. An invalid value is an error that says
  * what is valid; nothing is guessed.
  */
+
 import { LIMITS } from '../base/limits.js';
 import type { OptionKind, OptionSpec } from './kinds.js';
+import { checkIsSecret } from './not-secret.js';
 import { OptionError } from './options.js';
 
 /** The factor of each unit, by its spellings, which `|` separates. The empty spelling is for a number without a unit. */
@@ -85,6 +87,7 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
       const given: unknown = typeof raw === 'string' ? [raw] : raw;
       if (!Array.isArray(given)) return fail();
       const items = given.flatMap((item) => (typeof item === 'string' ? secretsIn(item) : [item]));
+      for (const item of items) if (typeof item === 'string') checkIsSecret(item, source);
       if (items.length > LIMITS.secretsMax) return fail();
       if (items.includes(''))
         throw new OptionError(source, `${source}: the secret is empty; leave the option out to use none`);
