@@ -74,6 +74,8 @@ export interface Reloadable {
   /** These two resolve with whether there was a change. If they reject, the old values stay in use. */
   reloadKeySet(): Promise<boolean>;
   reloadCertificate(): Promise<boolean>;
+  /** `listener` is called when the node has switched to new TLS files by itself. */
+  onCertificateRenewal(listener: () => void): void;
 }
 
 /**
@@ -180,6 +182,7 @@ export class Node extends AppCalls {
       replaceSecrets: (secrets) => this.#replaceSecrets(secrets),
       reloadKeySet: () => this.#context.authenticator.reloadKeySet(),
       reloadCertificate: () => this.#listeners.certificate.reload(),
+      onCertificateRenewal: (listener) => this.#listeners.certificate.onRenewal(listener),
     });
   }
 

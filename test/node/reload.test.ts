@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { reload } from '../../lib/cli/start/reload.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { Core } from '../../lib/core/core.js';
@@ -140,4 +141,18 @@ test('a reload reads the file of the key set at once, and keeps the keys if it i
   const second = await issue('second');
   t.true(await parts.reloadKeySet());
   t.deepEqual([await accepts(first), await accepts(second)], [false, true]);
+});
+
+test('a reload asks for a restart if the channel rules change their order, but not their spelling', async (t) => {
+  const { node, parts } = await startReloadable(t, { channels: { 'a:*': { historyAge: '1h' }, '*': { history: 5 } } });
+  const warnings: string[] = [];
+  const reloadWith = (given: GivenOptions) =>
+    reload(parts, node.options, {
+      readOptions: async () => completeOptions({ port: 0, ...given }),
+      warn: (text) => warnings.push(text),
+    });
+  await reloadWith({ channels: { 'a:*': { historyAge: '60m' }, '*': { history: 5 } } });
+  t.is(warnings.length, 0);
+  await reloadWith({ channels: { '*': { history: 5 }, 'a:*': { historyAge: '1h' } } });
+  t.regex(warnings.join(), /does not change --channels/);
 });

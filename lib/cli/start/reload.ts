@@ -1,5 +1,7 @@
 /** What `halod start` does on SIGHUP. Secrets, the key set and certificates are read separately, so a fault in one blocks no other. */
+
 import { isDeepStrictEqual } from 'node:util';
+import { readChannelPatterns } from '../../config/channel-rules.js';
 import { type NodeOptions, OPTIONS } from '../../config/options.js';
 import type { Reloadable } from '../../node/node.js';
 
@@ -30,7 +32,9 @@ export async function reload(node: Reloadable, running: NodeOptions, ports: Relo
 }
 
 function replaceSecrets(node: Reloadable, running: NodeOptions, fresh: NodeOptions, ports: ReloadPorts): string[] {
-  const changed = OPTIONS.filter(({ key }) => !isDeepStrictEqual(running[key], fresh[key]));
+  // rules are compared as a parsed list, because their order matters and their spelling does not
+  const [before, after] = [running, fresh].map((each) => ({ ...each, channels: readChannelPatterns(each.channels) }));
+  const changed = OPTIONS.filter(({ key }) => !isDeepStrictEqual(before![key], after![key]));
   const secrets = changed.filter(({ kind }) => kind.type === 'secrets');
   // whether a node has a secret at all decides who may connect, and how links are encrypted
   const isOff = (secrets: unknown): boolean => isDeepStrictEqual(secrets, []);

@@ -62,6 +62,13 @@ export class StartReporter {
     });
   }
 
+  reportCertificate(): void {
+    this.#log((time) => {
+      if (this.#json) printJson({ event: 'certificate', time });
+      else noteWithTime('loaded the new TLS certificate', time);
+    });
+  }
+
   /** `print` gets the time of this call, even if it has to wait for the ready line. */
   #log(print: (time: string) => void): void {
     if (this.#isSilent) return;

@@ -61,6 +61,7 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
   try {
     await Promise.race([ended, start(node, options, reporter, startedAt)]);
     reloadOnHangup(reloadable, node.options, sources, reporter);
+    reloadable.onCertificateRenewal(() => reporter.reportCertificate());
     return await ended;
   } finally {
     // A refused node still tries its seeds, but must not print more or keep the process running.

@@ -66,9 +66,7 @@ export class Listeners {
 
   /** @throws Error if files that are to be served cannot be read */
   async prepare(context: NodeContext, links: Pick<PeerLinks, 'accept'>): Promise<void> {
-    if (context.url.startsWith('https:') && this.#options.tlsCert !== '' && !this.certificate.isValidFor(context.url)) {
-      this.#warn(`the TLS certificate is not for ${context.url}; set --advertise to an address that it names`);
-    }
+    this.certificate.setUrl(context.url);
     if (isWildcard(new URL(context.url).hostname))
       this.#warn(`no other machine can connect to ${context.url}; set --advertise to an address of this machine`);
     if (this.#options.sockets.length > 0) {

@@ -1,7 +1,8 @@
 /**
  * The files of `--tls-cert`, `--tls-key` and `--tls-ca`. They are read again when they change, so that a renewed
  * certificate is used for new connections without a restart. If certificate and key do not match, for example while the
- * files are being replaced, the old ones stay in use. Valid files are also not replaced by expired or not yet valid ones.
+ * files are being replaced, the old ones stay in use. Valid files are also not replaced by expired or not yet valid ones,
+ * or by a certificate that no longer names the node's host.
  */
 import { X509Certificate } from 'node:crypto';
 import { unwatchFile, watchFile } from 'node:fs';
@@ -27,9 +28,11 @@ export class Certificate {
   readonly #warn: (text: string) => void;
   #files: Files = {};
   #expiresAt = Number.NaN;
-  /** New files that are outside their period of validity. They are used as soon as they become valid. */
+  /** New files that are worse than the current ones. They are used as soon as they are valid and no longer worse. */
   #postponedFiles: Files | null = null;
   #hasWarnedOfDates = false;
+  #url = '';
+  #onRenewal: (() => void) | undefined;
   #timer: NodeJS.Timeout | undefined;
   readonly #listeners: ((options: TlsOptions) => void)[] = [];
 
@@ -56,8 +59,8 @@ export class Certificate {
     const files = await this.#read();
     this.#postponedFiles = null;
     if (isDeepStrictEqual(files, this.#files)) return false;
-    const problem = dateProblemOf(files);
-    if (problem !== undefined && dateProblemOf(this.#files) === undefined) {
+    const problem = this.#whyWorse(files);
+    if (problem !== undefined) {
       this.#postponedFiles = files;
       throw new Error(problem);
     }
@@ -87,12 +90,27 @@ export class Certificate {
     this.#listeners.push(listener);
   }
 
-  /** Whether the certificate names the host of this URL. If not, clients refuse it. True if there is no certificate. */
-  isValidFor(url: string): boolean {
-    if (this.#files.cert === undefined) return true;
-    const certificate = new X509Certificate(this.#files.cert);
-    const host = new URL(url).hostname.replace(/^\[|\]$/g, '');
-    return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+  /** `listener` is called when new files come into use without a call of `reload`. */
+  onRenewal(listener: () => void): void {
+    this.#onRenewal = listener;
+  }
+
+  /** From now on, each certificate is checked against the host of the node's URL. */
+  setUrl(url: string): void {
+    this.#url = url;
+    this.#checkHost();
+  }
+
+  #checkHost(): void {
+    if (!isValidFor(this.#files, this.#url))
+      this.#warn(`the TLS certificate is not for ${this.#url}; set --advertise to an address that it names`);
+  }
+
+  /** Why clients that accept the current files would refuse these; undefined if they would not. */
+  #whyWorse(files: Files): string | undefined {
+    if (dateProblemOf(this.#files) !== undefined) return undefined;
+    const losesHost = isValidFor(this.#files, this.#url) && !isValidFor(files, this.#url);
+    return dateProblemOf(files) ?? (losesHost ? `the certificate of --tls-cert is not for ${this.#url}` : undefined);
   }
 
   get #paths(): string[] {
@@ -122,12 +140,17 @@ export class Certificate {
     this.#postponedFiles = null;
     this.#hasWarnedOfDates = false;
     for (const listener of this.#listeners) listener(this.serverOptions);
+    this.#checkHost();
     this.#checkDates();
   }
 
   #checkDates(): void {
-    if (this.#postponedFiles !== null && dateProblemOf(this.#postponedFiles) === undefined)
-      return this.#use(this.#postponedFiles);
+    const postponed = this.#postponedFiles;
+    if (postponed !== null && (dateProblemOf(postponed) ?? this.#whyWorse(postponed)) === undefined) {
+      this.#use(postponed);
+      this.#onRenewal?.();
+      return;
+    }
     const problem = dateProblemOf(this.#files);
     if (problem !== undefined && !this.#hasWarnedOfDates)
       this.#warn(`${problem}; new TLS connections that check it fail until the file is replaced`);
@@ -135,10 +158,19 @@ export class Certificate {
   }
 
   readonly #onFileChange = (): void => {
-    this.reload().catch((error: Error) =>
-      this.#warn(`could not load the new TLS certificate, keeping the last one: ${error.message}`),
+    this.reload().then(
+      (hasChanged) => hasChanged && this.#onRenewal?.(),
+      (error: Error) => this.#warn(`could not load the new TLS certificate, keeping the last one: ${error.message}`),
     );
   };
+}
+
+/** Whether the certificate names the host of this URL. If not, clients refuse it. True without TLS. */
+function isValidFor({ cert }: Files, url: string): boolean {
+  if (cert === undefined || !url.startsWith('https:')) return true;
+  const certificate = new X509Certificate(cert);
+  const host = new URL(url).hostname.replace(/^\[|\]$/g, '');
+  return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }
 
 /** Only the leaf of a chain is checked, because clients may verify it through other intermediates. At least one authority must be valid. */

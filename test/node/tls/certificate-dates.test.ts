@@ -16,6 +16,22 @@ async function open(t: ExecutionContext, from: number, to: number) {
   return { authority, certificate, warnings };
 }
 
+testWithOpenssl('a certificate for another host does not replace one for the host of the node', async (t) => {
+  const authority = await Authority.make(t);
+  const files = await authority.issue('node');
+  const certificate = new Certificate({ ...files, tlsCa: '', mutualTls: false }, () => undefined);
+  await certificate.open();
+  certificate.close();
+  certificate.setUrl('https://localhost:7400');
+  const good = certificate.serverOptions.cert;
+  // this one names only the host `node`
+  await authority.issueForDays('node', -1, 5);
+  await t.throwsAsync(certificate.reload(), { message: /is not for https:..localhost/ });
+  t.is(certificate.serverOptions.cert, good);
+  await authority.issue('node');
+  t.true(await certificate.reload());
+});
+
 // one test, because it changes the clock of the process
 testWithOpenssl(
   'a certificate that has expired or is not valid yet is used only if there is no valid one',
