@@ -115,9 +115,7 @@ export class LimitChanges {
       if (expiredNow === 0) continue;
       const expiredThen = Math.min(expiredNow, store.entries.indexOfStamp(channel, stampThen - keptStamps));
       entries -= expiredThen;
-      // groups and sources keep their records as keys, which outlast the history
-      const isInternal = channel.name.startsWith(GROUP_PREFIX) || channel.name.startsWith(SOURCE_PREFIX);
-      if (!isInternal) expired += expiredNow - expiredThen;
+      if (!isInternal(channel.name)) expired += expiredNow - expiredThen;
     }
     this.#foundAtStart = { entries, expired, isFull: this.#isFull };
   }
@@ -178,9 +176,15 @@ export class LimitChanges {
   }
 
   #count(channel: string, limit: Dropped['limit']): void {
+    if (isInternal(channel)) return;
     const { options } = this.#store;
     const isOfRule = ruleOf(options, channel).history !== options.history;
     const key = `${limit} ${isOfRule}`;
     this.#dropped.set(key, { limit, isOfRule, messages: (this.#dropped.get(key)?.messages ?? 0) + 1 });
   }
+}
+
+/** Groups and sources keep their records as keys, which outlast the history, so trimming these channels loses nothing. */
+function isInternal(channel: string): boolean {
+  return channel.startsWith(GROUP_PREFIX) || channel.startsWith(SOURCE_PREFIX);
 }
