@@ -1,5 +1,6 @@
 /** `halod status`: shows the nodes, sources and groups of a cluster, as one node sees them. */
 
+import { hasSuccessor } from '../core/cluster/membership/successor.js';
 import { isLive } from '../core/cluster/membership/types.js';
 import type { WantedNodes } from '../core/cluster/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/sources/status.js';
@@ -42,10 +43,13 @@ function formatSources(sources: readonly SourceStatus[]): string[] {
 /** `rates`: by URL of the node; without them the table has no columns for rates. */
 export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string, Rates>): string[] {
   const { slots, copies, iteration } = cluster;
+  const processOf = ({ url, generation = 0 }: ClusterNode) => ({ url, generation });
+  const members = cluster.nodes.map((node) => ({ state: node.state, record: processOf(node) }));
+  const isReplaced = (node: ClusterNode): boolean => node.state === 'failed' && hasSuccessor(processOf(node), members);
   // choose colours before nodes are left out, so that they are the same as in `shareBar`
   const nodes = cluster.nodes
     .map((node, i) => ({ ...node, colour: nodeColour(i) }))
-    .filter(({ state }) => state !== 'left');
+    .filter((node) => node.state !== 'left' && !isReplaced(node));
   const figureTitles = ['slots', 'share', 'clients', ...(rates ? ['in/s', 'out/s'] : []), 'weight'];
   const live = nodes.filter(isLive);
   const clients = live.reduce((sum, node) => sum + clientsOf(node), 0);

@@ -25,14 +25,14 @@ export function healthOf(cluster: ClusterInfo, sources: readonly SourceStatus[] 
 
 function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<HealthNote> {
   const live = nodes.filter(isLive);
-  const failed = nodes.filter(({ state }) => state === 'failed');
+  const failed = failedAndNotReplaced(nodes);
   const unowned = slots - live.reduce((sum, node) => sum + node.slots, 0);
   if (failed.length > 0) {
     let effect = unowned > 0 ? '' : 'The other nodes have taken over.';
     if (live.length < acks)
       effect = `Fewer than ${acks} nodes are left, so a new message has too few copies or is refused.`;
     const advice = `Restart or replace ${addressesOf(failed)}. If the process runs, check the network. ${effect}`;
-    // a failed node alone is only a warning, because it is still listed for a while after it was replaced
+    // a failed node alone is only a warning, because it is still listed for a while after it was replaced at another URL
     const level = live.length < copies || unowned > 0 ? 'bad' : 'warn';
     yield { level, title: `${countOf(failed.length, 'node')} failed`, advice };
   }
@@ -41,6 +41,15 @@ function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<Health
       'Their channels cannot be used. If this lasts, start the missing nodes, and check the seeds of this one.';
     yield { level: 'bad', title: `${countOf(unowned, 'slot')} without a live owner`, advice };
   }
+}
+
+/** Follows the rule of the nodes, in membership/successor.ts. */
+function failedAndNotReplaced(nodes: ClusterInfo['nodes']): ClusterInfo['nodes'] {
+  return nodes.filter(({ state, url, generation }) => {
+    if (state !== 'failed') return false;
+    const atUrl = nodes.filter((other) => isLive(other) && other.url === url);
+    return !(atUrl.length === 1 && atUrl[0]!.generation > generation);
+  });
 }
 
 function stoppedSources(sources: readonly SourceStatus[]): HealthNote[] {
@@ -59,7 +68,7 @@ function* risks({ nodes, copies, wanted }: ClusterInfo): Generator<HealthNote> {
       `${countOf(suspect.length, 'node')} not answering`,
       `Check the load and network of ${addressesOf(suspect)}.`,
     );
-  if (live.length < copies && inState('failed').length === 0) {
+  if (live.length < copies && failedAndNotReplaced(nodes).length === 0) {
     const title = live.length === 1 ? 'Running on one node, without copies' : `Only ${live.length} of ${copies} copies`;
     yield warn(title, `For production, start ${countOf(copies - live.length, 'more node')} with this one as a seed.`);
   }

@@ -38,6 +38,11 @@ export class Stats {
   refusedLimits = 0;
   /** Requests and calls of `node.publish` refused with `overloaded` before they reached the core. */
   refusedOverload = 0;
+  /** Calls of `--auth-url`, `--publish-url` and `--events-url`, and reads of `--token-jwks`, that got no usable answer. */
+  authFailures = 0;
+  publishHookFailures = 0;
+  webhookFailures = 0;
+  keySetFailures = 0;
   internalErrors = 0;
   httpRequests = 0;
   httpErrors = 0;

@@ -102,7 +102,12 @@ export const ROWS_OF_NODE: readonly StoreRow[] = [
     'publishes that wait for --publish-url',
     async (t) => {
       const { options } = await startNode(t);
-      const ports = { newId: () => 'id', publish: () => Promise.reject(new Error('unused')), warn: () => undefined };
+      const ports = {
+        stats: new Stats(),
+        newId: () => 'id',
+        publish: () => Promise.reject(new Error('unused')),
+        warn: () => undefined,
+      };
       const hook = new PublishHook({ ...options, publishUrl: APP_URL }, undefined, ports);
       // the hook is not asked about the app, so '' is an anonymous client here
       const ask = (user: string) => hook.check({ user, grants: ALL_GRANTS }, user, { channel: 'room', data: '1' });
@@ -113,7 +118,7 @@ export const ROWS_OF_NODE: readonly StoreRow[] = [
     'questions that wait for --auth-url',
     (t) => {
       const waitingMax = lowered(t, 'authCallsWaitingMax');
-      const service = new AuthService({ authUrl: APP_URL, apiKey: [], trustProxy: [] }, () => undefined);
+      const service = new AuthService({ authUrl: APP_URL, apiKey: [], trustProxy: [] }, () => undefined, new Stats());
       const ask = (user: string) => service.authorize({ user, info: undefined }, 'subscribe', 'room');
       return afterQuestions(t, waitingMax + LIMITS.authCallsMax, ask);
     },

@@ -54,6 +54,24 @@ groups:
             Its log names the other node. Check the network and firewalls between the two, and --advertise on both.
             Until then, some of their clients have to move.
 
+      - alert: HalodConnectionsNearlyFull
+        expr: halod_connections_ratio > 0.9 or ignoring (why) increase(halod_refused_total{why="full"}[5m]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is at or near its limit of connections"
+          description: >-
+            A full node refuses the clients that it cannot redirect. Add nodes, or raise ulimit -n and restart the node.
+
+      - alert: HalodHookFailing
+        expr: sum by (job, hook) (increase(halod_hook_failures_total[3m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Calls of --{{ $labels.hook }} keep failing"
+          description: >-
+            The logs of the nodes give the cause. Check the service at that address, and the network in between.
+
       - alert: HalodMemberFailed
         expr: max by (job) (halod_members{state="failed"} or halod_members_lost) > 0
         for: 2m

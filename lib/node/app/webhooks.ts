@@ -157,6 +157,7 @@ export class Webhooks {
       this.#lastProgressAt = performance.now();
       return 'accepted';
     }
+    this.#context().stats.webhookFailures++;
     const why = typeof status === 'string' ? status : `the answer was ${status}${status < 500 ? this.#secretHint : ''}`;
     const isRefused = typeof status === 'number' && REFUSALS.has(status);
     const next = isRefused && kind === 'unreached' ? 'and dropped them' : 'will retry';

@@ -35,12 +35,14 @@ export class AccessControl {
     this.#options = options;
     this.#ports = ports;
     const permissions = (): Core['permissions'] => core().permissions;
-    const callbacks = options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn), ...appCallbacks };
+    const callbacks =
+      options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn, stats), ...appCallbacks };
     const authorizer = new Authorizer(callbacks, { warn, permissions });
     const expiry = new TokenExpiry(() => core().slices);
     const userLog = new UserLog();
     const authenticator = new Authenticator(options, authorizer, { stats, warn, expiry, permissions, userLog });
     const publishHook = new PublishHook(options, appCallbacks.onPublish, {
+      stats,
       warn,
       newId: () => core().newId(),
       publish: (message, ageMs) => append({ core: core(), now: ports.now }, message, ports.now() - ageMs),

@@ -20,6 +20,7 @@ import type { Fields } from '../../wire/json.js';
 import type { AppAction, AskedPattern, ClientIdentity, Embedding, Who } from '../embedding.js';
 import { ClientAddresses } from '../limits/client-address.js';
 import { readText } from '../read-text.js';
+import type { Stats } from '../stats.js';
 import { readAnswer } from './app-answer.js';
 
 const IDENTITY_CACHE_MS = 5_000;
@@ -31,6 +32,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   /** The API key is read from here at each call, because a reload replaces it. */
   readonly #options: Pick<NodeOptions, 'authUrl' | 'apiKey'>;
   readonly #warn: (text: string) => void;
+  readonly #stats: Stats;
   readonly #identities = new Map<string, { identity: Promise<ClientIdentity | null>; expiresAt: number }>();
   readonly #clientAddresses: ClientAddresses;
   #openCalls = 0;
@@ -41,7 +43,12 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   /** Keeps one user from filling that queue. */
   readonly #waitingShares = new QueueShares(LIMITS.authCallsWaitingMax);
 
-  constructor(options: Pick<NodeOptions, 'authUrl' | 'apiKey' | 'trustProxy'>, warn: (text: string) => void) {
+  constructor(
+    options: Pick<NodeOptions, 'authUrl' | 'apiKey' | 'trustProxy'>,
+    warn: (text: string) => void,
+    stats: Stats,
+  ) {
+    this.#stats = stats;
     this.#clientAddresses = new ClientAddresses(options.trustProxy, warn);
     this.#warn = warn;
     this.#options = options;
@@ -95,14 +102,14 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   async #reserveChannelCall(user: string): Promise<void> {
     if (this.#openChannelCalls < OPEN_CHANNEL_CALLS_MAX) this.#openChannelCalls++;
     else if (!this.#waitingShares.tryAdd({ user: user || ANONYMOUS }, this.#waitingChannelCalls.size))
-      throw plainError('overloaded');
+      throw this.#overloaded();
     else await new Promise<void>((resolve) => this.#waitingChannelCalls.add(resolve, user, ''));
   }
 
   /** Resolves with null for an anonymous client. `address` is '' if many clients may share it, such as that of a proxy. */
   async #identify(address: string, headers: Record<string, string>): Promise<ClientIdentity | null> {
     const open = this.#openIdentityCallsByAddress.get(address) ?? 0;
-    if (address !== '' && open >= LIMITS.authCallsPerAddress) throw plainError('overloaded');
+    if (address !== '' && open >= LIMITS.authCallsPerAddress) throw this.#overloaded();
     this.#openIdentityCallsByAddress.set(address, open + 1);
     const answer = await this.#ask({ action: 'connect' }, headers, readIdentity).finally(() => {
       const left = this.#openIdentityCallsByAddress.get(address)! - 1;
@@ -114,10 +121,15 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     return user === undefined || user === null || user === '' ? null : { user, info };
   }
 
+  #overloaded(error = plainError('overloaded')): HalodError {
+    this.#stats.refusedOverload++;
+    return error;
+  }
+
   /** Resolves with the fields of the answer, or with null if the app refuses. @throws HalodError `overloaded`, `unavailable` */
   async #ask(question: object, headers: Record<string, string>, read: typeof readDecision): Promise<Fields | null> {
     if (this.#openCalls >= LIMITS.authCallsMax)
-      throw new HalodError('overloaded', 'too many questions to the application');
+      throw this.#overloaded(new HalodError('overloaded', 'too many questions to the application'));
     this.#openCalls++;
     try {
       const response = await fetch(this.#options.authUrl, {
@@ -133,6 +145,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       throw new Error(`it answered ${response.status}`);
     } catch (error) {
       const { message, cause } = error as Error & { cause?: Error };
+      this.#stats.authFailures++;
       this.#warn(`--auth-url ${this.#options.authUrl}: ${cause?.message || message}`);
       throw new HalodError('unavailable', 'the application cannot be asked now; try again');
     } finally {

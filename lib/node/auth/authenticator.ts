@@ -61,7 +61,8 @@ export class Authenticator {
     this.#authorizer = authorizer;
     this.#keys = new ApiKeys(options.apiKey);
     const keysRemoved = (ids: ReadonlySet<string>): void => ports.expiry.keysRemoved(ids);
-    this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved }) : null;
+    const keySetFailed = (): void => void ports.stats.keySetFailures++;
+    this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved, keySetFailed }) : null;
     this.#ports = ports;
   }
 

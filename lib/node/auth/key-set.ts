@@ -21,6 +21,7 @@ export interface KeySetPorts {
   /** Milliseconds since 1970. */
   now(): number;
   warn(text: string): void;
+  onReadFailed?(): void;
   /** Tokens that were signed with these keys are no longer valid. */
   onRemoved(ids: ReadonlySet<string>): void;
 }
@@ -114,6 +115,7 @@ export class KeySet {
   }
 
   #onFailure(failure: string): void {
+    this.#ports.onReadFailed?.();
     const isFirstFailure = this.#failure === '';
     this.#failure = failure;
     const keysExpireAt = (this.#keys?.readAt ?? 0) + KEY_SET_TIMES.keepMs;

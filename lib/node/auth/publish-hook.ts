@@ -16,6 +16,7 @@ import { checkSize, encodeData } from '../../wire/payload.js';
 import { matches } from '../../wire/wildcards.js';
 import type { OnPublish, Who } from '../embedding.js';
 import { readStart } from '../read-text.js';
+import type { Stats } from '../stats.js';
 import { readAnswer } from './app-answer.js';
 import { withTimeout } from './app-decisions.js';
 import { asksForRetry, isAccident, RETRY_ADVICE } from './app-errors.js';
@@ -27,6 +28,7 @@ const ANSWER_CHARACTERS_MAX = 8 * LIMITS.dataBytesMax;
 const REFUSING_STATUSES = [400, 403, 422];
 
 export interface PublishHookPorts {
+  readonly stats: Stats;
   newId(): string;
   publish(message: Omit<AppendRequest, 'done' | 'firstTriedAt'>, ageMs: number): Promise<AppendResult>;
   warn(text: string): void;
@@ -62,7 +64,7 @@ export class PublishHook {
   #hasWarnedOfResult = false;
 
   constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
-    this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : createRemoteHook(options, ports.warn));
+    this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : createRemoteHook(options, ports));
     this.#isRemote = this.#onPublish !== onPublish;
     this.#schemas = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
     this.#hasHookOrSchema = this.#onPublish !== undefined || this.#schemas.some(([, schema]) => schema !== undefined);
@@ -219,11 +221,14 @@ async function validate(schema: StandardSchema, data: unknown): Promise<unknown>
 }
 
 /** An `onPublish` that posts each message to `--publish-url`. */
-function createRemoteHook(options: NodeOptions, warn: (text: string) => void): OnPublish {
+function createRemoteHook(options: NodeOptions, { stats, warn }: PublishHookPorts): OnPublish {
   const { publishUrl } = options;
   const openCalls = new FairShares(LIMITS.authCallsMax);
   const post = async (user: string, body: string): Promise<{ readonly response: Response; readonly text: string }> => {
-    if (!openCalls.admits(user)) throw new NoAnswer('overloaded', 'too many questions to the application');
+    if (!openCalls.admits(user)) {
+      stats.refusedOverload++;
+      throw new NoAnswer('overloaded', 'too many questions to the application');
+    }
     openCalls.add(user, 1);
     try {
       // a reload may have replaced the key
@@ -242,6 +247,7 @@ function createRemoteHook(options: NodeOptions, warn: (text: string) => void): O
   };
   const fail = (error: unknown): never => {
     const { message, cause } = error as Error & { cause?: Error };
+    stats.publishHookFailures++;
     warn(`--publish-url: ${cause?.message || message}`);
     throw unavailable();
   };

@@ -48,6 +48,7 @@ export class ExpiredToken extends HalodError {
 export type TokenOptions = Pick<NodeOptions, (keyof NodeOptions & `token${string}`) | 'centrifugo'>;
 
 export interface TokenPorts {
+  keySetFailed?(): void;
   warn(text: string): void;
   /** These secrets or keys of the key set were removed, so connections whose tokens they signed need new tokens. */
   keysRemoved(ids: ReadonlySet<string>): void;
@@ -108,7 +109,7 @@ export class Tokens {
     this.#ports = ports;
     this.replaceSecrets(options.tokenSecret);
     const onRemoved = (ids: ReadonlySet<string>): void => this.#onKeysRemoved(ids);
-    const keySetPorts = { now: Date.now, warn: ports.warn, onRemoved };
+    const keySetPorts = { now: Date.now, warn: ports.warn, onRemoved, onReadFailed: () => ports.keySetFailed?.() };
     this.#keySet = options.tokenJwks === '' ? null : new KeySet(options.tokenJwks, keySetPorts);
   }
 

@@ -19,7 +19,7 @@ import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals
 import { type FastPathRequests, LastAnswers } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
 import { readTarget } from './request.js';
-import { connectionLimitError, destroy, endWithTimeout, noSuchSocket, rawError } from './respond.js';
+import { destroy, endWithTimeout, noSuchSocket, rawError } from './respond.js';
 import { Router, type Scope } from './router.js';
 import type { SocketKeeper } from './sockets.js';
 import { checkServing } from './subscribe.js';
@@ -177,7 +177,7 @@ export class HttpEndpoint {
     const tunnelName = target.path.startsWith(TUNNEL_PATH) ? target.path.slice(TUNNEL_PATH.length) : null;
     const registered = this.#protocols.get(target.path);
     if (registered === undefined && tunnelName === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
-    if (!this.#ports.hasRoom()) throw connectionLimitError();
+    if (!this.#ports.hasRoom()) throw context.core.balance.refusal();
     context.origins.check(request);
     if (tunnelName !== null) {
       if (gateway === null) throw noSuchSocket(tunnelName);

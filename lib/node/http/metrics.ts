@@ -14,6 +14,8 @@ import { avoidListingConnections } from './process-metrics.js';
 type StatsField = { [K in keyof Stats]: Stats[K] extends number ? K : never }[keyof Stats];
 type CounterRow = readonly [name: string, help: string, from: StatsField, labels?: Record<string, string>];
 
+const HOOK_FAILURES = ['halod_hook_failures_total', 'Failed calls of your app or token issuer, by option'] as const;
+
 const COUNTERS: readonly CounterRow[] = [
   ['halod_published_total', 'Messages received for publishing', 'publishesHttp', { by: 'http' }],
   ['halod_published_total', 'Messages received for publishing', 'publishesWs', { by: 'websocket' }],
@@ -36,6 +38,10 @@ const COUNTERS: readonly CounterRow[] = [
   ['halod_refused_total', 'Requests refused', 'refusedChannels', { why: 'channel' }],
   ['halod_refused_total', 'Requests refused', 'refusedLimits', { why: 'limit' }],
   ['halod_refused_total', 'Requests refused', 'refusedOverload', { why: 'overload' }],
+  [...HOOK_FAILURES, 'authFailures', { hook: 'auth-url' }],
+  [...HOOK_FAILURES, 'publishHookFailures', { hook: 'publish-url' }],
+  [...HOOK_FAILURES, 'webhookFailures', { hook: 'events-url' }],
+  [...HOOK_FAILURES, 'keySetFailures', { hook: 'token-jwks' }],
   ['halod_internal_errors_total', 'Unexpected errors, each of which closed a connection', 'internalErrors'],
   ['halod_http_requests_total', 'HTTP requests', 'httpRequests'],
   ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesIn', { direction: 'in' }],
@@ -95,6 +101,11 @@ const GAUGES: readonly (readonly [name: string, help: string, read: ReadGauge])[
     'halod_sockets',
     'Open TCP connections, including those from other nodes and for HTTP requests',
     ({ stats }) => stats.sockets,
+  ],
+  [
+    'halod_connections_ratio',
+    "Fraction of this node's limit of clients that is in use",
+    ({ core }) => core.balance.usedShare,
   ],
   ['halod_slots', 'Slots that this node owns', (_, { nodes, self }) => nodes.find(({ id }) => id === self)?.slots ?? 0],
   ['halod_keys', 'Keys with a value on this node, copies included', ({ core }) => core.channels.store.keys.count],
@@ -225,6 +236,7 @@ export class Metrics {
       for (const [name, , from] of CHANNEL_COUNTERS) counters.get(name)!.inc(channelStats[from]);
       for (const [name, , from] of CHANNEL_GAUGES) gauges.get(name)!.set(channelStats[from]);
       counters.get('halod_gaps_total')!.inc(stats.patternGaps);
+      counters.get('halod_refused_total')!.inc({ why: 'full' }, core.balance.refusals);
       connections.set({ transport: 'websocket' }, stats.webSockets);
       connections.set({ transport: 'stream' }, stats.streams);
       connections.set({ transport: 'poll' }, stats.polls);
@@ -232,7 +244,8 @@ export class Metrics {
       const cluster = core.cluster();
       for (const [name, , read] of GAUGES) gauges.get(name)!.set(read(this.#context, cluster));
       members.reset();
-      for (const node of cluster.nodes) members.inc({ state: node.state });
+      for (const { id, state } of cluster.nodes)
+        members.inc({ state: state === 'failed' && core.membership.isReplaced(id) ? 'replaced' : state });
     };
     return registry;
   }

@@ -76,11 +76,6 @@ export function errorJson(error: HalodError): string {
   return JSON.stringify({ error: error.toBody() });
 }
 
-/** The error for a client when only the reserved file descriptors are left. */
-export function connectionLimitError(): HalodError {
-  return new HalodError('too-many', 'this node has reached its limit of connections');
-}
-
 export function noSuchSocket(name: string): HalodError {
   const shown = JSON.stringify(name.slice(0, 64));
   return new HalodError(

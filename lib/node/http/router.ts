@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { HalodError } from '../../base/errors.js';
 import { checkNames } from '../../base/nearest.js';
+import { RateExceeded } from '../../core/clients/session/request-costs.js';
 import { PEER_PATH } from '../../wire/peer/handshake.js';
 import { type AllowedCallers, MissingRight } from '../auth/callers.js';
 import type { NodeContext } from '../node-context.js';
@@ -16,7 +17,7 @@ import { StaticFiles } from './files.js';
 import type { Call, PortParts, UnidentifiedCall } from './handlers.js';
 import { Metrics } from './metrics.js';
 import { announcedBytes, credentialsFrom, readTarget, type Target } from './request.js';
-import { allowOrigin, connectionLimitError, sendError, sendErrorAndLinger, sendPreflight } from './respond.js';
+import { allowOrigin, sendError, sendErrorAndLinger, sendPreflight } from './respond.js';
 import { HELLO_ROUTES, type HttpRoute, isOpen, ROUTES } from './routes.js';
 import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 
@@ -69,6 +70,7 @@ export class Router {
   #refuse(response: ServerResponse, refusal: HalodError): void {
     this.#context.stats.httpErrors++;
     if (refusal instanceof MissingRight) this.#context.stats.refusedKeys++;
+    if (refusal instanceof RateExceeded) this.#context.stats.refusedLimits++;
     if (response.req.complete || response.headersSent) return sendError(response, refusal);
     // close the connection instead of reading all the rest of a refused body
     response.setHeader('connection', 'close');
@@ -97,7 +99,7 @@ export class Router {
     origins.check(request);
     const { origin } = request.headers;
     if (origin !== undefined) allowOrigin(response, origin, origins.allowsCookies(request));
-    if (!hasRoom) throw connectionLimitError();
+    if (!hasRoom) throw this.#context.core.balance.refusal();
     if (request.method === 'OPTIONS') return sendPreflight(request, response);
     const target = readTarget(request.url ?? '/');
     const found = this.#findRoutes(target.path);

@@ -26,7 +26,7 @@ import {
 import type { NodeId } from '../../wire/ids.js';
 import type { Credentials } from '../auth/authenticator.js';
 import { announcedBytes, credentialsFrom } from '../http/request.js';
-import { connectionLimitError, noSuchSocket } from '../http/respond.js';
+import { noSuchSocket } from '../http/respond.js';
 import { connectionLimits, descriptorLimit } from '../limits/descriptors.js';
 import type { NodeContext } from '../node-context.js';
 import { ClientSocket } from '../transports/client-socket.js';
@@ -202,7 +202,7 @@ export class SocketGateway {
     const { host, port, isTls } = address;
     const { stats } = this.#context;
     // `stats.sockets` counts the connections that the node has accepted
-    if (stats.sockets + this.#serviceConnections >= this.#descriptorsMax) throw connectionLimitError();
+    if (stats.sockets + this.#serviceConnections >= this.#descriptorsMax) throw this.#context.core.balance.refusal();
     const { socket: service, readyEvent } = dial(address);
     this.#serviceConnections++;
     service.once('close', () => this.#serviceConnections--);

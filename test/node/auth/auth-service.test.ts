@@ -1,4 +1,5 @@
 /** With `--auth-url`, an app in any language identifies clients and decides what they may do. */
+
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,6 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import { LIMITS } from '../../../lib/base/limits.js';
 import type { Node } from '../../../lib/index.js';
 import { AuthService } from '../../../lib/node/auth/auth-service.js';
+import { Stats } from '../../../lib/node/stats.js';
 import { call, post, startNode, TestSocket, until } from '../running.js';
 
 const KEY = 'the api key of this test';
@@ -107,7 +109,7 @@ test('more than a thousand questions about one user do not block a question abou
   await once(server, 'listening');
   t.teardown(() => server.close().closeAllConnections());
   const authUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const service = new AuthService({ authUrl, apiKey: [KEY], trustProxy: [] }, () => undefined);
+  const service = new AuthService({ authUrl, apiKey: [KEY], trustProxy: [] }, () => undefined, new Stats());
   const ask = (user: string, channel: string): Promise<boolean> =>
     service.authorize({ user, info: undefined }, 'subscribe', channel);
   // more questions than may be unanswered at the same time

@@ -58,6 +58,7 @@ export class ClientBalance {
   readonly #crowds = new Map<string, number>();
   #peersCrowds: ReadonlySet<string> = new Set();
   #clientsWithoutSession = 0;
+  #refusals = 0;
   #reportedClients = 0;
   #hasNewCrowd = false;
   #nextReportAt = 0;
@@ -82,6 +83,15 @@ export class ClientBalance {
     return sessions.admitted.size + sessions.admissionQueueLength + this.#clientsWithoutSession;
   }
 
+  /** The share of the limit of clients that is in use. */
+  get usedShare(): number {
+    return this.#clientCount / this.#clientsMax;
+  }
+
+  get refusals(): number {
+    return this.#refusals;
+  }
+
   get isFull(): boolean {
     return this.#clientCount >= this.#clientsMax;
   }
@@ -103,10 +113,13 @@ export class ClientBalance {
     return (this.#peers.get(home)?.report.room ?? HOME_ROOM_MIN) >= HOME_ROOM_MIN;
   }
 
-  /** The error for a reader that no node has room for. */
+  /** Counts and logs that a client is refused for lack of room, and returns the error for it. */
   refusal(): HalodError {
     const limit = `its limit of connections (${this.#clientsMax} clients)`;
-    return new HalodError('too-many', `this node has reached ${limit}; add nodes, or raise ulimit -n`);
+    const why = `this node has reached ${limit}; add nodes, or raise ulimit -n`;
+    this.#refusals++;
+    this.#parts.ports.warn?.(`clients are refused because ${why}`);
+    return new HalodError('too-many', why);
   }
 
   /** Where a new reader is served. `nowhere`: this node is full, and no other can take the reader. */
