@@ -1,8 +1,8 @@
 /** `halod disconnect`, `halod kick` and `halod revoke`: end a user's connections or access, on all nodes of a cluster. */
 
 import { readTime } from '../config/time.js';
-import { ALL_USERS, describeLockout, reachesIntoFuture } from '../core/clients/access/revocations.js';
-import type { RevokeResult } from '../node/auth/revoker.js';
+import { ALL_USERS, reachesIntoFuture } from '../core/clients/access/revocations.js';
+import { describeLockout, type RevokeResult } from '../node/auth/revoker.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, UsageError } from './failure.js';
 import { countOf, escaped, formatCount, note, printJson, printLine } from './output.js';

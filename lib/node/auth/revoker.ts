@@ -8,7 +8,7 @@ import { LIMITS } from '../../base/limits.js';
 import { duration, YEAR } from '../../config/kinds.js';
 import { readTime } from '../../config/time.js';
 import { readValue } from '../../config/values.js';
-import { ALL_USERS, describeLockout, type RevocationRequest } from '../../core/clients/access/revocations.js';
+import { ALL_USERS, type RevocationRequest } from '../../core/clients/access/revocations.js';
 import type { RevocationResult } from '../../core/clients/access/spread.js';
 import type { Core } from '../../core/core.js';
 import { checkChannel, checkName, checkUser } from '../../wire/names.js';
@@ -154,6 +154,12 @@ export class Revoker {
     });
     return result;
   }
+}
+
+export function describeLockout(user: string, until: number): string {
+  const why = `until ${new Date(until).toISOString()}, because a revocation also covers tokens that are issued up to then`;
+  if (user !== ALL_USERS) return `the user ${JSON.stringify(user)} is locked out ${why}`;
+  return `all users are locked out ${why}; to end this, revoke again with the current time`;
 }
 
 function readUser(user: unknown): string {

@@ -51,12 +51,6 @@ export function reachesIntoFuture(before: number, now: number): boolean {
   return before > now + CLOCK_SKEW_MS;
 }
 
-export function describeLockout(user: string, until: number): string {
-  const why = `until ${new Date(until).toISOString()}, because a revocation also covers tokens that are issued up to then`;
-  if (user !== ALL_USERS) return `the user ${JSON.stringify(user)} is locked out ${why}`;
-  return `all users are locked out ${why}; to end this, revoke again with the current time`;
-}
-
 export class Revocations {
   readonly #entries = new Map<string, Revocation>();
   readonly #wallNow: () => number;
