@@ -381,7 +381,9 @@ export class Membership {
     const stalled = blockedMs > this.#timing.stallMs;
     const ms = blockedMs + this.#timing.lateMs;
     if (stalled) this.#health.degrade();
-    this.#prober.extendDeadlines(now, ms, stalled);
+    // A node that stalls all the time keeps its probes, or it would never finish one and never notice a broken link.
+    const isStarved = this.#health.factor > this.#timing.healthMax && blockedMs < this.#timing.suspicionMinMs;
+    this.#prober.extendDeadlines(now, ms, stalled && !isStarved);
     this.#suspicions.extendDeadlines(ms);
     this.#founding.extendDeadlines(ms);
   }
