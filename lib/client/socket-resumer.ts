@@ -92,7 +92,7 @@ export class SocketResumer {
       () => this.#connect(),
       (error: Error) => this.#finish(CLOSE.unauthorized, `getToken failed: ${error?.message}`),
     );
-    this.#timer = setTimeout(() => this.#finish(CLOSE.unauthorized, 'getToken did not answer in time'), RESUME_MS);
+    this.#timer = setTimeout(() => this.#finish(CLOSE.timeout, 'getToken did not answer in time'), RESUME_MS);
   }
 
   get pending(): number {

@@ -81,9 +81,7 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
     this.#upgrade = upgrade;
     if (upgrade.isIdentified) this.#connect(upgrade, {});
     else if (this.context.authenticator.requiresTokens)
-      this.expectIdentity(() =>
-        this.closeWith(new HalodError('unauthorized', `no token within ${LIMITS.handshakeMs} ms`)),
-      );
+      this.expectIdentity(() => this.closeWith(new HalodError('timeout', `no token within ${LIMITS.handshakeMs} ms`)));
   }
 
   get transport(): string {

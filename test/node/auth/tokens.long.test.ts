@@ -68,7 +68,7 @@ test('a missing, forged, expired or malformed token is refused', async (t) => {
   }
   const tokenless = await new TestSocket(t, `${node.url}/v1/ws`).opened();
   tokenless.send({ type: 'subscribe', channel: 'a' });
-  t.is((await tokenless.waitForClose()).code, CLOSE.unauthorized, 'a client that never sends `connect` is refused too');
+  t.is((await tokenless.waitForClose()).code, CLOSE.timeout, 'a client whose `connect` is late may try again');
   t.is((await call(node, '/livez')).status, 200);
 });
 

@@ -357,7 +357,10 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   override close(code: number, reason: string): void {
     this.logEnd(code, reason);
     const why = code < 4_000 ? { code, reason } : disconnectOf(code);
-    super.close(why.code, why.reason);
+    // during a fault, "shutdown" would hide why this node sends its clients away
+    const { health } = this.context.core.channels;
+    const isUnserved = why === DISCONNECT.shutdown && (health.isCutOff || health.unreachableMembers.size > 0);
+    super.close(why.code, (isUnserved && reason) || why.reason);
   }
 
   protected override socketClosed(): void {

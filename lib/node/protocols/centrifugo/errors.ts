@@ -53,6 +53,8 @@ export interface EndReason {
 export const DISCONNECT = {
   shutdown: { code: 3001, reason: 'shutdown' },
   serverError: { code: 3004, reason: 'internal server error' },
+  /** Centrifugo sends 3502, after which a client on a slow network would never connect again. */
+  stale: { code: 3004, reason: 'no valid connect command in time' },
   expired: { code: 3005, reason: 'connection expired' },
   subscriptionExpired: { code: 3006, reason: 'subscription expired' },
   slow: { code: 3008, reason: 'slow' },
@@ -60,7 +62,6 @@ export const DISCONNECT = {
   tooManyRequests: { code: 3013, reason: 'too many requests' },
   invalidToken: { code: 3500, reason: 'invalid token' },
   badRequest: { code: 3501, reason: 'bad request' },
-  stale: { code: 3502, reason: 'stale' },
   forced: { code: 3503, reason: 'force disconnect' },
   notAvailable: { code: 3508, reason: 'not available' },
 } as const satisfies Record<string, EndReason>;

@@ -168,7 +168,8 @@ export class ClientSubscriptions implements ParentOfSubscription {
       this.#end(channel);
       host.reply({ id, error: hasTooMany ? ERROR.limitExceeded : errorOf(refusal) });
       // the client would try again on this connection, but only another node can serve it
-      if (refusal.retry && core.channels.health.whyCannotRead(channel) !== null) host.dismiss(DISCONNECT.shutdown);
+      const cause = refusal.retry && core.channels.health.whyCannotRead(channel);
+      if (cause) host.dismiss({ ...DISCONNECT.shutdown, reason: cause.message });
     };
     const old = this.#byChannel.get(channel);
     if (request.recover && old?.continuesAt(request)) return succeed(old.recoveredResult(request.offset ?? 0));

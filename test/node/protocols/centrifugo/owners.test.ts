@@ -187,4 +187,5 @@ test('a client that recovers at a node without a link to the owner is sent away'
 
   t.true(error?.temporary);
   t.is(await second.waitForClose(), 3001);
+  t.is(second.closed?.reason, 'no link to the owner');
 });
