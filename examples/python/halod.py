@@ -26,7 +26,7 @@ import time
 import uuid
 import warnings
 from collections import OrderedDict, deque
-from concurrent.futures import Future
+from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import closing, suppress
 from http.client import HTTPException, HTTPResponse
 from typing import Any, Awaitable, Callable, Generator, Iterable, Iterator, Literal, TypedDict, cast
@@ -42,6 +42,11 @@ _SUSPECT_S = 5
 _SILENCE_MAX_S = 35
 # A node answers a publish within 20 s, including the time for the app's hook.
 _ANSWER_MAX_S = 20
+# Behind a load balancer, a request that is this late may have gone to a node that hangs, so it is sent again.
+_HEDGE_S = 2
+_HEDGES_MAX = 4
+# An unanswered renewal is sent again sooner, because its lease is running out.
+_RENEWAL_HEDGE_S = 0.5
 # The longest wait before a retry.
 _BACKOFF_CAP_S = 10
 # Nodes keep an id taken for two minutes, and for 4,096 messages. After that it may belong to a new message.
@@ -49,7 +54,7 @@ _ID_TAKEN_MS = 120_000
 _IDS_MAX = 1_000
 # A worker waits this long for messages, and so notices within this time that it should stop.
 _WORK_WAIT_S = 2
-# A worker leaves a node that is this late with an answer. The time doubles with each silence in a row.
+# A worker leaves a node that is this late with an answer. From the third silence in a row, the time doubles.
 _WORK_ANSWER_S = 2
 _LEASE_S = 8
 _TIMEOUT_S = 600
@@ -159,6 +164,8 @@ class Halod:
         _warn_of_unknown("publish", more, _PUBLISH_FIELDS)
         body = {"channel": channel, "data": data, "id": id or str(uuid.uuid4()), **more}
         began, backoff, timeout = time.monotonic(), _Backoff(len(self._urls)), _SUSPECT_S
+        # a single URL may be a load balancer with one silent node, which quick retries get past
+        quick_retries = 2 if len(self._urls) == 1 and more.get("keep") is not False else 0
         while True:
             url = self._urls[0]
             try:
@@ -166,7 +173,10 @@ class Halod:
                     return cast(Published, json.load(answer))
             except _BROKEN as error:
                 failure = HalodError("unreachable", str(error), retry=True)
-                timeout = min(2 * timeout, _ANSWER_MAX_S)
+                if quick_retries and _is_timeout(error):
+                    timeout, quick_retries = _HEDGE_S, quick_retries - 1
+                else:
+                    timeout = min(2 * max(timeout, _SUSPECT_S), _ANSWER_MAX_S)
             except HalodError as error:
                 failure = error
             if not failure.retry:
@@ -259,15 +269,17 @@ class Halod:
         """The events of one stream. They end if another attempt may succeed."""
 
         def is_alive() -> bool:
-            # with one address there is no other node to go to
-            return len(self._urls) == 1 or _is_alive(url)
+            if len(self._urls) > 1:
+                return _is_alive(url)
+            # behind a load balancer any node may answer, so the stream is given up whenever some node has failed
+            return not (is_open and reader.is_new_failure(_failed_nodes(url)))
 
         is_open = False
         try:
             if not is_alive():
                 return
             query, body = reader.request()
-            with self._open(f"{url}/v1/subscribe?{query}", _SILENCE_MAX_S, body) as stream:
+            with self._open(f"{url}/v1/subscribe?{query}", _SILENCE_MAX_S, body, is_read=True) as stream:
                 is_open = True
                 with closing(_watched(stream, is_alive)) as lines:
                     yield from _parse_events(lines)
@@ -285,7 +297,7 @@ class Halod:
             url, untried = self._urls[0], untried - 1
             try:
                 # a node answers within 5 s, once the app has allowed the request
-                with self._open(url + path, 2 * _SUSPECT_S if untried else _ANSWER_MAX_S) as answer:
+                with self._open(url + path, 2 * _SUSPECT_S if untried else _ANSWER_MAX_S, is_read=True) as answer:
                     return json.load(answer)
             except (HalodError, *_BROKEN) as error:
                 if isinstance(error, HalodError) and not error.retry:
@@ -297,7 +309,9 @@ class Halod:
                     raise
                 raise _unreachable(error) from error
 
-    def _open(self, url: str, timeout: float, body: object = None, method: str | None = None) -> HTTPResponse:
+    def _open(
+        self, url: str, timeout: float, body: object = None, method: str | None = None, is_read: bool = False
+    ) -> HTTPResponse:
         headers = {"Accept": "text/event-stream, application/json", "Content-Type": "application/json"}
         if method == "PUT":
             # a worker does not need its group's lag, which takes long to count
@@ -307,8 +321,12 @@ class Halod:
             headers["Authorization"] = f"Bearer {key}"
         # escapes would count towards the limit of a message, so only halves of surrogate pairs get them
         data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
-        try:
+
+        def send() -> HTTPResponse:
             return cast(HTTPResponse, urlopen(Request(url, data, headers, method=method), timeout=timeout))
+
+        try:
+            return _hedged(send, _HEDGE_S) if is_read and len(self._urls) == 1 else send()
         except HTTPError as answer:
             with answer:
                 try:
@@ -343,13 +361,15 @@ class _GroupLink:
 
     def call(self, action: str, body: dict[str, Any]) -> Any:
         url, silences = self._halod._urls[0], self._silences.get(action, 0)
-        timeout = body.get("wait", 0) + min(_WORK_ANSWER_S * 2**silences, _FAILOVER_S)
+        if silences and "wait" in body:
+            body = {**body, "wait": 0}
+        timeout = body.get("wait", 0) + min(_WORK_ANSWER_S * 2 ** max(0, silences - 2), _FAILOVER_S)
         try:
             with self._halod._open(url + self._path + action, timeout, body, "POST" if action else "PUT") as answer:
                 self._silences[action] = 0
                 return json.load(answer)
         except _BROKEN as error:
-            if isinstance(getattr(error, "reason", error), socket.timeout):
+            if _is_timeout(error):
                 self._silences[action] = silences + 1
             failure = HalodError("unreachable", f"no node answers at {url}: {error}", retry=True)
         except HalodError as error:
@@ -412,7 +432,7 @@ class _Batch:
         self.loss: HalodError | None = None
         self._renewed_at = time.monotonic()
         self.held_until = self._renewed_at + self._lease
-        # both times are infinite while their call is under way
+        # the time of the next report is infinite while one is under way
         self._renew_at, self._report_at = self._renewed_at + self._lease / 4, 0.0
         self._reported = 0
 
@@ -431,13 +451,14 @@ class _Batch:
             self._report_at = math.inf
             _in_thread(self._report, self.settled, {name: list(indexes) for name, indexes in self.outcomes.items()})
         if now >= self._renew_at:
-            self._renew_at = math.inf
+            self._renew_at = now + _RENEWAL_HEDGE_S
             _in_thread(self._renew, now)
 
     def _renew(self, asked_at: float) -> None:
         try:
             self._link.call("/renew", {"receipt": self.receipt})
-            self._renewed_at, self.held_until = asked_at, asked_at + self._lease
+            self._renewed_at = max(self._renewed_at, asked_at)
+            self.held_until = self._renewed_at + self._lease
         except HalodError as error:
             if error.code in ("lease-lost", "not-found"):
                 self.loss = HalodError("lease-lost", error._message)
@@ -954,6 +975,11 @@ class _Reader:
         if (not _is_word(after) and not self._saved) or ("presence" in query and "=" not in after):
             self._whole = after
         self._times: OrderedDict[tuple[str, str, str], int] = OrderedDict()
+        self._failed_nodes: str | None = None
+
+    def is_new_failure(self, failed_nodes: str | None) -> bool:
+        known, self._failed_nodes = self._failed_nodes, failed_nodes
+        return failed_nodes not in (None, known)
 
     def request(self) -> tuple[str, object]:
         """The query and the body. The node is asked not to redirect, so that the client knows which node it depends on."""
@@ -1120,6 +1146,39 @@ def _is_alive(url: str) -> bool:
             return answer.code < 500
     except _BROKEN:
         return False
+
+
+def _failed_nodes(url: str) -> str | None:
+    """A digest that changes when a node fails. None if no node has failed, or if there is no answer."""
+    try:
+        with _hedged(lambda: urlopen(f"{url}/v1/subscribe?hello=node", timeout=_SUSPECT_S), _HEDGE_S / 2) as answer:
+            return cast("str | None", json.load(answer).get("failed"))
+    except _BROKEN:
+        return None
+
+
+def _is_timeout(error: Exception) -> bool:
+    return isinstance(getattr(error, "reason", error), socket.timeout)
+
+
+def _hedged(send: Callable[[], HTTPResponse], delay: float) -> HTTPResponse:
+    """Sends the request again after each `delay`, until an attempt ends. The answers to the others are closed."""
+
+    def discard(attempt: Future[Any]) -> None:
+        answer = attempt.exception() or attempt.result()
+        if isinstance(answer, (HTTPResponse, HTTPError)):
+            answer.close()
+
+    attempts: list[Future[object]] = []
+    try:
+        while True:
+            attempts.append(_in_thread(send))
+            for ended in wait(attempts, delay if len(attempts) <= _HEDGES_MAX else None, FIRST_COMPLETED).done:
+                attempts.remove(ended)
+                return cast(HTTPResponse, ended.result())
+    finally:
+        for attempt in attempts:
+            attempt.add_done_callback(discard)
 
 
 def _watched(stream: HTTPResponse, is_alive: Callable[[], bool]) -> Generator[bytes, None, None]:

@@ -2,16 +2,19 @@
  * Makes a worker's calls over HTTP. It chooses the node, and retries without the newer fields if a node of 1.0.0-rc.3
  * rejects them.
  */
-import type { RequestOptions } from 'node:http';
+import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { ceilingMs } from '../base/retry.js';
 import { TIMEOUTS } from '../base/timeouts.js';
 import type { GroupLink, NextFields } from '../reader/group-link.js';
 import type { GroupBatch, GroupDefinition, WhenFull } from '../wire/client/groups.js';
 import type { WireMessage } from '../wire/messages.js';
+import { HEDGE_MS, hedged } from './transports/hedged.js';
 import { decodeData } from './transports/json.js';
 
 const SILENT = 'timeout';
+/** A renewal without outcomes is hedged sooner than other calls, because it is cheap and its lease is running out. */
+const RENEWAL_HEDGE_MS = 400;
 
 /** Loaded by the first `put`, because pages that import this entry without a bundler cannot load Node's modules. */
 let runtime: typeof import('./worker-runtime.js');
@@ -89,8 +92,13 @@ export class HttpGroupLink implements GroupLink {
     const timeout = waitMs + ceilingMs(TIMEOUTS.suspectMs, TIMEOUTS.queryMs, silences);
     const headers = action === '' ? { ...this.#headers, prefer: 'return=minimal' } : this.#headers;
     const options = { method: action === '' ? 'PUT' : 'POST', headers, timeout, signal };
+    const attempt = (lost?: AbortSignal, isRepeat = false) =>
+      send(url + this.#path + action, options, isRepeat && waitMs > 0 ? { ...fields, wait: 0 } : fields, lost);
+    const isIdempotent = action !== '/next' || 'id' in fields;
+    const delayMs = action === '/renew' && !('done' in fields) ? RENEWAL_HEDGE_MS : HEDGE_MS;
     try {
-      const { status, text } = await send(url + this.#path + action, options, JSON.stringify(fields));
+      const { status, body } = await (isIdempotent ? hedged(attempt, { delayMs, waitMs }) : attempt());
+      const text = await body;
       this.#silences.delete(action);
       if (!text.startsWith('{'))
         throw new Error(
@@ -121,16 +129,32 @@ function isUnknownField({ code, message }: HalodError, name: string): boolean {
   return code === 'bad-request' && message.startsWith(`unknown field "${name}"`);
 }
 
-/** Uses `node:http`, because `fetch` would take a third of a worker's time. */
-async function send(url: string, options: RequestOptions, body: string): Promise<{ status: number; text: string }> {
+/** Resolves when the answer begins. Uses `node:http`, because `fetch` would take a third of a worker's time. */
+async function send(
+  url: string,
+  options: RequestOptions,
+  fields: object,
+  lost?: AbortSignal,
+): Promise<{ status: number; body: Promise<string> }> {
   const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http');
   return new Promise((resolve, reject) => {
     const call = request(url, options, (response) => {
-      const chunks: Buffer[] = [];
-      response.on('data', (chunk) => chunks.push(chunk)).on('error', reject);
-      response.on('end', () => resolve({ status: response.statusCode!, text: Buffer.concat(chunks).toString() }));
+      const body = textOf(call, response);
+      // the body of an attempt that has lost is never awaited
+      body.catch(() => {});
+      resolve({ status: response.statusCode!, body });
     });
     call.on('timeout', () => call.destroy(new Error(SILENT))).on('error', reject);
-    call.end(body);
+    lost?.addEventListener('abort', () => call.destroy());
+    call.end(JSON.stringify(fields));
+  });
+}
+
+function textOf(call: ClientRequest, response: IncomingMessage): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    call.on('error', reject);
+    response.on('data', (chunk) => chunks.push(chunk)).on('error', reject);
+    response.on('end', () => resolve(Buffer.concat(chunks).toString()));
   });
 }

@@ -29,6 +29,7 @@ import {
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { warnOfTokenError } from './token-source.js';
+import { hedgedOpen } from './transports/hedged-open.js';
 import { headersOf } from './transports/transport.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 import { WriterCalls } from './writer-calls.js';
@@ -67,7 +68,8 @@ export class Publisher {
     checkOptions(options, OPTION_NAMES);
     const { apiKey, getToken, onRefused } = options;
     // where a WebSocket cannot work at all, the publisher uses the transport `poll`, which publishes with POST
-    const load = () => loaderOf('websocket', platform, { apiKey })().catch(loaderOf('poll', platform, { apiKey }));
+    const load = () =>
+      loaderOf('websocket', platform, { apiKey })().then(hedgedOpen, loaderOf('poll', platform, { apiKey }));
     const context = { apiKey, parseJson: platform.parseJson, clientAgeMs: startAgeClock() };
     this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnOfTokenError);
     const connectionOptions = connectionOptionsOf(urls, options);

@@ -26,15 +26,19 @@ const PROGRAM = `import('node:worker_threads').then(({ parentPort }) => {
     clearTimeout(timers.get(receipt));
     if (forMs === 0) return timers.delete(receipt);
     const endsAt = performance.now() + forMs;
+    let timer;
     const renewAfter = (waitMs, failures) => {
-      const timer = setTimeout(async () => {
+      clearTimeout(timer);
+      timer = setTimeout(async () => {
         const askedAt = performance.now();
         if (askedAt >= endsAt) return;
+        // the next attempt does not wait for this one, which may have gone to a node that hangs
+        renewAfter(everyMs / 8, failures + 1);
         const request = { method: 'POST', headers, body: JSON.stringify({ receipt }), signal: AbortSignal.timeout(Math.ceil(everyMs / 2)) };
         const body = await fetch(urls[failures % urls.length], request).then((answer) => answer.json()).catch(() => null);
-        if (timers.get(receipt) !== timer || body?.error?.code === 'lease-lost') return;
+        if (timers.get(receipt) !== timer) return;
         if (body?.lease) renewAfter(askedAt + everyMs - performance.now(), failures);
-        else renewAfter(askedAt + everyMs / 10 - performance.now(), failures + 1);
+        else if (body?.error?.code === 'lease-lost') clearTimeout(timer);
       }, Math.max(0, waitMs));
       timers.set(receipt, timer);
     };

@@ -2,6 +2,7 @@
 import { type ErrorBody, HalodError } from '../base/errors.js';
 import { remember } from '../base/remember.js';
 import { HEARTBEAT_MS } from '../writer/channel-writer.js';
+import { hedged } from './transports/hedged.js';
 
 const TRIES_MAX = 3;
 const FAILED_URLS_MAX = 100;
@@ -31,7 +32,8 @@ export class WriterCalls {
   /** Resolves with undefined if there is no answer from a node. */
   async #request(method: string, url: string): Promise<'ok' | ErrorBody | undefined> {
     try {
-      const response = await fetch(url, { method, headers: this.#headers, signal: AbortSignal.timeout(HEARTBEAT_MS) });
+      const attempt = (signal: AbortSignal) => fetch(url, { method, headers: this.#headers, signal });
+      const response = await hedged(attempt, { delayMs: HEARTBEAT_MS / 4, signal: AbortSignal.timeout(HEARTBEAT_MS) });
       const { error } = (await response.json()) as { error?: ErrorBody };
       return response.ok ? 'ok' : error;
     } catch {

@@ -63,14 +63,14 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 30 kB for the client', async (t) => {
+test('a page loads less than 30.1 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 30_000);
+  t.true(first < 30_100);
 });
 
 for (const [what, part, bytesMax] of [
-  ['the transports over HTTP', PARTS.http, 5_500],
+  ['the transports over HTTP', PARTS.http, 6_000],
   ['the state of a channel', PARTS.state, 1_500],
   ['openSocket', PARTS.sockets, 4_000],
   ['an outbox', PARTS.outbox, 3_500],

@@ -19,15 +19,30 @@ import type { TransportContext } from './transport.js';
 
 export type UrlQuery = readonly (readonly [string, unknown])[];
 
+/** A request that may be repeated, because it changes nothing. */
+export interface HttpRead {
+  readonly signal: AbortSignal;
+  readonly body?: string | undefined;
+  readonly accept?: string | undefined;
+  /** For how long the node may hold the request. */
+  readonly waitMs?: number;
+}
+
 export interface ReaderHost {
   /** The user's own channel `@user`, which every stream and poll includes. */
   readonly ownChannel: string | undefined;
   /** The URL of the request `hello=node`, with which the transport checks that a node answers. */
   readonly helloUrl: string;
   readonly isClosed: boolean;
+  /** A load balancer may be sending some requests to a node that does not answer. */
+  readonly isLossy: boolean;
   urlFor(path: string, query: UrlQuery): string;
   /** With a body, it is a POST. */
   request(url: string, body?: string, signal?: AbortSignal, accept?: string): Promise<Response>;
+  /** Like `request`, but hedged. */
+  read(url: string, read: HttpRead): Promise<Response>;
+  /** Aborts `call` if the transport closes before `run` has finished. */
+  abortable<T>(run: (call: AbortController) => Promise<T>): Promise<T>;
   /** A stream or poll was answered. */
   onReading(response: Response): void;
   /** Rejects if the node now sees the client as a different user, because its cookie has changed. */
@@ -51,6 +66,8 @@ type Batch = readonly (readonly [string, HttpSubscription])[];
 
 /** How long a poll waits if the channels need several polls at once. It is short because they may occupy all connections of a browser. */
 const SHARED_WAIT_MS = 1_000;
+/** How long a poll waits while requests are being lost. A lost poll is noticed only when it is overdue. */
+const LOSSY_WAIT_MS = 3_000;
 /** A client that may not keep a request open (tabs.ts) polls for only this long, and then pauses. */
 const BRIEF_WAIT_MS = 150;
 /** If the first bytes of a stream take longer, a proxy may be buffering them, so the client polls instead. */
@@ -81,8 +98,8 @@ export class HttpReader {
     this.#usesStreams = usesStreams;
   }
 
-  get isSilent(): boolean {
-    return this.#subscriptions.size > 0 && performance.now() - this.#heardAt > TIMEOUTS.requestSilenceMs;
+  get silentMs(): number {
+    return this.#subscriptions.size > 0 ? performance.now() - this.#heardAt : 0;
   }
 
   isUnanswered(channel: string): boolean {
@@ -134,7 +151,8 @@ export class HttpReader {
         this.#closeStreams();
         // changes do not interrupt a brief poll, so that messages arrive even if changes are frequent
         const isBrief: boolean = wasInterrupted || !mayKeepOpen;
-        const longWaitMs = batches.length > 1 ? SHARED_WAIT_MS : TIMEOUTS.pollWaitMs;
+        const singleWaitMs = this.#host.isLossy ? LOSSY_WAIT_MS : TIMEOUTS.pollWaitMs;
+        const longWaitMs = batches.length > 1 ? SHARED_WAIT_MS : singleWaitMs;
         const polls = batches.map((batch) =>
           isBrief ? this.#poll(batch, BRIEF_WAIT_MS) : this.#poll(batch, longWaitMs, signal),
         );
@@ -202,6 +220,7 @@ export class HttpReader {
 
   /** Resolves with the number of messages. */
   async #poll(batch: Batch, waitMs: number, signal?: AbortSignal): Promise<number> {
+    if (!signal) return this.#host.abortable((call) => this.#poll(batch, waitMs, call.signal));
     const starts = new Map(batch.map(([channel]) => [channel, this.#afterOf(channel)]));
     const response = await this.#request(batch, waitMs, signal);
     if (!response.ok) return this.#onRefusal(batch, response).then(() => 0);
@@ -235,7 +254,7 @@ export class HttpReader {
   }
 
   /** Requests a stream or, with `waitMs`, a poll. Uses POST only if the request cannot be expressed as a URL. */
-  #request(batch: Batch, waitMs: number | undefined, signal?: AbortSignal): Promise<Response> {
+  #request(batch: Batch, waitMs: number | undefined, signal: AbortSignal): Promise<Response> {
     // `moves`: this is halod's client, which can follow a redirect and come back
     const [path, parameter, accept] =
       waitMs === undefined
@@ -249,7 +268,10 @@ export class HttpReader {
     // a URL states the wait in whole seconds, so a brief poll needs POST
     const isPost = this.#mayPost && (waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
     const url = this.#host.urlFor(path, [parameter, ...(isPost ? [] : this.#queryOf(batch))]);
-    return this.#host.request(url, isPost ? JSON.stringify({ channels, waitMs }) : undefined, signal, accept);
+    const body = isPost ? JSON.stringify({ channels, waitMs }) : undefined;
+    // parallel polls leave no connections for repeats
+    if (waitMs === SHARED_WAIT_MS) return this.#host.request(url, body, signal);
+    return this.#host.read(url, { body, signal, accept, waitMs: waitMs ?? 0 });
   }
 
   async #onRefusal(batch: Batch, response: Response): Promise<void> {

@@ -1,11 +1,13 @@
 /** SSE and long-poll, which present many HTTP requests as one connection. Each publish or query is its own request. */
 
 import { CLOSED_ABNORMALLY, HalodError } from '../../base/errors.js';
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/messages.js';
 import { EMPTY_POSITION, formatPosition } from '../../wire/position/position.js';
 import { targetOf } from '../../wire/queries.js';
 import type { Platform } from '../platform.js';
-import { HttpReader, type ReaderHost, type UrlQuery } from './http-reader.js';
+import { HEDGE_MS, hedged } from './hedged.js';
+import { type HttpRead, HttpReader, type ReaderHost, type UrlQuery } from './http-reader.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, encodeItems } from './json.js';
 import type {
@@ -20,6 +22,10 @@ import { WaitingQueries } from './waiting-queries.js';
 
 /** The answer to `hello=user`, which asks a node who this client is. Earlier releases only name the user. */
 type Hello = { user: string } & Partial<ServerMessageOf<'connected'>>;
+
+const WATCH_MS = 1_000;
+/** After a repeat has overtaken a request, the transport expects more lost requests for this long. */
+const LOSSY_MS = 60_000;
 
 /** @throws HalodError if the transport can never work on this platform */
 export function loadHttp(platform: Platform, name: TransportName): OpenTransport {
@@ -36,6 +42,9 @@ class HttpTransport implements TransportConnection, ReaderHost {
   readonly #context: TransportContext;
   readonly #reader: HttpReader;
   readonly #requests = new AbortController();
+  /** The calls of `abortable` that are running. */
+  readonly #running = new Set<AbortController>();
+  readonly #watchTimer = setInterval(() => this.#watch(), WATCH_MS);
   readonly #waitingQueries = new WaitingQueries();
   readonly #path: string;
   /** URL of the node that serves this client; redirects change it. */
@@ -47,6 +56,11 @@ class HttpTransport implements TransportConnection, ReaderHost {
   #sendsCookies = false;
   /** A digest of the failed nodes, if all nodes share one address. When it changes, this client's node may have died. */
   #failedNodesDigest: string | undefined;
+  #lossyUntil = 0;
+  /** How long the latest answer to a publish took. */
+  #lastPublishMs = 0;
+  /** When `hello=node` was last answered; infinite while it is in flight. */
+  #greetedAt = 0;
   #connected!: ServerMessageOf<'connected'>;
 
   constructor(url: string, events: TransportEvents, context: TransportContext, usesStreams: boolean) {
@@ -62,6 +76,10 @@ class HttpTransport implements TransportConnection, ReaderHost {
     return this.#requests.signal.aborted;
   }
 
+  get isLossy(): boolean {
+    return !!this.#failedNodesDigest || performance.now() < this.#lossyUntil;
+  }
+
   send(message: ClientMessage): void {
     if (this.isClosed) return;
     switch (message.type) {
@@ -73,11 +91,8 @@ class HttpTransport implements TransportConnection, ReaderHost {
         this.#answerPendingSubscribe(message.channel);
         this.#reader.unsubscribe(message.channel);
         return this.#deliverLater({ type: 'unsubscribed', channel: message.channel });
-      case 'publish': {
-        const body = `{"messages":${encodeItems(message.messages)}}`;
-        const url = this.urlFor('/v1/publish', [['author', message.author]]);
-        return this.#deliverAnswer(this.#call('published', message.ref, url, body));
-      }
+      case 'publish':
+        return this.#deliverAnswer(this.abortable((call) => this.#publish(message, call)));
       case 'history':
       case 'presence':
         return this.#deliverAnswer(this.#query(message));
@@ -94,7 +109,9 @@ class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   close(): void {
+    clearInterval(this.#watchTimer);
     this.#requests.abort();
+    for (const call of this.#running) call.abort();
     this.#reader.close();
     this.#waitingQueries.close();
   }
@@ -126,7 +143,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   #askUser(): Promise<Response> {
-    return this.request(this.urlFor(this.#path, [['hello', 'user']]));
+    return this.abortable(({ signal }) => this.read(this.urlFor(this.#path, [['hello', 'user']]), { signal }));
   }
 
   /** The URL of a request, with the parameters of all requests: user, token, relay and the client's age. */
@@ -151,6 +168,23 @@ class HttpTransport implements TransportConnection, ReaderHost {
     }
     if (this.#sendsCookies) init.credentials = 'include';
     return fetch(url, init);
+  }
+
+  async abortable<T>(run: (call: AbortController) => Promise<T>): Promise<T> {
+    const call = new AbortController();
+    if (this.isClosed) call.abort();
+    this.#running.add(call);
+    return run(call).finally(() => this.#running.delete(call));
+  }
+
+  /** Without a sign of lost requests, a late answer more likely means a busy app, which early repeats would burden further. */
+  read(url: string, read: HttpRead, delayMs: number = this.isLossy ? HEDGE_MS : TIMEOUTS.silenceMs): Promise<Response> {
+    const attempt = async (signal: AbortSignal, isRepeat: boolean): Promise<Response> => {
+      const response = await this.request(url, read.body, signal, read.accept);
+      if (isRepeat) this.#lossyUntil = performance.now() + LOSSY_MS;
+      return response;
+    };
+    return hedged(attempt, { ...read, delayMs });
   }
 
   /** Delivers a message that this transport has created itself, after `send` has returned. */
@@ -184,7 +218,10 @@ class HttpTransport implements TransportConnection, ReaderHost {
 
   /** Resolves with whether the node wants cookies. An earlier release refuses this request, which still shows it is up. */
   async #greetNode(): Promise<boolean> {
-    const response = await this.request(`${this.#url}${this.#path}?hello=node`);
+    const url = `${this.#url}${this.#path}?hello=node`;
+    this.#greetedAt = Number.POSITIVE_INFINITY;
+    const response = await this.abortable(({ signal }) => this.read(url, { signal }, HEDGE_MS));
+    this.#greetedAt = performance.now();
     this.helloUrl = response.url;
     if (response.ok) {
       const { cookies, failed } = (await response.json()) as { cookies: boolean; failed?: string };
@@ -234,33 +271,65 @@ class HttpTransport implements TransportConnection, ReaderHost {
     return new Response(new TextDecoder().decode(value).split('\n')[0]);
   }
 
+  /**
+   * A publish is not hedged, because the core must know of every attempt that may have been stored. If requests are being
+   * lost, it times out early instead. An old publish is exempt, so that it succeeds even if the app's hook is slow.
+   */
+  async #publish({ ref, messages, author }: ClientMessageOf<'publish'>, call: AbortController): Promise<ServerMessage> {
+    const url = this.urlFor('/v1/publish', [['author', author]]);
+    const sentAt = performance.now();
+    const mayTimeOut = messages.every(({ kind, ageMs = 0 }) => kind !== 'ephemeral' && ageMs < TIMEOUTS.answerMs);
+    const onOverdue = () => (this.isLossy && mayTimeOut ? call.abort() : this.#pingAfter(WATCH_MS));
+    const timer = setInterval(onOverdue, Math.max(TIMEOUTS.suspectMs, 2 * this.#lastPublishMs));
+    try {
+      const response = await this.request(url, `{"messages":${encodeItems(messages)}}`, call.signal);
+      this.#lastPublishMs = performance.now() - sentAt;
+      return await this.#messageOf('published', ref, url, response);
+    } catch (error) {
+      if (!call.signal.aborted) throw error;
+      return { type: 'error', ref, error: new HalodError('timeout', 'no answer in time').toBody() };
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
   #query({ type, ref, channel, ...options }: ClientMessageOf<'history' | 'presence'>): Promise<ServerMessage> {
     // a page of a pattern has no channel
     const { path, query } = channel ? targetOf(type, channel) : { path: '/v1/history', query: [] };
+    const waitMs = 1_000 * (('wait' in options && options.wait) || 0);
     const ask = (signal?: AbortSignal): Promise<ServerMessage> => {
       const fields = Object.entries(options).filter(([name]) => signal || name !== 'wait');
-      return this.#call(type, ref, this.urlFor(path, [...query, ...fields]), undefined, signal);
+      const url = this.urlFor(path, [...query, ...fields]);
+      return this.abortable(async (call) => {
+        const response = await this.read(url, signal ? { signal, waitMs } : { signal: call.signal });
+        return this.#messageOf(type, ref, url, response);
+      });
     };
-    return 'wait' in options && options.wait ? this.#waitingQueries.run(this.helloUrl, ask) : ask();
+    return waitMs ? this.#waitingQueries.run(this.helloUrl, ask) : ask();
+  }
+
+  /** The core pings only if nothing arrives at all, but one request may hang while other nodes answer the rest. */
+  #watch(): void {
+    const isWaiting = this.#running.size > 0 || this.#reader.silentMs > TIMEOUTS.silenceMs;
+    if (this.#connected && isWaiting) this.#pingAfter(TIMEOUTS.silenceMs);
+  }
+
+  /** Pings unless a ping is in flight, or was answered within `ms`. */
+  #pingAfter(ms: number): void {
+    if (performance.now() - this.#greetedAt > ms) this.send({ type: 'ping' });
   }
 
   async #ping(): Promise<void> {
-    if (this.#reader.isSilent) throw new Error('the stream is silent');
+    if (this.#reader.silentMs > TIMEOUTS.requestSilenceMs) throw new Error('the stream is silent');
     // a poll that is downloading shows that the node is alive
     if (this.#reader.isDownloading) return this.#deliverLater({ type: 'pong' });
     await this.#greetNode();
+    if (this.isLossy && this.#reader.silentMs > TIMEOUTS.silenceMs) this.#reader.restart();
     this.deliver({ type: 'pong' });
   }
 
   /** Converts the HTTP response to a protocol message, which has the same fields plus `type` and `ref`. */
-  async #call(
-    type: ServerMessage['type'],
-    ref: number,
-    url: string,
-    body?: string,
-    signal?: AbortSignal,
-  ): Promise<ServerMessage> {
-    const response = await this.request(url, body, signal);
+  async #messageOf(type: ServerMessage['type'], ref: number, url: string, response: Response): Promise<ServerMessage> {
     if (!response.ok) {
       const { error, isFromNode } = await refusalOf(response, url);
       // a proxy may fail after it has passed a publish on
