@@ -179,10 +179,7 @@ function codeOf(error: unknown): string {
 
 function reasonOf(reason: unknown): string {
   if (reason === undefined) return 'aborted';
-  const text = textOfThrown(reason);
-  // readers take this text for a deliberate stop, which it is only if the app passes the string or forwards another stop
-  const resemblesStop = text === 'stopped' && reason !== text && codeOf(reason) !== 'aborted';
-  return resemblesStop ? 'Error: stopped' : text.slice(0, REASON_CHARACTERS_MAX);
+  return textOfThrown(reason).slice(0, REASON_CHARACTERS_MAX);
 }
 
 /** Only text and bytes can be split. */

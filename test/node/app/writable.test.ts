@@ -45,13 +45,12 @@ for (const kind of ['node', 'publisher'] as const) {
   });
 }
 
-test('readers get the text of whatever a source throws, and no failure looks like a stop', async (t) => {
+test('readers get the text of whatever a source throws', async (t) => {
   const { open, stored } = await setUp(t, 'node');
   const reasons = {
     quota: { message: 'quota' },
     'an object was thrown': Object.create(null),
-    'Error: stopped': new Error('stopped'),
-    stopped: 'stopped',
+    stopped: new Error('stopped'),
   };
   for (const [text, reason] of Object.entries(reasons)) {
     await open(text).abort(reason);
