@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { plainError } from '../../base/error-meanings.js';
 import { HalodError } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
-import type { GroupStatus, WorkBatch } from '../../core/features/groups/calls.js';
+import { type GroupStatus, itemsForWorker, type WorkBatch } from '../../core/features/groups/calls.js';
 import type { GroupSettings } from '../../core/features/groups/storage.js';
 import { entryOf } from '../../core/features/patterns/items.js';
 import { Consumer, waitAtMost } from '../../reader/consumer.js';
@@ -72,7 +72,7 @@ export class GroupService {
       signal.removeEventListener('abort', withdraw);
     });
     const messages = batch.items.filter(({ gap }) => gap === undefined);
-    const gaps = batch.items
+    const gaps = itemsForWorker(batch)
       .filter(({ gap }) => gap !== undefined)
       .map(({ channel, gap }): GroupGap => ({ channel: channel || null, reason: gap! }));
     this.#context().stats.patternGaps += gaps.length;

@@ -12,6 +12,8 @@ export interface SeenPage {
 }
 
 export interface SeenBatch {
+  /** What a renewal at the core must keep. Over HTTP, the receipt has this information. */
+  readonly indexes?: readonly number[];
   readonly items: readonly SeenItem[];
   readonly receipt: string;
 }

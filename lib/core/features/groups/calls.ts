@@ -53,6 +53,14 @@ export interface WorkBatch {
   readonly attempts?: readonly number[] | undefined;
 }
 
+/** The attempt number of a gap that only fills the index of a deleted message in a repeated batch. */
+export const NO_ATTEMPT = 0;
+
+/** The items that the worker is told of. A deleted message is no loss, so the gap in its place is left out. */
+export function itemsForWorker({ items, attempts }: WorkBatch): PatternItem[] {
+  return items.filter((_, i) => attempts?.[i] !== NO_ATTEMPT);
+}
+
 /** The options that a worker can pass when it asks for a batch. */
 export interface WorkerTerms {
   /** An idempotency key. A retry with the same id, at any node, gets the same batch until the batch is renewed or acknowledged. */

@@ -21,6 +21,7 @@ import { entryOf } from '../patterns/items.js';
 import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
+import { NO_ATTEMPT } from './calls.js';
 import { DeepChannels } from './deep-channels.js';
 import { GroupLedger, OPEN_TASKS_MAX, type Task } from './ledger.js';
 import { deadLetterChannelOf } from './names.js';
@@ -286,10 +287,11 @@ export class Group {
     if (lease === undefined) return reply.send(answer);
     const tasks = request.type === 'group-next' ? lease.tasks : [];
     // in a repeated batch, a gap replaces each message that was deleted meanwhile, so that the indexes stay the same
-    const items = tasks.map(({ item, isGone }) =>
-      isGone && lease.isRepeated ? gapItem(item.stamp, item.rank, item.channel, 'size') : item,
+    const attempts = tasks.map(({ tries, isGone }) => (isGone && lease.isRepeated ? NO_ATTEMPT : tries + 1));
+    const items = tasks.map(({ item }, i) =>
+      attempts[i] === NO_ATTEMPT ? gapItem(item.stamp, item.rank, item.channel, 'size') : item,
     );
-    const batch = { receipt: lease.receipt, attempts: tasks.map(({ tries }) => tries + 1) };
+    const batch = { receipt: lease.receipt, attempts };
     reply.send({ ...answer, items, leaseMs: lease.durationMs, batch });
   }
 

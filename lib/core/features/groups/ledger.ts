@@ -344,10 +344,14 @@ export class GroupLedger {
 
   // handing out
 
-  /** Finds an active lease by its receipt, or else by the id of the worker's call. */
+  /**
+   * Finds an active lease by its receipt, or else by the id of the worker's call. The id does not find a batch whose
+   * messages are all gone, because the worker would take it for empty and keep asking for it.
+   */
   leaseOf(receipt: string, id?: string): BatchLease | undefined {
     if (id === undefined || this.#leases.has(receipt)) return this.#leases.get(receipt);
-    for (const lease of this.#leases.values()) if (lease.id === id) return lease;
+    for (const lease of this.#leases.values())
+      if (lease.id === id && lease.tasks.some(({ isGone }) => !isGone)) return lease;
     return undefined;
   }
 

@@ -1,6 +1,6 @@
 /** Leases that are renewed or settled in parts, calls that are repeated, and calls that cannot be served. */
 import test from 'ava';
-import type { WorkBatch, WorkerTerms } from '../../../../lib/core/features/groups/calls.js';
+import { itemsForWorker, type WorkBatch, type WorkerTerms } from '../../../../lib/core/features/groups/calls.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import type { TestNode } from '../../cluster.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
@@ -83,9 +83,21 @@ test('the same id gives the same batch at any node and any owner, but without a 
   const { receipt } = cluster.take({ id: 'x' });
   cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
   cluster.run(1_500);
-  t.deepEqual(shown(cluster.take({ id: 'x' }, cluster.live[1]).items), ['gap in order:a', 'b1']);
+  t.deepEqual(shown(itemsForWorker(cluster.take({ id: 'x' }, cluster.live[1]))), ['b1']);
   cluster.kill(cluster.owner);
-  t.like(cluster.take({ id: 'x' }), { receipt, attempts: [1, 1] });
+  t.like(cluster.take({ id: 'x' }), { receipt, attempts: [0, 1] });
+});
+
+test('the same id gives a new batch if all messages were deleted, and the old batch keeps its lease', (t) => {
+  const cluster = new WorkCluster('a1', 'b1');
+  cluster.take({ id: 'x', concurrency: 1 });
+  cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
+  cluster.send('a2', { channel: 'order:a' });
+  cluster.run(1_500);
+  const batch = cluster.take({ id: 'x' });
+  t.deepEqual(shown(batch.items), ['b1']);
+  cluster.ack(batch);
+  t.deepEqual(shown(cluster.next(100, LEASE_MS).items), ['a2']);
 });
 
 test('an id that is used again gives a new receipt, so that a late acknowledgement cannot end the new batch', (t) => {
