@@ -1,5 +1,5 @@
 /** Socket.IO servers that start, close and die. No heartbeat times out in these tests, so only halod can say who is gone. */
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -39,7 +39,8 @@ for (const [mode, options] of MODES) {
     }
   });
 
-  test(`a process that only emits and ends loses nothing, ${mode}`, async (t) => {
+  // serial, because a node whose event loop has stalled drops events that are not stored
+  test.serial(`a process that only emits and ends loses nothing, ${mode}`, async (t) => {
     const [first] = await startCluster(t, 1);
     const { io, url } = await serve(t, first!, { ...options, ...adapterOf(first!) });
     const got: unknown[] = [];
@@ -54,6 +55,18 @@ for (const [mode, options] of MODES) {
     await until(() => got.length === 2, 'both events');
     t.deepEqual(got, [true, false]);
     await untilCounts(io.of('/'), 1);
+  });
+
+  test(`a server that closes before its subscription is active still sends its events, ${mode}`, async (t) => {
+    const node = await startNode(t);
+    const got: unknown[] = [];
+    await client(t, (await serve(t, node, options)).url, got);
+    node.subscribe = () => Object.assign(new EventEmitter(), { close() {} }) as never;
+    const worker = new Server({ ...options, ...adapterOf(node) });
+    worker.emit('said', 'bye');
+    await worker.of('/').adapter.close();
+    await until(() => got.length > 0, 'the event');
+    t.deepEqual(got, ['bye']);
   });
 
   test(`a namespace that comes and goes with its client sends its first and last event, ${mode}`, async (t) => {

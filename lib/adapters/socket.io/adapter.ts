@@ -81,6 +81,7 @@ const CLOSE_MS_MAX = 2_000;
 export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   declare readonly nsp: Namespace & ClusterAdapterWithHeartbeat['nsp'];
   declare protected uid: string;
+  readonly #node: Node;
   readonly #channel: ValueChannel<Message>;
   readonly #servers: Servers;
   readonly #admission: Admission;
@@ -104,6 +105,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   constructor(namespace: object, node: Node, { name = 'socket.io', ...options }: AdapterOptions) {
     super(namespace, options);
     const channel = `${name}#${this.nsp.name}`;
+    this.#node = node;
     this.#channel = new ValueChannel(node, channel);
     const recovery = this.nsp.server.opts?.connectionStateRecovery;
     this.#recovery = recovery === undefined ? null : new SavedSessions(node, name, recovery.maxDisconnectionDuration);
@@ -152,6 +154,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#servers.close();
     this.#admission.open();
     await Promise.race([this.#closeSent.catch(() => undefined), delay(CLOSE_MS_MAX, null, { ref: false })]);
+    // the subscription may be late because channels move when a node joins, but sending does not need it
+    if (this.#node.state === 'serving') this.#start();
     if (this.#waitingSends !== null)
       this.#channel.warn('closed before the node served, so no event reached other servers');
     this.#channel.close();
