@@ -7,7 +7,7 @@ import { original, portable } from '../../lib/adapters/socket.io/values.js';
 import { encode } from '../../lib/adapters/value-channel.js';
 import type { Node } from '../../lib/index.js';
 import { until } from '../node/running.js';
-import { client, MODES, RECOVERY, resume, start } from './socket-io-servers.js';
+import { client, MODES, RECOVERY, resume, start, untilCounts } from './socket-io-servers.js';
 
 function warningsOf(node: Node): string[] {
   const warnings: string[] = [];
@@ -28,8 +28,10 @@ test('an event has the same JSON after its way to another server', (t) => {
 });
 
 for (const [mode, options] of MODES) {
-  test(`clients of all servers get the same for odd values and rooms, ${mode}`, async (t) => {
+  // serial, because a node whose event loop has stalled drops events that are not stored
+  test.serial(`clients of all servers get the same for odd values and rooms, ${mode}`, async (t) => {
     const { nodes, servers, urls } = await start(t, options);
+    await untilCounts(servers[0]!.of('/'), 3);
     const warnings = warningsOf(nodes[0]!);
     const [here, there]: unknown[][] = [[], []];
     await Promise.all([client(t, urls[0]!, here!), client(t, urls[1]!, there!)]);
@@ -49,29 +51,33 @@ for (const [mode, options] of MODES) {
   });
 }
 
-test('what cannot be serialized in socket.data is left out of fetchSockets and of a recovered session', async (t) => {
-  const { nodes, servers, urls } = await start(t, RECOVERY);
-  const warnings = warningsOf(nodes[0]!);
-  servers[0]!.on('connection', (socket) => {
-    const timer = setInterval(() => undefined, 1_000);
-    t.teardown(() => clearInterval(timer));
-    socket.data = { user: 'ann', timer, socket, mark: Symbol('mark'), since: new Date(0) };
-    Object.defineProperty(socket.data, 'broken', { enumerable: true, get: () => JSON.parse('{') });
-    Object.assign(socket.handshake, { request: socket.request });
-  });
-  const got: unknown[] = [];
-  const old = await client(t, urls[0]!, got);
-  const kept = { user: 'ann', since: new Date(0) };
-  t.deepEqual((await servers[1]!.fetchSockets())[0]!.data, kept);
-  servers[1]!.emit('said', 1);
-  await until(() => got.length === 1, 'the event');
-  old.io.engine.close();
-  await until(() => servers[0]!.of('/').sockets.size === 0, 'the end of the connection');
-  const resumed = resume(t, old, urls[1]!, got);
-  await until(() => resumed.connected, 'the connection');
-  t.deepEqual(servers[1]!.of('/').sockets.get(resumed.id!)!.data, kept);
-  t.is(warnings.filter((text) => text.includes('socket.data["timer"] is left out')).length, 1);
-});
+test.serial(
+  'what cannot be serialized in socket.data is left out of fetchSockets and of a recovered session',
+  async (t) => {
+    const { nodes, servers, urls } = await start(t, RECOVERY);
+    const warnings = warningsOf(nodes[0]!);
+    servers[0]!.on('connection', (socket) => {
+      const timer = setInterval(() => undefined, 1_000);
+      t.teardown(() => clearInterval(timer));
+      socket.data = { user: 'ann', timer, socket, mark: Symbol('mark'), since: new Date(0) };
+      Object.defineProperty(socket.data, 'broken', { enumerable: true, get: () => JSON.parse('{') });
+      Object.assign(socket.handshake, { request: socket.request });
+    });
+    const got: unknown[] = [];
+    const old = await client(t, urls[0]!, got);
+    await untilCounts(servers[1]!.of('/'), 3);
+    const kept = { user: 'ann', since: new Date(0) };
+    t.deepEqual((await servers[1]!.fetchSockets())[0]!.data, kept);
+    servers[1]!.emit('said', 1);
+    await until(() => got.length === 1, 'the event');
+    old.io.engine.close();
+    await until(() => servers[0]!.of('/').sockets.size === 0, 'the end of the connection');
+    const resumed = resume(t, old, urls[1]!, got);
+    await until(() => resumed.connected, 'the connection');
+    t.deepEqual(servers[1]!.of('/').sockets.get(resumed.id!)!.data, kept);
+    t.is(warnings.filter((text) => text.includes('socket.data["timer"] is left out')).length, 1);
+  },
+);
 
 test('a session that has become too large is not recovered in an earlier state', async (t) => {
   const { nodes, servers, urls } = await start(t, RECOVERY);

@@ -1,10 +1,11 @@
 /** Socket.IO servers that reach each other through halod, and clients that resume at any of them. */
 import { once } from 'node:events';
+import { mock } from 'node:test';
 import test from 'ava';
 import { io as connect } from 'socket.io-client';
 import type { AppSubscription } from '../../lib/index.js';
 import { until } from '../node/running.js';
-import { client, RECOVERY, resume, start } from './socket-io-servers.js';
+import { client, RECOVERY, resume, start, untilCounts } from './socket-io-servers.js';
 
 test('with state recovery, the clients of all servers get broadcasts in the same order', async (t) => {
   const { servers, urls } = await start(t, RECOVERY);
@@ -78,17 +79,22 @@ test('a client that reconnects gets each event once, even those emitted while a 
 });
 
 test('a client that joins a room gets the next event there, even if its server had no client in the room before', async (t) => {
-  const { servers, urls } = await start(t);
+  const { nodes, servers, urls } = await start(t);
   const got: unknown[] = [];
   const gotByOther: unknown[] = [];
   await client(t, urls[1]!, got);
   await client(t, urls[2]!, gotByOther);
-  servers[0]!.to('kitchen').emit('said', 'to nobody');
-  // in these 400 ms, server 0 learns that servers 1 and 2 have no client in the kitchen
-  for (let i = 0; i < 20; i++) {
-    await new Promise((resolve) => setTimeout(resolve, 20));
+  await untilCounts(servers[0]!.of('/'), 3);
+  const publishes = mock.method(nodes[0]!, 'publish').mock;
+  let countBefore = -1;
+  await until(() => {
+    if (publishes.callCount() === countBefore) return true;
+    countBefore = publishes.callCount();
     servers[0]!.to('kitchen').emit('said', 'to nobody');
-  }
+    return false;
+  }, 'server 0 to stop sending events for the empty room');
+  // events that are still on their way must arrive before the client joins
+  await servers[0]!.fetchSockets();
   servers[0]!.on('joined', () => servers[0]!.to('kitchen').emit('said', 'dinner'));
   const [socket] = servers[1]!.of('/').sockets.values();
   void socket!.join('kitchen');

@@ -175,11 +175,10 @@ test('a node whose port is in use fails with EADDRINUSE', async (t) => {
 test('a node whose seed does not answer warns that it waits, and joins once the seed runs', async (t) => {
   const port = await freePort();
   const { warnings } = startWithoutWaiting(t, { seeds: [`http://127.0.0.1:${port}`] });
-  await until(() => warnings.length > 0);
-  t.regex(warnings[0]!, /connection refused/);
+  await until(() => warnings.some((text) => /connection refused/.test(text)));
   await until(() => warnings.some((text) => /waits for the other nodes .*bootstrap/.test(text)));
   const seed = await startNode(t, { port });
-  await until(() => seed.core.cluster().nodes.length === 2);
+  await t.notThrowsAsync(until(() => seed.core.cluster().nodes.length === 2));
 });
 
 /** Stops all nodes at once, and starts the first again. `channel` has a message, and its owner was another node. */

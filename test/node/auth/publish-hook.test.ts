@@ -119,8 +119,9 @@ test('the schema and the hook see all data that readers get as a message', async
   });
   t.teardown(() => node.close({ drain: false }));
   const client = clientOf(t, [node.url]);
-  await client.ready();
-  t.is(await outcomeOf(client.publish('room', null, { key: 'a', keep: false })), 'refused: no text');
+  // over HTTP, because the client resolves an ephemeral publish whose answer is late
+  const ephemeral = await post(node, '/v1/publish', { channel: 'room', data: null, key: 'a', keep: false });
+  t.like(ephemeral.body, { error: { code: 'refused', message: 'no text' } });
   t.is(await outcomeOf(client.publish('room', 1, { end: true, id: 'one' })), 'refused: no text');
   await client.publish('room', 'bye', { end: true });
   await client.publish('other', null, { end: true });

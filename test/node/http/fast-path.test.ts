@@ -53,6 +53,11 @@ async function dial(t: ExecutionContext, node: Node, ca?: string) {
   };
 }
 
+/** By the time the node answers on another connection, it has read what was written to it before. */
+async function untilRead(node: Node): Promise<void> {
+  await call(node, '/v1/history/other');
+}
+
 /** Replaces what differs between two answers to the same request, but keeps its length. */
 function masked(answer: string): string {
   return answer.replace(/(?<="id":"|"position":"|Date: )[^"\r]+/g, (value) => '-'.repeat(value.length));
@@ -145,7 +150,7 @@ test('requests that do not wait for the answer before them are answered in order
   for (const id of ['0', '1', '2']) {
     socket.write(publish(JSON.stringify({ channel: 'room', data: 1, id })));
     await until(() => held.length === 1);
-    await pause(20);
+    await untilRead(node);
   }
   held[0]!();
   await until(() => answers().length === 3, 'three answers');
@@ -206,7 +211,7 @@ test('a node that stops answers the publish whose body is arriving, and closes t
   const { socket, ask } = await dial(t, node);
   await ask(publish(MESSAGE));
   socket.write(publish(MESSAGE).slice(0, -3));
-  await pause(20);
+  await untilRead(node);
   const closed = node.close();
   await pause(300);
   t.regex(await ask(MESSAGE.slice(-3)), /\r\nconnection: close\r\n/i);

@@ -36,18 +36,18 @@ test('messages that a user sends too fast are delayed but not lost, and other us
 });
 
 test('messages that were sent too fast and still wait when their client disconnects are dropped', async (t) => {
-  const { url, stats } = await startNode(t, { tokenSecret, userMessageRate: 50 });
+  const { url, stats } = await startNode(t, { tokenSecret, userMessageRate: 10 });
   const clients = await Promise.all(Array.from({ length: 50 }, () => open(t, url, 'alice')));
   for (const client of clients) await client.waitFor('connected');
   const publish = { type: 'publish', ref: 1, messages: [{ channel: 'room', data: 1 }] };
   for (const client of clients) for (let i = 0; i < 10; i++) client.send(publish);
   // two seconds' worth is published immediately, and the rest waits
-  await until(() => stats.publishesWs >= 100);
+  await until(() => stats.publishesWs >= 20);
   for (const client of clients) client.ws.terminate();
   const published = stats.publishesWs;
   await until(() => stats.webSockets === 0);
-  // the node notices that a client is gone only when it writes to that client, so it may publish a few more messages
-  t.true(stats.publishesWs < published + 10);
+  // Only the second write to a client shows that it is gone, so a few more get through. On a slow machine, the low rate keeps them few.
+  t.true(stats.publishesWs <= published + 10, `${stats.publishesWs - published} more were published`);
 });
 
 test('a user who publishes too much over HTTP is asked to try again later', async (t) => {
