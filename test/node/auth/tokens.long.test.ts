@@ -66,9 +66,11 @@ test('a missing, forged, expired or malformed token is refused', async (t) => {
     );
     t.is(socket.of('connected').length, 0);
   }
+  const late = new TestSocket(t, `${node.url}/v1/ws`);
   const tokenless = await new TestSocket(t, `${node.url}/v1/ws`).opened();
   tokenless.send({ type: 'subscribe', channel: 'a' });
-  t.is((await tokenless.waitForClose()).code, CLOSE.timeout, 'a client whose `connect` is late may try again');
+  t.is((await tokenless.waitForClose()).code, CLOSE.unauthorized, 'a client that never sends `connect` is refused too');
+  t.is((await late.waitForClose()).code, CLOSE.timeout, 'a client whose `connect` is late may try again');
   t.is((await call(node, '/livez')).status, 200);
 });
 
