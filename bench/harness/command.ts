@@ -1,7 +1,6 @@
 /** What the commands of all benchmarks share: the option `--extend`, parsers for options, errors in one line, and exit codes. */
 import { Command, InvalidArgumentError } from 'commander';
-import { EXIT } from '../../lib/cli/failure.js';
-import { reportFailure } from '../../lib/cli/output.js';
+import { describeFailure, EXIT } from '../../lib/cli/failure.js';
 import { describeMachine } from './machine.js';
 
 export function benchmark(script: string, description: string): Command {
@@ -50,7 +49,9 @@ export async function run<Options extends object>(
     const isFine = await action(command.opts<Options>(), command.args);
     process.exit(isFine ? EXIT.done : EXIT.failed);
   } catch (error) {
-    // as text, not as JSON
-    process.exit(reportFailure(error, false));
+    // without the error's code, which would call every mistake in the options or the setup "internal"
+    const { message, stack, exitCode } = describeFailure(error);
+    console.error(`error: ${(process.env['DEBUG'] && stack) || message}`);
+    process.exit(exitCode);
   }
 }

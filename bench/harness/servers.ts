@@ -39,7 +39,8 @@ process.once('exit', () => {
 });
 
 // Without a handler, a signal would end this process without its exit hooks, and leave its child processes running.
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130));
+// The handler stays installed, because a closing terminal may send a second SIGHUP while those hooks run.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => process.exit(130));
 
 export function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'halod-bench-'));

@@ -37,9 +37,10 @@ export async function runInSlowMotion(args: readonly string[]): Promise<boolean>
   if (obstacle !== undefined) throw new Error(obstacle);
   const group = mkdtempSync(join(ownGroup(), 'halod-bench-'));
   const options = `${process.env['NODE_OPTIONS'] ?? ''} --import=${new URL('own-cores.js', import.meta.url)}`;
-  // Ctrl-C reaches the program too, and this process must outlive it to remove the groups
+  // the terminal's signals reach the program too, and this process must outlive it to remove the groups
   const ignore = (): void => undefined;
-  process.on('SIGINT', ignore);
+  const signals = ['SIGINT', 'SIGHUP'] as const;
+  for (const signal of signals) process.removeAllListeners(signal).on(signal, ignore);
   try {
     const child = spawn('faketime', ['-m', '-f', `+0 x${1 / SLOWDOWN}`, process.execPath, ...args], {
       stdio: 'inherit',
@@ -48,7 +49,7 @@ export async function runInSlowMotion(args: readonly string[]): Promise<boolean>
     return (await once(child, 'exit'))[0] === 0;
   } finally {
     await remove(group);
-    process.off('SIGINT', ignore);
+    for (const signal of signals) process.off(signal, ignore);
   }
 }
 

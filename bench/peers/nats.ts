@@ -116,9 +116,8 @@ function systemOf(
   description: Omit<ComparedSystem, 'isClustered' | 'versions' | 'start'>,
 ): ComparedSystem {
   // `sync_interval` exists since 2.10, and Debian 12 has 2.9
-  const [pattern, installCommand] = streams?.syncsAlways
-    ? [/v(2\.[1-9]\d[\d.]+)/, 'go install github.com/nats-io/nats-server/v2@v2.14.7, and put it first in PATH']
-    : [/v([\d.]+)/, 'apt-get install nats-server'];
+  const pattern = streams?.syncsAlways ? /v(2\.[1-9]\d[\d.]+)/ : /v([\d.]+)/;
+  const installCommand = 'go install github.com/nats-io/nats-server/v2@v2.14.7, and put it first in PATH';
   return {
     ...description,
     isClustered: true,

@@ -14,12 +14,15 @@ const AFTER_CONNECT_MS = 4_000;
 const MEASUREMENT_S = 3;
 /** Files that a process may open besides the measured connections. */
 const OTHER_FILES = 500;
+/** The limit that docs/benchmarks.md asks for. */
+const USUAL_FILE_LIMIT = 25_000;
 
 /** Undefined if the limit of open files allows this many connections. */
 export function whyTooFewFiles(connections: number): string | undefined {
   const limit = Number(outputOf(['sh', '-c', 'ulimit -n']));
-  return limit < connections + OTHER_FILES
-    ? `open files are limited to ${limit}; run: ulimit -n ${connections * 2}`
+  const needed = connections + OTHER_FILES;
+  return limit < needed
+    ? `open files are limited to ${limit}; run: ulimit -n ${Math.max(needed, USUAL_FILE_LIMIT)}`
     : undefined;
 }
 
