@@ -99,6 +99,8 @@ function list(): void {
   console.log(`${SCALE.padEnd(20)} Ten times the size: ${caseNames.join('; ')}`);
 }
 
+const sizeOf = ({ variant }: ComparisonJob): number => variant.machines ?? variant.nodes;
+
 /** The jobs that the options select and that this machine can run. Records the versions of their systems. */
 function chooseJobs(options: Options, { versions }: Comparison): ComparisonJob[] {
   const systems = SYSTEMS.filter((system) => {
@@ -114,12 +116,14 @@ function chooseJobs(options: Options, { versions }: Comparison): ComparisonJob[]
     if (obstacle !== undefined) console.error(`skipped ${workload.name}: ${obstacle}`);
     return obstacle === undefined;
   });
-  const jobs = jobsOf(workloads, systems)
-    .filter((job) => options.summary !== true || isInSummary(job))
-    .filter(({ variant }) => options.sizes?.includes(`${variant.machines ?? variant.nodes}`) ?? true)
+  const available = jobsOf(workloads, systems).filter((job) => options.summary !== true || isInSummary(job));
+  if (available.length === 0) throw new Error('nothing is left to measure; --list shows the systems and workloads');
+  const jobs = available
+    .filter((job) => options.sizes?.includes(`${sizeOf(job)}`) ?? true)
     .filter(({ variant }) => variant.name.includes(options.variant ?? ''));
-  if (jobs.length === 0) throw new Error('nothing is left to measure; --list shows the systems and workloads');
-  return jobs;
+  if (jobs.length > 0) return jobs;
+  const sizes = [...new Set(available.map(sizeOf))].sort((a, b) => a - b).join(', ');
+  throw new Error(`nothing matches --sizes and --variant; the sizes are ${sizes}, and --list shows the variants`);
 }
 
 async function compare(options: Options): Promise<boolean> {
@@ -138,7 +142,12 @@ async function compare(options: Options): Promise<boolean> {
     throw new Error(`${files.directory} has no results; leave out --runs 0 to measure`);
   const tables = [capacityReport(comparison)?.sections.capacity, ...summaryOf(comparison).map(({ text }) => text)];
   console.log([...tables.filter(Boolean), `all figures are in ${files.pageFile}`].join('\n\n'));
-  if (options.docs === true) console.log(`written to the manual: ${writeToDocs(comparison).join(', ') || 'nothing'}`);
+  if (options.docs === true) {
+    const { written, incomplete } = writeToDocs(comparison);
+    console.log(`written to the manual: ${written.join(', ') || 'nothing'}`);
+    if (incomplete.length > 0)
+      console.error(`not written, because some results are missing: ${incomplete.join(', ')}; add them with --resume`);
+  }
   return comparison.cells.every(({ failures }) => failures.length === 0);
 }
 

@@ -62,7 +62,8 @@ function section(comparison: Comparison, workload: Workload, files: ResultFiles)
     const head = ['', 'runs', ...columns.map(({ title }) => title), 'faults'];
     return rows.length === 0 ? [] : [`**${name}**`, table(head, rows)];
   });
-  return [`## ${workload.title}`, [...measuredWith].join('; '), ...tables, files.chartLink(workload.name)].join('\n\n');
+  const notes = [[...measuredWith].join('; '), workload.configuration].filter(Boolean);
+  return [`## ${workload.title}`, ...notes, ...tables, files.chartLink(workload.name)].join('\n\n');
 }
 
 /** Chart of the first headline figure: a bar per system and variant, or a line per system if there are more than 4 variants. */
@@ -94,6 +95,7 @@ function chartOf(comparison: Comparison, workload: Workload): Chart {
 
 export function comparisonReport(comparison: Comparison, files: ResultFiles): Report {
   const measured = WORKLOADS.filter(({ name }) => comparison.cells.some((cell) => cell.workload === name));
+  const usual = measured.filter(({ configuration }) => configuration === undefined).map(({ name }) => name);
   const systems = SYSTEMS.filter(({ name }) => comparison.versions[name] !== undefined);
   const versions = (name: string) => Object.entries(comparison.versions[name]!).map((entry) => entry.join(' '));
   const configuration = systems.map((system) => [
@@ -113,8 +115,12 @@ export function comparisonReport(comparison: Comparison, files: ResultFiles): Re
     'The ratio is computed for each round of runs; shown is the median of all rounds.',
     ratios(comparison),
     ...measured.map((workload) => section(comparison, workload, files)),
-    '## Configuration',
-    table(['', 'guarantee', 'configuration', 'versions'], configuration),
+    ...(usual.length === 0
+      ? []
+      : [
+          `## Configuration in ${usual.join(', ')}`,
+          table(['', 'guarantee', 'configuration', 'versions'], configuration),
+        ]),
   ].join('\n\n');
   const charts = Object.fromEntries(measured.map((workload) => [workload.name, chartOf(comparison, workload)]));
   return { page, charts: { ...charts, ...(capacity && { capacity: capacity.chart }) } };

@@ -115,6 +115,7 @@ export function summaryOf(comparison: Comparison): { name: string; text: string;
     const lines = measured.map((row) => lineOf(row, cellsOf(row)));
     const figures = table(['Figure', 'halod', 'Compared with', 'Its figure', 'Ratio'], lines);
     const text = `${figures}\n\n${provenanceOf(comparison, measured.flatMap(cellsOf))}`;
-    return { name, text, isComplete: measured.length === rows.length };
+    const hasRuns = measured.flatMap(cellsOf).every(({ runs }) => runs.length > 0);
+    return { name, text, isComplete: hasRuns && measured.length === rows.length };
   });
 }

@@ -39,6 +39,8 @@ export interface Variant {
 export interface Workload {
   readonly name: string;
   readonly title: string;
+  /** Describes the setup of a workload that does not use the systems' usual configuration. */
+  readonly configuration?: string;
   readonly columns: readonly FigureColumn[];
   /** Keys of the figures reported as ratios between systems. The first also has a chart. */
   readonly headlines: readonly string[];

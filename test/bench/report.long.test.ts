@@ -87,9 +87,35 @@ test('a resumed comparison tries the remaining splits once, and repeats only the
 
 test('the table of capacity shows the best split, lost messages, and rates that the generator limited', (t) => {
   const comparison = splitsOfJetStream();
-  t.regex(capacityReport(comparison)!.sections.capacity, /\| 10,000 \| – \| 12 streams \|[\s\S]*7 lost/);
+  t.regex(capacityReport(comparison)!.sections.capacity, /\| 10,000 \| – \| – \| 12 streams \|[\s\S]*7 lost/);
   Object.assign(comparison.cells[1]!.runs[0]!.figures, { idleHostCores: 0, quotaPercent: 70 });
   t.regex(capacityReport(comparison)!.sections.capacity, /\| ≥ 10,000 \|/);
+});
+
+function capacityCell(peer: string, variant: string, cpuMicros: readonly number[]): Cell {
+  return { ...cell(peer, cpuMicros), workload: 'capacity', variant };
+}
+
+test('the gain from more machines is computed within each round, and has a range', (t) => {
+  const { page } = reportOf(
+    capacityCell('halod', '1 machine', [10, 40, 30]),
+    capacityCell('halod', '12 machines', [5, 10, 10, 1]),
+  );
+  t.true(page.includes('| 3 (2..4) | all alike |'));
+});
+
+test('the report on capacity describes its own setup instead of the usual one', (t) => {
+  const { page } = reportOf(capacityCell('nats', '1 machine', [10]));
+  t.regex(page, /An app at each server/);
+  t.notRegex(page, /## Configuration/);
+});
+
+test('a table is not ready for the manual if one of its results is missing or has only failed runs', (t) => {
+  const all = capacity.variants.map(({ system, name }) => capacityCell(system!, name, [10]));
+  t.true(capacityReport({ versions: {}, cells: all })!.isComplete);
+  t.false(capacityReport({ versions: {}, cells: all.slice(1) })!.isComplete);
+  const cells = [cell('halod-production', [10]), cell('centrifugo-production', [])];
+  t.false(summaryOf({ versions: {}, cells })[0]!.isComplete);
 });
 
 test('every compared system has workloads, and every headline figure has a column that says whether more or less is better', (t) => {

@@ -73,6 +73,7 @@ function variantOf(system: string, machines: number, { servers, shards, plan }: 
 export const capacity: Workload = {
   name: 'capacity',
   title: `Capacity of 1 to 12 machines, each ${CORE_SHARE} of a core`,
+  configuration: `An app at each server publishes to all users in batches of ${BATCH}. halod and Centrifugo keep the same number of messages per channel: 100 unless the command has \`--history\`. [Measuring](../../docs/design/measuring.md#capacity) describes each system's setup.`,
   columns: [
     { key: 'perSecond', title: 'delivered/s', better: 'more' },
     { key: 'serverMicros', title: 'server CPU µs per delivery', better: 'less' },

@@ -1,5 +1,5 @@
 /** The tables of the capacity workload. Each system is shown with its best split of each number of machines. */
-import { bestCell, type Cell, type Comparison, figuresOf } from '../../comparison.js';
+import { bestCell, type Cell, type Comparison, cellOf, figuresOf } from '../../comparison.js';
 import { provenanceOf } from '../../comparison-provenance.js';
 import { table } from '../../harness/report.js';
 import { median, printed, printedRuns } from '../../harness/stats.js';
@@ -18,6 +18,21 @@ function isGeneratorLimited(cell: Cell): boolean {
 
 function rateOf(cell: Cell | undefined): string {
   return `${cell && isGeneratorLimited(cell) ? '≥ ' : ''}${printed(figure(cell, 'perSecond'))}`;
+}
+
+/** Divides rates of the same round, because the host's speed drifts. A failed run leaves the rounds unknown. */
+function gainOf(cluster: Cell | undefined, single: Cell | undefined): string {
+  if (cluster?.failures.length || single?.failures.length) return '–';
+  const base = figuresOf(single, 'perSecond');
+  const rates = figuresOf(cluster, 'perSecond').slice(0, base.length);
+  return printedRuns(rates.map((rate, round) => rate / base[round]!));
+}
+
+/** Whether every split that the manual shows has a result. */
+function isComplete(comparison: Comparison): boolean {
+  return capacity.variants
+    .filter(({ system }) => system !== 'halod-earlier')
+    .every(({ name, system }) => cellOf(comparison, capacity, name, system!)?.runs[0] !== undefined);
 }
 
 function detailsOf(cell: Cell): (string | number)[] {
@@ -52,8 +67,13 @@ export function capacityReport(comparison: Comparison) {
   if (systems.length === 0) return undefined;
   const sizes = MACHINES.map((machines) => (machines === 1 ? '1 machine' : `${machines} machines`));
   const rates = systems.map(({ title, best }) => {
-    const gain = figure(best.at(-1), 'perSecond') / figure(best[0], 'perSecond');
-    return [title, ...best.map(rateOf), gain, best.at(-1) ? (best.at(-1)!.variant.split(': ')[1] ?? 'all alike') : '–'];
+    const gains = [best[1], best.at(-1)].map((cell) => gainOf(cell, best[0]));
+    return [
+      title,
+      ...best.map(rateOf),
+      ...gains,
+      best.at(-1) ? (best.at(-1)!.variant.split(': ')[1] ?? 'all alike') : '–',
+    ];
   });
   const details = systems.flatMap(({ title, all }) =>
     all.filter(({ runs }) => runs.length > 0).map((cell) => [title, ...detailsOf(cell)]),
@@ -68,10 +88,11 @@ export function capacityReport(comparison: Comparison) {
     return { name, title, keepsMessages: guarantee !== 'at most once', rates, label: rateOf(best.findLast(Boolean)) };
   });
   return {
+    isComplete: isComplete(comparison),
     chart: drawCapacity(lines),
     sections: {
       capacity: [
-        table(['Deliveries a second', ...sizes, '12 ÷ 1', 'Best split of 12'], rates),
+        table(['Deliveries a second', ...sizes, '3 ÷ 1', '12 ÷ 1', 'Best split of 12'], rates),
         provenanceOf(
           comparison,
           systems.flatMap(({ all }) => all),
