@@ -29,7 +29,7 @@
 
 {{- /*
 `resources`, with the memory of a full node by the formula in docs/sizing.md. The limit allows for twice the clients, because
-a node takes over those of others.
+a node takes over those of others. Clients count without TLS, which ends at the ingress: the probes need nodes that serve plain HTTP.
 */}}
 {{- define "halod.resources" -}}
 {{- $args := (include "halod.given" . | fromJson).args }}
