@@ -152,6 +152,7 @@ class Halod:
         """`urls`: of any nodes of the cluster. `key`: the API key, a token, or a function that returns a fresh token."""
         if not urls:
             raise ValueError("pass the address of a node")
+        _check_separate("urls", urls)
         self._urls = [url.rstrip("/") for url in urls]
         self._key = key
         self._last_key: str | None = None
@@ -212,23 +213,17 @@ class Halod:
     ) -> Generator[Message, None, None]:
         """Yields messages forever, each once. As `after`, the `position` of a message resumes all the channels.
 
+        The subscription starts at this call, but a node's errors are raised when you iterate.
         Where messages are missing, it calls `on_gap(channel, reason)`, or else raises the error `gap`.
         """
         _warn_of_unknown("subscribe", query, _SUBSCRIBE_PARAMETERS)
+        _check_separate("channels", channels)
+        _warn_of_patterns(channels)
         if last is not None and _is_word(after or "now"):
             after = f"last-{last}" if last else "now"
-        reader = _Reader(channels, after or "now", query, on_gap)
-        backoff = _Backoff(len(self._urls))
-        while True:
-            url, opened = self._urls[0], time.monotonic()
-            refusals: list[HalodError] = []
-            with closing(self._events(url, reader, refusals.append)) as events:
-                if (yield from reader.read(events)):
-                    continue
-            self._move_on(url)
-            if time.monotonic() - opened > _SUSPECT_S:
-                backoff = _Backoff(len(self._urls))
-            time.sleep(backoff.after(refusals[0] if refusals else None))
+        messages = _primed(self._read(_Reader(channels, after or "now", query, on_gap)))
+        next(messages)
+        return cast("Generator[Message, None, None]", messages)
 
     def consume(
         self,
@@ -248,6 +243,7 @@ class Halod:
 
         A message is acknowledged when `handler` returns. Without `on_error` and `on_gap`, errors and gaps are logged.
         """
+        _warn_of_patterns(settings.get("channels"))
         options = _WorkOptions(concurrency, timeout, when_full, limit, on_gap, on_error, stop)
         _Worker(self, name, handler, options, settings).run()
 
@@ -255,6 +251,7 @@ class Halod:
         self, name: str, handler: Callable[[Message], object] | Callable[[Message, WorkContext], object], **arguments: Any
     ) -> None:
         """Like `consume`, but `async` handlers run in the caller's event loop. Cancelling it has the effect of `stop`."""
+        _warn_of_patterns(arguments.get("channels"))
         options = {key: arguments.pop(key) for key in _WorkOptions.__annotations__ if key in arguments}
         worker = _Worker(self, name, handler, _WorkOptions(**options), arguments, asyncio.get_running_loop())
         ended = asyncio.wrap_future(_in_thread(worker.run))
@@ -264,6 +261,25 @@ class Halod:
             worker.close()
             await asyncio.shield(ended)
             raise
+
+    def _read(self, reader: _Reader) -> Generator[Message | None, None, None]:
+        """Yields messages across connections, and None wherever `subscribe` may return."""
+        backoff, failures = _Backoff(len(self._urls)), 0
+        while True:
+            url, opened = self._urls[0], time.monotonic()
+            refusals: list[HalodError] = []
+            with closing(self._events(url, reader, refusals.append)) as events:
+                if (yield from reader.read(events)):
+                    continue
+            self._move_on(url)
+            if time.monotonic() - opened > _SUSPECT_S:
+                backoff = _Backoff(len(self._urls))
+            failures += 1
+            if failures == len(self._urls) + 1:
+                if not reader.has_fixed_start():
+                    logging.getLogger("halod").warning("could not subscribe yet; messages may be missed until a node answers")
+                yield None
+            time.sleep(backoff.after(refusals[0] if refusals else None))
 
     def _events(self, url: str, reader: _Reader, on_refusal: Callable[[HalodError], object]) -> Generator[_Event, None, None]:
         """The events of one stream. They end if another attempt may succeed."""
@@ -316,7 +332,7 @@ class Halod:
         if method == "PUT":
             # a worker does not need its group's lag, which takes long to count
             headers["Prefer"] = "return=minimal"
-        key = self._last_key = self._key() if callable(self._key) else self._key
+        key = self._last_key = _clean_key(self._key() if callable(self._key) else self._key)
         if key:
             headers["Authorization"] = f"Bearer {key}"
         # escapes would count towards the limit of a message, so only halves of surrogate pairs get them
@@ -977,6 +993,11 @@ class _Reader:
         self._times: OrderedDict[tuple[str, str, str], int] = OrderedDict()
         self._failed_nodes: str | None = None
 
+    def has_fixed_start(self) -> bool:
+        """Whether a later connection would begin with the same message."""
+        starts = self._positions.values() if self._whole is None else [self._whole]
+        return all(start == "start" or not _is_word(start) for start in starts)
+
     def is_new_failure(self, failed_nodes: str | None) -> bool:
         known, self._failed_nodes = self._failed_nodes, failed_nodes
         return failed_nodes not in (None, known)
@@ -996,17 +1017,22 @@ class _Reader:
         self._whole = starts.pop()
         return True
 
-    def read(self, events: Iterable[_Event]) -> Generator[Message, None, bool]:
-        """Yields the messages of one stream. Returns True if it has to be opened again with the user's own channel."""
+    def read(self, events: Iterable[_Event]) -> Generator[Message | None, None, bool]:
+        """Yields None once every channel has its start, and then the messages of one stream.
+
+        Returns True if the stream has to be opened again with the user's own channel.
+        """
         held: list[_Event] = []
         # channels that are read from the oldest or the newest few messages, and so miss nothing before the first
         beginning: set[str] = set()
-        asked = self._whole
+        asked, has_started = self._whole, False
+        unconfirmed = set(map(str, self._named)) if asked and _is_word(asked) else set()
         for event in events:
             data = event["data"]
             if event["name"] == "connected" and self._whole is None and self._add_own_channel(data["user"]):
                 return True
             if event["name"] == "subscribed":
+                unconfirmed.discard(data["channel"])
                 start = asked or self._positions[data["channel"]]
                 if _is_word(start) and start != "now" and not data["recovered"]:
                     beginning.add(data["channel"])
@@ -1014,8 +1040,11 @@ class _Reader:
                     self._positions[data["channel"]] = _BEGINNING if start == "start" else data["position"]
             held.append(event)
             # a message waits until its position can say where every channel is
-            if self._whole is None and any(map(_is_word, self._positions.values())):
+            if unconfirmed or (self._whole is None and any(map(_is_word, self._positions.values()))):
                 continue
+            if not has_started:
+                has_started = True
+                yield None
             for each in held:
                 yield from self._apply(each, beginning)
             held.clear()
@@ -1081,6 +1110,18 @@ class _Reader:
             del self._times[key]
 
 
+def _primed(steps: Generator[Message | None, None, None]) -> Generator[Message | None, None, None]:
+    """Yields None after the first step, and then only messages. An error waits for the loop, where programs catch it."""
+    with closing(steps):
+        try:
+            next(steps)
+        except Exception:
+            yield None
+            raise
+        yield None
+        yield from filter(None, steps)
+
+
 def _is_word(after: str) -> bool:
     return after in ("now", "start") or after.startswith("last-")
 
@@ -1116,6 +1157,26 @@ def _warn_of_unknown(method: str, keywords: Iterable[str], known: set[str]) -> N
         elif (method, name) == ("publish", "timeout"):
             text += "; use patience"
         warnings.warn(text, stacklevel=3)
+
+
+def _warn_of_patterns(channels: object) -> None:
+    """It only warns, because a channel may have a * in its name."""
+    for name in channels if isinstance(channels, (list, tuple)) else ():
+        if "*" in str(name):
+            warnings.warn(f"{name!r} is read as the name of one channel; for a pattern use consume(match={name!r})", stacklevel=3)
+
+
+def _check_separate(name: str, arguments: Iterable[object]) -> None:
+    if any(isinstance(argument, (list, tuple, set)) for argument in arguments):
+        raise TypeError(f"pass the {name} as separate arguments, or unpack them with *{name}")
+
+
+def _clean_key(key: str | None) -> str:
+    """Checks the key here, because the errors of http.client would quote it."""
+    text = f"{key or ''}".strip()
+    if any(character in "\r\n" or ord(character) > 255 for character in text):
+        raise HalodError("unauthorized", "the key has a line break or another character that a header cannot hold")
+    return text
 
 
 def _error_of(body: Any) -> HalodError:

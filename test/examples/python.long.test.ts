@@ -250,3 +250,55 @@ for error in (ConnectionRefusedError(), HalodError("starting", "", True), HalodE
         say(time.sleep.call_args[0][0])`;
   t.deepEqual(await python(t, ['http://a', 'http://b'], code).ended(), [5, 5, 5, 5, 10, 10]);
 });
+
+testWithPython('a subscription starts at the call, and raises its errors in the loop', async (t) => {
+  const code = `
+for options in ({}, {"last": 1}, {"presence": 1, "user": "ann"}):
+    channel = f"room:{len(options)}"
+    messages = halod.subscribe("other", channel, **options)
+    for n in (1, 2): halod.publish(channel, n)
+    say(data(take(2, messages)))
+    messages.close()
+refused = halod.subscribe("")
+say(raised(lambda: next(refused)).code)`;
+  t.deepEqual(await python(t, [(await startNode(t)).url], code).ended(), [[1, 2], [1, 2], [1, 2], 'bad-channel']);
+});
+
+testWithPython('subscribe returns if no node answers, and warns if messages may be missed', async (t) => {
+  const code = `
+import logging, socket
+logging.getLogger("halod").warning = say
+server = socket.socket()
+server.bind(("127.0.0.1", 0))
+for after in ("now", "start"): Halod(f"http://127.0.0.1:{server.getsockname()[1]}").subscribe("a", after=after)`;
+  t.deepEqual(await python(t, ['unused'], code).ended(), [
+    'could not subscribe yet; messages may be missed until a node answers',
+  ]);
+});
+
+testWithPython('a key is stripped, and no error quotes it', async (t) => {
+  const code = `
+key = "${apiKey}\\r\\n"
+for given in (key, lambda: key): say(Halod(*urls, key=given).publish("a", 1)["channel"])
+for given in (key + key, "\\ufeff" + key):
+    error = raised(lambda: Halod(*urls, key=given).history("a"))
+    say([error.code, key.strip() in repr(error)])`;
+  const refused = ['unauthorized', false];
+  t.deepEqual(await python(t, [(await startNode(t, { apiKey })).url], code).ended(), ['a', 'a', refused, refused]);
+});
+
+testWithPython('a pattern or a list in place of a name is reported to the caller', async (t) => {
+  const code = `
+import asyncio, threading, warnings
+warnings.showwarning = lambda text, *rest: say(str(text))
+stop = threading.Event()
+stop.set()
+halod.subscribe("a*")
+halod.consume("b", say, channels=["b*"], stop=stop)
+asyncio.run(halod.consume_async("c", say, channels=["c*"], stop=stop))
+for call in (Halod, halod.subscribe):
+    try: call(urls)
+    except TypeError as error: say(str(error))`;
+  const said = await python(t, [(await startNode(t)).url], code).ended();
+  t.regex(said.join(), /match='a\*'.*match='b\*'.*match='c\*'.*\*urls.*\*channels/);
+});
