@@ -100,6 +100,8 @@ export interface AboutMessage {
   readonly keep: boolean;
   /** Present if the key is to be removed when the user leaves. */
   readonly while?: 'connected';
+  /** Present if the key is to be set only if it has no value. */
+  readonly ifAbsent?: true;
   /** Present if the client stops a stream. The data is then the reason or `null`, and you cannot change it. */
   readonly stop?: true;
 }

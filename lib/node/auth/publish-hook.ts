@@ -113,6 +113,7 @@ export class PublishHook {
         replaces,
         keep,
         ...(item.while !== undefined && { while: 'connected' as const }),
+        ...(item.ifAbsent && { ifAbsent: true as const }),
         ...(item.stopsStream && onlyEnds(item) && { stop: true as const }),
       };
       const original = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
@@ -251,22 +252,36 @@ function createRemoteHook(options: NodeOptions, { stats, warn }: PublishHookPort
     warn(`--publish-url: ${cause?.message || message}`);
     throw unavailable();
   };
+  let hasWarnedOfBareData = false;
   return async (who, channel, data, about) => {
     const fields = JSON.stringify({ ...who, channel, ...about });
+    const sent = dataFields(data);
     // the data is spliced in as text, before the closing brace
-    const { response, text } = await post(who.user || ANONYMOUS, `${fields.slice(0, -1)},${dataFields(data)}}`);
+    const { response, text } = await post(who.user || ANONYMOUS, `${fields.slice(0, -1)},${sent}}`);
     if (!response.ok) throw new Error(reasonIn(text));
     if (text.length > ANSWER_CHARACTERS_MAX) {
       warn('--publish-url: its answer is too long, so the message is refused');
       throw new Error('the answer of the application is too long');
     }
     try {
-      return dataIn(readAnswer(response, text, ['data'], parseMessages));
+      const answer = readAnswer(response, text, ['data'], parseMessages);
+      if (!hasWarnedOfBareData && looksLikeBareData(answer, sent)) {
+        hasWarnedOfBareData = true;
+        warn(
+          '--publish-url: its answer has no field "data", so the message is stored unchanged; to change it, answer {"data":…}',
+        );
+      }
+      return dataIn(answer);
     } catch (error) {
       if (error instanceof HalodError) throw error;
       return fail(error);
     }
   };
+}
+
+/** Whether the answer repeats a field of the data that was sent, as if the app had forgotten to wrap it in `data`. */
+function looksLikeBareData(answer: Fields, sentJson: string): boolean {
+  return !('data' in answer) && Object.keys(answer).some((name) => sentJson.includes(`${JSON.stringify(name)}:`));
 }
 
 /** The data to store, or undefined to keep the original. The field `data` is JSON text. @throws Error if it cannot be read */

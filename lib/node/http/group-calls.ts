@@ -8,11 +8,12 @@ import { lacksRight } from '../auth/callers.js';
 import { batchJson } from '../groups/batch-json.js';
 import { settingsFrom } from '../groups/fields.js';
 import type { GroupService } from '../groups/group-service.js';
+import type { NodeContext } from '../node-context.js';
 import { decoded, parseObject, readBody } from './request.js';
 
 /** `rest`: what follows `/v1/groups/`; null for the list. Returns the JSON of the answer. @throws HalodError */
 export async function callGroups(
-  groups: GroupService,
+  { groups, mistakes }: Pick<NodeContext, 'groups' | 'mistakes'>,
   access: Access,
   rest: string | null,
   response: ServerResponse,
@@ -37,6 +38,8 @@ export async function callGroups(
   const fields = parseObject((await readBody(response.req)) || '{}');
   if (method === 'PUT') {
     if (rights !== undefined) await checkMayCreate(groups, access, name, fields);
+    const { names, isLiteral } = settingsFrom(fields).choice;
+    if (isLiteral) for (const channel of names) mistakes.noteChannel(channel);
     return JSON.stringify(
       await groups.put(name, fields, { withLag: response.req.headers['prefer'] !== 'return=minimal' }),
     );

@@ -217,7 +217,7 @@ export function inspecting(ask: InspectionCall): Handler {
 export async function group(call: Call, context: NodeContext): Promise<void> {
   const { response, rest, access } = call;
   endWhenKeyIsRemoved(call, context);
-  sendJson(response, 200, await callGroups(context.groups, access, rest, response));
+  sendJson(response, 200, await callGroups(context, access, rest, response));
 }
 
 export function deleteGroup(call: Call, context: NodeContext): Promise<void> {

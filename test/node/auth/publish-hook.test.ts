@@ -263,3 +263,24 @@ for (const transport of ['websocket', 'poll'] as const) {
     t.deepEqual(await stored(node), []);
   });
 }
+
+test('--publish-url can tell a claim from an overwrite', async (t) => {
+  const node = await startWithPublishUrl(t, async (request, response) => {
+    response.writeHead(JSON.parse(await text(request)).ifAbsent ? 200 : 403).end();
+  });
+  const client = clientOf(t, [node.url]);
+  await client.publish('room', 1, { key: 'seat', ifAbsent: true });
+  t.regex(await outcomeOf(client.publish('room', 2, { key: 'seat' })), /^refused/);
+});
+
+test('the node warns once if --publish-url answers with data that is not wrapped', async (t) => {
+  const answers = ['{"ok":true}', '{"text":"***"}', '{"text":"***"}'];
+  const node = await startWithPublishUrl(t, (_request, response) => response.end(answers.shift()));
+  const warnings: string[] = [];
+  node.on('warning', (warning) => warnings.push(warning));
+  const client = clientOf(t, [node.url]);
+  for (const count of [0, 1, 1]) {
+    await client.publish('room', { text: 'rude' });
+    t.is(warnings.filter((warning) => warning.includes('stored unchanged')).length, count);
+  }
+});
