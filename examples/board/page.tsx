@@ -146,8 +146,14 @@ function App() {
   );
 }
 
+async function getToken(): Promise<string> {
+  const response = await fetch(`/token?user=${encodeURIComponent(me)}`);
+  if (!response.ok) throw new Error(`Could not get a token: ${response.status}`);
+  return response.text();
+}
+
 createRoot(document.querySelector('#app')!).render(
-  <HalodProvider getToken={async () => (await fetch(`/token?user=${encodeURIComponent(me)}`)).text()}>
+  <HalodProvider getToken={getToken}>
     <App />
   </HalodProvider>,
 );

@@ -8,7 +8,11 @@ const user = query.get('user') ?? 'ann';
 const role = user === 'dispatcher' || user === 'courier' ? user : 'customer';
 // in the tunnel, the page reaches no node
 const urls = query.has('tunnel') ? '/tunnel' : await (await fetch('/nodes')).json();
-const getToken = async () => (await fetch(`/token?user=${encodeURIComponent(user)}`)).text();
+async function getToken(): Promise<string> {
+  const response = await fetch(`/token?user=${encodeURIComponent(user)}`);
+  if (!response.ok) throw new Error(`Could not get a token: ${response.status}`);
+  return response.text();
+}
 
 const client = connect(urls, { user, getToken, outbox: localStorage });
 const live = client.subscribe({ match: role === 'customer' ? `order:${user}:*` : 'order:*' }, { state: true });
