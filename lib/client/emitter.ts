@@ -9,6 +9,11 @@ type Registered = Listener<never> & { once?: unknown };
 export class Emitter<Events> {
   readonly #listeners = new Map<keyof Events, Registered[]>();
 
+  /** @internal Vue and Alpine do not wrap a tagged object in a proxy, through which private fields cannot be read. */
+  get [Symbol.toStringTag](): string {
+    return 'halod';
+  }
+
   /** Calls the listener each time the event fires. */
   on<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
     // copy the list, because `emit` may be iterating over the old one

@@ -226,7 +226,9 @@ export function itemOf(channel: string, data: unknown, options: PublishOptions):
 
 /** What the core of a client or publisher needs of its options. @throws HalodError `bad-request` */
 export function connectionOptionsOf(urls: string | readonly string[], options: PublisherOptions): ConnectionOptions {
-  const { token, getToken } = options;
+  const { token, getToken, apiKey } = options;
+  // the error of `fetch` would quote the key
+  if (/[\r\n]\s*\S/.test(`${apiKey}`)) throw new HalodError('bad-request', 'apiKey must be one line');
   const fixedToken = token === undefined ? 'none' : { value: token };
   return { ...options, urls: checkUrls(urls), token: getToken ? 'callback' : fixedToken };
 }

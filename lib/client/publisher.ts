@@ -86,6 +86,11 @@ export class Publisher {
     this.#runtime.start(this.#core);
   }
 
+  /** @internal Vue and Alpine do not wrap a tagged object in a proxy, through which private fields cannot be read. */
+  get [Symbol.toStringTag](): string {
+    return 'halod';
+  }
+
   /** The number of publishes that have no answer yet, not counting those with `keep: false`. */
   get pending(): number {
     return this.#core.pending;

@@ -7,6 +7,7 @@ import { HttpGroupLink } from './http-group-link.js';
 import { NODE } from './node-platform.js';
 import { checkUrls, type PublisherOptions } from './options.js';
 import { Publisher } from './publisher.js';
+import { headersOf } from './transports/transport.js';
 
 /**
  * The client for app servers, as `publisher` returns it. It knows which node owns each channel, and sends messages
@@ -21,7 +22,7 @@ export class ServerPublisher extends Publisher {
     super(NODE, urls, options);
     this.#urls = checkUrls(urls);
     const { apiKey } = options;
-    this.#headers = { 'content-type': 'application/json', ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
+    this.#headers = { 'content-type': 'application/json', ...headersOf({ apiKey }) };
   }
 
   /**

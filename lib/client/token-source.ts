@@ -26,7 +26,10 @@ export class TokenSource {
     this.#timer = setTimeout(fail, CLIENT_LIMITS.getTokenMs, 'getToken did not answer in time');
     try {
       const token = await this.#getToken();
-      if (typeof token !== 'string' || token === '') throw new TypeError('getToken did not return a token');
+      if (typeof token !== 'string' || token === '')
+        throw new TypeError(
+          `getToken did not return a token string, but ${token ? typeof token : JSON.stringify(token)}`,
+        );
       if (request <= this.#answered) return;
       this.#answered = request;
       this.#endRequest();

@@ -31,7 +31,7 @@ export interface HeaderOptions {
 /** The names are in lower case, so that a header that a transport adds replaces the application's. */
 export function headersOf({ apiKey, headers }: HeaderOptions): Record<string, string> {
   const given = Object.entries(headers ?? {}).map(([name, value]) => [name.toLowerCase(), value]);
-  return { ...Object.fromEntries(given), ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
+  return { ...Object.fromEntries(given), ...(apiKey && { authorization: `Bearer ${apiKey}`.trim() }) };
 }
 
 export interface TransportContext extends HeaderOptions {
