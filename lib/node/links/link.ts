@@ -38,13 +38,24 @@ export interface LinkEnd {
   readonly text: string;
   /** True unless the other side closed the link. */
   readonly endedByUs: boolean;
-  /** A server answered at the address, but not as a node. */
+  /** A server answered at the address, but not as a node, or not with an acceptable certificate. */
   readonly isForeign?: boolean;
 }
 
 /** An end that this node has caused or noticed, without a refusal by either side. */
 export function localEnd(kind: LinkEnd['kind'], text: string): LinkEnd {
   return { kind, code: '', text, endedByUs: true };
+}
+
+/** Matches the codes with which Node.js refuses the certificate of a server. */
+const CERTIFICATE_ERROR = /(?:^|_)CERT(?:_|$)|^(?:UNABLE_TO_VERIFY|INVALID_(?:CA|PURPOSE)$|PATH_LENGTH)/;
+
+function endAfterError({ code = '', message }: NodeJS.ErrnoException): LinkEnd {
+  if (!CERTIFICATE_ERROR.test(code)) return localEnd('timeout', message);
+  // after a semicolon, Node.js advises a flag of its own, which --tls-ca overrides
+  const [reason] = message.split(';');
+  const text = `this node does not accept its TLS certificate (${reason}); check --tls-cert there and --tls-ca here`;
+  return { ...localEnd('timeout', text), isForeign: true };
 }
 
 /** Whether the node is certainly not at its address: nothing listens there, or the link was rejected for a lasting reason. */
@@ -122,7 +133,7 @@ export class PeerLink {
     socket.on('unexpected-response', (_request, response) => this.#onHttpAnswer(response));
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ECONNREFUSED') this.#end ??= localEnd('refused', 'connection refused');
-      else this.#end ??= localEnd('timeout', error.message);
+      else this.#end ??= endAfterError(error);
     });
     socket.on('close', (code: number, reason: Buffer) => this.#onClose(code, reason.toString()));
     if (role === 'listener') this.#write(this.#handshake.hello);

@@ -2,7 +2,7 @@
  * The files of `--tls-cert`, `--tls-key` and `--tls-ca`. They are read again when they change, so that a renewed
  * certificate is used for new connections without a restart. If certificate and key do not match, for example while the
  * files are being replaced, the old ones stay in use. Valid files are also not replaced by expired or not yet valid ones,
- * or by a certificate that no longer names the node's host.
+ * or by a certificate that no longer names the node's host, or that other nodes would no longer trust.
  */
 import { X509Certificate } from 'node:crypto';
 import { unwatchFile, watchFile } from 'node:fs';
@@ -11,6 +11,7 @@ import { type ConnectionOptions, createSecureContext, type TlsOptions } from 'no
 import { isDeepStrictEqual } from 'node:util';
 import { type NodeOptions, OptionError } from '../../config/options.js';
 import { expiryTimesOf, readCertificates, readKey, whyOutOfDate } from './pem.js';
+import { whyUntrusted } from './trust.js';
 
 type Options = Pick<NodeOptions, 'tlsCert' | 'tlsKey' | 'tlsCa' | 'mutualTls'>;
 
@@ -43,7 +44,7 @@ export class Certificate {
 
   /** @throws OptionError if a file cannot be used */
   async open(): Promise<void> {
-    this.#use(await this.#read());
+    await this.#use(await this.#read());
     if (this.#paths.length > 0) this.#timer = setInterval(() => this.#checkDates(), DATE_CHECK_INTERVAL_MS).unref();
     for (const path of this.#paths)
       watchFile(path, { interval: FILE_CHECK_INTERVAL_MS, persistent: false }, this.#onFileChange);
@@ -59,12 +60,16 @@ export class Certificate {
     const files = await this.#read();
     this.#postponedFiles = null;
     if (isDeepStrictEqual(files, this.#files)) return false;
-    const problem = this.#whyWorse(files);
-    if (problem !== undefined) {
-      this.#postponedFiles = files;
-      throw new Error(problem);
-    }
-    this.#use(files);
+    return this.#useUnlessWorse(files);
+  }
+
+  /** Resolves with false if another call has taken over meanwhile. */
+  async #useUnlessWorse(files: Files): Promise<boolean> {
+    this.#postponedFiles = files;
+    const problem = await this.#whyWorse(files);
+    if (this.#postponedFiles !== files) return false;
+    if (problem !== undefined) throw new Error(problem);
+    await this.#use(files);
     return true;
   }
 
@@ -107,10 +112,16 @@ export class Certificate {
   }
 
   /** Why clients that accept the current files would refuse these; undefined if they would not. */
-  #whyWorse(files: Files): string | undefined {
+  async #whyWorse(files: Files): Promise<string | undefined> {
     if (dateProblemOf(this.#files) !== undefined) return undefined;
     const losesHost = isValidFor(this.#files, this.#url) && !isValidFor(files, this.#url);
-    return dateProblemOf(files) ?? (losesHost ? `the certificate of --tls-cert is not for ${this.#url}` : undefined);
+    const problem =
+      dateProblemOf(files) ?? (losesHost ? `the certificate of --tls-cert is not for ${this.#url}` : undefined);
+    // a change of the authorities must not wait for a certificate, because it may withdraw one that has leaked
+    if (problem !== undefined || files.ca !== this.#files.ca) return problem;
+    const { mutualTls } = this.#options;
+    const isTrustedNow = (await whyUntrusted(this.#files, mutualTls)) === undefined;
+    return isTrustedNow ? whyUntrusted(files, mutualTls) : undefined;
   }
 
   get #paths(): string[] {
@@ -134,7 +145,7 @@ export class Certificate {
     return files;
   }
 
-  #use(files: Files): void {
+  async #use(files: Files): Promise<void> {
     this.#files = files;
     this.#expiresAt = expiryOf(files);
     this.#postponedFiles = null;
@@ -142,13 +153,20 @@ export class Certificate {
     for (const listener of this.#listeners) listener(this.serverOptions);
     this.#checkHost();
     this.#checkDates();
+    // without --tls-ca, this may be a single node whose clients trust a private authority
+    if (files.ca === undefined || dateProblemOf(files) !== undefined) return;
+    const problem = await whyUntrusted(files, this.#options.mutualTls);
+    if (problem !== undefined) this.#warn(`${problem}; nodes with the same --tls-ca refuse new links with this node`);
   }
 
   #checkDates(): void {
     const postponed = this.#postponedFiles;
-    if (postponed !== null && (dateProblemOf(postponed) ?? this.#whyWorse(postponed)) === undefined) {
-      this.#use(postponed);
-      this.#onRenewal?.();
+    if (postponed !== null && dateProblemOf(postponed) === undefined) {
+      this.#useUnlessWorse(postponed).then(
+        (hasChanged) => hasChanged && this.#onRenewal?.(),
+        // the operator was warned when the files were postponed
+        () => undefined,
+      );
       return;
     }
     const problem = dateProblemOf(this.#files);

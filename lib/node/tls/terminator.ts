@@ -7,6 +7,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Certificate } from './certificate.js';
+import { verificationProblemOf } from './trust.js';
 
 export class TlsTerminator {
   readonly server: Server;
@@ -34,6 +35,11 @@ export class TlsTerminator {
   /** @throws HalodError `forbidden` if nodes must have a certificate, and the other side has shown no valid one */
   checkNodeCertificate(socket: Socket): void {
     if (this.#certificate.serverOptions.requestCert !== true || (socket as TLSSocket).authorized) return;
+    const secure = socket as TLSSocket;
+    if (secure.encrypted && secure.getPeerX509Certificate() !== undefined) {
+      const problem = verificationProblemOf(secure, 'clientAuth');
+      throw new HalodError('forbidden', `the certificate of the connecting node ${problem}`);
+    }
     throw new HalodError(
       'forbidden',
       'other nodes must show a certificate signed by --tls-ca (--mutual-tls) (in createNode: tlsCa, mutualTls)',

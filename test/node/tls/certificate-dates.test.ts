@@ -53,6 +53,7 @@ testWithOpenssl(
     const start = Date.now();
     const now = mock.method(Date, 'now', () => start + 2 * DAY_MS);
     mock.timers.tick(60_000);
+    await new Promise<void>((resolve) => certificate.onRenewal(resolve));
     t.not(certificate.serverOptions.cert, good);
 
     warnings.length = 0;

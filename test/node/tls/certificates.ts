@@ -41,9 +41,9 @@ export class Authority {
   }
 
   /** Issues a certificate for this machine. It replaces an earlier one with the same name. */
-  async issue(name: string): Promise<CertificateFiles> {
+  async issue(name: string, usages = 'serverAuth,clientAuth'): Promise<CertificateFiles> {
     const path = (ending: string): string => join(this.directory, `${name}.${ending}`);
-    await writeFile(path('ext'), 'subjectAltName=IP:127.0.0.1,DNS:localhost\nextendedKeyUsage=serverAuth,clientAuth\n');
+    await writeFile(path('ext'), `subjectAltName=IP:127.0.0.1,DNS:localhost\nextendedKeyUsage=${usages}\n`);
     await run('openssl', ['req', '-new', ...KEY, '-subj', `/CN=${name}`, '-keyout', path('key'), '-out', path('csr')]);
     const signer = ['-CA', this.file, '-CAkey', join(this.directory, 'ca.key'), '-CAcreateserial', '-days', '2'];
     await run('openssl', ['x509', '-req', ...signer, '-extfile', path('ext'), '-in', path('csr'), '-out', path('pem')]);
