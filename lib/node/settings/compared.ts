@@ -1,10 +1,20 @@
 /** The settings besides retention that should be equal on all nodes, and how they are compared without being revealed. */
 import { createHash, scrypt } from 'node:crypto';
 import { type NodeOptions, OPTIONS } from '../../config/options.js';
+import { readSockets } from '../../config/sockets.js';
 import type { Announcement } from '../../wire/peer/announcement.js';
 
 /** URLs are secret too, because they may contain a password. */
-const SECRET: readonly string[] = ['clusterSecret', 'apiKey', 'tokenSecret', 'tokenJwks', 'authUrl', 'publishUrl'];
+const SECRET: readonly string[] = [
+  'clusterSecret',
+  'apiKey',
+  'tokenSecret',
+  'tokenJwks',
+  'authUrl',
+  'publishUrl',
+  'eventsUrl',
+  'eventsSecret',
+];
 const PLAIN: readonly string[] = [
   'tokenAudience',
   'tokenIssuer',
@@ -14,6 +24,14 @@ const PLAIN: readonly string[] = [
   'insecure',
   'mutualTls',
   'fsync',
+  'fillRate',
+  'preset',
+  'whenShort',
+  'keys',
+  'channels',
+  'sources',
+  'sockets',
+  'centrifugo',
 ];
 const COMPARED = OPTIONS.filter(({ key }) => SECRET.includes(key) || PLAIN.includes(key));
 const DIGEST_BYTES = 12;
@@ -25,7 +43,7 @@ export const COMPARED_NAMES: readonly string[] = COMPARED.map(({ name }) => name
 export async function digestsOf(options: NodeOptions): Promise<Announcement['settings']> {
   const digests: Record<string, string[]> = {};
   for (const { key, name } of COMPARED) {
-    const value = options[key as keyof NodeOptions];
+    const value = comparedPartOf(options, key as keyof NodeOptions);
     const values = Array.isArray(value) ? value.map(String) : [String(value)];
     digests[name] = [];
     if (PLAIN.includes(key)) digests[name].push(hash(JSON.stringify([...new Set(values)].sort())));
@@ -33,6 +51,16 @@ export async function digestsOf(options: NodeOptions): Promise<Announcement['set
       for (const secret of values) if (secret) digests[name].push(await stretch(secret, `${name} ${options.cluster}`));
   }
   return digests;
+}
+
+/** Leaves out the addresses of services, which may differ between machines, and retention, which is compared separately. */
+function comparedPartOf(options: NodeOptions, key: keyof NodeOptions): unknown {
+  if (key === 'sockets') return [...readSockets(options.sockets).keys()];
+  if (key === 'sources') return options.sources.map(({ name, channel }) => JSON.stringify([name, channel]));
+  if (key !== 'channels') return options[key];
+  return Object.entries(options.channels)
+    .filter(([, { keys, presence }]) => keys !== undefined || presence !== undefined)
+    .map(([pattern, { keys, presence }]) => JSON.stringify([pattern, keys, presence]));
 }
 
 /** `rotating`: one node has all secrets of the other and more, as in each step of a rotation. */

@@ -1,9 +1,9 @@
 /** The parts that compare the settings of members. Whole nodes are in wrong-settings.long.test.ts. */
 import test from 'ava';
 import { completeOptions } from '../../../lib/config/complete.js';
-import type { GivenOptions } from '../../../lib/config/options.js';
+import { type GivenOptions, OPTIONS } from '../../../lib/config/options.js';
 import type { Member } from '../../../lib/core/cluster/membership/types.js';
-import { compareDigests } from '../../../lib/node/settings/compared.js';
+import { COMPARED_NAMES, compareDigests, digestsOf } from '../../../lib/node/settings/compared.js';
 import { ABSENT_MS_MAX, KnownPolicies } from '../../../lib/node/settings/known-policies.js';
 import { longestOptions, policyOf } from '../../../lib/node/settings/policy.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
@@ -61,4 +61,17 @@ test('an announcement survives its encoding, and one without a rule for all chan
   t.deepEqual(decodeAnnouncement(encodeAnnouncement(announcement)), announcement);
   for (const policies of [[], [{ digest: '', rules: [] }]])
     t.throws(() => decodeAnnouncement(encodeAnnouncement({ ...announcement, policies })));
+});
+
+test('nodes compare each option whose help says to set it on all nodes', (t) => {
+  for (const { name, help } of OPTIONS)
+    if (help.includes('set it on all nodes')) t.true(COMPARED_NAMES.includes(name), name);
+});
+
+test('limits of keys and names of services are compared, but addresses of services are not', async (t) => {
+  const digests = (options: GivenOptions) => digestsOf(completeOptions({ sockets: ['a=127.0.0.1:1'], ...options }));
+  const usual = await digests({});
+  t.deepEqual(await digests({ sockets: ['a=127.0.0.1:2'], channels: { room: { history: 5 } } }), usual);
+  for (const options of [{ sockets: [] }, { keys: 5 }, { channels: { room: { keys: 5 } } }, { centrifugo: true }])
+    t.notDeepEqual(await digests(options), usual);
 });
