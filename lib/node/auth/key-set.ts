@@ -98,8 +98,9 @@ export class KeySet {
     // a read that is under way may have begun before the change
     await this.#reading;
     await this.refresh();
-    if (this.#failure !== '') throw new Error(this.#failure);
-    return !isDeepStrictEqual(before, this.#lastReadIds);
+    const hasChanged = !isDeepStrictEqual(before, this.#lastReadIds);
+    if (this.#failure !== '' && !hasChanged) throw new Error(this.#failure);
+    return hasChanged;
   }
 
   async #read(): Promise<void> {
@@ -135,15 +136,18 @@ export class KeySet {
     const { createLocalJWKSet, calculateJwkThumbprint } = await loadJose();
     if (!Array.isArray(set?.keys)) throw new Error('it has no list "keys"');
     const find = createLocalJWKSet(set);
-    // an empty set is surely the issuer's mistake, and must not lock out all clients
-    if (set.keys.length === 0) throw new Error('it holds no keys');
     const ids = new Set(await Promise.all(set.keys.map((jwk) => calculateJwkThumbprint(jwk).catch(() => ''))));
     // '' stands for keys of an unknown type, which sign no tokens
     ids.delete('');
     const removed = new Set([...this.#lastReadIds].filter((id) => !ids.has(id)));
     this.#lastReadIds = ids;
-    this.#keys = { find, readAt: this.#ports.now() };
-    if (removed.size > 0) this.#ports.onRemoved(removed);
+    this.#keys = set.keys.length === 0 ? null : { find, readAt: this.#ports.now() };
+    if (removed.size > 0) {
+      this.#ports.warn(`--token-jwks has withdrawn ${removed.size} of its keys, whose tokens are no longer accepted`);
+      this.#ports.onRemoved(removed);
+    }
+    // An empty set withdraws all keys. It may be the issuer's mistake, so it also counts as a failure, and clients try again.
+    if (this.#keys === null) throw new Error('it holds no keys');
   }
 
   async #find(header: JWSHeaderParameters): Promise<VerificationKey[]> {

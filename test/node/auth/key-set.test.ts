@@ -178,3 +178,16 @@ test('a node does not read the key set again for each token with an unknown key'
   t.is((await find('k2')).length, 1, 'a new key is found before the next regular refresh');
   t.is(issuer.reads, 2);
 });
+
+test('an empty set withdraws the last key, and clients try again until there is a new one', async (t) => {
+  const issuer = new Issuer([await makeKey('k1')]);
+  const { keySet, removed, warnings, find } = await startKeySet(t, issuer);
+  issuer.keys = [];
+  t.true(await keySet.reload());
+  t.is(removed.length, 1);
+  t.regex(warnings[0]!, /withdrawn 1 of its keys/);
+  await t.throwsAsync(find('k1'), { code: 'unavailable' });
+  issuer.keys = [await makeKey('k2')];
+  await keySet.refresh();
+  t.is((await find('k2')).length, 1);
+});
