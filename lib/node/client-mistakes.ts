@@ -6,6 +6,7 @@ import type { HalodError } from '../base/errors.js';
 import { meantName } from '../base/misspelling.js';
 import { COMMON_NAMES, checkForTypos } from '../base/nearest.js';
 import { starHint } from '../wire/client/pattern-pages.js';
+import { ANONYMOUS } from '../wire/entry/entry.js';
 import type { Stats } from './stats.js';
 
 const REFUSALS_MAX = 20;
@@ -27,8 +28,8 @@ export class ClientMistakes {
     this.#warn = warn;
   }
 
-  /** Called when a client is refused a channel that it wanted to read. */
-  readonly onRefusal = (user: string, { code, message }: HalodError): void => {
+  /** Called when a client is refused a channel that it wanted to read. `account` comes from `accountOf`. */
+  readonly onRefusal = (account: string, { code, message }: HalodError): void => {
     this.#stats[code === 'too-many' ? 'refusedLimits' : 'refusedChannels']++;
     const now = performance.now();
     if (now - this.#windowStart > REFUSALS_WINDOW_MS) {
@@ -37,9 +38,8 @@ export class ClientMistakes {
     }
     this.#refusalsInWindow++;
     if (this.#refusalsInWindow > REFUSALS_MAX) return;
-    const who = user === '' ? 'an anonymous client' : `user ${JSON.stringify(user)}`;
     const rest = this.#refusalsInWindow === REFUSALS_MAX ? ' (further refusals of this minute are only counted)' : '';
-    this.#warn(`refused ${who}: ${message}${rest}`);
+    this.#warn(`refused ${describeAccount(account)}: ${message}${rest}`);
   };
 
   /**
@@ -69,4 +69,9 @@ export class ClientMistakes {
       this.#warn(`the ${kind} ${JSON.stringify(name)} of an HTTP request is ignored; did you mean ${meant}?`);
     }
   }
+}
+
+function describeAccount(account: string): string {
+  if (account === '') return 'a backend';
+  return account === ANONYMOUS ? 'an anonymous client' : `user ${JSON.stringify(account)}`;
 }

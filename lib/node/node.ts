@@ -384,7 +384,7 @@ export class Node extends AppCalls {
         setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
       },
       onPublishAnswered: (ms) => this.stats.publishLatency.add(ms),
-      onRefusal: (user, error) => this.#context.mistakes.onRefusal(user, error),
+      onRefusal: (account, error) => this.#context.mistakes.onRefusal(account, error),
       inspect: (question) => answerQuestion(question, this.#context, (error) => this.#boundary.handleError(error)),
       log: (topic, text) => this.#log(topic, text),
       warn: (text) => this.#warnings.warn(text),
@@ -460,7 +460,7 @@ export class Node extends AppCalls {
     const { failover } = this.#starter;
     const now = (): number => this.#scheduler.now();
     const hasRoom = (): boolean => this.#core.hasRoomForPublishes(now()) && this.#links.hasRoom();
-    const intake = new Intake({ stats: this.stats, hasRoom, now });
+    const intake = new Intake({ stats: this.stats, hasRoom, now, warn: (text) => this.#warnings.warn(text) });
     const backlog = new ClientBacklogs(this.options.clientMemory, this.stats);
     const bodyPorts = { backlog, intake, now };
     return {

@@ -174,11 +174,12 @@ test('a certificate raises an alert in its last week, and another when it has ex
   t.deepEqual(await alertsWith(9, { tlsCa: authority.file }), ['CertificateExpiring']);
 });
 
-test('a full node and a failing hook raise alerts', async (t) => {
+test('a full node, a failing hook and overload raise alerts', async (t) => {
   const node = await startNode(t, SINGLE);
   const before = await scrape([node]);
   while (!node.core.balance.isFull) node.core.balance.addClientWithoutSession();
   await call(node, '/v1/subscribe?channel=a');
   node.stats.authFailures++;
-  t.deepEqual(await firing(t, before, await scrape([node])), ['ConnectionsNearlyFull', 'HookFailing']);
+  node.stats.refusedOverload++;
+  t.deepEqual(await firing(t, before, await scrape([node])), ['ConnectionsNearlyFull', 'HookFailing', 'Overloaded']);
 });

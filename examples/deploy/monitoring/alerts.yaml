@@ -63,6 +63,16 @@ groups:
           description: >-
             A full node refuses the clients that it cannot redirect. Add nodes, or raise ulimit -n and restart the node.
 
+      - alert: HalodOverloaded
+        expr: increase(halod_refused_total{why="overload"}[3m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing requests because of overload"
+          description: >-
+            If its log names --auth-url or --publish-url, speed up that service. Otherwise look for a slow node with
+            halod top, or add nodes.
+
       - alert: HalodHookFailing
         expr: sum by (job, hook) (increase(halod_hook_failures_total[3m])) > 0
         for: 5m

@@ -34,8 +34,8 @@ export interface NodePorts {
   readonly commits?: CommitWatcher;
   /** The list of revocations has changed, and should be stored. */
   revocationsChanged?(): void;
-  /** A client of this user, or an anonymous one, was refused a channel that it wanted to read. */
-  readonly onRefusal?: (user: string, error: HalodError) => void;
+  /** A client was refused a channel that it wanted to read. `account` comes from `accountOf`. */
+  readonly onRefusal?: (account: string, error: HalodError) => void;
   /** Reports the latency of a publish that entered the cluster at this node. It is called on the hot path. */
   readonly onPublishAnswered?: (ms: number) => void;
   /** Answers a question of `Core.inspect`, as work for slices.ts. It may read the core, and must not throw. */

@@ -123,6 +123,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
 
   #overloaded(error = plainError('overloaded')): HalodError {
     this.#stats.refusedOverload++;
+    this.#warn('requests are refused because --auth-url does not keep up with them');
     return error;
   }
 

@@ -228,6 +228,7 @@ function createRemoteHook(options: NodeOptions, { stats, warn }: PublishHookPort
   const post = async (user: string, body: string): Promise<{ readonly response: Response; readonly text: string }> => {
     if (!openCalls.admits(user)) {
       stats.refusedOverload++;
+      warn('messages are refused because --publish-url does not keep up with them');
       throw new NoAnswer('overloaded', 'too many questions to the application');
     }
     openCalls.add(user, 1);

@@ -47,6 +47,8 @@ export interface IntakePorts {
   /** Whether the owners and the links keep up with the publishes admitted so far. */
   hasRoom(): boolean;
   now(): number;
+  /** Called for each refusal, so it must suppress repetitions. */
+  warn?(text: string): void;
 }
 
 export class Intake {
@@ -139,6 +141,9 @@ export class Intake {
   /** Counts a refusal, and returns its error. */
   refusal(): HalodError {
     this.#ports.stats.refusedOverload++;
+    this.#ports.warn?.(
+      'this node is overloaded and refuses requests; look for a slow node with halod top, or add nodes',
+    );
     return REFUSAL;
   }
 

@@ -39,3 +39,8 @@ test('while connections wait to be accepted, heavy publishers get few turns, and
   };
   t.deepEqual([await turnsOf(BYTES_PER_TURN), await turnsOf(100)], [4, 100]);
 });
+
+test('a refusal is logged', (t) => {
+  const warn = (text: string): void => void t.regex(text, /overloaded/);
+  new Intake({ stats: new Stats(), hasRoom: () => false, now: () => 0, warn }).refusal();
+});

@@ -1,14 +1,14 @@
 /** What a client may do now: what its token and the app allow, minus revocations. */
 import { HalodError } from '../../../base/errors.js';
-import { type Action, mayPublish, maySubscribe } from '../../delivery/grants.js';
+import { type Action, accountOf, mayPublish, maySubscribe } from '../../delivery/grants.js';
 import { whyRefused } from './refusal-reason.js';
 import type { ClientAccess, Revocations } from './revocations.js';
 
 export class Permissions {
   readonly #revocations: Revocations;
-  readonly #onRefusal: ((user: string, error: HalodError) => void) | undefined;
+  readonly #onRefusal: ((account: string, error: HalodError) => void) | undefined;
 
-  constructor(revocations: Revocations, onRefusal?: (user: string, error: HalodError) => void) {
+  constructor(revocations: Revocations, onRefusal?: (account: string, error: HalodError) => void) {
     this.#revocations = revocations;
     this.#onRefusal = onRefusal;
   }
@@ -28,7 +28,7 @@ export class Permissions {
 
   /** Records a refused read for operators, and returns the error for the client. By default that is `forbidden`. */
   refuseReading(client: ClientAccess, channel: string, error = this.#forbidden(client, channel)): HalodError {
-    this.#onRefusal?.(client.user, error);
+    this.#onRefusal?.(accountOf(client.user, client.grants), error);
     return error;
   }
 

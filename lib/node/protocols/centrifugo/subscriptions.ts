@@ -3,7 +3,7 @@
 import { HalodError } from '../../../base/errors.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Session } from '../../../core/clients/session/session.js';
-import type { Grants } from '../../../core/delivery/grants.js';
+import { accountOf, type Grants } from '../../../core/delivery/grants.js';
 import { ruleOf } from '../../../core/log/options.js';
 import type { Entry } from '../../../wire/entry/entry.js';
 import type { After, ClientMessage, ServerMessage } from '../../../wire/messages.js';
@@ -143,7 +143,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
       const explained = new HalodError(refusal.code, `the subscription's token for ${name}: ${refusal.message}`);
       context.userLog.onRefusal(session!.user, 'subscribe', channel, explained);
       if (refusal instanceof ExpiredToken) return onExpired();
-      context.mistakes.onRefusal(session!.user, explained);
+      context.mistakes.onRefusal(accountOf(session!.user, session!.grants), explained);
       const error = errorOf(refusal);
       this.#host.reply({ id, error: { ...error, message: `${error.message}: ${refusal.message}` } });
     };
