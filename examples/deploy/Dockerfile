@@ -20,6 +20,6 @@ EXPOSE 7400
 ENV NODE_ENV=production HALOD_HOST=0.0.0.0 HALOD_DATA=/data
 # On SIGTERM, which `docker stop` sends, the node hands over slots and clients. Allow 75 s for it: docker stop --time 75.
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=3s --start-period=30s CMD wget -q -O /dev/null http://127.0.0.1:7400/livez || exit 1
+HEALTHCHECK --interval=10s --timeout=3s --start-period=30s CMD wget -q -O /dev/null http://127.0.0.1:${HALOD_PORT:-7400}/livez || exit 1
 ENTRYPOINT ["halod"]
 CMD ["start"]

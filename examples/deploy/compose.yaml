@@ -10,6 +10,7 @@ x-node: &node
   # This name resolves to the addresses of all nodes, as a seed must.
   networks: {default: {aliases: [halod]}}
   environment:
+    HALOD_CLUSTER: ${CLUSTER:-default}
     HALOD_CLUSTER_SECRET_FILE: /secrets/cluster
     HALOD_API_KEY_FILE: /secrets/api
     HALOD_TOKEN_SECRET_FILE: /secrets/tokens

@@ -19,6 +19,10 @@ for (const proxy of [NGINX, CADDY, NGINX_FOR_APPS]) {
       const prefix = proxy === NGINX_FOR_APPS ? '/halod' : '';
       for (const path of CLIENT_PATHS) t.is((await fetch(site.url + prefix + path)).status, 204, path);
       for (const path of PRIVATE_PATHS) t.is((await fetch(site.url + prefix + path)).status, 404, path);
+      for (const name of ['..%2Fws', '%2e%2E%2fws', 'a%2F..%2F.%2e%2Fstate/b', `..%2F..%2F${prefix && '..%2F'}livez`])
+        t.is((await fetch(`${site.url}${prefix}/v1/locate/${name}`)).status, 404, name);
+      for (const path of ['/v1/history/a..b', '/v1/poll?channel=../a'])
+        t.is((await fetch(site.url + prefix + path)).status, 204, path);
     },
   );
 }

@@ -24,7 +24,7 @@ export const NGINX: ExampleProxy = {
     const servers = nodes.map((node) => `server ${node} max_fails=0;`).join(' ');
     const site = example
       .replace(/(server 10\S+ .*;\s+)+/, `${servers}\n`)
-      .replace('listen 443 ssl;', `listen 127.0.0.1:${port};`)
+      .replace('listen 443 ssl http2;', `listen 127.0.0.1:${port};`)
       .replace(/ssl_certificate.*;/g, '');
     return `daemon off; pid nginx.pid; error_log stderr; events {} http { access_log off; ${site} }`;
   },
