@@ -4,12 +4,9 @@
  */
 
 import { type ErrorBody, HalodError } from '../../../base/errors.js';
-import { LIMITS } from '../../../base/limits.js';
 import { TIMEOUTS } from '../../../base/timeouts.js';
-import { entryJson, wireMessageOf } from '../../../wire/client/codec-json.js';
 import { STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { NodeId } from '../../../wire/ids.js';
-import { isData } from '../../../wire/json.js';
 import { gapItem } from '../../../wire/peer/pattern-items.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
@@ -17,11 +14,11 @@ import type { ClusterClock } from '../../cluster/clock.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
-import { entryOf } from '../patterns/items.js';
 import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
 import { NO_ATTEMPT } from './calls.js';
+import { deadLetterDataOf } from './dead-letters.js';
 import { DeepChannels } from './deep-channels.js';
 import { GroupLedger, OPEN_TASKS_MAX, type Task } from './ledger.js';
 import { deadLetterChannelOf } from './names.js';
@@ -38,6 +35,8 @@ const JUMP_MS = 1_000;
 
 /** If a full ledger has blocked reading for this long, its deep channels are deferred (deep-channels.ts). */
 const FULL_MS = 250;
+
+const WARNING_INTERVAL_MS = 10 * 60_000;
 
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
@@ -86,6 +85,7 @@ export class Group {
   /** Since when messages that have had their last try have been waiting for a fresh read; null if none are. */
   #exhaustedAt: number | null = null;
   readonly #deadLettersInFlight = new Set<Task>();
+  #warnAt = 0;
   #usedAt: number;
   /** The cluster's time at the last `#readClock`. */
   #lastTime: number;
@@ -380,21 +380,30 @@ export class Group {
   #publishDeadLetter(task: Task): void {
     if (this.#deadLettersInFlight.has(task)) return;
     this.#deadLettersInFlight.add(task);
-    const { stamp, rank, channel, gap } = task.item;
-    const entry = entryOf(task.item);
-    const wholeJson = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
-    const fits = Buffer.byteLength(wholeJson) <= LIMITS.dataBytesMax && isData(wholeJson);
-    const data = fits ? wholeJson : JSON.stringify({ ...wireMessageOf(entry!), data: undefined });
+    const { stamp, rank } = task.item;
+    const data = deadLetterDataOf(task.item);
     const message = { channel: this.#deadLetterChannel, user: '', publisher: '', seq: 0, data };
     const done = ({ ok }: { readonly ok: boolean }): void => {
       this.#deadLettersInFlight.delete(task);
       if (!ok) return;
       this.#ledger.onDeadLetter(task);
+      this.#warnOfDeadLetters();
       this.#needsSave = true;
       this.#schedule();
     };
     // the id is the same for each attempt, so that a repeated dead letter is recognised as a duplicate
     const request = { ...message, explicitId: formatPlace({ stamp, rank }), firstTriedAt: this.#now, done };
     this.#parts.publishRouter.publish(request, this.#now);
+  }
+
+  /** Warns when dead letters are written, because by the time retention drops them it is too late to save them. */
+  #warnOfDeadLetters(): void {
+    if (this.#now < this.#warnAt) return;
+    this.#warnAt = this.#now + WARNING_INTERVAL_MS;
+    const { messages, bytes, ageMs } = this.#parts.channels.store.limits.knownOf(this.#deadLetterChannel);
+    const limits = `${messages} messages, ${bytes} bytes or ${ageMs / 1_000} s`;
+    this.#parts.ports.warn?.(
+      `failed jobs are being moved to ${this.#deadLetterChannel}; unless a group reads that channel, they are dropped beyond its retention of ${limits}`,
+    );
   }
 }

@@ -11,6 +11,7 @@ import { comparePlaces, type PatternPlace, parsePlace } from '../../../wire/posi
 import { assert } from '../../runtime/errors.js';
 import { ALL_CHANNELS, bytesOfItem, fieldsOf, isWork, slotOfPlace } from '../patterns/items.js';
 import type { PatternPage } from '../patterns/reads.js';
+import { hasPassedThrough } from './dead-letters.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
 import { RecordsWriter, readRecords } from './open-records.js';
 import { acknowledgedUpTo, type ChannelCursor, type SavedLedger, withSkipped } from './saved-ledger.js';
@@ -197,9 +198,12 @@ export class GroupLedger {
     this.#advanceIfEmpty();
   }
 
-  /** Workers get gaps, and the stored messages that users and apps have published. */
+  /**
+   * Workers get gaps, and the stored messages that users and apps have published. The group's own dead letters are left
+   * out, even inside those of other groups, because they could circulate forever.
+   */
   #isForWorkers(item: PatternItem): boolean {
-    return item.channel !== this.#deadLetterChannel && (item.gap !== undefined || isWork(fieldsOf(item)!));
+    return (item.gap !== undefined || isWork(fieldsOf(item)!)) && !hasPassedThrough(item, this.#deadLetterChannel);
   }
 
   /** Stands in for a leased message that is gone. */

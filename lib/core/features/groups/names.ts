@@ -5,9 +5,11 @@ import type { ChannelChoice } from '../../../wire/peer/patterns.js';
 
 export { GROUP_PREFIX } from '../../../wire/client/groups.js';
 
+export const DEAD_LETTER_PREFIX = '#failed:';
+
 /** Messages that keep failing are published to this channel, which apps can read. */
 export function deadLetterChannelOf(group: string): string {
-  return `#failed:${group}`;
+  return DEAD_LETTER_PREFIX + group;
 }
 
 /** @throws HalodError `bad-request` */

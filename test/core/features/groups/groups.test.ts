@@ -1,6 +1,7 @@
 /** Workers share the messages of a group: each channel with one worker at a time, in order, and at least once. */
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
+import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { slotOf as slotIn } from '../../../../lib/wire/slot.js';
 import { matching, PatternCluster, shown } from '../patterns/cluster.js';
@@ -156,14 +157,52 @@ test('the deletion of a message that a worker has holds up no other channel of i
   t.deepEqual(shown(cluster.next(100, 1_000).items), ['other']);
 });
 
-test('a message that is too large to become the data of another is dead-lettered without `data`', (t) => {
+/** Fails every message that the group hands out, until there are no more. Returns the number of attempts. */
+function failAll(cluster: PatternCluster, group = 'work'): number {
+  for (let attempts = 0; ; attempts++) {
+    const { items, receipt } = cluster.call<WorkBatch>((core, answer, now) =>
+      core.nextBatch(group, 1, 10_000, answer, now),
+    );
+    if (items.length === 0) return attempts;
+    cluster.call((core, answer, now) => core.acknowledgeBatch(group, { receipt, failed: [0] }, answer, now));
+  }
+}
+
+test('dead letters keep the largest text and bytes, and omit only data that is nested too deeply', (t) => {
   const cluster = withGroup([]);
-  cluster.send('x'.repeat(LIMITS.dataBytesMax - 2), { channel: 'order:a', explicitId: 'large' });
-  for (let i = 0; i < LIMITS.groupTriesMax; i++) cluster.ack(cluster.next(100, 30_000), { failed: [0] });
-  cluster.run(1_000);
-  const [copy] = shown(cluster.readAll('#failed:work', 'start').items);
-  t.like(copy, { channel: 'order:a', id: 'large', data: undefined });
+  const [text, bytes] = ['x'.repeat(LIMITS.dataBytesMax - 2), Buffer.alloc(LIMITS.dataBytesMax, 7)];
+  const deep = '['.repeat(LIMITS.jsonDepthMax) + ']'.repeat(LIMITS.jsonDepthMax);
+  for (const data of [JSON.stringify(text), bytes, deep]) cluster.send('', { channel: 'order:a', data });
+  failAll(cluster);
+  cluster.kill(cluster.ownerOf('#failed:work'));
+  t.like(shown(cluster.readAll('#failed:work', 'start').items), [
+    { data: text },
+    { data: bytes.toString('base64') },
+    { channel: 'order:a', data: undefined },
+  ]);
 });
+
+test('a run of dead letters causes one warning, which says how long they are kept', (t) => {
+  const cluster = withGroup(['a1', 'b1']);
+  failAll(cluster);
+  const warnings = cluster.live.flatMap((node) => node.warnings);
+  t.is(warnings.length, 1);
+  t.regex(warnings[0]!, /#failed:work.* 1000 messages, 1000000 bytes or 3600 s/);
+});
+
+for (const size of [1, 2, 3]) {
+  test(`a dead letter goes only once around a ring of ${size} failing groups`, (t) => {
+    const cluster = new PatternCluster(1);
+    const groups = ['a', 'b', 'c'].slice(0, size);
+    for (const [i, group] of groups.entries()) {
+      const choice = { names: [`jobs:${group}`, `#failed:${groups.at(i - 1)}`], isLiteral: true };
+      cluster.call((core, answer, now) => core.putGroup(group, { choice, leaseMs: 0 }, answer, now));
+    }
+    cluster.send('job', { channel: 'jobs:a' });
+    for (const group of groups) t.is(failAll(cluster, group), LIMITS.groupTriesMax);
+    t.is(failAll(cluster, 'a'), 0);
+  });
+}
 
 test('a group gets a gap for messages that the history no longer has', (t) => {
   const cluster = new PatternCluster(3, { history: { messages: 1, bytes: 100_000, ageMs: 3_600_000 } });
