@@ -532,3 +532,22 @@ test('the application learns once why a publish with its own id keeps waiting', 
     ['copies'],
   );
 });
+
+for (const [firstError, code] of [
+  ['overloaded', 'overloaded'],
+  ['timeout', 'unknown'],
+] as const) {
+  test(`a publish that gets ${firstError} and is then refused until its deadline fails as ${code}, with the reason`, (t) => {
+    const { s, connection } = connected();
+    const [first, ...later] = Array.from({ length: 40 }, () => s.publish('a', '1'));
+    for (let ms = 0; ms < PAST_DEADLINE_MS; ms += 10) {
+      const refusal = refused(ms === 0 ? firstError : 'overloaded');
+      for (const frame of takeFrames(s))
+        answer(s, connection, frame, ({ seq }) => (seq === 1 ? refusal : refused('order')));
+      s.advance(10);
+    }
+    t.like(first!.outcome, { error: { code } });
+    t.true(JSON.stringify(first!.outcome).includes(plainError('overloaded').message));
+    for (const { outcome } of later) t.deepEqual(outcome, refused('overloaded'));
+  });
+}

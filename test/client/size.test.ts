@@ -63,10 +63,10 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 30.1 kB for the client', async (t) => {
+test('a page loads less than 30.2 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 30_100);
+  t.true(first < 30_200);
 });
 
 for (const [what, part, bytesMax] of [

@@ -263,8 +263,8 @@ export class PublishSender {
       publish.state = 'waiting';
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#deadlineAfterSuccess;
-      // of the remaining retryable errors, only these two rule out that a node has stored it
-      else if (error.code !== 'order' && error.code !== 'draining') publish.isNotStored = false;
+      // of the remaining retryable errors, only these rule out that a node has stored it
+      else if (!['order', 'draining', 'overloaded'].includes(error.code)) publish.isNotStored = false;
       this.#backOff(queue, now);
     } else {
       // `refused` means that the owner has not stored this message, and so none of the later ones either
@@ -367,15 +367,18 @@ export class PublishSender {
     }
     for (const queue of this.#queues.values()) {
       if (queue.isIdle || now < queue.extendedTo) continue;
+      // if the oldest publish is refused as `overloaded`, that is also why the ones behind it fail
+      const error = queue.window[0]?.lastError;
+      const refusal = error?.code === 'overloaded' ? error : undefined;
       for (const publish of queue.takeOverdue(now)) {
         this.#queuedCount--;
         const cause = this.connectionProblem === undefined ? '' : `: ${this.connectionProblem}`;
-        publish.end(failureOf(publish, `it was not sent in time${cause}`));
+        publish.end(failureOf(publish, `it was not sent in time${cause}`, refusal));
       }
       for (const publish of [...queue.window]) {
         if (publish.deadlineAt > now) break;
         queue.isBroken ||= !publish.hasExplicitId;
-        this.#removeAndEnd(queue, publish, failureOf(publish, 'no answer in time'));
+        this.#removeAndEnd(queue, publish, failureOf(publish, error?.message ?? 'no answer in time', refusal));
       }
       this.#repairQueue(queue, now);
     }
