@@ -36,6 +36,8 @@ const TICK_MS = 20;
 const BLOCKED_MS = 500;
 /** `close` waits this long for a batch that may be on its way, because a lost one would stay leased. */
 const LAST_BATCH_MS = 250;
+/** After `close` has aborted a poll, it waits this long to learn whether that poll had leased a batch. */
+const RECOVER_BATCH_MS = 1_000;
 /** If a handler calls `close`, `close` waits only this long for that handler, because the two may be awaiting each other. */
 const OWN_HANDLER_MS = 1_000;
 /**
@@ -173,8 +175,18 @@ export class Consumer {
    */
   async #next(fields: NextFields): Promise<GroupBatch> {
     const freshUntil = performance.now() + 1_000 * (fields.wait + fields.lease / 2);
-    const batch = await this.#link.next(fields, this.#abort.signal);
-    return batch.attempts && performance.now() > freshUntil ? this.#link.next(fields, this.#abort.signal) : batch;
+    const batch = await this.#poll(fields);
+    return batch.attempts && performance.now() > freshUntil ? this.#poll(fields) : batch;
+  }
+
+  /** `close` may abort a poll whose batch is on its way. The same id fetches that batch again, so that it can be returned. */
+  async #poll(fields: NextFields): Promise<GroupBatch> {
+    try {
+      return await this.#link.next(fields, this.#abort.signal);
+    } catch (error) {
+      if (!this.#abort.signal.aborted) throw error;
+      return this.#link.next({ ...fields, wait: 0 }, AbortSignal.timeout(RECOVER_BATCH_MS));
+    }
   }
 
   /** The group was deleted, or a cluster without a disk has started again. */
