@@ -23,11 +23,13 @@ import subprocess
 import sys
 import threading
 import time
+import traceback
 import uuid
 import warnings
 from collections import OrderedDict, deque
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
+from decimal import Decimal
 from http.client import HTTPException, HTTPResponse
 from typing import Any, Awaitable, Callable, Generator, Iterable, Iterator, Literal, TypedDict, cast
 from urllib.error import HTTPError
@@ -314,7 +316,7 @@ class Halod:
             try:
                 # a node answers within 5 s, once the app has allowed the request
                 with self._open(url + path, 2 * _SUSPECT_S if untried else _ANSWER_MAX_S, is_read=True) as answer:
-                    return json.load(answer)
+                    return _parse(answer.read())
             except (HalodError, *_BROKEN) as error:
                 if isinstance(error, HalodError) and not error.retry:
                     raise
@@ -383,7 +385,7 @@ class _GroupLink:
         try:
             with self._halod._open(url + self._path + action, timeout, body, "POST" if action else "PUT") as answer:
                 self._silences[action] = 0
-                return json.load(answer)
+                return _parse(answer.read())
         except _BROKEN as error:
             if _is_timeout(error):
                 self._silences[action] = silences + 1
@@ -747,7 +749,8 @@ class _Worker:
                 message, context = lane.batch.messages[index], WorkContext(lane.batch.attempts[index])
                 lane.job, lane.began_at = (index, context), time.monotonic()
             try:
-                self._finish(self._handler(message, context), lane)
+                with _ending_forks():
+                    self._finish(self._handler(message, context), lane)
                 self._end_job(lane, "done")
             except Exception as error:
                 if self._end_job(lane, "failed"):
@@ -782,7 +785,8 @@ class _Worker:
                 return
             _, context = lane.job
             context._can_stop, context._cancel = True, lambda: loop.call_soon_threadsafe(task.cancel)
-        await work
+        with _ending_forks():
+            await work
         self._end_job(lane, "done")
 
     def _may_begin(self, lane: _Lane, within: float) -> bool:
@@ -895,8 +899,30 @@ class _Worker:
         if self._options.on_error:
             self._finish(self._options.on_error(error, message))
         else:
-            where = f", message {message['id']} of {message['channel']}" if message else ""
+            # the handler may have removed fields
+            where = f", message {message.get('id')} of {message.get('channel')}" if message else ""
             logging.getLogger("halod").error("group %s%s: %s", self._name, where, error, exc_info=error if message else None)
+
+
+@contextmanager
+def _ending_forks() -> Iterator[None]:
+    """Ends a forked child when it leaves the handler, because it would otherwise settle its parent's job and then hang."""
+    pid, status = os.getpid(), 1
+    try:
+        yield
+        status = 0
+    except BaseException as error:
+        if isinstance(error, SystemExit) and (error.code is None or isinstance(error.code, int)):
+            status = error.code or 0
+        elif os.getpid() != pid:
+            traceback.print_exc()
+        raise
+    finally:
+        if os.getpid() != pid:
+            for stream in (sys.stdout, sys.stderr):
+                with suppress(Exception):
+                    stream.flush()
+            os._exit(status)
 
 
 def _lanes_of(batch: _Batch) -> list[_Lane]:
@@ -1278,7 +1304,7 @@ def _parse_events(lines: Iterable[bytes]) -> Iterator[_Event]:
             fields[field] = f"{fields[field]}\n{value}" if field == "data" and field in fields else value
             continue
         if "data" in fields:
-            name, data = fields.get("event", "message"), json.loads(fields["data"])
+            name, data = fields.get("event", "message"), _parse(fields["data"])
             if name == "refused":
                 raise _error_of(data)
             if name == "close" and data["code"] in (4401, 4403):
@@ -1289,3 +1315,18 @@ def _parse_events(lines: Iterable[bytes]) -> Iterator[_Event]:
 
 if __name__ == "__main__" and sys.argv[1:] == ["renew"]:
     _Renewer.serve()
+
+
+def _parse(text: str | bytes) -> Any:
+    """Parses JSON that contains messages. An integer with too many digits for `int` becomes a `Decimal`."""
+
+    def integer(digits: str) -> int | Decimal:
+        try:
+            return int(digits)
+        except ValueError:
+            return Decimal(digits)
+
+    try:
+        return json.loads(text)
+    except ValueError:
+        return json.loads(text, parse_int=integer)

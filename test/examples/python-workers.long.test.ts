@@ -182,3 +182,29 @@ def handle(message, context="its own"):
 halod.consume("work", functools.wraps(handle)(lambda *all: handle(*all)), **options)`;
   t.deepEqual(await python(t, [(await startNode(t)).url], code).ended(), ['its own']);
 });
+
+testWithPython('a worker survives a huge integer, and handlers that fork or change their message', async (t) => {
+  const node = await startNode(t);
+  const headers = { 'content-type': 'application/json' };
+  for (const name of ['number', 'fork', 'async', 'pop'])
+    await call(node, `/v1/groups/${name}`, { method: 'PUT', headers, body: '{"match":"a"}' });
+  await call(node, '/v1/publish', { method: 'POST', headers, body: `{"channel":"a","data":${'9'.repeat(4_400)}}` });
+  const code = `
+import logging, os, threading
+logging.disable()
+def work(name, handler):
+    stop = threading.Event()
+    halod.consume(name, lambda m: stop.set() or handler(m), match="a", stop=stop, lease=30)
+def check(message): say(message["data"] == 10 ** 4400 - 1)
+work("number", check)
+check(halod.history("a")[0])
+check(next(halod.subscribe("a", last=1)))
+
+def fork(leave): return say(os.WEXITSTATUS(os.waitpid(pid, 0)[1])) if (pid := os.fork()) else leave()
+work("fork", lambda _: fork(lambda: sys.exit(3)))
+async def returns(_): fork(lambda: None)
+work("async", returns)
+work("pop", lambda m: (m.pop("id"), m.pop("channel"), 1 / 0))`;
+  t.deepEqual(await python(t, [node.url], code).ended(), [true, true, true, 3, 0]);
+  t.like((await call(node, '/v1/groups/fork')).body, { lag: 0 });
+});
