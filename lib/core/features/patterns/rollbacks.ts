@@ -46,6 +46,8 @@ export class Rollbacks {
   readonly #slack: number;
   /** The journal begins with a backup, or with the files of an earlier release. */
   readonly #isImported: boolean;
+  /** A backup follows the node's own files, and this process has not closed a stamp yet. */
+  #isMerging: boolean;
   /** The last closed stamp in the backup that this process has read, until it closes one itself. */
   #closedInBackup: number | null = null;
   /** The highest stamp, closed or of an entry, in the journal or backup that this process has read. */
@@ -60,7 +62,10 @@ export class Rollbacks {
     this.epochs = new PositionEpochs(parts, notes);
     this.#ownNote = `${CLOSED} ${parts.self}`;
     this.#slack = parts.channels.store.options.fsync === 'always' ? CLOCKS_DIFFER : 0;
-    this.#isImported = parts.ports.journal?.files[0]?.kind === 'import';
+    const files = parts.ports.journal?.files ?? [];
+    this.#isImported = files[0]?.kind === 'import';
+    // a crash can leave an empty file, which counts as an import because it has no header
+    this.#isMerging = !this.#isImported && files.some(({ kind, bytes }) => kind === 'import' && bytes > 0);
   }
 
   /** True until this process has checked for a rollback, or has heard from a peer that has checked. Meanwhile it closes no stamp. */
@@ -80,6 +85,7 @@ export class Rollbacks {
       this.#closedInBackup = this.#lastClosed;
       this.#notes.raise(RESTORED, this.#notes.takeStamp());
     }
+    if (this.#isMerging && this.#lastClosed > 0) this.#notes.raise(RESTORED, this.#notes.takeStamp());
     return this.#writtenUpTo && this.#writtenUpTo + this.#slack;
   }
 
@@ -156,6 +162,16 @@ export class Rollbacks {
     return this.#notes.stampOf(`${CLOSED} ${id}`);
   }
 
+  /**
+   * Readers are past the entries of a merged backup. They get them only as late entries (late-entries.ts), from a node
+   * that served their slot while this one was stopped, and that still holds a copy of it.
+   */
+  #mayMissMergedEntries(): boolean {
+    const { self, channels } = this.#parts;
+    if (!this.#isMerging || this.#notes.missedUpTo >= this.#notes.stampOf(RESTORED)) return false;
+    return this.#wasOwnerToTheEnd(self) || channels.store.options.copies === 1;
+  }
+
   /** This node has closed its first stamp under a table with these owners. */
   onNewOwners(owners: readonly NodeId[], stamp: number): void {
     // empty nodes may have served readers before this one joined them
@@ -163,6 +179,8 @@ export class Rollbacks {
       this.#skipLostStamps(this.#lastOnDisk);
       this.#noteRestore(owners);
     }
+    if (this.#mayMissMergedEntries()) this.#notes.addGap();
+    this.#isMerging = false;
     this.#closedInBackup = null;
     this.#notes.raise(this.#ownNote, stamp);
     for (const { id } of this.#parts.membership.members())

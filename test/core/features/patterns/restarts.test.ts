@@ -298,3 +298,37 @@ test('a node that is restored beside running ones causes a gap only if those hav
     t.is(shown(cluster.readAll('order:*', during.position).items).includes(GAP_OF_ALL), areEmptied);
   }
 });
+
+test('readers and groups get the messages of a merged backup, or else a gap', (t) => {
+  const lost = new PatternCluster(1);
+  const channels = Array.from({ length: 24 }, (_, i) => `order:${i}`).sort();
+  for (const channel of channels) lost.send(channel, { channel });
+  const [backup] = importOf(lost.backupOf(lost.nodes[0]!));
+  for (const [nodes, stopped, copies, expected] of [
+    [1, 1, 3, 'gap'],
+    [2, 1, 3, 'messages'],
+    [3, 3, 3, 'gap'],
+    [3, 1, 1, 'gap'],
+    [3, 1, 3, 'messages'],
+    [5, 1, 3, 'messages'],
+  ] as const) {
+    const cluster = new PatternCluster(nodes, { copies, acks: Math.min(2, copies) }, { hasDisks: true });
+    cluster.run(1_000);
+    // a new process does not reuse the log names of the backup
+    restartAll(cluster);
+    cluster.putGroup('order:*');
+    const { position } = cluster.read('order:*', 'now');
+    const down = cluster.nodes.slice(0, stopped);
+    for (const node of down) cluster.kill(node);
+    cluster.run(3_000);
+    const files = cluster.filesOf(down[0]!);
+    files.push({ ...backup!, number: files.at(-1)!.number + 1 });
+    for (const node of down) cluster.restart(node);
+    cluster.rejoin();
+    const title = `${stopped} of ${nodes} nodes stopped, ${copies} copies`;
+    for (const { items } of [cluster.readAll('order:*', position), cluster.next()]) {
+      if (expected === 'gap') t.true(shown(items).includes(GAP_OF_ALL), title);
+      else t.deepEqual(shown(items).sort(), channels, title);
+    }
+  }
+});
