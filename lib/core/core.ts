@@ -34,6 +34,7 @@ import type { CoreCallbacks } from './host/base-parts.js';
 import type { CoreOptions } from './host/options.js';
 import type { NodePorts, NodeState } from './host/ports.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './log/append.js';
+import { lostUpTo } from './log/journal/damage.js';
 import type { JournalDamage, Restored } from './log/ports.js';
 import { Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
@@ -203,6 +204,7 @@ export class Core {
     this.#parts.queries.onDelivered(now);
     this.#parts.patterns.scans.flush(now);
     if (this.#ownershipChanged) this.#onOwnershipChange(now);
+    this.#parts.feeds.checkForLoss(lostUpTo(this.channels.store), now);
     this.#parts.peerReaders.flush();
     this.#flushRequested = false;
     // first the frames on which commits on other nodes depend, then messages to clients, then answers to publishers

@@ -13,6 +13,7 @@ import {
 import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';
+import { DAMAGED_LOG } from '../history/local-reads.js';
 import type { ReadRequest, ReadResult } from '../history/read-result.js';
 import { readRemotely } from '../history/remote-reads.js';
 import type { Feed } from './feed.js';
@@ -164,7 +165,7 @@ export class ReaderCatchUp {
    * reader and the live ones have reached, and each skips the entries that it already has.
    */
   #goLiveIfCaughtUp(feed: Feed, reader: FeedReader, at: Position): void {
-    const hasAll = feed.state.kind !== 'remote' || coversPosition(withNamesOf(feed.cursor, at), feed.cursor);
+    const hasAll = feed.state.kind !== 'remote' || coversPosition(withNamesOf(feed.cursor, at), unmarked(feed.cursor));
     if (!hasAll) {
       const { now } = this.#parts.slices;
       const since = this.#ownerBehindSince.get(feed) ?? now;
@@ -190,6 +191,11 @@ function withNamesOf(other: Position, position: Position): Position {
     .filter((log) => other.has(log));
   if (logs.length === 0) return position;
   return new Map([...position, ...logs.map((log) => [log, lastEntryOf(position, log)] as const)]);
+}
+
+/** The mark of a damaged journal stands for no entry, so a reader that lacks it is not behind. */
+function unmarked(position: Position): Position {
+  return position.has(DAMAGED_LOG) ? new Map([...position].filter(([log]) => log !== DAMAGED_LOG)) : position;
 }
 
 function nextRead({ after, attachedAt }: FeedReader, now: number): ReadRequest {

@@ -39,6 +39,7 @@ export class Feeds {
   readonly #queue = new FeedQueue();
   readonly #deliveredIds: DeliveredIds;
   /** Owners have changed, or links have broken, since `#findOwners` last began. */
+  #lostUpTo = 0;
   #mustFindOwners = false;
   #lastStreamId = 0;
   readonly #fanOut: FanOut;
@@ -187,6 +188,18 @@ export class Feeds {
       owner === self ? !channels.serves(slot) : placement.ownerOf(slot) !== owner,
     );
     this.#mustFindOwners = true;
+  }
+
+  /**
+   * Reopens the local feeds when a damaged journal turns out to have lost entries up to this stamp. Their readers get the
+   * gap now. Otherwise it would come with the next change of owner, and also reach readers that have joined since.
+   */
+  checkForLoss(lostUpTo: number, now: number): void {
+    if (lostUpTo <= this.#lostUpTo) return;
+    this.#lostUpTo = lostUpTo;
+    if (!this.#epochs.end('moved', (_, owner) => owner === this.#parts.self)) return;
+    this.#mustFindOwners = true;
+    this.recheck(now);
   }
 
   /** The link to the peer broke or is new, so its streams must be requested again. */

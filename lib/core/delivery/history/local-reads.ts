@@ -48,7 +48,7 @@ const SKIPPED_ENTRIES_MAX = 2_048;
 const EVICTED_LOG = lostName('evicted_' as LogId);
 
 /** A made-up log. It marks a position whose reader has had the gap for a damaged journal; its number is the time in seconds. */
-const DAMAGED_LOG = lostName('damaged_' as LogId);
+export const DAMAGED_LOG = lostName('damaged_' as LogId);
 
 type ReadableChannels = Pick<Channels, 'store' | 'copies' | 'isReadable' | 'health'>;
 
@@ -90,16 +90,20 @@ export class LocalReads {
     return this.#store.channel(name)?.hasDeliveredEnd ?? false;
   }
 
-  /** The position after all delivered messages of the channel. */
+  /** The position after all delivered messages of the channel. A reader that starts there gets no gap for earlier damage. */
   head(name: string): Position {
-    return this.#store.channel(name)?.head() ?? EMPTY_POSITION;
+    const head = this.#store.channel(name)?.head() ?? EMPTY_POSITION;
+    if (lostUpTo(this.#store) === 0) return head;
+    const marked = new Map(head);
+    this.#skipDamage(name, marked);
+    return shortened(marked);
   }
 
   /** The newest messages, in the channel's order. With `before`, only those before the message at that position. */
   latest(name: string, limit: number, before?: Position): ReadResult {
     if (!this.#channels.isReadable(name)) return UNREADABLE;
     const channel = this.#store.channel(name);
-    const position = new Map(this.head(name));
+    const position = new Map(channel?.head());
     let entries: Entry[] = [];
     let start = 0;
     if (channel !== undefined) {
@@ -114,7 +118,7 @@ export class LocalReads {
     const wantsBeginning = start === 0 && entries.length < limit;
     const wasEvicted = wantsBeginning && this.#wasEvicted(name);
     const from = channel && this.#positionBefore(channel, start);
-    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, from);
+    const wasDamaged = this.#skipDamage(name, position, from);
     const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted, wasDamaged });
     return { gap, entries, position, complete: true, notYet: null };
   }
@@ -122,8 +126,8 @@ export class LocalReads {
   state(name: string, afterVersion: string): ReadResult {
     const page = this.#channels.isReadable(name) ? statePage(this.#store, name, afterVersion) : null;
     if (page === null) return UNREADABLE;
-    const position = new Map(this.head(name));
-    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, EMPTY_POSITION);
+    const position = new Map(this.#store.channel(name)?.head());
+    const wasDamaged = this.#skipDamage(name, position, EMPTY_POSITION);
     return { ...page, gap: this.#gapAt(name, position, { wantsBeginning: true, wasDamaged }), position, notYet: null };
   }
 
@@ -144,7 +148,7 @@ export class LocalReads {
     const mustCheckEviction = (mayHaveHadKeys && from.size > 0) || this.#wasEvicted(name);
     const wasEvicted = mustCheckEviction && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
-    const wasDamaged = this.#skipDamage(slot, position);
+    const wasDamaged = this.#skipDamage(name, position);
     const collector = channel && new Collector(this.#store, channel, position, { appliesEdits: isEdited });
     const added = collector?.addFrom(this.#startAfter(channel!, position), limit);
     const interruption = added?.interruption ?? null;
@@ -163,7 +167,7 @@ export class LocalReads {
     const position = new Map(channel && shortened(this.#positionBefore(channel, startOf(channel))));
     if (after === 'now') {
       // marks the position, so that a reader from `now` gets no gap for earlier damage to the journal
-      this.#skipDamage(this.#slotOf(name), position);
+      this.#skipDamage(name, position);
       return { gap: null, entries: [], position, complete: true, notYet: null };
     }
     const wantsBeginning = position.size === 0;
@@ -260,15 +264,17 @@ export class LocalReads {
    * Whether a reader that continues `from` there may miss entries that a damaged journal has lost (log/journal/damage.ts). If so,
    * `position` is changed so that it does not cause the same gap again.
    */
-  #skipDamage(slot: Slot, position: Map<LogId, number>, from: Position = position): boolean {
+  #skipDamage(name: string, position: Map<LogId, number>, from: Position = position): boolean {
     const lostStamp = lostUpTo(this.#store);
     const lostSecond = Math.ceil(lostStamp / STAMPS_PER_MS / 1_000);
     if (lostSecond <= (from.get(DAMAGED_LOG) ?? 0)) return false;
+    const slot = this.#slotOf(name);
     const logs = [...from.keys()].flatMap((id) => this.#store.log(slot, id) ?? []);
     const isPastDamage = logs.some(({ firstStamp, lastStamp }) => lastStamp > 0 && firstStamp > lostStamp);
     if (isPastDamage) return false;
     position.set(DAMAGED_LOG, lostSecond);
-    return true;
+    // a later clearing would have deleted the lost entries anyway
+    return (this.#store.channel(name)?.clearedStamp ?? 0) <= lostStamp;
   }
 
   // where a read begins
