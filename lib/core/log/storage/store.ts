@@ -408,7 +408,8 @@ export class ChannelStore {
     const other = this.deduplicator.add(channel, entry, log, now);
     this.#chargeUser(channel, entry);
     channel.insert(address, part, entry, this.entries, now);
-    this.#raiseStamp(this.slot(entry.slot), stamp, now);
+    const slot = this.slot(entry.slot);
+    this.#raiseStamp(slot, stamp, now);
     this.closed.onStored(stamp);
     this.#entryCount++;
     this.#addedBytes += length;
@@ -424,8 +425,12 @@ export class ChannelStore {
     const isLong = channel.length >= INDEXED_FROM && !this.isOverLimit(channel);
     // history looks for the edits of each message that it lists
     if (channel.ids !== null || channel.hasEdits || isLong) this.entries.indexIds(channel, address);
-    // a republished value keeps its older `valueStamp`, so a deletion that retention has removed may still cover it
-    if (entry.isDeletion || channel.hasDeletions || (entry.hasTags && entry.valueStamp < stamp))
+    // A deletion that retention has removed may still cover a republished value, which keeps its older `valueStamp`. It
+    // may also cover an old entry, because a tombstone outlasts the `removedStamp` of a channel that is forgotten.
+    const mayHaveTombstone =
+      (entry.hasTags && entry.valueStamp < stamp) ||
+      (stamp < slot.lastStamp && this.keys.of(channel.name) !== undefined);
+    if (entry.isDeletion || channel.hasDeletions || mayHaveTombstone)
       this.deletions.onEntry(channel, address, askedAt, now);
     this.updateOverLimit(channel);
   }
