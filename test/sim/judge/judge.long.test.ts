@@ -3,6 +3,7 @@ import test from 'ava';
 import { sweep } from '../driver.js';
 import { withEdit } from '../edited.js';
 import type { Family } from '../family.js';
+import { MISSED_DELETION } from './missed-deletion.js';
 import { MISSED_EDIT } from './missed-edit.js';
 import { runJudge } from './run.js';
 import { makeJudgeScenario } from './scenario.js';
@@ -42,7 +43,7 @@ const KEPT_SEEDS: Readonly<Record<string, readonly number[]>> = {
   chain: [
     572, 82_000_395, 82_000_454, 82_000_513, 88_002_796, 92_000_100, 96_001_508, 96_003_148, 97_005_932, 101_000_076,
     107_002_832, 111_001_112, 112_003_144, 117_001_848, 119_002_892, 120_000_852, 124_005_516, 124_005_724, 124_024_164,
-    124_051_840, 126_003_532, 379_536_732, 379_536_736,
+    124_051_840, 126_003_532, 379_536_732, 379_536_736, 53_438_392,
   ],
   progress: [1, 3, 21, 43, 47, 60, 142, 160, 174, 422, 478, 650, 2_402, 2_662, 2_862, 3_098, 145_863_994],
 };
@@ -58,6 +59,10 @@ for (const [profile, seeds] of Object.entries(KEPT_SEEDS)) {
 
 test.serial('a node that has missed an edit does not serve the old text', (t) => {
   for (const scenario of MISSED_EDIT) t.deepEqual(runJudge(scenario).violations, []);
+});
+
+test.serial('a deleted job does not return with a node that was down until its channel was forgotten', (t) => {
+  t.deepEqual(runJudge(MISSED_DELETION).violations, []);
 });
 
 test.serial('no rule is broken if copies and journals are written in many small steps', async (t) => {

@@ -281,7 +281,7 @@ export class LocalReads {
 
   /** The index of the first of the newest `limit` messages before `end`, or of fewer if they would not fit into an answer. */
   #startOfPage(channel: Channel, end: number, limit: number): number {
-    const oldest = this.#indexOfClearing(channel);
+    const oldest = this.#startOfHistory(channel);
     let start = end;
     for (let bytes = 0, count = 0; start > oldest && count < limit; start--) {
       const address = channel.at(start - 1)!;
@@ -293,9 +293,16 @@ export class LocalReads {
     return start;
   }
 
-  /** All messages before this index are deleted. */
-  #indexOfClearing(channel: Channel): number {
-    return this.#store.entries.indexOfStamp(channel, channel.clearedStamp);
+  /**
+   * History lists no message before this index. Those are cleared, or an earlier owner has removed them and accepted
+   * one of their ids again, while this node delays trimming for a group (log/retention/work-release.ts).
+   */
+  #startOfHistory(channel: Channel): number {
+    const { entries, deduplicator, holds } = this.#store;
+    const keptFrom = holds.keptFrom(channel);
+    const hasGroup = keptFrom < Number.POSITIVE_INFINITY;
+    const afterRemoved = hasGroup ? Math.min(deduplicator.removedByOwnerUpTo(channel) + 1, keptFrom) : 0;
+    return entries.indexOfStamp(channel, Math.max(channel.clearedStamp, afterRemoved));
   }
 
   /** History shows a message with the data of its newest edit, so that is the length that counts. */
@@ -320,7 +327,7 @@ export class LocalReads {
   /** The index of the first of the newest `count` messages that an app would show. */
   #indexOfLast(channel: Channel, count: number): number {
     const { entries } = this.#store;
-    const oldest = this.#indexOfClearing(channel);
+    const oldest = this.#startOfHistory(channel);
     let index = channel.length;
     for (let left = count; index > oldest && left > 0; ) {
       const address = channel.at(--index)!;

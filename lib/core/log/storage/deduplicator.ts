@@ -72,6 +72,8 @@ export class Deduplicator {
   #mayHaveDuplicates = new Set<Channel>();
   /** See `idUsedAgainAt`. */
   readonly #idUsedAgainAt = new WeakMap<Channel, number>();
+  /** See `removedByOwnerUpTo`. */
+  readonly #removedByOwnerUpTo = new WeakMap<Channel, number>();
   readonly #lastClearings = new WeakMap<Channel, readonly Clearing[]>();
   readonly #slices: Slices;
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
@@ -122,7 +124,9 @@ export class Deduplicator {
     if (other === undefined) return wasRemoved ? 'removed' : null;
     if (seq > 0 || log.isOwn) return other;
     if (!this.#isIdUsedAgain(entry, other, channel.limits.ageMs)) return other;
-    this.#idUsedAgainAt.set(channel, Math.max(this.idUsedAgainAt(channel), entry.stamp, this.#entries.stampOf(other)));
+    const stamps = [entry.stamp, this.#entries.stampOf(other)];
+    this.#idUsedAgainAt.set(channel, Math.max(this.idUsedAgainAt(channel), ...stamps));
+    this.#removedByOwnerUpTo.set(channel, Math.max(this.removedByOwnerUpTo(channel), Math.min(...stamps)));
     return null;
   }
 
@@ -132,6 +136,11 @@ export class Deduplicator {
    */
   idUsedAgainAt(channel: Channel): number {
     return this.#idUsedAgainAt.get(channel) ?? 0;
+  }
+
+  /** The stamp of the channel's latest message that was still held here when an owner accepted its id again; 0 if none was. */
+  removedByOwnerUpTo(channel: Channel): number {
+    return this.#removedByOwnerUpTo.get(channel) ?? 0;
   }
 
   /**
