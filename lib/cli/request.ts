@@ -11,6 +11,8 @@ export interface NodeTarget {
   readonly node: string;
   readonly apiKey?: string | undefined;
   readonly token?: string | undefined;
+  /** If true, no later request reuses the connection. */
+  readonly closesConnection?: boolean;
 }
 
 /** The options of all commands that call a node. */
@@ -63,7 +65,7 @@ export async function call<T>(
   const url = nodeUrl(target.node);
   const headers: Record<string, string> = {
     accept: 'application/json',
-    ...authorization(target.apiKey || target.token),
+    ...headersFor(target),
   };
   if (body !== undefined) headers['content-type'] = 'application/json';
   let response: Response;
@@ -102,7 +104,7 @@ export async function openStream(
   init: Pick<RequestInit, 'method' | 'signal'> & { readonly headers?: Readonly<Record<string, string>> } = {},
 ): Promise<AsyncIterable<Uint8Array>> {
   const url = nodeUrl(target.node);
-  const headers = { ...init.headers, ...authorization(target.apiKey || target.token) };
+  const headers = { ...init.headers, ...headersFor(target) };
   const response = await fetch(url + path, { ...init, headers }).catch((error: unknown) => {
     throw unreachableError(url, error);
   });
@@ -111,6 +113,10 @@ export async function openStream(
     await response.json().catch(() => ({})),
     `${url}${path} answered ${response.status}; ${wrongAddressHint(url)}`,
   );
+}
+
+function headersFor({ apiKey, token, closesConnection }: NodeTarget): Record<string, string> {
+  return { ...authorization(apiKey || token), ...(closesConnection && { connection: 'close' }) };
 }
 
 export function authorization(bearer: string | undefined): Record<string, string> {

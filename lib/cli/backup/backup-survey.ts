@@ -7,12 +7,12 @@ import { isLive } from '../../core/cluster/membership/types.js';
 import type { BackupSource, LackingNode } from '../../node/store/backup-file.js';
 import { CommandError } from '../failure.js';
 import { type ClusterAnswer, type ClusterNode, getCluster, type NodeTarget, nodeUrl } from '../request.js';
-import { NodeBackup } from './node-backup.js';
+import { getClusterOf, type MemberTarget, openBackupOf } from './member-requests.js';
 
 export interface ReachedNode {
   readonly id: string;
   /** The address at which the node answered, and the credentials for it. */
-  readonly target: NodeTarget;
+  readonly target: MemberTarget;
   /** The cluster as this node sees it. */
   readonly view: ClusterAnswer;
   /** What the node says about itself at the start of its backup. Null for a release before 1.0.0-rc.4. */
@@ -37,8 +37,12 @@ export async function survey(target: NodeTarget & { readonly partial?: true }): 
   const results = await Promise.all(
     members.map((node) => {
       if (!isLive(node) && !target.partial) return { id: node.id, url: node.url, reason: 'has failed' };
+      const countAtUrl = members.filter((other) => isLive(other) && other.url === node.url).length;
       // the advertised address of the node that has answered may not be reachable from here
-      return reach(node, node.id === cluster.self ? [nodeUrl(target.node), node.url] : [node.url], target);
+      return reach(node, node.id === cluster.self ? [nodeUrl(target.node), node.url] : [node.url], {
+        ...target,
+        countAtUrl,
+      });
     }),
   );
   const reached = results.filter((result) => 'view' in result);
@@ -55,21 +59,18 @@ export async function survey(target: NodeTarget & { readonly partial?: true }): 
 async function reach(
   { id, url }: ClusterNode,
   urls: readonly string[],
-  credentials: NodeTarget,
+  base: Omit<MemberTarget, 'id'>,
 ): Promise<ReachedNode | LackingNode> {
   let reason = '';
   for (const node of new Set(urls)) {
-    const target = { ...credentials, node };
-    const backup = new NodeBackup(target);
+    const target = { ...base, id, node };
     try {
-      const view = await getCluster(target);
-      const source = await backup.open();
-      if (view.self === id && (source?.id ?? id) === id) return { id, target, view, source };
-      reason = 'is not the node that answers at its address';
+      const view = await getClusterOf(target);
+      const { backup, source } = await openBackupOf(target);
+      backup.close();
+      return { id, target, view, source };
     } catch (error) {
       reason = whyUnreadable(error);
-    } finally {
-      backup.close();
     }
   }
   return { id, url, reason };
@@ -113,6 +114,6 @@ function haveSameOwners(a: ClusterAnswer, b: ClusterAnswer): boolean {
 /** Whether the table has changed since the survey. A slot could then have moved to a node that was already read. */
 export async function hasChanged({ reached }: Survey): Promise<boolean> {
   const isUnchanged = async ({ target, view }: ReachedNode): Promise<boolean> =>
-    haveSameOwners(view, await getCluster(target));
+    haveSameOwners(view, await getClusterOf(target));
   return (await Promise.all(reached.map((node) => isUnchanged(node).catch(() => false)))).includes(false);
 }

@@ -23,7 +23,7 @@ import { undoOnFailure } from '../undo.js';
 import { BackupMerger } from './backup-merger.js';
 import { hasChanged, type ReachedNode, type Survey, survey, whyUnreadable } from './backup-survey.js';
 import { followLinks } from './link-target.js';
-import { NodeBackup } from './node-backup.js';
+import { openBackupOf } from './member-requests.js';
 
 /** A backup waits this long for a cluster that is changing. That is enough for a dead node to be declared failed. */
 const SETTLE_MS = 10_000;
@@ -145,9 +145,8 @@ function readsOf({ cluster: { nodes, owners }, reached }: Survey): NodeRead[] {
 }
 
 async function copyNode(node: ReachedNode, write: Write, converter: Format1Converter): Promise<EndMark | null> {
-  const backup = new NodeBackup(node.target);
+  const { backup, source } = await openBackupOf(node.target);
   try {
-    const source = await backup.open();
     if (source?.id !== node.source?.id) throw new CommandError('unreachable', 'another node answers at its address');
     return await backup.copy(write, converter);
   } finally {

@@ -3,6 +3,7 @@ import cluster from 'node:cluster';
 import { createServer } from 'node:http';
 import { createNode } from '../../../lib/index.js';
 
+const apiKey = 'k'.repeat(32);
 const [port, workers, ...seeds] = process.argv.slice(2);
 
 if (cluster.isPrimary) {
@@ -11,7 +12,7 @@ if (cluster.isPrimary) {
   process.once('disconnect', () => process.exit());
 } else {
   const server = createServer((_request, response) => void response.writeHead(404).end());
-  const node = await createNode({ server: server.listen(Number(port), '127.0.0.1'), path: '/halod', seeds });
+  const node = await createNode({ server: server.listen(Number(port), '127.0.0.1'), path: '/halod', seeds, apiKey });
   const got: unknown[] = [];
   node.subscribe('room', { after: 'start' }).on('message', ({ data }) => got.push(data));
   await node.publish('room', process.pid);

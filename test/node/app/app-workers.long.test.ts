@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../../bench/harness/servers.js';
 import { until } from '../../../bench/torture/harness/cluster.js';
+import { survey } from '../../../lib/cli/backup/backup-survey.js';
 import { createNode } from '../../../lib/index.js';
 
 const PATIENCE_MS = 40_000;
@@ -28,8 +29,11 @@ async function untilAll(reports: Reports, alive: number, got: number): Promise<v
 
 test.serial('workers without seeds form one cluster, which notices when one of them dies', async (t) => {
   const reports: Reports = new Map();
-  startApp(t, reports, await freePort(), 4);
+  const port = await freePort();
+  startApp(t, reports, port, 4);
   await untilAll(reports, 4, 4);
+  const { reached } = await survey({ node: `http://127.0.0.1:${port}/halod`, apiKey: 'k'.repeat(32) });
+  t.is(new Set(reached.map(({ source }) => source?.id)).size, 4, 'a backup reaches each worker');
   process.kill([...reports.keys()][0]!, 'SIGKILL');
   await t.notThrowsAsync(untilAll(reports, 3, 4));
 });
