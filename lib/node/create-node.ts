@@ -93,17 +93,19 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
   };
   const relaysByDefault = isMounted && complete.relay && given.relay === undefined;
   const usesCookies = authenticate !== undefined || complete.authUrl !== '';
+  let awaitsStart = false;
   const node = new Node(
     complete,
     (nodeOptions, identity, url, ports) =>
       new Core(coreOptions(nodeOptions, identity, url, sharesPort(embedding)), ports),
     embedding,
-    { isApp: true, failover: relaysByDefault ? { usesCookies } : undefined },
+    { isApp: true, awaitsStart: () => awaitsStart, failover: relaysByDefault ? { usesCookies } : undefined },
   );
   const started = node.start();
   // a failure is handled below, and must not count as an unhandled rejection until then
   started.catch(() => undefined);
-  if (server === undefined || (await listensSoon(server))) {
+  awaitsStart = server === undefined || (await listensSoon(server));
+  if (awaitsStart) {
     await started;
   } else {
     started.catch(async (error: Error) => {

@@ -36,6 +36,7 @@ import { LinkWarnings, type SeedRefusal } from './links/link-warnings.js';
 import { PeerLinks } from './links/peer-links.js';
 import { createLog, type Log } from './log.js';
 import type { NodeContext } from './node-context.js';
+import { waitForPredecessor } from './predecessor.js';
 import { CryptoRandom } from './random.js';
 import { Scheduler } from './scheduler.js';
 import { MemberSettings } from './settings/member-settings.js';
@@ -59,6 +60,8 @@ export interface Starter {
   readonly isApp?: boolean;
   /** If present, clients that come without a proxy may fail over to other nodes (direct-urls.ts). */
   readonly failover?: { readonly usesCookies: boolean } | undefined;
+  /** Whether a failed start rejects `createNode`, so that the app never gets the node. */
+  awaitsStart?(): boolean;
   /** Called when a seed refuses this node for good. Without this callback, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
   /** These two are for the command's log. They must not call the node, because the core may be running. */
@@ -129,6 +132,8 @@ export class Node extends AppCalls {
   #disk: Disk | null = null;
   #sources: Sources | null = null;
   #failure: Error | null = null;
+  #startFailure: Error | null = null;
+  #awaitedRelease: string | null = null;
   #startedAt = 0;
   /** The first core of a node that had to start over. */
   #abandonedCore: Core | null = null;
@@ -205,6 +210,19 @@ export class Node extends AppCalls {
     return this.#context;
   }
 
+  /** @internal */
+  protected get awaited(): string {
+    if (this.#context !== undefined) return 'the other nodes of its cluster';
+    return this.#awaitedRelease ?? (this.#url === '' ? 'its server to listen' : 'its data and keys to load');
+  }
+
+  /** @internal */
+  protected get stopReason(): string {
+    if (this.#startFailure !== null) return `the node could not start: ${this.#startFailure.message}`;
+    if (this.#failure !== null) return `the node has failed: ${this.#failure.message}`;
+    return this.#wasReplaced ? 'the node was replaced by another process with its identity' : 'the node was closed';
+  }
+
   /** Whether the node is starting, serving or leaving. */
   get state(): NodeState {
     if (this.#stopping !== null) return 'left';
@@ -240,6 +258,8 @@ export class Node extends AppCalls {
   /** @throws Error, for example if the port is taken or a file cannot be read @internal */
   async start(): Promise<void> {
     const { options } = this;
+    if (this.#sharesPort) await this.#waitForPredecessor();
+    if (this.#stopping !== null) return;
     const listening = this.#listeners.listen();
     try {
       const [identity, url] = await Promise.all([loadIdentity(options), listening]);
@@ -262,11 +282,25 @@ export class Node extends AppCalls {
       }
       await this.#listeners.prepare(this.#context, { accept: (ws, request) => this.#links.accept(ws, request) });
     } catch (error) {
+      if (!this.#starter.awaitsStart?.()) this.#listeners.keepPath();
       await this.#undoStart(listening);
       if (this.#stopping !== null) return;
+      this.#startFailure = error as Error;
+      this.endCalls();
       throw error;
     }
     return this.#stopping === null ? this.#startCore() : this.#undoStart(listening);
+  }
+
+  async #waitForPredecessor(): Promise<void> {
+    await waitForPredecessor(this.options, {
+      isClosed: () => this.#stopping !== null,
+      onWait: (awaited) => {
+        this.#awaitedRelease = awaited;
+        this.#warnings.warn(`this node waits for ${awaited}; unless it replaces that process, it needs its own`);
+      },
+    });
+    this.#awaitedRelease = null;
   }
 
   /** Closes what `start` has opened, after it has failed, or after `close` was called while it ran. */
@@ -494,6 +528,7 @@ export class Node extends AppCalls {
       wasStalled: () => this.#scheduler.checkStall(),
       drainAndStop: (onFreed) => {
         if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);
+        this.#listeners.keepPath();
         this.emit('draining');
         void this.drain();
       },
@@ -594,6 +629,7 @@ export class Node extends AppCalls {
   #onFailure(error: Error): void {
     if (this.#failure !== null) return;
     this.#failure = error;
+    this.#listeners.keepPath();
     this.#scheduler.stop();
     this.#log('alarm', describeError(error));
     // this may run within a step of the core, which has to end first
@@ -609,6 +645,7 @@ export class Node extends AppCalls {
     if (this.#stopping !== null) return;
     this.#log('alarm', `replaced by a later process of this node (generation ${generation})`);
     this.#wasReplaced = true;
+    this.#listeners.keepPath();
     void this.#stop();
   }
 
@@ -635,6 +672,7 @@ export class Node extends AppCalls {
       })
       .catch((error: Error) => {
         if (this.#failure === null) this.#warnings.warn(error.message);
+        this.#listeners.keepPath();
         return this.#stop();
       });
   }

@@ -63,6 +63,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   readonly #subscriptions = new Set<AppSubscription>();
   #whenServing: Promise<void>;
   readonly #patternSubscriptions = new Set<Pick<AppPatternSubscription, 'close'>>();
+  #rejectCalls!: (error: HalodError) => void;
   #hasServed = false;
   #isClosed = false;
   #wantsPresence = false;
@@ -77,16 +78,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
         this.#hasServed = true;
         for (const subscription of this.#subscriptions) subscription.attach();
       });
-      this.once('closed', () => {
-        const closed = new HalodError('draining', 'the node was closed');
-        reject(closed);
-        this.#isClosed = true;
-        // if the node has served, the first promise was resolved, but later calls must fail
-        this.#whenServing = Promise.reject(closed);
-        this.#whenServing.catch(() => undefined);
-        for (const subscription of [...this.#subscriptions, ...this.#patternSubscriptions]) subscription.close();
-      });
+      this.#rejectCalls = reject;
     });
+    this.once('closed', () => this.endCalls());
     // the rejection must not count as unhandled if no call is waiting
     this.#whenServing.catch(() => undefined);
     // presence costs memory, so it is only tracked if the app listens for its events
@@ -98,13 +92,23 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     this.on('state', () => this.#observePresence());
   }
 
+  /** Rejects waiting and later calls, and closes the subscriptions. @internal */
+  protected endCalls(): void {
+    const closed = new HalodError('draining', this.stopReason);
+    this.#rejectCalls(closed);
+    this.#isClosed = true;
+    // if the node has served, the first promise was resolved, but later calls must fail
+    this.#whenServing = Promise.reject(closed);
+    this.#whenServing.catch(() => undefined);
+    for (const subscription of [...this.#subscriptions, ...this.#patternSubscriptions]) subscription.close();
+  }
+
   /** Calls wait for this, because an app may call the node before its server listens. */
   get #ready(): Promise<void> {
     if (this.#hasServed) return this.#whenServing;
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        const awaited = this.context === undefined ? 'its server to listen' : 'the other nodes of its cluster';
-        reject(new HalodError('starting', `this node waits for ${awaited}`));
+        reject(new HalodError('starting', `this node waits for ${this.awaited}`));
       }, START_WAIT_MS);
       this.#whenServing.then(resolve, reject).finally(() => clearTimeout(timer));
     });
@@ -124,6 +128,10 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   protected abstract get context(): NodeContext;
+  /** What a node that does not serve yet is waiting for. @internal */
+  protected abstract get awaited(): string;
+  /** @internal */
+  protected abstract get stopReason(): string;
 
   /**
    * Publishes a JSON value or bytes, and resolves once enough nodes have stored the message (the option `acks`). The

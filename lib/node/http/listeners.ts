@@ -108,6 +108,11 @@ export class Listeners {
     await Promise.all(this.#all.map(({ endpoint }) => endpoint.lastAnswers.allSent()));
   }
 
+  /** Call it before a stop that the app has not asked for. See `ServerMount.keepPath`. */
+  keepPath(): void {
+    if (this.#public instanceof ServerMount) this.#public.keepPath();
+  }
+
   async close(): Promise<void> {
     this.certificate.close();
     this.#gateway?.stop();

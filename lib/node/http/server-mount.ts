@@ -8,12 +8,14 @@ import { type EventEmitter, errorMonitor } from 'node:events';
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { HalodError } from '../../base/errors.js';
 import { OptionError } from '../../config/options.js';
 import type { AppServer } from '../embedding.js';
 import { connectionLimits, descriptorLimit } from '../limits/descriptors.js';
 import { listenUrl } from '../listen-url.js';
 import type { Stats } from '../stats.js';
 import { HttpEndpoint } from './endpoint.js';
+import { destroy, endWithTimeout, rawError, sendError } from './respond.js';
 
 export function hasTls(server: AppServer): boolean {
   return 'setSecureContext' in server;
@@ -62,6 +64,8 @@ export class ServerMount {
   readonly #busy = new Set<Socket>();
   readonly #stopIntercepting: () => void;
   readonly #mounts: Map<string, ServerMount>;
+  #keepsPath = false;
+  #isClosed = false;
   #abortListen: (() => void) | undefined;
 
   /**
@@ -77,6 +81,7 @@ export class ServerMount {
     const marked = server as { [PATHS]?: Map<string, ServerMount> };
     marked[PATHS] ??= new Map();
     this.#mounts = marked[PATHS];
+    this.#mounts.get(path)?.releaseIfClosed();
     if (this.#mounts.has(path)) {
       const advice = 'close that one first, also before a module is reloaded, or use another path';
       throw new OptionError('path', `path: another node already serves ${path} on this server; ${advice}`);
@@ -124,11 +129,25 @@ export class ServerMount {
     return address === null || typeof address === 'string' ? '' : address.address;
   }
 
+  /**
+   * Makes the path answer 503 after `close`, until another node takes it. Otherwise a catch-all route of the app would
+   * pass the health checks of a dead node.
+   */
+  keepPath(): void {
+    this.#keepsPath = true;
+  }
+
+  releaseIfClosed(): void {
+    if (!this.#isClosed) return;
+    this.#stopIntercepting();
+    if (this.#mounts.get(this.#path) === this) this.#mounts.delete(this.#path);
+  }
+
   /** The server stays open, because it belongs to the app. */
   async close(): Promise<void> {
-    this.#stopIntercepting();
+    this.#isClosed = true;
+    if (!this.#keepsPath) this.releaseIfClosed();
     this.#abortListen?.();
-    if (this.#mounts.get(this.#path) === this) this.#mounts.delete(this.#path);
     // give the last bytes time to arrive
     setTimeout(() => this.destroySockets(), 100).unref();
   }
@@ -166,6 +185,10 @@ export class ServerMount {
     const url = request.url ?? '/';
     const isOwn = url.startsWith(this.#path) && /^(?:[/?]|$)/.test(url.slice(this.#path.length));
     if (!isOwn) return event === 'upgrade' && this.#passOnAsRequest(request, responseOrSocket as Socket, head);
+    if (this.#isClosed) {
+      refuse(responseOrSocket);
+      return true;
+    }
     request.originalUrl ??= url;
     const rest = url.slice(this.#path.length);
     request.url = rest.startsWith('/') ? rest : `/${rest}`;
@@ -201,6 +224,13 @@ export class ServerMount {
       this.#stats.sockets = this.#busy.size;
     });
   }
+}
+
+/** The answer leaves out the cause, because anyone may ask. It closes the connection, so that a retry can reach another worker. */
+function refuse(to: ServerResponse | Duplex): void {
+  const error = new HalodError('draining', 'this node has stopped');
+  if (to instanceof ServerResponse) sendError(to.setHeader('connection', 'close'), error);
+  else endWithTimeout(to.on('error', destroy), rawError(error));
 }
 
 function ignore(): void {}

@@ -40,6 +40,15 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   return lockAt(join(tmpdir(), `halod-${name.digest('hex').slice(0, 16)}-`), directory);
 }
 
+export async function isLocked(directory: string): Promise<boolean> {
+  try {
+    await (await lockDirectory(directory)).release();
+    return false;
+  } catch (error) {
+    return error instanceof LockedError;
+  }
+}
+
 class LockedError extends Error {
   constructor(directory: string) {
     super(`${directory} is used by another process`);
