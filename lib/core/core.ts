@@ -377,7 +377,8 @@ export class Core {
     now: number,
     terms: WorkerTerms = {},
   ): () => void {
-    return this.#runAppCall(now, () => this.#parts.groupCalls.next(group, limit, waitMs, terms, answer));
+    const withdraw = this.#runAppCall(now, () => this.#parts.groupCalls.next(group, limit, waitMs, terms, answer));
+    return () => this.#runAppCall(this.slices.now, withdraw);
   }
 
   renewLease(group: string, renewal: BatchRenewal, answer: ResultCallback<number>, now: number): void {

@@ -9,6 +9,7 @@ import type { Sessions } from './clients/session/sessions.js';
 import { expectsNoOthers, leavingMembers, type SavedMembership } from './cluster/membership/memory.js';
 import { isLive, type Member } from './cluster/membership/types.js';
 import type { DeliveryParts } from './delivery/parts.js';
+import type { GroupCalls } from './features/groups/calls.js';
 import type { ChannelPresence } from './features/presence/presence.js';
 import type { DrainProgress, NodeState } from './host/ports.js';
 import type { Handover, Unconfirmed } from './log/replication/handover.js';
@@ -31,6 +32,7 @@ export const LIFECYCLE_TIMES = {
 type Remaining = Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>;
 
 interface LifecycleParts extends DeliveryParts {
+  readonly groupCalls: GroupCalls;
   readonly handover: Handover;
   readonly presence: ChannelPresence;
   readonly sessions: Sessions;
@@ -141,8 +143,10 @@ export class Lifecycle {
     if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
     const areMovesDone = !this.#parts.sessionMoves.isUnderWay(now) || this.#parts.sessions.admitted.size === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
+    // on slow links, lingering is too short to give back a batch, which would then stay leased
+    const awaitsBatches = this.#parts.groupCalls.isReturningBatches && this.#hasSuccessor();
     // the next owners need to know who is present, or the app would get a second join event for each user
-    const isReady = isCopied && areMovesDone && !this.#parts.presence.isPreparingNextOwners;
+    const isReady = isCopied && areMovesDone && !awaitsBatches && !this.#parts.presence.isPreparingNextOwners;
     if (!isReady && now < this.#drainDeadline) return;
     if (this.#awaitsPresenceEvents(now)) return;
     this.#report('leaving', unconfirmed);

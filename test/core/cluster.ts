@@ -75,7 +75,7 @@ interface Event {
 export class TestCluster {
   now = 1_000;
   readonly nodes: TestNode[] = [];
-  readonly delayMs = 1;
+  delayMs = 1;
   /** Each frame takes up to this much longer, at random. */
   jitterMs = 0;
   readonly #random: SeededRandom;

@@ -93,10 +93,17 @@ type GroupAnswer = PatternMessageOf<'group-answer'>;
 export class GroupCalls {
   readonly #parts: CallParts;
   readonly #patterns: Patterns;
+  /** The number of unanswered requests that give a batch back, or whose worker has gone. */
+  #pendingReturns = 0;
 
   constructor(parts: CallParts, patterns: Patterns) {
     this.#parts = parts;
     this.#patterns = patterns;
+  }
+
+  /** Whether a batch that no worker will receive may still be leased through this node. */
+  get isReturningBatches(): boolean {
+    return this.#pendingReturns > 0;
   }
 
   /**
@@ -161,12 +168,9 @@ export class GroupCalls {
     } as const;
     const waitsUntil = slices.now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
     let isWanted = true;
-    const giveBack = (): void => {
-      const ack = { type: 'group-ack', group, receipt, done: [], failed: [], keep: [], isUndelivered: true } as const;
-      this.#call(
-        () => ack,
-        () => undefined,
-      );
+    const end: ResultCallback<WorkBatch> = (result) => {
+      isWanted = false;
+      answer(result);
     };
     const ask = (): void => {
       const endsAt = Math.min(waitsUntil, slices.now + OWNER_WAIT_MS);
@@ -175,18 +179,31 @@ export class GroupCalls {
     const onResult: ResultCallback<GroupAnswer> = (result) => {
       const mismatch = result.ok && choice !== undefined ? mismatchOf(group, result.value.choice, choice) : null;
       const mayHaveLease = result.ok ? result.value.items.length > 0 : result.error.retry;
-      if (mayHaveLease && (!isWanted || !result.ok || mismatch !== null)) giveBack();
-      if (!isWanted) return;
-      if (!result.ok) return answer(result);
-      if (mismatch !== null) return answer(failure(mismatch));
+      if (mayHaveLease && (!isWanted || !result.ok || mismatch !== null)) this.#giveBack(group, receipt);
+      if (!isWanted) return void this.#pendingReturns--;
+      if (!result.ok) return end(result);
+      if (mismatch !== null) return end(failure(mismatch));
       const { items, leaseMs, batch } = result.value;
       if (items.length === 0 && slices.now < waitsUntil) ask();
-      else answer({ ok: true, value: { items, leaseMs, receipt, ...batch } });
+      else end({ ok: true, value: { items, leaseMs, receipt, ...batch } });
     };
     ask();
     return () => {
+      if (!isWanted) return;
       isWanted = false;
+      this.#pendingReturns++;
+      this.#giveBack(group, receipt);
     };
+  }
+
+  /** Releases the receipt's batch, or ends its request if that still waits at the owner. */
+  #giveBack(group: string, receipt: string): void {
+    const ack = { type: 'group-ack', group, receipt, done: [], failed: [], keep: [], isUndelivered: true } as const;
+    this.#pendingReturns++;
+    this.#call(
+      () => ack,
+      () => this.#pendingReturns--,
+    );
   }
 
   /** It also succeeds if the receipt was acknowledged before, or its messages have gone to another worker. */

@@ -133,12 +133,18 @@ export class Group {
     if (request.type === 'group-status') return this.#answerStatus(reply);
     this.#usedAt = this.#now;
     // a retry replaces the earlier request with the same receipt, whose sender no longer waits for it
-    if (request.type === 'group-next')
-      this.#waiting = this.#waiting.filter(
-        ({ request: old }) => old.type !== 'group-next' || old.receipt !== request.receipt,
-      );
+    if (request.type === 'group-next') this.#takeWaiting(request.receipt);
+    else if (request.isUndelivered) for (const call of this.#takeWaiting(request.receipt)) this.#answer(call);
     this.#waiting.push({ reply, request, arrivedAt: this.#now, readsBefore: this.#readsBegun });
     this.#schedule();
+  }
+
+  /** Removes and returns the call that waits for a batch under this receipt, if there is one. */
+  #takeWaiting(receipt: string): Call[] {
+    const index = this.#waiting.findIndex(
+      ({ request }) => request.type === 'group-next' && request.receipt === receipt,
+    );
+    return index < 0 ? [] : this.#waiting.splice(index, 1);
   }
 
   /**
