@@ -3,6 +3,7 @@ import type { EventEmitter } from 'node:events';
 import type { NodeInfo } from '../core/cluster/cluster-info.js';
 import type { ChannelEvent, MemberEvent, PresenceEvent, Snapshot, UserEvent } from '../core/features/presence/types.js';
 import type { DrainProgress, NodeState } from '../core/host/ports.js';
+import type { ReceivedData } from '../wire/channel-types.js';
 import type { WireMessage } from '../wire/messages.js';
 
 /**
@@ -51,7 +52,7 @@ export interface NodeEvents {
    */
   snapshot: [Snapshot];
   /** No connection of the user has received these messages to `@user` within five seconds. Listen on all nodes. */
-  unreached: [event: { readonly user: string; readonly messages: readonly WireMessage[] }];
+  unreached: [event: { readonly user: string; readonly messages: readonly WireMessage<ReceivedData<`@${string}`>>[] }];
 }
 
 /** Only the owner of the channel emits them. For `connect` and `disconnect` that is the channel `@user`. */

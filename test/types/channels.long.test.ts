@@ -85,6 +85,7 @@ const TYPED = `
   ✗ client.subscribe('chat:1').set(id, 1);
   const room: Subscription<Chat> = client.subscribe('chat:1');
   connect('/').on('message', (m) => is<boolean>()(m.data));
+  node.on('unreached', ({ messages }) => is<boolean>()(messages[0].data));
   is<Map<string, Chat>>()(await node.channelState('chat:1'));
   node.publishToMany(['chat:1', 'chat:2'], { text: 'a' });
   ✗ node.publishToMany(['chat:1', 'answer:1'], 'a');
