@@ -6,10 +6,11 @@ import test, { type ExecutionContext } from 'ava';
 import { TestSocket, until, within } from '../node/running.js';
 
 /** Starts an example, and resolves with its URL, the first line that it prints. */
-async function run(t: ExecutionContext, name: string): Promise<string> {
+async function run(t: ExecutionContext, name: string, signal?: AbortSignal): Promise<string> {
   const file = fileURLToPath(new URL(`../../examples/servers/${name}.js`, import.meta.url));
   const child = spawn(process.execPath, [file], { env: { PORT: '0' }, stdio: ['ignore', 'pipe', 'inherit'] });
   t.teardown(() => child.kill('SIGKILL'));
+  signal?.addEventListener('abort', () => child.kill('SIGTERM'));
   const [line] = await within(once(child.stdout, 'data'), 'the URL');
   return String(line).trim().replace('localhost', '127.0.0.1').replace('[::1]', '127.0.0.1');
 }
@@ -28,6 +29,15 @@ for (const name of ['express', 'fastify', 'hono']) {
     t.is((await fetch(`${url}/elsewhere`)).status, 404);
   });
 }
+
+test('closing the Fastify app disconnects its clients cleanly', async (t) => {
+  const stop = new AbortController();
+  const socket = new TestSocket(t, `${await run(t, 'fastify', stop.signal)}/halod/v1/ws?channel=news`);
+  await socket.waitFor('subscribed');
+  stop.abort();
+  const [code] = await within(once(socket.ws, 'close'), 'the close frame');
+  t.not(code, 1006);
+});
 
 test('the session cookie of the Express app tells the node which user has logged in', async (t) => {
   const url = await run(t, 'express');
