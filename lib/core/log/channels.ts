@@ -16,6 +16,7 @@ import { ClusterHealth } from './health.js';
 import { forgetExpiredLoss, noteDamage, noteLossIfUnrepairable } from './journal/damage.js';
 import { Journal } from './journal/journal.js';
 import type { ChannelsOptions } from './options.js';
+import { CommitReplay } from './owner/commit-replay.js';
 import { KeyUpkeep } from './owner/key-upkeep.js';
 import { Owner } from './owner/owner.js';
 import { Takeover } from './owner/takeover.js';
@@ -69,6 +70,7 @@ export class Channels {
   readonly #receiver: Receiver;
   readonly #sender: Sender;
   readonly #takeover: Takeover;
+  readonly #commitReplay: CommitReplay;
   readonly #retention: Retention;
   readonly #eviction: Eviction;
   readonly #workRelease: WorkRelease;
@@ -125,6 +127,7 @@ export class Channels {
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
     this.#sender = new Sender(this.store, this.copies, this.#barrier, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, { ...ports, health });
+    this.#commitReplay = new CommitReplay(this.store, this.copies, { ...ports, health });
     this.#eviction = new Eviction(this.store, ports);
     this.#workRelease = new WorkRelease(this.store, ports);
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, health, isReadable });
@@ -179,6 +182,7 @@ export class Channels {
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
+    this.#commitReplay.onTable(table, live, now);
     this.#onHoldersChange({ isUrgent: !wasPlanned }, now);
     this.#receiver.answerWaitingAsks(() => true, now);
   }

@@ -92,7 +92,8 @@ export interface ChannelsPorts extends PeerFacts {
 
 /**
  * Is notified of each entry that this node has appended to a watched channel, either when the entry is committed or
- * when the slot moves before that. It must not call the core.
+ * when the slot moves before that. It also gets the last messages of a failed owner (owner/commit-replay.ts).
+ * It must not call the core.
  */
 export interface CommitWatcher {
   watches(channel: string): boolean;

@@ -54,7 +54,7 @@ export class ProgressRules {
     for (const write of unreached === undefined ? [] : writes) {
       if (!write.channel.startsWith('@') || write.outcome !== 'stored') continue;
       const reportAt = write.returnedAt + UNREACHED_MS;
-      // docs/notifications.md: a node that crashes does not report the messages of its last seconds
+      // docs/notifications.md: the reports of a node's last seconds are lost unless another node takes over and keeps running
       if (outages.some(({ kind, from, to }) => kind === 'down' && from <= reportAt && to >= write.calledAt)) continue;
       const time = this.#timeline.afterCalm(reportAt, SOON_MS);
       const what = `in ${write.channel}, ${describeWrite(write)} was not reported by ${seconds(time)}`;
