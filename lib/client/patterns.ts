@@ -45,7 +45,7 @@ export function runPattern(
   const { client, listeners } = calls;
   let isActive = false;
   const reader = new PatternReader(subscription, {
-    ask: (request) => ask(request, calls, isActive),
+    ask: (request) => ask(request, calls, !isActive),
     ...listeners,
     isForApplication: calls.isForApplication,
     paceMs: () => Math.max(PATTERN_PACE_MS, PACE_PER_PATTERN_MS * openPatternsByClient.get(client)!),
@@ -79,8 +79,9 @@ export function runPattern(
   return reader;
 }
 
-/** Requests a page. Retries once with a new token if the old one has expired, or may have been issued before the user got access. */
-async function ask(request: PageQuestion, { core, query }: PatternCalls, isActive: boolean): Promise<PageAnswer> {
+/** Requests a page. Retries once with a new token if the old one may have been issued before the user got access. */
+async function ask(request: PageQuestion, calls: PatternCalls, mayRenew: boolean): Promise<PageAnswer> {
+  const { core, query } = calls;
   const { token } = core;
   try {
     return await query(request);
@@ -89,9 +90,11 @@ async function ask(request: PageQuestion, { core, query }: PatternCalls, isActiv
     // an older node ignores `match`, and complains that the request has no channel
     if (request.match && (code === 'bad-channel' || code === 'not-found'))
       throw new HalodError('not-upgraded', 'patterns need a newer halod on all nodes');
-    const newTokenMayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);
-    if (!newTokenMayHelp || core.isClosed || !token.request()) throw error;
+    if (core.isClosed) throw error;
+    // the reader retries for as long as the client tries to get a valid token
+    if (token.mayFix(error as HalodError)) throw new HalodError('unavailable', 'no valid token');
+    if (code !== 'forbidden' || !mayRenew || !token.request()) throw error;
     while (token.isAwaited) await pause(TOKEN_CHECK_MS);
-    return query(request);
+    return ask(request, calls, false);
   }
 }

@@ -35,7 +35,8 @@ export class TokenSource {
       this.#endRequest();
       onToken(token);
     } catch (error) {
-      fail(error);
+      // after a synchronous throw, `onFailure` must not run inside the caller
+      queueMicrotask(() => fail(error));
     }
   }
 

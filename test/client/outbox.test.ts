@@ -64,8 +64,12 @@ class Tab {
   }
 
   write(...texts: string[]): this {
+    return this.writeTo('room', ...texts);
+  }
+
+  writeTo(channel: string, ...texts: string[]): this {
     for (const text of texts) {
-      const item = { channel: 'room', data: JSON.stringify(text) };
+      const item = { channel, data: JSON.stringify(text) };
       const key = saveMessage(this.#options, this.client.core, item, text, this.#browser.time);
       this.#outbox.add(key, (outcome) => this.outcomes.push('error' in outcome ? outcome.error.code : outcome.id));
     }
@@ -123,6 +127,19 @@ test('messages outlast a reload and hours offline, and leave one at a time, in o
   t.deepEqual(tab.pending, ['z', 'y', 'x']);
   t.deepEqual([tab.connect('ann').sent(), tab.answer().sent(), tab.answer().sent()], [['z'], ['y'], ['x']]);
   t.deepEqual([tab.answer().pending, tab.unsent], [[], []]);
+});
+
+test('large messages take turns and get time to upload, while small ones in other channels pass them', (t) => {
+  const tab = new Tab(new Browser()).connect('ann');
+  for (const channel of 'abc') tab.writeTo(channel, channel.repeat(30_000));
+  tab.writeTo('c', 'x').writeTo('d', 'y');
+  const initials = (): string[] => tab.sent().map((id) => id[0]!);
+  t.deepEqual(initials(), ['a', 'b', 'y']);
+  t.deepEqual(tab.answer().idle(20_000).sent(), []);
+  tab.idle(25_000);
+  t.deepEqual(initials(), ['a', 'b']);
+  tab.answer();
+  t.deepEqual(initials(), ['c']);
 });
 
 test('a tab learns the outcome of a message that another tab has sent, and never sends it again', (t) => {

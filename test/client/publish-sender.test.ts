@@ -51,8 +51,18 @@ function answer(
 
 const seqsOf = (frame: Frame): number[] => frame.messages.map((item) => item.seq!);
 
-test('large messages wait until earlier ones are answered, also in other channels', (t) => {
+/** A client that has just uploaded so much that pacing no longer limits it. */
+function onFastLink(): ReturnType<typeof connected> {
   const { s, connection } = connected();
+  for (let i = 0; i < 100; i++) {
+    s.publish('warm-up', 'x'.repeat(60_000));
+    answer(s, connection, takeFrames(s)[0]!, stored);
+  }
+  return { s, connection };
+}
+
+test('large messages wait until earlier ones are answered, also in other channels', (t) => {
+  const { s, connection } = onFastLink();
   for (let i = 0; i < 100; i++) s.publish(`room:${i}`, 'x'.repeat(60_000));
   const first = takeFrames(s);
   for (const frame of first) answer(s, connection, frame, stored);
@@ -410,7 +420,7 @@ test('if a frame is refused as a whole, each of its messages is refused', (t) =>
 });
 
 test('frames stay below the size that a node accepts', (t) => {
-  const { s } = connected();
+  const { s } = onFastLink();
   const data = JSON.stringify('x'.repeat(60_000));
   for (let i = 0; i < 20; i++) s.publish('a', data);
   const sent = takeFrames(s);
@@ -551,3 +561,29 @@ for (const [firstError, code] of [
     for (const { outcome } of later) t.deepEqual(outcome, refused('overloaded'));
   });
 }
+
+for (const channels of [1, 12]) {
+  test(`at 8 kB/s, a burst of large messages to ${channels} channels is stored, and each is sent once`, (t) => {
+    const { s, connection } = connected();
+    const results = Array.from({ length: 12 }, (_, i) => s.publish(`c${i % channels}`, '1'.repeat(30_000)));
+    const uplink = takeFrames(s);
+    for (const frame of uplink) {
+      s.advanceWithHeartbeats(connection, JSON.stringify(frame).length / 8);
+      answer(s, connection, frame, stored);
+      uplink.push(...takeFrames(s));
+    }
+    for (const { outcome } of results) t.like(outcome, { copies: 2 });
+    t.is(uplink.flatMap(({ messages }) => messages).length, 12);
+  });
+}
+
+test('on a fast link, the number of large messages in flight doubles with each round trip', (t) => {
+  const { s, connection } = connected();
+  for (let i = 0; i < 32; i++) s.publish('room', '1'.repeat(30_000));
+  for (const expected of [2, 2, 4, 8, 16]) {
+    const frames = takeFrames(s);
+    t.is(frames.flatMap(({ messages }) => messages).length, expected);
+    s.advance(20);
+    for (const frame of frames) answer(s, connection, frame, stored);
+  }
+});

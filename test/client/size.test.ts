@@ -63,14 +63,14 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 30.2 kB for the client', async (t) => {
+test('a page loads less than 30.7 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 30_200);
+  t.true(first < 30_700);
 });
 
 for (const [what, part, bytesMax] of [
-  ['the transports over HTTP', PARTS.http, 6_000],
+  ['the transports over HTTP', PARTS.http, 6_150],
   ['the state of a channel', PARTS.state, 1_500],
   ['openSocket', PARTS.sockets, 4_000],
   ['an outbox', PARTS.outbox, 3_500],
@@ -83,10 +83,10 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 32 kB with its transports, and than 42 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 32.3 kB with its transports, and than 42 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 32_000);
+  t.true(withHttp.first < 32_300);
   t.true(whole.first < 42_000);
 });
 

@@ -1,14 +1,17 @@
 /** How the transports parse server-sent events, encode and decode frames, and close a WebSocket. */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
+import { mock } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
 import fc from 'fast-check';
 import { WebSocketServer } from 'ws';
 import { CLOSE } from '../../lib/base/errors.js';
 import { NODE } from '../../lib/client/node-platform.js';
+import { HttpReader, type ReaderHost } from '../../lib/client/transports/http-reader.js';
 import { decodeAllData, decodeFrame, encodeItems, encodeMessage } from '../../lib/client/transports/json.js';
 import { SseParser } from '../../lib/client/transports/sse-events.js';
-import type { TransportConnection } from '../../lib/client/transports/transport.js';
+import type { TransportConnection, TransportContext } from '../../lib/client/transports/transport.js';
 import { loadWebSocket } from '../../lib/client/transports/websocket.js';
 import { readJsonFrame } from '../../lib/wire/client/codec-json.js';
 import type { ClientMessage } from '../../lib/wire/messages.js';
@@ -32,6 +35,29 @@ test('a stream of server-sent events is parsed correctly, wherever its bytes are
     return JSON.stringify(events) === JSON.stringify(expected);
   });
   t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 300 }));
+});
+
+test.serial('a poll that is downloading is silent only since its last bytes', async (t) => {
+  let now = 0;
+  mock.method(performance, 'now', () => now);
+  t.teardown(() => mock.restoreAll());
+  const { readable, writable } = new TransformStream();
+  const host: Partial<ReaderHost> = {
+    helloUrl: 'http://a',
+    urlFor: () => '',
+    abortable: (run) => run(new AbortController()),
+    read: async () => new Response(readable),
+  };
+  const context: Partial<TransportContext> = { readerOf: () => undefined };
+  const reader = new HttpReader(host as ReaderHost, context as TransportContext, false);
+  t.teardown(() => reader.close());
+  reader.subscribe('room', 'now');
+  await nextTurn();
+  now = 50_000;
+  await writable.getWriter().write(Buffer.from('{'));
+  await nextTurn();
+  now = 70_000;
+  t.is(reader.silentMs, 20_000);
 });
 
 test('an endless event is refused before it fills the memory', (t) => {

@@ -69,7 +69,7 @@ export abstract class BaseCore {
     this.#closedError = new HalodError(error?.code ?? 'bad-request', error?.message ?? `the ${this.#name} is closed`);
     this.token.onAnswer();
     for (const c of this.connections.values()) this.disconnect(c, CLOSE.normal, reason);
-    this.sender.close(error);
+    this.sender.failAll('the client is closed', error);
     this.onClosed(reason, error);
   }
 
@@ -95,6 +95,11 @@ export abstract class BaseCore {
     c.onHeard(now);
     this.onHeard?.(m, now);
     if (m.type === 'published') return void this.sender.onAnswer(m.ref, m.results, now);
+    // over HTTP each call carries the token, so a call may be the first to find that it has expired
+    if (m.type === 'error' && m.ref !== undefined && this.token.mayFix(m.error)) {
+      this.token.onCallRefused(now);
+      m = { ...m, error: { ...m.error, retry: true } };
+    }
     if (m.type === 'error' && this.#tryHandleError(c, m, now)) return;
     if (m.type === 'connected') {
       this.token.onAccepted();
@@ -155,7 +160,7 @@ export abstract class BaseCore {
   handleRefusal(code: number, reason: string, now: number): boolean {
     const reaction = reactionToClose(code);
     if (reaction !== 'token' && reaction !== 'stop') return false;
-    if (reaction === 'token' && this.token.onRefused(now)) return true;
+    if (reaction === 'token' && this.token.onRefused(reason, now)) return true;
     const why = `the node refused this ${this.#name} (${code}${reason && `: ${reason}`})`;
     const errorCode = errorOfClose(code);
     this.close(why, new HalodError(errorCode, reason.replace(`${errorCode}: `, '') || why).toBody());

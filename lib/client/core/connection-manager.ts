@@ -31,6 +31,7 @@ interface PlannedMove {
 }
 
 const UNSERVED = 'the node cannot serve this client';
+const USER_CHANGED = 'the user has changed';
 const UNANSWERED = 'the node has not answered yet';
 /** Only the reason distinguishes a starting node from an overloaded app, because both close with 4503. */
 const STARTING = /(joined|nodes of) its cluster/;
@@ -321,6 +322,9 @@ export class ConnectionManager {
    */
   #onMainReady(c: Connection, now: number, reason = 'connected'): void {
     c.suspectedAt = undefined;
+    // one user's messages must not be stored under another's name
+    if (this.user && this.user !== c.user)
+      this.#core.sender.failAll(USER_CHANGED, { code: 'unauthorized', message: USER_CHANGED, retry: false });
     this.user = c.user;
     this.#plannedMove = null;
     if (c.relay && !this.#relay) {

@@ -14,7 +14,7 @@ import type { PublishLimits } from './limits.js';
 import { PendingQueries, type Query, type QueryDone, type QueryRequest } from './pending-queries.js';
 import type { ClientCoreOptions, ClientPorts, ClientState, ConnectionId, ExportedState } from './ports.js';
 
-const PUBLISH_LIMITS: PublishLimits = { windowMax: 1_024, queueMax: 16_384, queuesMax: 1_024 };
+const PUBLISH_LIMITS: PublishLimits = { windowMax: 1_024, queueMax: 16_384, queuesMax: 1_024, isPaced: true };
 
 export class ClientCore extends BaseCore implements ManagedCore {
   readonly manager: ConnectionManager;

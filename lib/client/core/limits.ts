@@ -10,6 +10,8 @@ export interface PublishLimits {
   readonly queueMax: number;
   /** Maximum number of channels with a `PublishQueue`. Above it, idle queues are deleted. */
   readonly queuesMax: number;
+  /** Whether large messages are sent only as fast as they are answered, because the uplink may be slow. */
+  readonly isPaced?: boolean;
 }
 
 export const CLIENT_LIMITS = {
@@ -32,6 +34,8 @@ export const CLIENT_LIMITS = {
   retryHomeMs: 10_000,
   /** Attempts with a new token before giving up. */
   tokenTriesMax: 3,
+  /** The same if the token has only expired, as one from a cache may have, or if a proxy refused it. They take about a minute. */
+  staleTokenTriesMax: 15,
   /**
    * From the second attempt on, wait this long plus the backoff. After a revocation, nodes also refuse tokens that were issued
    * later in the same second, because tokens state their time in whole seconds.
@@ -59,6 +63,12 @@ export const CLIENT_LIMITS = {
   windowPerChannel: 32,
   /** The total size of the publishes in flight. Any more would only queue in the socket of a busy node, time out, and be resent. */
   windowCharsMax: 4_000_000,
+  /** How much may be uploading at once on a link that is not known to be fast. The last message may exceed it. */
+  uploadChars: 48_000,
+  /** Smaller messages do not wait for the uploads of other channels. */
+  largeChars: 1_000,
+  /** The time constant with which an answered upload stops counting as evidence of a fast link. */
+  uploadDecayMs: 4_000,
   /** Messages in one frame. A node answers a frame as a whole, so this limits how many messages one slow channel can delay. */
   frameMessagesMax: 128,
   /** A character takes at most three bytes, and a node accepts frames of 1 MiB. */

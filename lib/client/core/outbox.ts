@@ -16,7 +16,7 @@ import type { PublishOutcome, ServerMessage } from '../../wire/messages.js';
 import { retryDelayMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import type { ClientCore } from './core.js';
-import { NEVER } from './limits.js';
+import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
 import { needsKeySupport, notUpgraded } from './publish-sender.js';
 import {
@@ -78,6 +78,8 @@ const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
 const SILENCE_MAX_MS = 250;
 export const OUTCOME_KEPT_MS = 3_600_000;
 const IN_FLIGHT_MAX = 32;
+/** A large message gets 1 ms more per character before it is resent, up to this, so that a retry does not compete with its upload. */
+const UPLOAD_MS_MAX = 30_000;
 /** A time that is always in the past. */
 export const AT_ONCE = 0;
 
@@ -241,16 +243,27 @@ export class Outbox {
 
   #sendOldestOfEachChannel(c: Connection, now: number): void {
     const isDue = ({ conn = c, retryAt }: Sending): boolean => conn !== c || now >= retryAt;
-    let inFlight = [...this.#sendings.values()].filter((each) => each.isInFlight && !isDue(each)).length;
+    const running = [...this.#sendings].filter(([, each]) => each.isInFlight && !isDue(each));
+    let inFlight = running.length;
+    let uploadChars = running.reduce((sum, [key]) => sum + pacedCharsOf(this.#messages.get(key)!), 0);
     const busyChannels = new Set<string>();
     for (const [key, saved] of this.#messages) {
       if (inFlight >= IN_FLIGHT_MAX) break;
       const { channel } = saved.message;
       if (busyChannels.has(channel) || userOf(saved) !== c.user) continue;
+      const chars = pacedCharsOf(saved);
+      // uploads that share a slow link would all time out together
+      if (chars > 0 && uploadChars >= CLIENT_LIMITS.uploadChars) {
+        busyChannels.add(channel);
+        continue;
+      }
       const isNew = !this.#sendings.has(key);
       const sending = this.#sendings.get(key) ?? this.#beginSending(key, now);
       const beginsToWait = isDue(sending) ? this.#send(key, sending, c, now) : isNew;
-      if (beginsToWait) inFlight++;
+      if (beginsToWait) {
+        inFlight++;
+        uploadChars += chars;
+      }
       // if `#send` has ended the message, the channel's next one is now the oldest
       if (this.#messages.has(key)) busyChannels.add(channel);
     }
@@ -295,7 +308,7 @@ export class Outbox {
     sending.conn = c;
     sending.tries++;
     sending.isInFlight = true;
-    sending.retryAt = now + TIMEOUTS.answerMs;
+    sending.retryAt = now + TIMEOUTS.answerMs + Math.min(pacedCharsOf(saved), UPLOAD_MS_MAX);
     const data = typeof message.data === 'string' ? message.data : decodeBase64(message.data[0]);
     c.send({ type: 'publish', ref, author: c.user, messages: [{ ...message, data, ageMs }] });
     return true;
@@ -367,6 +380,12 @@ export class Outbox {
  */
 function isRefusal({ code, message, retry }: ErrorBody): boolean {
   return !retry || REFUSALS.includes(code) || (code === 'timeout' && message.startsWith('the application '));
+}
+
+/** The size that counts for pacing; 0 for a small message. */
+function pacedCharsOf({ message: { data } }: SavedMessage): number {
+  const { length } = typeof data === 'string' ? data : data[0];
+  return length < CLIENT_LIMITS.largeChars ? 0 : length;
 }
 
 /** For each tab that may have stored the message, when it first tried. */

@@ -69,6 +69,11 @@ export class PendingPublish {
     const { data, channel, key = '' } = this.item;
     return data.length + channel.length + key.length + 120;
   }
+
+  /** The size that counts for pacing; 0 for a small or ephemeral message. */
+  get pacedChars(): number {
+    return this.chars < CLIENT_LIMITS.largeChars || this.item.kind === 'ephemeral' ? 0 : this.chars;
+  }
 }
 
 export class PublishQueue {

@@ -19,6 +19,7 @@ interface SentFrame {
   readonly conn: ConnectionId;
   readonly ref: number;
   readonly sentAt: number;
+  readonly pacedChars: number;
   readonly publishes: readonly PendingPublish[];
 }
 
@@ -61,6 +62,9 @@ export class PublishSender {
   #checkDeadlinesAt = NEVER;
   /** The default deadline, counted from the last success in any channel; 0 before that, and with a strict deadline. */
   #deadlineAfterSuccess = 0;
+  /** The size of all answered uploads at `#uploadedAt`, each of which has decayed since it was sent. */
+  #uploadedChars = 0;
+  #uploadedAt = 0;
 
   constructor(ports: ConnectionPorts, deadlineMs: number | undefined, limits: PublishLimits) {
     this.#ports = ports;
@@ -113,6 +117,7 @@ export class PublishSender {
     });
     this.#ephemerals.unshift(...withoutConnection);
     const drafts = new Map<ConnectionId, FrameDraft>();
+    let room = this.#uploadRoom(now);
     for (const queue of this.#dueQueues) {
       if (queue.retryAt > now) {
         this.#dueQueues.delete(queue);
@@ -121,10 +126,17 @@ export class PublishSender {
       const conn = route(queue.channel);
       if (!conn) continue;
       this.#fillWindow(queue);
+      let isHeldBack = false;
       for (const publish of queue.window) {
-        if (publish.state === 'waiting' && !queue.isBroken) this.#addToFrame(drafts, conn, publish, now);
+        if (publish.state !== 'waiting' || queue.isBroken) continue;
+        isHeldBack = room <= 0 && publish.pacedChars > 0;
+        if (isHeldBack) break;
+        room -= publish.pacedChars;
+        this.#addToFrame(drafts, conn, publish, now);
       }
-      if (!queue.hasNext) this.#dueQueues.delete(queue);
+      // a queue that only waits for its turn does not time out while others make progress
+      if (isHeldBack && queue.window[0]?.firstSentAt === 0) queue.extendedTo = this.#deadlineAfterSuccess;
+      if (!isHeldBack && !queue.hasNext) this.#dueQueues.delete(queue);
     }
     for (const [conn, draft] of [...ephemerals, ...drafts]) this.#send(conn, draft, now);
   }
@@ -139,6 +151,9 @@ export class PublishSender {
     const frame = this.#frames.get(ref) ?? this.#overdueFrames.get(ref);
     if (!frame) return false;
     this.#frames.delete(ref);
+    this.#uploadedChars =
+      decayed(this.#uploadedChars, now - this.#uploadedAt) + decayed(frame.pacedChars, now - frame.sentAt);
+    this.#uploadedAt = now;
     const isOverdue = this.#overdueFrames.delete(ref);
     for (const [i, publish] of frame.publishes.entries()) {
       const outcome = results[i] ?? { error };
@@ -169,8 +184,8 @@ export class PublishSender {
     if (now >= this.#checkDeadlinesAt) this.#checkDeadlines(now);
   }
 
-  /** Ends all unanswered publishes. `error`: why the nodes refused the client permanently, if they did. */
-  close(error?: ErrorBody): void {
+  /** Ends all unanswered publishes. Those that no node can have stored get `error`, if there is one. */
+  failAll(why: string, error?: ErrorBody): void {
     for (const publish of this.#ephemerals.splice(0)) publish.drop();
     for (const { publishes } of this.#frames.values()) {
       for (const publish of publishes) if (publish.item.kind === 'ephemeral') publish.drop();
@@ -178,7 +193,7 @@ export class PublishSender {
     this.#frames.clear();
     this.#dueQueues.clear();
     for (const queue of this.#queues.values()) {
-      for (const publish of queue.takeAll()) publish.end(failureOf(publish, 'the client is closed', error));
+      for (const publish of queue.takeAll()) publish.end(failureOf(publish, why, error));
     }
     this.#queues.clear();
     this.#windowCount = this.#windowChars = this.#queuedCount = 0;
@@ -194,6 +209,17 @@ export class PublishSender {
     const queue = new PublishQueue(channel, this.#ports.random.name(PUBLISHER_NAME_BYTES));
     this.#queues.set(channel, queue);
     return queue;
+  }
+
+  /**
+   * How many more characters of large messages may be sent. Uploads that share a slow link would all time out together.
+   * On a fast link the allowance doubles with each round trip, as in TCP's slow start.
+   */
+  #uploadRoom(now: number): number {
+    if (!this.#limits.isPaced) return Number.POSITIVE_INFINITY;
+    let room = Math.max(CLIENT_LIMITS.uploadChars, decayed(this.#uploadedChars, now - this.#uploadedAt));
+    for (const frame of this.#frames.values()) room -= frame.pacedChars;
+    return room;
   }
 
   #fillWindow(queue: PublishQueue): void {
@@ -227,7 +253,8 @@ export class PublishSender {
 
   #send(conn: ConnectionId, { publishes }: FrameDraft, now: number): void {
     const ref = this.nextRef();
-    this.#frames.set(ref, { conn, ref, sentAt: now, publishes });
+    const pacedChars = publishes.reduce((sum, publish) => sum + publish.pacedChars, 0);
+    this.#frames.set(ref, { conn, ref, sentAt: now, pacedChars, publishes });
     const messages = publishes.map((publish) => publish.itemToSend(now));
     if (conn === NOWHERE) this.onAnswer(ref, [], now, notUpgraded().toBody());
     else this.#ports.send(conn, { type: 'publish', ref, messages });
@@ -264,7 +291,7 @@ export class PublishSender {
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#deadlineAfterSuccess;
       // of the remaining retryable errors, only these rule out that a node has stored it
-      else if (!['order', 'draining', 'overloaded'].includes(error.code)) publish.isNotStored = false;
+      else if (!['order', 'draining', 'overloaded', 'unauthorized'].includes(error.code)) publish.isNotStored = false;
       this.#backOff(queue, now);
     } else {
       // `refused` means that the owner has not stored this message, and so none of the later ones either
@@ -390,6 +417,10 @@ export class PublishSender {
     this.#windowChars -= publish.chars;
     publish.end(outcome);
   }
+}
+
+function decayed(chars: number, ageMs: number): number {
+  return chars * Math.exp(-ageMs / CLIENT_LIMITS.uploadDecayMs);
 }
 
 /** Whether the message has a key or is an edit, neither of which an older node supports. */

@@ -1,5 +1,5 @@
 /** The token that connections send, and when to ask the application for a new one. */
-import { CLOSE } from '../../base/errors.js';
+import { CLOSE, type ErrorBody } from '../../base/errors.js';
 import { backoffMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
@@ -14,6 +14,8 @@ export class Token {
   readonly #options: ConnectionOptions;
   readonly #ports: ConnectionPorts;
   readonly #isRenewable: boolean;
+  /** Before this time, a refused call does not cause another request. */
+  #renewAt = 0;
   /** Consecutive tokens that a node has refused. */
   #refusedTokens = 0;
   /** Consecutive connections that a node has refused temporarily (45xx). */
@@ -39,6 +41,18 @@ export class Token {
     return this.#isRenewable;
   }
 
+  /** A publish or query was refused because of the token. Many may be, so the requests for a new one are rate-limited. */
+  onCallRefused(now: number): void {
+    if (now < this.#renewAt) return;
+    this.#renewAt = now + CLIENT_LIMITS.tokenRetryMs;
+    this.request();
+  }
+
+  /** Whether a call that failed with this error may succeed with a new token. */
+  mayFix({ code, message }: Pick<ErrorBody, 'code' | 'message'>): boolean {
+    return this.#isRenewable && code === 'unauthorized' && !/needs the API key/.test(message);
+  }
+
   /** Undefined discards the current token. A fixed token is never changed. */
   set(value: string | undefined): void {
     if (this.#isRenewable) this.value = value;
@@ -56,12 +70,13 @@ export class Token {
   }
 
   /** A node has closed a connection because of the token. Returns false if there will be no new one. */
-  onRefused(now: number): boolean {
+  onRefused(reason: string, now: number): boolean {
     // another connection was refused with this token before, so a new one has been or will be requested
     if (this.isMissing) return true;
     if (!this.#isRenewable) return false;
     this.#refusedTokens++;
-    if (this.#refusedTokens > CLIENT_LIMITS.tokenTriesMax) return false;
+    const mayPass = /expired|not from a node/.test(reason);
+    if (this.#refusedTokens > (mayPass ? CLIENT_LIMITS.staleTokenTriesMax : CLIENT_LIMITS.tokenTriesMax)) return false;
     this.value = undefined;
     // the backoff begins with the second refusal
     if (this.#refusedTokens === 1) return this.request();

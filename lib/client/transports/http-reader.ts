@@ -225,7 +225,7 @@ export class HttpReader {
     const response = await this.#request(batch, waitMs, signal);
     if (!response.ok) return this.#onRefusal(batch, response).then(() => 0);
     this.isDownloading = true;
-    const text = await response.text().finally(() => (this.isDownloading = false));
+    const text = await this.#download(response).finally(() => (this.isDownloading = false));
     const answer = this.#context.parseJson(text) as PollAnswer;
     this.#heardAt = performance.now();
     this.#host.onReading(response);
@@ -233,6 +233,20 @@ export class HttpReader {
     for (const message of messagesOf(answer, starts, this.#withOwnChannel(batch)))
       this.#deliver(message, asked, 'poll');
     return answer.messages.length;
+  }
+
+  /** Reads the body chunk by chunk where the platform can, so that a slow download does not count as silence. */
+  async #download(response: Response): Promise<string> {
+    this.#heardAt = performance.now();
+    if (!response.body?.getReader || typeof TextDecoder === 'undefined') return response.text();
+    const reader = response.body.getReader();
+    const decoder = new TextDecoder();
+    for (let text = ''; ; ) {
+      const { done, value } = await reader.read();
+      if (done) return text;
+      this.#heardAt = performance.now();
+      text += decoder.decode(value, { stream: true });
+    }
   }
 
   #deliver(message: ServerMessage, asked: ReadonlyMap<string, HttpSubscription>, source: 'stream' | 'poll'): void {

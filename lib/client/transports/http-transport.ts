@@ -208,7 +208,14 @@ class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   #deliverAnswer(answer: Promise<ServerMessage>): void {
-    this.#closeOnError(answer.then((message) => this.deliver(message)));
+    this.#closeOnError(
+      answer.then((message) => {
+        this.deliver(message);
+        // the login has changed, and only a new connection tells the core who the user is now
+        if (message.type === 'error' && /login of another user/.test(message.error.message))
+          throw new Error('the user has changed');
+      }),
+    );
   }
 
   async #start(): Promise<void> {
@@ -276,7 +283,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
    * lost, it times out early instead. An old publish is exempt, so that it succeeds even if the app's hook is slow.
    */
   async #publish({ ref, messages, author }: ClientMessageOf<'publish'>, call: AbortController): Promise<ServerMessage> {
-    const url = this.urlFor('/v1/publish', [['author', author]]);
+    const url = this.urlFor('/v1/publish', [['author', author ?? (this.#user || undefined)]]);
     const sentAt = performance.now();
     const mayTimeOut = messages.every(({ kind, ageMs = 0 }) => kind !== 'ephemeral' && ageMs < TIMEOUTS.answerMs);
     const onOverdue = () => (this.isLossy && mayTimeOut ? call.abort() : this.#pingAfter(WATCH_MS));
