@@ -38,8 +38,9 @@ export class Feeds {
   readonly #requested = new Set<Feed>();
   readonly #queue = new FeedQueue();
   readonly #deliveredIds: DeliveredIds;
-  /** Owners have changed, or links have broken, since `#findOwners` last began. */
+  /** The newest loss that `checkForLoss` has handled. */
   #lostUpTo = 0;
+  /** Owners have changed, or links have broken, since `#findOwners` last began. */
   #mustFindOwners = false;
   #lastStreamId = 0;
   readonly #fanOut: FanOut;
