@@ -6,11 +6,10 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
-import { readdir, realpath, unlink } from 'node:fs/promises';
+import { readdir, realpath, symlink, unlink } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 
 /** Systems truncate or refuse longer socket paths (Linux: 108 bytes including the final zero, see unix(7); others: 104). */
@@ -18,26 +17,36 @@ const PATH_BYTES_MAX = 100;
 /** Two processes that start at the same time may both find the other one and give up, so each tries again after a random time. */
 const TRIES_MAX = 4;
 const RETRY_MAX_MS = 50;
+const PREFIX = 'lock-';
+
+/** Where the sockets of a lock are. */
+interface LockPlace {
+  readonly folder: string;
+  /** A path to `folder` that is short enough for a socket. */
+  readonly shortPath: string;
+  readonly prefix: string;
+}
 
 export interface DirectoryLock {
   release(): Promise<void>;
 }
 
-/** @throws Error if another process has locked it */
+/** @throws LockedError if another process has locked it, or may have */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
-  // 0.1.0 and the first 1.0.0-rc.1 listen on a socket with a fixed name
-  const oldLock = join(directory, 'lock');
-  if (Buffer.byteLength(oldLock) <= PATH_BYTES_MAX && existsSync(oldLock) && (await isInUse(oldLock)))
-    throw new LockedError(directory);
-  const prefix = join(directory, 'lock-');
+  const real = await realpath(directory);
+  const inside = await lockIn(real, PREFIX, directory).catch(ignoreUnlessLocked);
+  if (inside !== null && fits(directory, PREFIX) && fits(real, PREFIX)) return inside;
+  // The temporary directory serves file systems without sockets. Releases up to 1.0.0-rc.3 also lock long paths only there.
+  const hash = createHash('sha256').update(real).digest('hex');
+  const locking = lockIn(resolve(tmpdir()), `halod-${hash.slice(0, 16)}-`, directory);
+  if (inside === null) return locking;
   try {
-    if (Buffer.byteLength(randomSocketPath(prefix)) <= PATH_BYTES_MAX) return await lockAt(prefix, directory);
+    const outside = await locking.catch(ignoreUnlessLocked);
+    return { release: () => inside.release().then(() => outside?.release()) };
   } catch (error) {
-    if (error instanceof LockedError) throw error;
+    await inside.release();
+    throw error;
   }
-  // the path is too long, or the file system does not support sockets
-  const name = createHash('sha256').update(await realpath(directory));
-  return lockAt(join(tmpdir(), `halod-${name.digest('hex').slice(0, 16)}-`), directory);
 }
 
 export async function isLocked(directory: string): Promise<boolean> {
@@ -49,51 +58,106 @@ export async function isLocked(directory: string): Promise<boolean> {
   }
 }
 
-class LockedError extends Error {
+class LockedError extends Error {}
+
+/** Another process certainly has the lock. */
+export class DirectoryInUseError extends LockedError {
   constructor(directory: string) {
     super(`${directory} is used by another process`);
   }
 }
 
-function randomSocketPath(prefix: string): string {
+function ignoreUnlessLocked(error: unknown): null {
+  if (error instanceof LockedError) throw error;
+  return null;
+}
+
+function randomName(prefix: string): string {
   return `${prefix}${randomBytes(4).toString('hex')}`;
 }
 
-async function lockAt(prefix: string, directory: string): Promise<DirectoryLock> {
+function isLockName(name: string, prefix: string): boolean {
+  // 0.1.0 and the first 1.0.0-rc.1 listen on a socket with a fixed name
+  if (prefix === PREFIX && name === 'lock') return true;
+  return name.startsWith(prefix) && /^[0-9a-f]{8}$/.test(name.slice(prefix.length));
+}
+
+function fits(folder: string, prefix: string): boolean {
+  return Buffer.byteLength(join(folder, randomName(prefix))) <= PATH_BYTES_MAX;
+}
+
+/** If the path of `folder` is too long for a socket, it is reached through a temporary symbolic link. */
+async function lockIn(folder: string, prefix: string, directory: string): Promise<DirectoryLock> {
+  if (fits(folder, prefix)) return lockAt({ folder, shortPath: folder, prefix }, directory);
+  if (prefix === PREFIX && fits(directory, prefix)) return lockAt({ folder, shortPath: directory, prefix }, directory);
+  const name = randomName('halod-link-');
+  const shortPath = join(fits(join(tmpdir(), name), prefix) ? tmpdir() : '/tmp', name);
+  await symlink(folder, shortPath);
+  try {
+    return await lockAt({ folder, shortPath, prefix }, directory);
+  } finally {
+    await unlink(shortPath).catch(() => undefined);
+  }
+}
+
+async function lockAt(place: LockPlace, directory: string): Promise<DirectoryLock> {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const path = randomSocketPath(prefix);
+    const name = randomName(place.prefix);
     const server = createServer((socket) => socket.destroy()).on('error', () => undefined);
     // exclusive, so that a worker of `node:cluster` listens itself, not its primary process
-    await once(server.listen({ path, exclusive: true }), 'listening');
-    const release = (): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
-    if (!(await isUsedByOther(prefix, path))) {
+    await once(server.listen({ path: join(place.shortPath, name), exclusive: true }), 'listening');
+    const release = async (): Promise<void> => {
+      await new Promise((done) => server.close(done));
+      // the server cannot delete its socket once the link is gone
+      if (place.shortPath !== place.folder) await unlink(join(place.folder, name)).catch(() => undefined);
+    };
+    const isUsed = await isUsedByOther(place, name, directory).catch(async (error) => {
+      await release();
+      throw error;
+    });
+    if (!isUsed) {
       server.unref();
       return { release };
     }
     await release();
     await pause(Math.random() * RETRY_MAX_MS);
   }
-  throw new LockedError(directory);
+  throw new DirectoryInUseError(directory);
 }
 
-/** Whether another process listens on a socket with this prefix. Also deletes the sockets of processes that have ended. */
-async function isUsedByOther(prefix: string, own: string): Promise<boolean> {
-  for (const entry of await readdir(dirname(prefix), { withFileTypes: true })) {
-    const path = join(dirname(prefix), entry.name);
-    if (!entry.name.startsWith(basename(prefix)) || !entry.isSocket() || path === own) continue;
-    if (await isInUse(path)) return true;
-    await unlink(path).catch(() => undefined);
+/** Whether another process listens on a socket there. Also deletes the sockets of processes that have ended. */
+async function isUsedByOther(
+  { folder, shortPath, prefix }: LockPlace,
+  own: string,
+  directory: string,
+): Promise<boolean> {
+  for (const entry of await readdir(folder, { withFileTypes: true })) {
+    if (!isLockName(entry.name, prefix) || !entry.isSocket() || entry.name === own) continue;
+    const path = join(folder, entry.name);
+    const isUsed = await hasListener(join(shortPath, entry.name)).catch(({ code }: NodeJS.ErrnoException) => {
+      throw new LockedError(
+        `could not check the lock ${path} (${code}); delete it if no other process uses ${directory}`,
+      );
+    });
+    if (isUsed) return true;
+    if (entry.name.startsWith(prefix)) await unlink(path).catch(() => undefined);
   }
   return false;
 }
 
-function isInUse(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path, () => {
-      socket.destroy();
-      resolve(true);
-    });
-    // other errors, such as a lack of permission, do not mean that the process has ended
-    socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'ECONNREFUSED' && code !== 'ENOENT'));
-  });
+/** @throws Error if that is unknown, for example because the socket belongs to another user */
+async function hasListener(path: string): Promise<boolean> {
+  const socket = connect(path);
+  try {
+    await once(socket, 'connect');
+    return true;
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ECONNREFUSED' || code === 'ENOENT') return false;
+    // the listener is busy, or has just closed the connection
+    if (code === 'EAGAIN' || code === 'ECONNRESET') return true;
+    throw error;
+  } finally {
+    socket.destroy();
+  }
 }
