@@ -5,10 +5,17 @@ import { chmod, copyFile, mkdir, rename, truncate } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { joinRevocations, REVOCATIONS_FILE, RevocationFile } from '../../node/auth/revocation-file.js';
 import { type EndMark, hasEndMark, parseEndMark } from '../../node/store/backup-file.js';
-import { checkFormat, journalFile, journalFilesIn, syncDirectory, syncToDisk } from '../../node/store/directory.js';
+import {
+  checkFormat,
+  isOwnFile,
+  journalFile,
+  journalFilesIn,
+  syncDirectory,
+  syncToDisk,
+} from '../../node/store/directory.js';
 import type { Header } from '../../node/store/header.js';
 import { Format1Converter } from '../../node/store/legacy.js';
-import { lockDirectory } from '../../node/store/lock.js';
+import { DirectoryInUseError, lockDirectory } from '../../node/store/lock.js';
 import { type Damage, frameOf, readHeader, recordsOf } from '../../node/store/records.js';
 import { CommandError, UsageError } from '../failure.js';
 import { escaped, printJson, printLine } from '../output.js';
@@ -103,11 +110,12 @@ function addHistoryOf(data: string, content: BackupContent): boolean {
 async function install(backup: Backup, data: string): Promise<void> {
   const firstCreated = await mkdir(resolve(data), { recursive: true });
   const lock = await lockDirectory(data).catch((error: Error) => {
-    throw new CommandError('in-use', `${error.message}; stop the node first`);
+    const advice = error instanceof DirectoryInUseError ? '; stop the node first' : '';
+    throw new CommandError('in-use', error.message + advice);
   });
   const before = new Set(readdirSync(data));
   const undo = (): void => {
-    const added = readdirSync(data).filter((name) => !before.has(name));
+    const added = readdirSync(data).filter((name) => isOwnFile(name) && !before.has(name));
     for (const name of added) rmSync(join(data, name), { force: true });
     if (firstCreated !== undefined) removeCreated(resolve(data), firstCreated);
   };

@@ -23,8 +23,21 @@ export interface NumberedFile {
 }
 
 const NAME = /^history-(\d{6,15})\.log$/;
-/** Snapshots, restored backups and the files of `writeAtomically` have such names until they are whole. */
-const UNFINISHED = /^(history-\d+\.log|.+\.\d+)\.new$/;
+/** The files that `writeAtomically` writes in a data directory. */
+const SMALL_FILES = [
+  'generation',
+  'identity.key',
+  'last-held',
+  'members',
+  'members-leaving',
+  'retention.json',
+  'revocations.json',
+];
+
+/** Whether this is a history file or one of the small files. Their names end in `.new` until they are whole. */
+export function isOwnFile(name: string): boolean {
+  return NAME.test(name.replace(/\.new$/, '')) || SMALL_FILES.includes(name.replace(/\.\d+\.new$/, ''));
+}
 
 /** The history files, oldest first. @throws Error if the directory cannot be read */
 export function journalFilesIn(directory: string): NumberedFile[] {
@@ -95,6 +108,12 @@ export function removeAndFree(path: string): void {
   }
 }
 
+/** Whether an error proves that a path leads to no file. Others, such as a lack of permission, leave that open. */
+export function isMissingFile(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'ENOENT' || code === 'ENOTDIR';
+}
+
 function isNameTaken(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
@@ -145,5 +164,5 @@ export async function writeAtomically(file: string, content: string | Uint8Array
 /** Deletes the unfinished files of processes that ended during a write. The directory must be locked. */
 export async function removeUnfinished(directory: string): Promise<void> {
   for (const name of await readdir(directory))
-    if (UNFINISHED.test(name)) await rm(join(directory, name), { force: true });
+    if (name.endsWith('.new') && isOwnFile(name)) await rm(join(directory, name), { force: true });
 }

@@ -18,6 +18,7 @@ import type { JournalScope } from './header.js';
 import { findFiles, JournalReader, type StoredFile } from './journal-reader.js';
 import { type DirectoryLock, lockDirectory } from './lock.js';
 import { LogWriter } from './log-writer.js';
+import { LossWatch } from './loss-watch.js';
 import { Manifest } from './manifest.js';
 import { Reserve } from './reserve.js';
 import { SnapshotWriter } from './snapshot-writer.js';
@@ -57,6 +58,7 @@ export class JournalFiles implements JournalPort {
   readonly #stats: DiskStats;
   readonly #lock: DirectoryLock;
   readonly #watch: DiskWatch;
+  readonly #losses: LossWatch;
   readonly #manifest: Manifest;
   readonly #reserve: Reserve;
   /** `Disk.open` may still raise `historyMemory`. */
@@ -112,6 +114,7 @@ export class JournalFiles implements JournalPort {
     this.#lock = lock;
     const alarm = (text: string): void => events.onWarning(text, true);
     this.#watch = new DiskWatch(directory, () => this.#neededBytes(), stats, alarm);
+    this.#losses = new LossWatch(directory, alarm);
     this.#files = new FileSet(directory, files, stats, this.#watch);
     this.#logs = new LogWriter(this.#files, options, this.#watch, {
       onSynced: () => events.onSynced(),
@@ -136,6 +139,7 @@ export class JournalFiles implements JournalPort {
 
   #everySecond(): void {
     this.#watch.check();
+    void this.#losses.check(this.files.map((file) => [file.number, this.#logs.syncedBytesOf(file)]));
     void this.#writeManifest();
     this.#logs.syncIfIdle();
     this.#growReserve();
@@ -212,6 +216,7 @@ export class JournalFiles implements JournalPort {
   /** Resolves once everything is on the disk, or writing has failed. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
+    this.#losses.close();
     const reserveClosed = this.#reserve.close();
     if (this.#snapshots.state === 'writing' || this.#failure !== null) this.#snapshots.discard();
     this.#logs.endFile();

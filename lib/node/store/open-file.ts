@@ -1,10 +1,14 @@
 /** A history file that is being written. Its methods throw the errors of the file system. */
-import { closeSync, fdatasync, fdatasyncSync, fstatSync, ftruncateSync, openSync, writeSync } from 'node:fs';
+import { closeSync, fdatasync, fdatasyncSync, fstatSync, ftruncateSync, openSync, statSync, writeSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { isMissingFile } from './directory.js';
 import { frameOf } from './records.js';
 
 export class OpenFile {
   readonly path: string;
+  /** The app may change its working directory. */
+  readonly #absolutePath: string;
   readonly #fd: number;
   #bytes = 0;
   #syncedBytes = 0;
@@ -14,6 +18,7 @@ export class OpenFile {
   /** The file must not exist. */
   constructor(path: string) {
     this.path = path;
+    this.#absolutePath = resolve(path);
     // messages are not encrypted there, so only the node's system user may read them
     this.#fd = openSync(path, 'wx', 0o600);
   }
@@ -55,9 +60,22 @@ export class OpenFile {
       this.#isSyncing = false;
       if (this.#isClosed) this.#closeDescriptor();
     }
-    if (!this.#isClosed && fstatSync(this.#fd).nlink === 0)
-      throw new Error('the file was removed; is another process using this directory?');
+    if (!this.#isClosed && this.#hasLeftPath())
+      throw new Error('the file was removed, moved or replaced; is another process using this directory?');
     this.#syncedBytes = bytes;
+  }
+
+  #hasLeftPath(): boolean {
+    const own = fstatSync(this.#fd);
+    if (own.nlink === 0) return true;
+    try {
+      const named = statSync(this.#absolutePath);
+      // Some file systems change inode numbers, and some cache sizes, so neither difference is proof alone.
+      // A copy of the same size lacks nothing yet, and is noticed after the next write.
+      return (named.ino !== own.ino || named.dev !== own.dev) && named.size !== own.size;
+    } catch (error) {
+      return isMissingFile(error);
+    }
   }
 
   syncNow(): void {

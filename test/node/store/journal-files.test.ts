@@ -357,6 +357,15 @@ test('once a file has disappeared from its directory, nothing more is written', 
   t.false(store.beginSnapshot(0));
 });
 
+test('an idle journal raises an alarm if its directory is deleted, and does not fail', async (t) => {
+  const path = await directory(t);
+  await writeJournal(t, path, ['one']);
+  const { warnings, failures } = await open(t, path, { fsync: 'always' });
+  await rm(path, { recursive: true, maxRetries: 5 });
+  await until(() => warnings.some(({ text, isAlarm }) => isAlarm && text.includes('were removed')), 'the alarm');
+  t.deepEqual(failures, []);
+});
+
 testWithBash('a failed write is reported with its file and cause, and nothing is written after it', async (t) => {
   const path = await directory(t);
   // the second record does not fit into the 1 KiB that `ulimit` allows for a file
