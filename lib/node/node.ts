@@ -32,7 +32,7 @@ import { Trend } from './inspection/trend.js';
 import { BodyBudget } from './limits/body-budget.js';
 import { Intake } from './limits/intake.js';
 import { OwnPublishes } from './limits/own-publishes.js';
-import { LinkWarnings, type SeedRefusal } from './links/link-warnings.js';
+import { LinkWarnings, type SeedRefusal, SHARED_IDENTITY_ADVICE } from './links/link-warnings.js';
 import { PeerLinks } from './links/peer-links.js';
 import { createLog, type Log } from './log.js';
 import type { NodeContext } from './node-context.js';
@@ -643,7 +643,10 @@ export class Node extends AppCalls {
 
   #onReplaced(generation: Generation): void {
     if (this.#stopping !== null) return;
-    this.#log('alarm', `replaced by a later process of this node (generation ${generation})`);
+    this.#log(
+      'alarm',
+      `replaced by a later process of this node (generation ${generation}); ${SHARED_IDENTITY_ADVICE}`,
+    );
     this.#wasReplaced = true;
     this.#listeners.keepPath();
     void this.#stop();

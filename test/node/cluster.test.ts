@@ -212,19 +212,23 @@ test('after all nodes were stopped at once, the first one back accepts publishes
   t.like(await restarted.publish(channel, 'after the stop'), { copies: 1 });
 });
 
-test('of two processes with the same identity, exactly one stops', async (t) => {
+test('of two processes with the same identity, exactly one stops, and an alarm gives the remedy', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'halod-'));
   t.teardown(() => rm(directory, { recursive: true }));
   const keyFile = join(directory, 'node.key');
   const first = await startNode(t, { keyFile });
   const peer = await startNode(t, { seeds: [first.url] });
   const stopped: string[] = [];
+  const warnings: string[] = [];
+  first.on('warning', (text) => warnings.push(text));
   first.once('superseded', () => stopped.push(first.url));
   const second = await startNode(t, { keyFile, seeds: [peer.url] });
+  second.on('warning', (text) => warnings.push(text));
   second.once('superseded', () => stopped.push(second.url));
   t.is(second.id, first.id);
   await until(() => stopped.length > 0);
   const remaining = stopped[0] === first.url ? second : first;
   await until(() => peer.core.cluster().nodes.find((node) => node.id === remaining.id)?.url === remaining.url);
   t.is(stopped.length, 1);
+  t.regex(warnings.join('\n'), /replaced by .*`data` or `keyFile` was copied.*stop the copy/);
 });

@@ -66,7 +66,9 @@ export class Reachability {
     this.#outage = error && (this.#outage ?? { since: now, hasWarned: false });
     if (this.#outage === null || this.#outage.hasWarned || now - this.#outage.since < GRACE_MS) return;
     this.#outage.hasWarned = true;
-    ports.warn?.(`${error!.message}, so publishes are refused; check the other nodes and the network between them`);
+    ports.warn?.(
+      `${error!.message}, so publishes are refused, and reads and groups may fail; check the other nodes and the network between them`,
+    );
   }
 
   *#scan(now: number): Work {

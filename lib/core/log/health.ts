@@ -27,6 +27,9 @@ const OUT_OF_BALANCER_MS_MAX = 60_000;
 const CUT_OFF = new HalodError('unavailable', 'this node is cut off from the other nodes of its cluster');
 const TOO_FEW_NODES = new HalodError('copies', 'too few nodes are up to store messages');
 
+export const TOO_FEW_NODES_ADVICE =
+  'start another node, or restart this one with --when-short accept (in createNode: whenShort)';
+
 export class ClusterHealth {
   /** Says whether this node itself is in touch with the cluster. */
   readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs'>;

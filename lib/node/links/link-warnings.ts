@@ -9,6 +9,10 @@ import { isOtherRelease } from '../../wire/peer/handshake.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import type { LinkEnd, PeerLink } from './link.js';
 
+export const SHARED_IDENTITY_ADVICE =
+  'if --data or --key-file was copied, each restart of one process ends the other: ' +
+  'stop the copy, and give it an empty data directory and a key of its own';
+
 /**
  * A stranger is an unknown node at a member's address. It may be that member without its key, so it has this long to
  * join through its seeds before a warning.

@@ -21,6 +21,7 @@ import { type Address, peerUrlOf } from './addresses.js';
 import { rejectIfFirstRelease } from './first-release.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import { isGone, type LinkEnd, type LinkOwner, localEnd, PeerLink } from './link.js';
+import { SHARED_IDENTITY_ADVICE } from './link-warnings.js';
 import { SeedDials } from './seed-dials.js';
 import { addressOf, UnprovenLinks } from './unproven-links.js';
 import { ProtocolViolations } from './violations.js';
@@ -314,7 +315,10 @@ export class PeerLinks implements LinkOwner {
   /** Called when the other side has proved that it has this node's key: this process itself, or another one. */
   #onOwnIdentity(link: PeerLink, peer: LinkPeer): Refusal | null {
     if (peer.generation !== this.#self.identity.generation) {
-      this.#log('alarm', `another process runs as ${peer.id}, generation ${peer.generation}, at ${peer.url}`);
+      this.#log(
+        'alarm',
+        `another process runs as ${peer.id}, generation ${peer.generation}, at ${peer.url}; ${SHARED_IDENTITY_ADVICE}`,
+      );
       this.#ports.onDuplicateIdentity(peer.generation);
     }
     // as in `onIdentified`, a listener only refuses in `onReady`

@@ -141,6 +141,16 @@ test('a last node that cannot know what was acknowledged says so, and does not c
   for (const sink of readers) t.like(sink.ofType('error'), [{ error: { code: 'copies' } }]);
 });
 
+test('a last node that cannot list its groups gives the remedy', (t) => {
+  const cluster = clusterWithMessages(3, { channels: { acks: 3 } });
+  for (const node of cluster.nodes.slice(1)) cluster.kill(node);
+  cluster.run(10_000);
+  const answers: string[] = [];
+  cluster.nodes[0]!.core.groupNames((result) => answers.push(JSON.stringify(result)), cluster.now);
+  cluster.runUntil(() => answers.length > 0, 20_000);
+  t.regex(answers[0]!, /too few nodes.*--when-short accept/);
+});
+
 test('the history of a channel whose holders have all died has a gap', (t) => {
   const cluster = clusterWithMessages(3, { channels: { copies: 1, acks: 1 } });
   // copies that a new node had asked for have ended by then

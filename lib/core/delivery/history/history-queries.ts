@@ -10,6 +10,7 @@ import type { GapReason } from '../../../wire/messages.js';
 import type { RoutingMessage } from '../../../wire/peer/routing.js';
 import { parseAfter, parseBefore, parseState } from '../../../wire/position/after.js';
 import { formatPosition, parsePosition } from '../../../wire/position/position.js';
+import { TOO_FEW_NODES_ADVICE } from '../../log/health.js';
 import { assert } from '../../runtime/errors.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
 import type { Timer } from '../../runtime/timer-queue.js';
@@ -34,8 +35,7 @@ const TOO_MANY = failure(plainError('too-many'));
 const TOO_FEW_NODES = failure(
   new HalodError(
     'copies',
-    'fewer than `acks` nodes are up, so this node cannot confirm what the channel holds; ' +
-      'start another node, or restart this one with --when-short accept (in createNode: whenShort)',
+    `fewer than \`acks\` nodes are up, so this node cannot confirm what the channel holds; ${TOO_FEW_NODES_ADVICE}`,
   ),
 );
 

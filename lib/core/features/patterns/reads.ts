@@ -29,7 +29,7 @@ import { COST } from '../../runtime/slices.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import type { PositionEpochs } from './epochs.js';
 import { ALL_CHANNELS, FROM_NOW } from './items.js';
-import { ASK_AGAIN, NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
+import { ASK_AGAIN, type PatternRequests, type RequestParts } from './requests.js';
 import type { PatternScans } from './scans.js';
 import { Selection } from './selection.js';
 import { PatternStream } from './stream.js';
@@ -281,7 +281,7 @@ export class PatternReads {
   /** Why the owners have not answered in time. */
   #silenceError(): ErrorBody {
     const errors = this.#requests.owners().flatMap((id) => this.#parts.health.whyCannotReach(id) ?? []);
-    return errors[0]?.toBody() ?? NO_ANSWER;
+    return errors[0]?.toBody() ?? this.#requests.timeoutError();
   }
 
   /** The work waits for the end of the turn, so that readers which come together begin one stream. */

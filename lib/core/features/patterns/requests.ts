@@ -12,6 +12,7 @@ import {
 } from '../../../wire/peer/patterns.js';
 import type { Membership } from '../../cluster/membership/membership.js';
 import type { Placement } from '../../cluster/placement.js';
+import { TOO_FEW_NODES_ADVICE } from '../../log/health.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { ANY_LINK_EVENT, type PeerRequest, RETRY_MS } from '../../runtime/peer-requests.js';
 import { failure, type ResultCallback } from '../../runtime/result.js';
@@ -38,6 +39,11 @@ export const ASK_AGAIN = plainError('moved').toBody();
 export const NO_ANSWER = new HalodError(
   'timeout',
   'a node does not answer, or is still catching up; try again',
+).toBody();
+/** The code is not `copies`, which would promise that a call has changed nothing. */
+const TOO_FEW_NODES = new HalodError(
+  'timeout',
+  `too few nodes are up to confirm what the channels and groups hold; ${TOO_FEW_NODES_ADVICE}`,
 ).toBody();
 
 /** A relayed request may be lost unnoticed, so it is made again after this time. */
@@ -134,7 +140,15 @@ export class PatternRequests {
       if (error === null) attempt(done);
       else done({ ok: false, error });
     };
-    this.#parts.requests.retry(attemptUnlessRefused, timeoutMs, { ok: false, error: NO_ANSWER }, answer);
+    const timedOut = { ok: false, error: NO_ANSWER } as const;
+    this.#parts.requests.retry(attemptUnlessRefused, timeoutMs, timedOut, (result) =>
+      answer(result === timedOut ? { ok: false, error: this.timeoutError() } : result),
+    );
+  }
+
+  /** The error for a call that times out now. */
+  timeoutError(): ErrorBody {
+    return this.#parts.health.outage?.code === 'copies' ? TOO_FEW_NODES : NO_ANSWER;
   }
 
   send(to: NodeId, message: PatternMessage): void {
