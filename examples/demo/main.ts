@@ -154,5 +154,5 @@ function print(text: string): void {
 try {
   await run(command.parse().opts<DemoOptions>());
 } catch (error) {
-  process.exitCode = reportFailure(error, false);
+  process.exitCode = reportFailure(error, 'text');
 }

@@ -11,7 +11,7 @@ import type { OptionSpec } from '../config/kinds.js';
 import { OPTION_GROUPS } from '../config/options.js';
 import { formatBytes, formatDuration } from '../config/values.js';
 import { EXIT, UsageError } from './failure.js';
-import { escapedLines, printJson, reportFailure } from './output.js';
+import { escapedLines, type FailureFormat, printJsonError, reportFailure } from './output.js';
 import { catchHangups } from './start/hangup.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
@@ -387,6 +387,12 @@ function wholeNumber(min: number, max: number): (text: string) => number {
   };
 }
 
+function failureFormat(args: readonly string[]): FailureFormat {
+  if (!args.includes('--json')) return 'text';
+  const command = args[0]!.startsWith('-') ? 'start' : args[0];
+  return command === 'start' || command === 'cluster' ? 'log' : 'json';
+}
+
 // A node must not stop when the reader of its output goes away, or the log's disk is full. `subscribe` and `top` do stop then.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 
@@ -394,12 +400,12 @@ try {
   checkCommandFirst(process.argv.slice(2));
   await program.parseAsync();
 } catch (error) {
-  const json = process.argv.includes('--json');
-  if (!(error instanceof CommanderError)) process.exitCode = reportFailure(error, json);
+  const format = failureFormat(process.argv.slice(2));
+  if (!(error instanceof CommanderError)) process.exitCode = reportFailure(error, format);
   else if (error.exitCode === 0) process.exitCode = EXIT.done;
   else {
     // Commander has already printed the error as text.
-    if (json) printJson({ error: { code: 'bad-usage', message: error.message.replace(/^error: /, ''), retry: false } });
+    printJsonError({ code: 'bad-usage', message: error.message.replace(/^error: /, ''), retry: false }, format);
     process.exitCode = EXIT.usage;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { stripVTControlCharacters as plain } from 'node:util';
 import { escapeControls } from '../base/control-characters.js';
-import { describeFailure } from './failure.js';
+import { describeFailure, type Failure } from './failure.js';
 
 const COLOURS = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, blue: 34, magenta: 35, cyan: 36 } as const;
 type Colour = keyof typeof COLOURS;
@@ -41,11 +41,20 @@ export function noteWithTime(text: string, time = logTime()): void {
   note(`${text} ${noteColour('dim', `[${time}]`)}`);
 }
 
-/** Prints an error and returns the exit code. */
-export function reportFailure(error: unknown, json: boolean): number {
+/** `log` is the JSON log of running nodes, where every line has an `event` and a `time`. */
+export type FailureFormat = 'text' | 'json' | 'log';
+
+export function printJsonError(error: Pick<Failure, 'code' | 'message' | 'retry'>, format: FailureFormat): void {
+  if (format === 'log') printJson({ error, event: 'error', time: logTime() });
+  else if (format === 'json') printJson({ error });
+}
+
+/** Prints an error and returns the exit code. Like an alarm, an error in a log also goes to stderr. */
+export function reportFailure(error: unknown, format: FailureFormat): number {
   const { exitCode, code, message, retry, stack } = describeFailure(error);
-  if (json) printJson({ error: { code, message, retry } });
-  else note(`${noteColour('red', 'error')} ${escapedLines(message)} ${noteColour('dim', `(${code})`)}`);
+  printJsonError({ code, message, retry }, format);
+  if (format !== 'json')
+    note(`${noteColour('red', 'error')} ${escapedLines(message)} ${noteColour('dim', `(${code})`)}`);
   if (stack && process.env['DEBUG']) note(escapedLines(stack));
   return exitCode;
 }

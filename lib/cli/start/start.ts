@@ -8,9 +8,10 @@ import type { NodeOptions } from '../../config/options.js';
 import { joinedSecrets, type OptionSources, resolveOptions } from '../../config/resolve.js';
 import { Core } from '../../core/core.js';
 import { coreOptions } from '../../node/core-options.js';
-import type { SeedRefusal } from '../../node/links/link-warnings.js';
+import { type SeedRefusal, SHARED_IDENTITY_ADVICE } from '../../node/links/link-warnings.js';
 import { Node, type Reloadable } from '../../node/node.js';
 import { CommandError, EXIT, UsageError } from '../failure.js';
+import { reportFailure } from '../output.js';
 import { nodeDirectories, unreadDataWarning } from './data-layout.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
 import { onHangup } from './hangup.js';
@@ -25,8 +26,14 @@ const EXIT_BY_SIGNAL = { SIGINT: 130, SIGTERM: 143 } as const;
 
 export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: string | undefined): Promise<number> {
   const sources = { flags, environment: process.env, configFile };
-  const { options: given, json } = await resolveOptions(sources);
-  if (given.workers > 1 && cluster.isPrimary) return runWorkers(given, json);
+  const { options, json } = await resolveOptions(sources);
+  const running =
+    options.workers > 1 && cluster.isPrimary ? runWorkers(options, json) : runNode(options, json, sources);
+  // reported here, because `json` may also come from the environment or the config file
+  return running.catch((error: unknown) => reportFailure(error, json ? 'log' : 'text'));
+}
+
+async function runNode(given: NodeOptions, json: boolean, sources: OptionSources): Promise<number> {
   const options = withOwnDirectory(given);
   tuneGarbageCollector();
   const startedAt = performance.now();
@@ -52,7 +59,12 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
   const ended = new Promise<number>((resolve, reject) => {
     node.once('closed', () => resolve(EXIT.done));
     node.once('superseded', () =>
-      reject(new CommandError('superseded', 'another process was started with the identity of this node')),
+      reject(
+        new CommandError(
+          'superseded',
+          `another process was started with the identity of this node; ${SHARED_IDENTITY_ADVICE}`,
+        ),
+      ),
     );
     node.once('failed', reject);
     fail = reject;
