@@ -6,6 +6,7 @@ import os from 'node:os';
 import test, { type ExecutionContext } from 'ava';
 import { warn } from '../../lib/adapters/warn.js';
 import { getCluster, openStream } from '../../lib/cli/request.js';
+import { publisher } from '../../lib/client/index.js';
 import { type CreateNodeOptions, createNode } from '../../lib/node/create-node.js';
 import { warnUnheard } from '../../lib/reader/backlog.js';
 import { call, startNode } from './running.js';
@@ -28,6 +29,24 @@ test('refusals name the option, the missing path and the missing login', async (
   await t.throwsAsync(getCluster({ node: origin }), needsPath);
   await t.throwsAsync(openStream({ node: origin }, '/v1/backup'), needsPath);
   t.regex((await call(node, '/v1/history/room')).body.error.message, /does not allow it for an anonymous client/);
+});
+
+test('a server with a wrong API key hears of the key, however the app refuses it', async (t) => {
+  const apps: CreateNodeOptions[] = [
+    { authenticate: () => null },
+    { authenticate: () => null, authorize: () => false },
+    { authenticate: () => Promise.reject(new Error('no session')) },
+    { authorize: () => false },
+  ];
+  for (const options of apps) {
+    const node = await createNode({ port: 0, apiKey: 'k'.repeat(40), ...options });
+    t.teardown(() => node.close({ drain: false }));
+    for (const channel of ['room', '#jobs', '@ann']) {
+      const app = publisher(node.url, { apiKey: 'wrong' });
+      t.teardown(() => app.close());
+      await t.throwsAsync(app.publish(channel, 1), { message: /API key/ });
+    }
+  }
 });
 
 test('a start that fails after createNode has returned names the option too', async (t) => {

@@ -16,7 +16,7 @@ import type { UserLog } from '../inspection/user-log.js';
 import type { Stats } from '../stats.js';
 import type { TokenExpiry } from '../transports/token-expiry.js';
 import { ApiKeys } from './api-keys.js';
-import type { Authorizer } from './authorizer.js';
+import { type Authorizer, REFUSED_BY_APP } from './authorizer.js';
 import { type AllowedCallers, checkRights, lacksRight } from './callers.js';
 import { type Principal, type TokenOptions, Tokens } from './tokens.js';
 
@@ -40,6 +40,12 @@ const WRONG_KEYS_TO_WARN = 100;
 const WRONG_KEYS_WINDOW_MS = 60_000;
 
 const looksLikeJwt = (text: string): boolean => text.split('.').length === 3;
+
+/** The node cannot tell a wrong API key from a token of the app's own, so both go to `authenticate`. */
+function mentionKey(error: HalodError): never {
+  if (error.message !== REFUSED_BY_APP) throw error;
+  throw new HalodError(error.code, `${REFUSED_BY_APP}; if an API key was sent, it is wrong`);
+}
 
 export interface AuthenticatorPorts {
   readonly userLog?: Pick<UserLog, 'onUnidentified'>;
@@ -172,7 +178,8 @@ export class Authenticator {
     // acting as a user would let a limited key read that user's channel, and publish in that user's name
     if (app?.rights !== undefined) throw lacksRight('the API key itself, because it names a user');
     if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
-    if (bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer)) this.#countWrongKey();
+    const mayBeWrongKey = bearer !== '' && !this.#keys.isEmpty && !looksLikeJwt(bearer);
+    if (mayBeWrongKey) this.#countWrongKey();
     const appIdentifies = this.#authorizer.authenticates && request !== null;
     const hasCredential = token !== '' || bearer !== '';
     if (this.#tokens !== null && (hasCredential || !appIdentifies))
@@ -180,7 +187,8 @@ export class Authenticator {
     if (appIdentifies) {
       // browsers cannot send this header with a WebSocket, so add it for the app's `authenticate`
       if (token !== '') request.headers.authorization ??= `Bearer ${token}`;
-      return this.#authorizer.identify(request);
+      const identified = this.#authorizer.identify(request);
+      return mayBeWrongKey ? identified.catch(mentionKey) : identified;
     }
     const user = checkUser(credentials.user);
     if (this.#authorizer.authorizes)

@@ -21,6 +21,8 @@ export interface AuthorizerPorts {
   warn(text: string): void;
 }
 
+export const REFUSED_BY_APP = 'refused by the application';
+
 /** The app gets at most this many questions at a time about one message of a client. */
 const OPEN_QUESTIONS_MAX = 16;
 const GRANTS_CACHE_MS = 5_000;
@@ -82,7 +84,7 @@ export class Authorizer {
       return new HalodError('unavailable', 'the application could not decide; try again');
     }
     this.#ports.warn(`${callback} refused a client: ${textOfThrown(error)}; ${RETRY_ADVICE}`);
-    return new HalodError('unauthorized', 'refused by the application');
+    return new HalodError('unauthorized', REFUSED_BY_APP);
   }
 
   /** Adds `authorize` to a token's grants: both must allow each action. `request`: null for a new token on an open connection. */

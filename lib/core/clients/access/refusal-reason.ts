@@ -14,7 +14,7 @@ export function publishForbidden(client: Client, channel: string): HalodError {
   const name = JSON.stringify(channel);
   const message =
     client.user === '' && client.grants.publish.length === 0 && !client.grants.isApp
-      ? `an anonymous client may not publish to ${name}; identify it with authenticate or a token, or allow it with authorize`
+      ? `an anonymous client may not publish to ${name}; identify it with authenticate, a token or a valid API key, or allow it with authorize`
       : `this client may not publish to ${name}: ${whyRefused(client, 'publish', channel)}`;
   return new HalodError('forbidden', message);
 }
@@ -36,9 +36,12 @@ export function whyRefused({ user, grants }: Client, action: Action, channel: st
     const allowed = patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`;
     return `its ${hasToken ? 'token' : 'key'} allows ${allowed}${hint}`;
   }
-  if (isForApps(channel)) return 'it is for apps';
-  if (isOfOtherUser && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";
+  // a server with a wrong API key counts as anonymous if the app identifies or authorizes clients
+  const keyHint = user === '' ? ', and this client has no valid API key' : '';
+  if (isForApps(channel)) return `it is for apps${keyHint}`;
+  if (isOfOtherUser && (action === 'subscribe' || !isGranted)) return `it is another user's own channel${keyHint}`;
   if (!isGranted) return 'that needs a token or the API key';
-  const hint = user === '' ? ' for an anonymous client; check that its cookie or token is sent' : '';
+  const hint =
+    user === '' ? ' for an anonymous client; check that it sends its cookie, its token or a valid API key' : '';
   return `the application does not allow it${hint}`;
 }
