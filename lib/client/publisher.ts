@@ -172,7 +172,9 @@ export class Publisher {
   writable<C extends string>(channel: C, options: WritableOptions = {}): WritableStream<SentData<C, 'output'>> {
     checkChannel(channel);
     checkOptions(options, ['as']);
-    return new WritableStream(new ChannelWriter(this.#linkTo(channel, checkUser(options.as ?? '') || undefined)));
+    return new WritableStream(
+      new ChannelWriter(channel, this.#linkTo(channel, checkUser(options.as ?? '') || undefined)),
+    );
   }
 
   #linkTo(channel: string, as: string | undefined): WriterLink {

@@ -37,6 +37,7 @@ const WHY_ENDED_TRIES = 2;
 
 /** The sink of the stream. */
 export class ChannelWriter {
+  readonly #channel: string;
   readonly #link: WriterLink;
   /** The newest chunks, oldest first. Each promise resolves once its chunk is stored. */
   readonly #chunks: Promise<unknown>[] = [];
@@ -47,10 +48,12 @@ export class ChannelWriter {
   #isEnding = false;
   /** Nodes end a channel only if they have had a heartbeat. An old node or a proxy may accept none. */
   #isWatched = false;
+  #hasStored = false;
   /** Set once the channel is known to have ended. Resolves with the error for the app. */
   #whyEnded: Promise<unknown> | undefined;
 
-  constructor(link: WriterLink) {
+  constructor(channel: string, link: WriterLink) {
+    this.#channel = channel;
     this.#link = link;
   }
 
@@ -67,7 +70,10 @@ export class ChannelWriter {
   async write(chunk: unknown): Promise<void> {
     try {
       const stored = this.#link.append(chunk).catch((error: unknown) => this.#explain(error));
-      stored.catch((error: unknown) => this.#fail(error));
+      stored.then(
+        () => (this.#hasStored = true),
+        (error: unknown) => this.#fail(error),
+      );
       this.#chunks.push(stored);
     } catch (error) {
       const halves = codeOf(error) === 'too-large' ? halvesOf(chunk) : undefined;
@@ -100,7 +106,7 @@ export class ChannelWriter {
       await this.#leave();
     } catch (error) {
       // after any other error the channel may be open, and the nodes end it when they miss the heartbeats
-      if (this.#whyEnded !== undefined) await this.#leave();
+      if (this.#whyEnded !== undefined) await this.#leaveEnded();
       else clearInterval(this.#timer);
       throw error;
     }
@@ -111,7 +117,7 @@ export class ChannelWriter {
     if (this.#isEnding) return;
     this.#isEnding = true;
     this.#controller.error(error);
-    if (this.#whyEnded !== undefined) void this.#leave();
+    if (this.#whyEnded !== undefined) void this.#leaveEnded();
     else this.abort(error).catch(() => undefined);
   }
 
@@ -153,6 +159,18 @@ export class ChannelWriter {
       if (FINAL_ERRORS.includes(codeOf(error))) this.#fail(error);
     });
     return this.#lastHeartbeat;
+  }
+
+  /** Apps ignore `ended`, which they take for a stop, so a reused channel would go unnoticed without the warning. */
+  #leaveEnded(): Promise<void> {
+    if (!this.#isWatched && !this.#hasStored) {
+      const name = JSON.stringify(this.#channel);
+      console.warn(
+        'halod: %s',
+        `nothing was written to ${name}, which had already ended; use a new channel for each stream and each retry`,
+      );
+    }
+    return this.#leave();
   }
 
   #leave(): Promise<void> {

@@ -190,7 +190,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
     return new WritableStream(
-      new ChannelWriter(new AppWriterLink(() => this.#ready.then(() => this.context), channel, as)),
+      new ChannelWriter(channel, new AppWriterLink(() => this.#ready.then(() => this.context), channel, as)),
     );
   }
 

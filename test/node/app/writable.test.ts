@@ -30,6 +30,25 @@ for (const kind of ['node', 'publisher'] as const) {
     }
   });
 
+  test.serial(`${kind}: a reused channel causes a warning, and a stop does not`, async (t) => {
+    const { node, open } = await setUp(t, kind);
+    const { warn } = console;
+    const warnings: string[] = [];
+    console.warn = (_format, text) => warnings.push(text);
+    t.teardown(() => (console.warn = warn));
+    await open('finished').close();
+    await open('failed').abort('no model');
+    const stopped = open('stopped');
+    await stopped.write('a');
+    await node.publish('stopped', 'stopped', { end: 'error' });
+    await t.throwsAsync(stopped.close(), { code: 'ended' });
+    t.is(warnings.length, 0);
+    for (const channel of ['finished', 'failed']) {
+      await t.throwsAsync(open(channel).close(), { code: 'ended' });
+      t.regex(warnings.splice(0).join('\n'), new RegExp(`^nothing was written to "${channel}".*new channel.*$`));
+    }
+  });
+
   test(`${kind}: large text and bytes are split, but characters and objects are not`, async (t) => {
     const { open, stored } = await setUp(t, kind);
     const text = '😀'.repeat(40_001);
@@ -65,7 +84,7 @@ test('a writer that cannot ask who ended its channel reports a stop only if the 
     const heartbeat = async (): Promise<void> => {
       if (++heartbeats > accepted) throw new HalodError('unavailable');
     };
-    const sink = new ChannelWriter({ append: refuse, end: refuse, heartbeat, leave: async () => {} });
+    const sink = new ChannelWriter('answer', { append: refuse, end: refuse, heartbeat, leave: async () => {} });
     await t.throwsAsync(new WritableStream(sink).close(), { code });
   }
 });
