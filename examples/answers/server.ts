@@ -36,5 +36,6 @@ const node = await createNode({
     if (!stop && !isQuestion) throw new Error('users may only ask, and stop an answer');
   },
 });
+node.on('warning', (text) => console.warn(text));
 process.once('SIGTERM', () => node.close().then(() => process.exit()));
 console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);

@@ -12,25 +12,38 @@ const worker = app.consume(
   'answers',
   { match: 'questions:*' },
   async ({ id, user, data }, { signal, attempt }) => {
-    // a stream is written once, so each attempt gets a new one
-    const streamOf = (attempt: number) => `answer:${user}:${id}:${attempt}` as const;
-    if (attempt > 1 && (await isOver(streamOf(attempt - 1)))) return;
-    const stream = streamOf(attempt);
-    await app.publish(`replies:${user}`, { stream }, { key: id });
-    await tokensOf(data.text)
-      .pipeTo(app.writable(stream), { signal })
-      .catch((error: HalodError) => {
-        const wasStopped = error.code === 'ended';
-        if (!wasStopped) throw error;
-      });
+    const stream = await unusedStream(`answer:${user}:${id}`, attempt);
+    if (stream === null) return;
+    // opened before the page hears of it, so that the page learns of any failure from here on
+    const answer = app.writable(stream);
+    try {
+      await app.publish(`replies:${user}`, { stream }, { key: id });
+      await tokensOf(data.text)
+        .pipeTo(answer, { signal })
+        .catch((error: HalodError) => {
+          const wasStopped = error.code === 'ended';
+          if (!wasStopped) throw error;
+        });
+    } catch (error) {
+      // does nothing if the pipe has ended the stream
+      await answer.abort('the answer could not be started');
+      throw error;
+    }
   },
   { concurrency: 20 },
 );
 
-/** The user may have stopped an answer after its worker died, and a worker may have died after it finished one. */
-async function isOver(stream: string): Promise<boolean> {
-  const [last] = (await reader.history(stream, { limit: 1 })).messages;
-  return last?.end === true || (last?.end === 'error' && last.data === 'stopped');
+/**
+ * A stream is written once, so each attempt gets a new one. Resolves with null if no answer is needed: the user may have
+ * stopped one after its worker died, and a worker may have died after it finished one.
+ */
+async function unusedStream(prefix: `answer:${string}`, attempt: number): Promise<`answer:${string}` | null> {
+  for (let n = 1; ; n++) {
+    const stream = `${prefix}:${n}` as const;
+    const [last] = (await reader.history(stream, { limit: 1 })).messages;
+    if (last?.end === true || (last?.end === 'error' && last.data === 'stopped')) return null;
+    if (last === undefined && n >= attempt) return stream;
+  }
 }
 
 /** The SDK's own `textStream` ends normally when the model fails, and cancelling it does not stop the model. */
