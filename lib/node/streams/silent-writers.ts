@@ -23,8 +23,10 @@ const SILENT_CHECKS_IN_SPLIT = 60;
 interface Silence {
   /** The version of the writer's last heartbeat. */
   readonly version: string;
-  /** The number of checks without a new heartbeat. A check during a partition counts as a fraction. */
+  /** The number of checks without a new heartbeat. */
   checks: number;
+  /** Rises at the first sign of a partition, and stays there, because heartbeats need time to arrive after it heals. */
+  checksMax: number;
   isBeingEnded: boolean;
 }
 
@@ -53,6 +55,7 @@ export class SilentWriters {
     this.#silences = new Map();
     if (!channels.store.keys.wasUsed || channels.copies.refusesPublishes || !channels.health.lease.isValid(now()))
       return;
+    const mayBeSplit = channels.health.mayBeSplitting || channels.health.mayBeSplit;
     for (const list of WRITER_LISTS) {
       const keys = channels.store.keys.of(list);
       if (!keys?.count || !channels.isReadable(list)) continue;
@@ -60,10 +63,14 @@ export class SilentWriters {
         const isRemoved = length === 0;
         if (isRemoved) continue;
         const known = previous.get(channel);
-        const silence = known?.version === version ? known : { version, checks: 0, isBeingEnded: false };
+        const silence =
+          known?.version === version
+            ? known
+            : { version, checks: 0, checksMax: SILENT_CHECKS_MAX, isBeingEnded: false };
         this.#silences.set(channel, silence);
-        silence.checks += channels.health.mayBeSplit ? SILENT_CHECKS_MAX / SILENT_CHECKS_IN_SPLIT : 1;
-        if (silence.checks > SILENT_CHECKS_MAX && !silence.isBeingEnded) void this.#end(channel, silence);
+        if (mayBeSplit) silence.checksMax = SILENT_CHECKS_IN_SPLIT;
+        silence.checks++;
+        if (silence.checks > silence.checksMax && !silence.isBeingEnded) void this.#end(channel, silence);
       }
     }
   }
@@ -78,7 +85,9 @@ export class SilentWriters {
       const newest = await newestMessage(context, channel);
       const isWriting =
         newest !== undefined && Math.abs(core.clock.at(now()) - newest.time) < SILENT_CHECKS_MAX * CHECK_MS;
-      if (isWriting || this.#silences.get(channel) !== silence) return;
+      // a heartbeat or a sign of a partition may have come during the read
+      const isOverdue = this.#silences.get(channel) === silence && silence.checks > silence.checksMax;
+      if (isWriting || !isOverdue) return;
       const result = await append(context, draftOf(channel, WRITER_DIED, { end: 'error', id: core.newId() }), now());
       if (result.ok || !new HalodError(result.code, result.message).retry) await removeWriter(context, channel);
     } catch (error) {

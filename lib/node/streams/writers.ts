@@ -10,6 +10,7 @@ import type { Entry } from '../../wire/entry/entry.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { SOURCE_PREFIX } from '../../wire/names.js';
 import { historyPlace } from '../../wire/position/after.js';
+import { formatPosition } from '../../wire/position/position.js';
 import { slotOf } from '../../wire/slot.js';
 import { append, type CoreAccess, readHistory, readState } from '../core-queries.js';
 
@@ -26,13 +27,13 @@ export const WRITER_DIED = 'the writer of this stream has died, or cannot reach 
 export async function recordHeartbeat(context: CoreAccess, channel: string): Promise<void> {
   const recorded = setKey(context, channel, 'true');
   // an end is reported even if the heartbeat cannot be stored
-  const [newest] = await Promise.all([newestMessage(context, channel), recorded.catch(() => undefined)]);
-  if (newest?.kind === 'failure' && newest.data === JSON.stringify(WRITER_DIED))
+  const [end] = await Promise.all([firstEnd(context, channel), recorded.catch(() => undefined)]);
+  if (end?.kind === 'failure' && end.data === JSON.stringify(WRITER_DIED))
     throw new HalodError(
       'aborted',
       'the nodes ended this stream because its heartbeats stopped; retry in a new channel',
     );
-  if (isEnd(newest?.kind)) throw plainError('ended');
+  if (end !== undefined) throw plainError('ended');
   await recorded;
 }
 
@@ -48,12 +49,24 @@ export function removeWriter(context: CoreAccess, channel: string): Promise<void
  */
 export async function mayBeStopped(context: CoreAccess, channel: string): Promise<boolean> {
   const { entries } = await readState(context, listOf(channel));
-  return entries.some(({ key }) => key === channel) || isEnd((await newestMessage(context, channel))?.kind);
+  return entries.some(({ key }) => key === channel) || (await firstEnd(context, channel)) !== undefined;
 }
 
 /** @throws HalodError */
 export async function newestMessage(context: CoreAccess, channel: string): Promise<Entry | undefined> {
   return (await readHistory(context, channel, historyPlace({}), 1)).entries.at(-1);
+}
+
+/**
+ * The end at which readers stop. After a partition, the other side's chunks or its own end may follow it. An owner accepts no
+ * message after an end, so it is enough to read the last entry of each owner's log.
+ */
+async function firstEnd(context: CoreAccess, channel: string): Promise<Entry | undefined> {
+  const { entries: newest, position } = await readHistory(context, channel, historyPlace({}), 1);
+  if (position.size <= 1) return newest.find(({ kind }) => isEnd(kind));
+  const beforeLast = new Map([...position].map(([log, s]) => [log, Math.max(0, s - 1)]));
+  const { entries } = await readHistory(context, channel, formatPosition(beforeLast), position.size);
+  return [...entries, ...newest].find(({ kind }) => isEnd(kind));
 }
 
 function listOf(channel: string): string {
