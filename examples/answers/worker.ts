@@ -40,7 +40,9 @@ const worker = app.consume(
 async function unusedStream(prefix: `answer:${string}`, attempt: number): Promise<`answer:${string}` | null> {
   for (let n = 1; ; n++) {
     const stream = `${prefix}:${n}` as const;
-    const [last] = (await reader.history(stream, { limit: 1 })).messages;
+    const { messages } = await reader.history(stream, { limit: 1000 });
+    // readers stop at the first end, which other messages may follow after a partition
+    const last = messages.find(({ end }) => end) ?? messages.at(-1);
     if (last?.end === true || (last?.end === 'error' && last.data === 'stopped')) return null;
     if (last === undefined && n >= attempt) return stream;
   }
