@@ -3,6 +3,7 @@ import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { FORMAT } from '../../lib/node/store/header.js';
+import { readHeader } from '../../lib/node/store/records.js';
 import { VERSION } from '../../lib/node/version.js';
 import { ROOT } from '../architecture/sources.js';
 import { testSingleNodes, testWithTar, untilRewritten } from './opening.js';
@@ -27,6 +28,11 @@ test('every release has left data to test with, and CONTRIBUTING.md lists every 
 
 for (const archive of archives) testSingleNodes(join(ARCHIVES, archive));
 
+/** Whether a log file remains depends on whether the node wrote to it before or after its first snapshot. */
+async function countWithoutLogs(data: string): Promise<number> {
+  return (await historyFilesOf(data)).filter((name) => readHeader(join(data, name))?.role?.kind !== 'log').length;
+}
+
 testWithTar('a node that is killed while it converts format 1 has everything at its next start', async (t) => {
   const stored = await unpack(t, join(ARCHIVES, 'a4e7996.tgz'));
   const [old, done] = [join(stored.folder, 'killed'), join(stored.folder, 'done')];
@@ -47,7 +53,7 @@ testWithTar('a node that is killed while it converts format 1 has everything at 
     await assertHolds(t, node, stored.sets['killed']!);
     await untilRewritten(data);
     await node.close();
-    t.is((await historyFilesOf(data)).length, snapshots.length);
+    t.is(await countWithoutLogs(data), await countWithoutLogs(done));
     const again = await openStored(t, stored, { data });
     await assertHolds(t, again, stored.sets['killed']!);
     await again.close();
