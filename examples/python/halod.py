@@ -1313,10 +1313,6 @@ def _parse_events(lines: Iterable[bytes]) -> Iterator[_Event]:
         fields = {}
 
 
-if __name__ == "__main__" and sys.argv[1:] == ["renew"]:
-    _Renewer.serve()
-
-
 def _parse(text: str | bytes) -> Any:
     """Parses JSON that contains messages. An integer with too many digits for `int` becomes a `Decimal`."""
 
@@ -1330,3 +1326,7 @@ def _parse(text: str | bytes) -> Any:
         return json.loads(text)
     except ValueError:
         return json.loads(text, parse_int=integer)
+
+
+if __name__ == "__main__" and sys.argv[1:] == ["renew"]:
+    _Renewer.serve()
