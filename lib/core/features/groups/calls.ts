@@ -56,7 +56,7 @@ export interface WorkBatch {
 /** The attempt number of a gap that only fills the index of a deleted message in a repeated batch. */
 export const NO_ATTEMPT = 0;
 
-/** The items that the worker is told of. A deleted message is no loss, so the gap in its place is left out. */
+/** The items to send to the worker, without the gaps that are only placeholders for deleted messages. */
 export function itemsForWorker({ items, attempts }: WorkBatch): PatternItem[] {
   return items.filter((_, i) => attempts?.[i] !== NO_ATTEMPT);
 }
