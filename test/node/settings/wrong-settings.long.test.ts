@@ -42,6 +42,11 @@ async function fill(node: Node, count: number, data = 'hello'): Promise<void> {
   for (let i = 0; i < count; i++) await node.publishToMany(CHANNELS, data);
 }
 
+function channelOwnedBy(node: Node): string {
+  const names = Array.from({ length: 200 }, (_, i) => `other:${i}`);
+  return names.find((name) => node.core.locate(name).owner.id === node.id)!;
+}
+
 function held(node: Node): number {
   return CHANNELS.reduce((sum, name) => sum + (node.core.channels.store.channel(name)?.messages ?? 0), 0);
 }
@@ -100,6 +105,8 @@ for (const isKnown of [true, false])
     const first = await start(t, { ...LONG, data: a });
     const second = await start(t, { ...LONG, data: b, seeds: [first.url] });
     await fill(first, 30);
+    // without the file, only a message that a peer has written shows that there was one, and `first` may own all of CHANNELS
+    await second.publish(channelOwnedBy(second), 'hello');
     await second.close();
     await first.close();
     if (!isKnown) await rm(join(a, 'retention.json'));
