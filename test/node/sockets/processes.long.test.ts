@@ -4,10 +4,14 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../../bench/harness/servers.js';
+import { until } from '../../../bench/torture/harness/cluster.js';
 import { startProcess } from '../../../lib/cli/start/processes.js';
 import { run, start } from '../../cli/running.js';
-import { startNode, until } from '../running.js';
+import { startNode } from '../running.js';
 import { openBy, startBalancer, startEcho, type TcpService } from './services.js';
+
+/** On a busy machine, three workers can take a minute to load their code and form a cluster. */
+const APP_START_TIMEOUT_MS = 90_000;
 
 async function startCommand(t: ExecutionContext, { sockets }: TcpService, ...args: string[]) {
   const node = start(['start', '--json', '--port', '0', '--preset', 'local', '--socket', sockets[0]!, ...args]);
@@ -32,7 +36,11 @@ async function resumesAtEveryWorker(
   const clients = [await openBy(t, 'websocket', through, who).opened(), await openBy(t, 'poll', through, who).opened()];
   for (let i = 0; i < 6; i++) {
     balancer.cut();
-    for (const client of clients) t.is(await client.echo(`break ${i}`), `break ${i}`);
+    for (const client of clients) {
+      const echo = await client.echo(`break ${i}`);
+      if (client.isClosed) t.log(await client.closed());
+      t.is(echo, `break ${i}`);
+    }
   }
   t.is(service.connections.length, 3);
 }
@@ -62,9 +70,12 @@ test.serial("sockets resume among an app's workers, which have no port of their 
   const port = await freePort();
   let ready = 0;
   const worker = fileURLToPath(new URL('./app-worker.js', import.meta.url));
-  const app = startProcess([process.execPath, worker, String(port), ...service.sockets], { onLine: () => ready++ });
+  const app = startProcess([process.execPath, worker, String(port), ...service.sockets], {
+    onLine: () => ready++,
+    onLog: (line) => console.error(line),
+  });
   t.teardown(() => void process.kill(-app.pid, 'SIGKILL'));
-  await until(() => ready === 3, 'the workers to find each other');
+  await until('the workers to find each other', APP_START_TIMEOUT_MS, () => ready === 3);
   await resumesAtEveryWorker(t, service, `http://127.0.0.1:${port}/halod`);
 });
 
