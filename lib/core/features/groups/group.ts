@@ -291,7 +291,7 @@ export class Group {
     const answer = { type: 'group-answer', ...this.#settings, ...NO_STATUS, items: [] } as const;
     const lease = this.#ledger.leaseOf(request.receipt);
     if (lease === undefined) return reply.send(answer);
-    const tasks = request.type === 'group-next' ? lease.tasks : [];
+    const tasks = request.type === 'group-next' ? lease.tasks.concat(this.#ledger.gapToCopy(lease) ?? []) : [];
     // in a repeated batch, a gap replaces each message that was deleted meanwhile, so that the indexes stay the same
     const attempts = tasks.map(({ tries, isGone }) => (isGone && lease.isRepeated ? NO_ATTEMPT : tries + 1));
     const items = tasks.map(({ item }, i) =>

@@ -9,7 +9,7 @@ import { idToDelete } from '../../../wire/entry/entry.js';
 import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { comparePlaces, type PatternPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import { assert } from '../../runtime/errors.js';
-import { ALL_CHANNELS, bytesOfItem, fieldsOf, isWork, slotOfPlace } from '../patterns/items.js';
+import { ALL_CHANNELS, bytesOfItem, fieldsOf, isWork, RANKS, slotOfPlace } from '../patterns/items.js';
 import type { PatternPage } from '../patterns/reads.js';
 import { hasPassedThrough } from './dead-letters.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
@@ -44,7 +44,10 @@ export interface Task {
   dueAt: number;
   lease: BatchLease | null;
   isRemoved: boolean;
-  /** The message has left its channel while a worker had it. The task stays until the lease ends, so that the worker's indexes stay valid. */
+  /**
+   * While a worker had it, the message has left its channel, or a copy of the gap was acknowledged. The task stays until
+   * the lease ends, so that the worker's indexes stay valid.
+   */
   isGone: boolean;
 }
 
@@ -98,6 +101,8 @@ export class GroupLedger {
   readonly #suspects = new Set<Task>();
   /** The tasks that stand in for leased messages which are gone. */
   readonly #placeholders = new Set<Task>();
+  /** See `gapToCopy`. Copies are not saved, so a new owner ignores their acknowledgements and reports the gap again. */
+  readonly #gapCopies = new WeakMap<BatchLease, { readonly gap: Task; readonly index: number }>();
   /** The place of the last message that was handed out, or up to which there is nothing to hand out. */
   #handedOutUpTo: PatternPlace;
   #readUpTo: PatternPlace;
@@ -223,12 +228,17 @@ export class GroupLedger {
     this.#bytes += bytesOfItem(item);
   }
 
-  /** Open messages that were not found again have been deleted or trimmed. Those that a worker has get placeholders. */
+  /**
+   * Open messages that were not found again have been deleted or trimmed. Those that a worker has get placeholders.
+   * An open gap for all channels is restored from its record, because the only node that knew of it may be gone.
+   */
   #finishLoading(): void {
     const gaps = this.#tasks.filter(({ item }) => item.gap !== undefined);
     const channelsBySlot = new Map(gaps.map(({ item }) => [slotOfPlace(item), item.channel]));
     for (const record of this.#toFind.splice(0))
-      if (record.lease !== null)
+      if (record.rank >= RANKS.ofAll)
+        this.#addTask(gapItem(record.stamp, record.rank, ALL_CHANNELS, 'unknown'), record);
+      else if (record.lease !== null)
         this.#addPlaceholder(record, channelsBySlot.get(slotOfPlace(record)) ?? ALL_CHANNELS, record);
     this.#tasks.sort(byPlace);
     for (const { tasks } of [...this.#queues.values(), ...this.#leases.values()]) tasks.sort(byPlace);
@@ -251,9 +261,12 @@ export class GroupLedger {
     const id = idToDelete(fieldsOf(deletion)!);
     const isDeleted = ({ item }: Task): boolean =>
       item.gap === undefined && compareItems(item, deletion) <= 0 && (id === null || id === fieldsOf(item)!.deletedAs);
-    const deleted = this.#queues.get(deletion.channel)?.tasks.filter(isDeleted) ?? [];
-    for (const task of deleted) task.isGone = true;
-    this.#remove(deleted.filter(({ lease }) => lease === null));
+    this.#drop(this.#queues.get(deletion.channel)?.tasks.filter(isDeleted) ?? []);
+  }
+
+  #drop(tasks: readonly Task[]): void {
+    for (const task of tasks) task.isGone = true;
+    this.#remove(tasks.filter(({ lease }) => lease === null));
   }
 
   #remove(tasks: readonly Task[]): void {
@@ -360,9 +373,11 @@ export class GroupLedger {
   }
 
   /** Leases the oldest messages of the channels whose turn it is, and returns whether there were any. */
-  lease(terms: LeaseTerms, { messages, channels, workers }: BatchSize, time: number): boolean {
+  lease(terms: LeaseTerms, { messages: wanted, channels, workers }: BatchSize, time: number): boolean {
     assert(!this.#leases.has(terms.receipt), 'a receipt has one lease');
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
+    // leave room for the copy of a gap
+    const messages = this.#queues.has(ALL_CHANNELS) ? Math.min(wanted, LIMITS.patternPageMax - 1) : wanted;
     const reserved = [...this.#deferred.keys()].reduce((sum, channel) => sum + this.#unusedRoomOf(channel), 0);
     const firstBeyond = this.#tasks[OPEN_TASKS_MAX - reserved];
     const isSuspectLeased = [...this.#suspects].some(({ lease }) => lease !== null);
@@ -392,7 +407,21 @@ export class GroupLedger {
     this.#leases.set(lease.receipt, lease);
     const last = tasks.sort(byPlace).at(-1)!.item;
     if (comparePlaces(last, this.#handedOutUpTo) > 0) this.#handedOutUpTo = last;
+    const gap = this.gapToCopy(lease);
+    if (gap !== undefined) this.#gapCopies.set(lease, { gap, index: tasks.length });
     return true;
+  }
+
+  /**
+   * The newest open gap for all channels that this batch would overtake. The batch carries a copy of it after its tasks,
+   * and acknowledging the copy acknowledges the gap. If the batch waited instead, one dead worker would stall the group.
+   */
+  gapToCopy(lease: BatchLease): Task | undefined {
+    const last = lease.tasks.at(-1);
+    // a receipt covers no more items, and a batch can only be this full if it was leased before the gap was found
+    if (last === undefined || lease.tasks.length >= LIMITS.patternPageMax) return undefined;
+    const gap = this.#queues.get(ALL_CHANNELS)?.tasks.findLast((task) => !task.isGone && byPlace(task, last) <= 0);
+    return gap?.lease === lease ? undefined : gap;
   }
 
   #freeQueues(): Queue[] {
@@ -426,6 +455,8 @@ export class GroupLedger {
     if (lease.tasks.length === 0) this.#leases.delete(lease.receipt);
     const served = new Set(finished.map(({ queue }) => queue));
     this.#remove(finished);
+    const copy = this.#gapCopies.get(lease);
+    if (copy !== undefined && !copy.gap.isRemoved && doneIndexes?.has(copy.index) !== false) this.#drop([copy.gap]);
     // a channel that was served goes to the end of the line
     for (const queue of served)
       if (queue.tasks.length > 0 && this.#queues.delete(queue.channel)) this.#queues.set(queue.channel, queue);
