@@ -2,6 +2,7 @@
 
 import { createNode, type GivenOptions, type Node } from '../../lib/index.js';
 import { BACKLOG_BYTES_MAX } from '../../lib/reader/backlog.js';
+import { untilSettled, until as untilTrue } from '../node/running.js';
 
 export class ClientTestCluster {
   readonly nodes: Node[] = [];
@@ -29,22 +30,8 @@ export class ClientTestCluster {
     return node;
   }
 
-  /** Waits until all nodes are alive and have the same table. */
-  async converge(deadlineMs = 20_000): Promise<void> {
-    const end = performance.now() + deadlineMs;
-    for (;;) {
-      const views = this.nodes.map((node) => node.core.cluster());
-      const allAlive = views.every(
-        (view) => view.nodes.filter(({ state }) => state === 'alive').length === this.nodes.length,
-      );
-      if (allAlive && new Set(views.map((view) => view.iteration)).size === 1) return;
-      if (performance.now() > end) {
-        throw new Error(
-          `the nodes do not agree: ${JSON.stringify(views.map((v) => [v.iteration, v.nodes.map((n) => n.state)]))}`,
-        );
-      }
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
+  converge(): Promise<void> {
+    return untilSettled(this.nodes);
   }
 
   ownerOf(channel: string): Node {
@@ -73,14 +60,6 @@ export const PADDING = 'x'.repeat(60_000);
 export const FILLING = Math.ceil(BACKLOG_BYTES_MAX / PADDING.length) + 50;
 
 /** Waits until `holds` returns true; rejects after the deadline, with `what` in the error. */
-export function until(what: string, holds: () => boolean, deadlineMs = 15_000): Promise<void> {
-  const end = performance.now() + deadlineMs;
-  return new Promise((resolve, reject) => {
-    const look = (): void => {
-      if (holds()) resolve();
-      else if (performance.now() > end) reject(new Error(`not in time: ${what}`));
-      else setTimeout(look, 5);
-    };
-    look();
-  });
+export function until(what: string, holds: () => boolean, deadlineMs?: number): Promise<void> {
+  return untilTrue(holds, what, deadlineMs);
 }

@@ -6,8 +6,13 @@ import { createNode } from '../../lib/node/create-node.js';
 import type { Node } from '../../lib/node/node.js';
 import type { ServerMessage } from '../../lib/wire/messages.js';
 
-/** Maximum wait for something that should happen immediately. It is long, because many tests run at the same time. */
+/**
+ * Maximum wait for something that should happen immediately. It is long, because many tests run at the same time, but
+ * shorter than a long poll or a default lease, so that tests notice if something waits for the end of those.
+ */
 const TIMEOUT_MS = 20_000;
+/** A longer pause between two checks was a stall of this process, and counts only this much towards a timeout. */
+const COUNTED_PAUSE_MS_MAX = 100;
 
 export async function startNode(t: ExecutionContext, options: GivenOptions = {}): Promise<Node> {
   const node = await createNode({ port: 0, ...options });
@@ -15,25 +20,34 @@ export async function startNode(t: ExecutionContext, options: GivenOptions = {})
   return node;
 }
 
-/** Starts a cluster, and resolves once all members see each other as alive and have the same table. */
+/** Starts a cluster, and resolves once it has settled. */
 export async function startCluster(t: ExecutionContext, count: number, options: GivenOptions = {}): Promise<Node[]> {
   const nodes = [await startNode(t, options)];
   while (nodes.length < count) nodes.push(await startNode(t, { ...options, seeds: [nodes[0]!.url] }));
-  await until(() => {
+  await untilSettled(nodes);
+  return nodes;
+}
+
+/** Resolves once these nodes see each other as alive, have the same table, and serve all slots. */
+export function untilSettled(nodes: readonly Node[]): Promise<void> {
+  const count = nodes.length;
+  return until(() => {
     const seen = nodes.map((node) => node.core.cluster());
     const complete = seen.every((each) => each.nodes.filter((other) => other.state === 'alive').length === count);
     // until a new owner serves its slots, subscriptions wait, and so miss messages that are not kept
     const served = nodes.reduce((sum, { core }) => sum + core.channels.copies.servedSlots().length, 0);
     return complete && new Set(seen.map((each) => each.iteration)).size === 1 && served === seen[0]!.slots;
-  });
-  return nodes;
+  }, 'the cluster to settle');
 }
 
 /** Resolves when the condition is true. `what` names it in the error. @throws Error if that takes too long */
-export async function until(isTrue: () => boolean, what = 'a condition'): Promise<void> {
-  const end = performance.now() + TIMEOUT_MS;
+export async function until(isTrue: () => boolean, what = 'a condition', timeoutMs = TIMEOUT_MS): Promise<void> {
+  let [waitedMs, checkedAt] = [0, performance.now()];
   while (!isTrue()) {
-    if (performance.now() > end) throw new Error(`waited ${TIMEOUT_MS} ms in vain for ${what}`);
+    const now = performance.now();
+    waitedMs += Math.min(now - checkedAt, COUNTED_PAUSE_MS_MAX);
+    checkedAt = now;
+    if (waitedMs > timeoutMs) throw new Error(`waited ${timeoutMs} ms in vain for ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
 }
