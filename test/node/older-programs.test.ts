@@ -1,8 +1,9 @@
 /** What programs that were written for 0.1.0 rely on. */
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import test from 'ava';
 import { SignJWT } from 'jose';
+import { freePort } from '../../bench/harness/servers.js';
 import { ERRORS as CLIENT_ERRORS } from '../../lib/client/index.js';
 import { Revocations } from '../../lib/core/clients/access/revocations.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
@@ -26,9 +27,9 @@ test('boot, means and share() exist beside their successors', async (t) => {
   t.true(self.boot > 0 && self.boot === self.generation);
   for (const errors of [ERRORS, CLIENT_ERRORS])
     t.deepEqual(errors['not-found'], { status: 404, retry: false, means: 'no such path' });
-  const probe = createServer().listen(0, '127.0.0.1');
+  const port = await freePort();
+  const probe = createServer().listen(port, '127.0.0.1');
   await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
   await t.throwsAsync(node.share('127.0.0.1', port), { code: 'EADDRINUSE' });
   await once(probe.close(), 'close');
   await node.share('127.0.0.1', port);

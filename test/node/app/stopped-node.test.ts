@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../../bench/harness/servers.js';
 import { completeOptions } from '../../../lib/config/complete.js';
 import { createNode } from '../../../lib/index.js';
 import { waitForPredecessor } from '../../../lib/node/predecessor.js';
@@ -45,8 +46,9 @@ test('a node that fails later names the cause, and fails its health checks', asy
 for (const option of ['data', 'adminPort']) {
   test(`a worker waits until its predecessor has released ${option}`, async (t) => {
     const data = await makeDirectory(t);
-    const old = await startNode(t, { data, adminPort: 0 });
-    const options = option === 'data' ? { data } : { adminPort: Number(new URL(old.adminUrl).port) };
+    const adminPort = await freePort();
+    const old = await startNode(t, { data, adminPort });
+    const options = option === 'data' ? { data } : { adminPort };
     await waitForPredecessor(completeOptions(options), { isClosed: () => false, onWait: () => void old.close() });
     await t.notThrowsAsync(startNode(t, options));
   });

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import test from 'ava';
+import { freePort } from '../../../bench/harness/servers.js';
 import type { HalodError } from '../../../lib/base/errors.js';
 import { LastAnswers } from '../../../lib/node/http/last-answers.js';
 import type { Node } from '../../../lib/node/node.js';
@@ -141,13 +142,14 @@ test("the app's own calls are settled when its node stops at once", async (t) =>
 
 test('when halod drain ends, a new node can take the port and the directory', async (t) => {
   const data = await mkdtemp(join(tmpdir(), 'halod-drain-'));
-  const node = await startNode(t, { data });
+  const port = await freePort();
+  const node = await startNode(t, { data, port });
   t.teardown(() => rm(data, { recursive: true, force: true }));
   // this node is slow to stop, long after its port has closed
   node.endDrainAfter(pause(300));
   const answer = await fetch(`${node.url}/v1/drain`, { method: 'POST', headers: { 'halod-wait': '1' } });
   t.deepEqual(await answer.json(), { draining: true, id: node.id });
-  const next = await startNode(t, { data, port: Number(new URL(node.url).port) });
+  const next = await startNode(t, { data, port });
   t.is(next.id, node.id);
   await next.close();
 });

@@ -7,9 +7,9 @@ import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect as connectTcp } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { WebSocket, WebSocketServer } from 'ws';
+import { freePort } from '../../../bench/harness/servers.js';
 import { connect, type Message, type TransportName } from '../../../lib/client/index.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../../lib/index.js';
 import type { AppServer } from '../../../lib/node/embedding.js';
@@ -23,8 +23,8 @@ const app: RequestListener = (request, response) => {
   request.on('end', () => response.end(`app ${request.method} ${request.url} ${Buffer.concat(parts)}`));
 };
 
-async function listen(t: ExecutionContext, server: AppServer): Promise<string> {
-  server.listen(0, '127.0.0.1');
+async function listen(t: ExecutionContext, server: AppServer, port = 0): Promise<string> {
+  server.listen(port, '127.0.0.1');
   await once(server, 'listening');
   t.teardown(() => void server.close().closeAllConnections());
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -129,16 +129,14 @@ test('nodes in app servers form a cluster, and a seed without a path gets that o
 test('while a node waits for its seeds, the process emits a warning that says why', async (t) => {
   const [server, other] = [createServer(), createServer()];
   await listen(t, server);
-  const { host, port } = new URL(await listen(t, other));
-  // nothing listens at the seed until `other` listens again
-  await promisify(other.close.bind(other))();
+  const port = await freePort();
+  const host = `127.0.0.1:${port}`;
   const warning = new Promise<string>((resolve) => {
     process.on('warning', ({ message }) => message.includes(host) && resolve(message));
   });
   const waiting = createNode({ server, seeds: [host], insecure: true });
   t.regex(await within(warning, 'a warning'), /connection refused/);
-  other.listen(Number(port), '127.0.0.1');
-  await once(other, 'listening');
+  await listen(t, other, port);
   for (const node of await Promise.all([createNode({ server: other, insecure: true }), waiting])) {
     t.teardown(() => node.close({ drain: false }));
     t.is(node.state, 'serving');

@@ -3,10 +3,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
+import { freePort } from '../../../bench/harness/servers.js';
 import { formatStatus } from '../../../lib/cli/status.js';
 import { healthOf } from '../../../lib/console/health.js';
 import type { Node } from '../../../lib/node/node.js';
-import { call, post, startCluster, startNode, TestSocket, until } from '../running.js';
+import { call, post, startNode, TestSocket, until, untilSettled } from '../running.js';
 
 const SECRET = 'the secret of a test';
 
@@ -47,11 +48,14 @@ for (const [hook, optionsFor, counter] of [
 }
 
 test('a node no longer counts as failed once a new one runs at its URL', async (t) => {
-  const [witness, lost] = (await startCluster(t, 2)) as [Node, Node];
+  const witness = await startNode(t);
+  const options = { port: await freePort(), seeds: [witness.url] };
+  const lost = await startNode(t, options);
+  await untilSettled([witness, lost]);
   await lost.close({ drain: false });
   await until(() => witness.core.membership.get(lost.id)?.state === 'failed', 'the failure');
   t.regex(await metricsOf(witness), /halod_members\{state="failed"\} 1/);
-  await startNode(t, { port: Number(new URL(lost.url).port), seeds: [witness.url] });
+  await untilSettled([witness, await startNode(t, options)]);
   t.notRegex(await metricsOf(witness), /state="failed"/);
   const { body: cluster } = await call(witness, '/v1/cluster');
   t.regex(formatStatus(cluster)[0]!, /2 of 2 nodes live/);

@@ -116,7 +116,7 @@ test('nodes that advertise one load balancer and have it as their seed form a cl
 
 test('a node of another cluster at the address of a failed member stays apart, and both sides say why', async (t) => {
   const first = await startNode(t);
-  const second = await startNode(t, { seeds: [first.url] });
+  const second = await startNode(t, { port: await freePort(), seeds: [first.url] });
   await second.close({ drain: false });
   const stranger = await startNode(t, { port: portOf(second) });
   const [here, there] = [warningsOf(first), warningsOf(stranger)];
@@ -126,7 +126,7 @@ test('a node of another cluster at the address of a failed member stays apart, a
 });
 
 test('a seed that leaves as planned causes no warning', async (t) => {
-  const seed = await startNode(t);
+  const seed = await startNode(t, { port: await freePort() });
   const { node, warnings } = startWithoutWaiting(t, { seeds: [seed.url] });
   await until(() => node.state === 'serving');
   await seed.close();
