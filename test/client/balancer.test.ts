@@ -20,6 +20,8 @@ async function startBalancer(t: ExecutionContext, lost: RegExp) {
   const holds = (url: string, socket: Socket): boolean => {
     if (!lost.test(url)) return false;
     if (held) seen.isHedged ||= held.readable;
+    // after a stall, a worker's call may time out before it is hedged, so its retry is lost too
+    if (!seen.isHedged && url.includes('/groups/')) held = undefined;
     seen.isHolding = true;
     held ??= socket.resume();
     return held === socket;
@@ -76,7 +78,8 @@ for (const [what, transport, lost] of [
 }
 
 for (const action of ['next', 'renew', 'ack']) {
-  test(`a worker repeats a lost call to ${action} before it times out`, async (t) => {
+  // serial, because a renewal times out after a second
+  test.serial(`a worker repeats a lost call to ${action} before it times out`, async (t) => {
     const { node, url, seen } = await startBalancer(t, new RegExp(`/${action}$`));
     const link = new HttpGroupLink('g', [url], () => undefined, { 'content-type': 'application/json' });
     const settings = { channels: ['jobs'], whenFull: 'drop' as const };

@@ -108,20 +108,24 @@ test("a publish over HTTP needs no data to end a channel, and cannot end a user'
   t.is((await post(node!, '/v1/publish', { channel: 'job', end: 'soon' })).body.error.code, 'bad-request');
 });
 
-test('an ended channel accepts messages again once retention has removed the message that ended it', async (t) => {
-  const [node] = await startCluster(t, 1, { historyAgeMs: 3_000 });
-  await node!.publish('job', 1, { end: true });
-  const publish = () => post(node!, '/v1/publish', { channel: 'job', data: 2 });
-  t.is((await publish()).body.error.code, 'ended');
-  const accepted = (async () => {
-    while ((await publish()).status === 409) await new Promise((resolve) => setTimeout(resolve, 50));
-  })();
-  await within(accepted, 'a publish that is accepted');
-  t.deepEqual(
-    (await node!.history('job')).messages.map(({ data }) => data),
-    [2],
-  );
-});
+// serial, because the first publish has to come before the end expires
+test.serial(
+  'an ended channel accepts messages again once retention has removed the message that ended it',
+  async (t) => {
+    const [node] = await startCluster(t, 1, { historyAgeMs: 3_000 });
+    await node!.publish('job', 1, { end: true });
+    const publish = () => post(node!, '/v1/publish', { channel: 'job', data: 2 });
+    t.is((await publish()).body.error.code, 'ended');
+    const accepted = (async () => {
+      while ((await publish()).status === 409) await new Promise((resolve) => setTimeout(resolve, 50));
+    })();
+    await within(accepted, 'a publish that is accepted');
+    t.deepEqual(
+      (await node!.history('job')).messages.map(({ data }) => data),
+      [2],
+    );
+  },
+);
 
 test('a streamed answer of 20,000 tokens is complete although the owner node dies and the reader restarts twice', async (t) => {
   const tokens = 20_000;

@@ -35,7 +35,8 @@ async function eventually<T>(ask: () => Promise<T>, isTrue: (answer: T) => boole
 
 const sentence = ({ reason, message }: Explanation): string => `${reason}: ${message.replace(/\d+ s ago/, 'N s ago')}`;
 
-test('every node lists the same channels, each once, by name or by a figure', async (t) => {
+// serial, because rates decay within seconds
+test.serial('every node lists the same channels, each once, by name or by a figure', async (t) => {
   const nodes = (await startCluster(t, 3)) as [Node, Node, Node];
   const [first] = nodes;
   for (const node of nodes) await read(t, node, 'user=bob', 'room:read');
@@ -93,7 +94,8 @@ test('pages by name have each channel and each user once', async (t) => {
   t.deepEqual([channels, users], [names, names]);
 });
 
-test("a user's connections appear with their node and transport, whichever protocol they use", async (t) => {
+// serial, because a poll stays listed for only two seconds
+test.serial("a user's connections appear with their node and transport, whichever protocol they use", async (t) => {
   const [a, b] = (await startCluster(t, 2, { centrifugo: true })) as [Node, Node];
   await read(t, a, 'user=bob', 'room');
   await read(t, a, 'channel=room');
@@ -153,7 +155,8 @@ test('why names what keeps a user from a channel', async (t) => {
   t.regex(await why('ann', 'news'), /^refused: .* N s ago, and is not connected now: its token allows only/);
 });
 
-test('why tells the reader of a pattern from the reader of a channel with a * in its name', async (t) => {
+// serial, because the reader of a pattern stays listed for only two seconds
+test.serial('why tells the reader of a pattern from the reader of a channel with a * in its name', async (t) => {
   const [a, b] = (await startCluster(t, 2)) as [Node, Node];
   await read(t, a, 'user=lit', 'case:*');
   const sal = await read(t, a, 'user=sal');

@@ -14,22 +14,30 @@ interface Received {
   readonly body: string;
 }
 
-/** Starts an app that answers its first requests with these statuses, and later ones with 204 if it trusts them. */
+/**
+ * Starts an app that answers its first requests with these statuses, and later ones with 204 if it trusts them. Requests
+ * without events go to `snapshots` instead, because they come a few seconds after the start, wherever a test is by then.
+ */
 async function startApp(
   t: ExecutionContext,
   statuses: number[] = [],
   trusts = (_: Received) => true,
-): Promise<{ url: string; requests: Received[] }> {
+): Promise<{ url: string; requests: Received[]; snapshots: Received[] }> {
+  const snapshots: Received[] = [];
   const requests: Received[] = [];
   const server = createServer(async (request, response) => {
     const received = { headers: request.headers, body: await text(request) };
     if (!trusts(received)) return void response.writeHead(401).end();
+    if (typesOf(received).length === 0) {
+      snapshots.push(received);
+      return void response.writeHead(204).end();
+    }
     requests.push(received);
     response.writeHead(statuses.shift() ?? 204).end();
   }).listen(0, '127.0.0.1');
   t.teardown(() => server.close());
   await once(server, 'listening');
-  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/events`, requests };
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/events`, requests, snapshots };
 }
 
 function typesOf({ body }: Received): string[] {
@@ -50,7 +58,8 @@ test('the app receives events, signed as in Standard Webhooks', async (t) => {
   }
 });
 
-test('events of users who connect one after the other share requests', async (t) => {
+// serial, because its load would delay other tests until after the first snapshots
+test.serial('events of users who connect one after the other share requests', async (t) => {
   const app = await startApp(t);
   const node = await startNode(t, { eventsUrl: app.url, eventsSecret: 'a secret that only this test uses' });
   const startedAt = performance.now();
@@ -58,7 +67,7 @@ test('events of users who connect one after the other share requests', async (t)
   await until(() => app.requests.flatMap(typesOf).length === 90);
   // a slow machine only raises this limit; a timer may fire a millisecond early
   const requestsMax = 1 + (performance.now() - startedAt) / 19;
-  t.true(app.requests.filter((request) => typesOf(request).length > 0).length <= requestsMax);
+  t.true(app.requests.length <= requestsMax);
 });
 
 for (const [made, secret] of [
@@ -97,8 +106,8 @@ test('soon after its start a node sends snapshots of all slots, to the URL and t
   node.on('connect', (_, slot) => slots.push(slot));
   node.on('snapshot', (snapshot) => emitted.push(snapshot));
   await new TestSocket(t, `${node.url}/v1/ws?user=alice`).opened();
-  await until(() => emitted.length === 16 && app.requests.some(({ body }) => body.includes('snapshots')));
-  t.deepEqual(JSON.parse(app.requests.find(({ body }) => body.includes('snapshots'))!.body), {
+  await until(() => emitted.length === 16 && app.snapshots.length > 0);
+  t.deepEqual(JSON.parse(app.snapshots[0]!.body), {
     events: [],
     snapshots: emitted,
   });

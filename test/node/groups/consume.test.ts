@@ -1,6 +1,6 @@
 /** `consume` of the publisher and of the node, at real nodes. */
 import { execFile } from 'node:child_process';
-import { setImmediate } from 'node:timers/promises';
+import { setTimeout as pause, setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import type { HalodError } from '../../../lib/base/errors.js';
@@ -98,12 +98,12 @@ test.serial('a handler that hangs fails alone, and the rest is acknowledged', as
 });
 
 test.serial('a batch that takes longer than the lease is handled once, also with a second worker', async (t) => {
-  const texts = Array.from({ length: 35 }, (_, i) => `a${i}`);
+  const texts = Array.from({ length: 55 }, (_, i) => `a${i}`);
   const node = await withWork(t, texts);
   const got: unknown[] = [];
   const slowly = ({ data }: { data: unknown }) => new Promise((resolve) => setTimeout(resolve, 100, got.push(data)));
-  for (const host of [node, appAt(t, [node])]) host.consume('work', ORDERS, slowly, { lease: 3 });
-  await until(() => got.includes('a34'));
+  for (const host of [node, appAt(t, [node])]) host.consume('work', ORDERS, slowly, { lease: 5 });
+  await until(() => got.includes('a54'));
   t.deepEqual(got, texts);
 });
 
@@ -164,11 +164,11 @@ test.serial('a handler that blocks the event loop keeps its lease', async (t) =>
     import { publisher } from '${new URL('../../../lib/client/index.js', import.meta.url)}';
     const app = publisher('${node.url}', { apiKey: '${apiKey}' });
     app.consume('work', { match: 'order:*' }, () => {
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6_000);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 11_000);
       app.close();
-    }, { lease: 5 });`;
+    }, { lease: 10 });`;
   const ended = promisify(execFile)(process.execPath, ['--input-type=module', '-e', program]);
-  while (ended.child.exitCode === null && (await infoOf(node)).leased === 0);
+  while (ended.child.exitCode === null && (await infoOf(node)).leased === 0) await pause(20);
   node.consume('work', ORDERS, () => t.fail('the message came again'));
   await ended;
   t.like(await infoOf(node), { lag: 0 });

@@ -6,6 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
@@ -92,7 +93,8 @@ const SITUATIONS: Record<string, (given: Awaited<ReturnType<typeof stage>>) => P
 
   async 'a job that outlasts its lease runs once'({ t, first, send, sendLong, finish, start, hears }) {
     await sendLong('a1');
-    const said = start({ concurrency: 2, lease: 3 });
+    const said = start({ concurrency: 2, lease: 5 });
+    await hears(said, 'a1#1');
     await until(() => first.renewals > 5);
     await send('a2');
     await finish('a1');
@@ -126,7 +128,8 @@ const SITUATIONS: Record<string, (given: Awaited<ReturnType<typeof stage>>) => P
     await sendLong('a1');
     const said = start({ concurrency: 1, timeout: 1 });
     await hears(said, 'a1#2');
-    t.deepEqual(said.toSorted(), ['a1 aborted', 'a1#1', 'a1#2', 'timeout']);
+    // the second attempt times out too, a second later
+    t.deepEqual(said.slice(0, 4).sort(), ['a1 aborted', 'a1#1', 'a1#2', 'timeout']);
   },
 
   async 'a job that has timed out comes again only after its handler has cleaned up'({ t, first, send, start, hears }) {
@@ -150,7 +153,7 @@ const SITUATIONS: Record<string, (given: Awaited<ReturnType<typeof stage>>) => P
     hears,
   }) {
     await sendLong('a1');
-    const cutOff = start({ concurrency: 1, lease: 2 });
+    const cutOff = start({ concurrency: 1, lease: 4 });
     await hears(cutOff, 'a1#1');
     first.isSilent = true;
     const other = start({ concurrency: 1 }, [second]);
@@ -243,7 +246,7 @@ test.serial(
     }, { lease: 10, onError: console.log });`;
     const env = { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(preload)}` };
     const ended = promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { env });
-    while (ended.child.exitCode === null && (await call(node, PATH)).body.leased === 0);
+    while (ended.child.exitCode === null && (await call(node, PATH)).body.leased === 0) await pause(20);
     node.consume('work', JOBS, () => t.fail('the message came again'));
     t.is((await ended).stdout, '');
     t.true(first.renewals > 0);

@@ -90,7 +90,8 @@ const CASES: Record<string, [isFast: boolean, GivenOptions, request: string]> = 
 };
 
 for (const [name, [isFast, options, request]] of Object.entries(CASES)) {
-  test(`${name}: the answer and the counts are those of node:http`, async (t) => {
+  // serial, because a turn of the event loop that takes a second sends a new connection to `node:http`
+  test.serial(`${name}: the answer and the counts are those of node:http`, async (t) => {
     const node = await startNode(t, options);
     const plain = await dial(t, node);
     await plain.ask('GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n');
@@ -200,7 +201,7 @@ test('without the API key, a turn takes no more publishes than it has time for',
   t.true(inTurnMax <= 3, `${inTurnMax} in one turn`);
 });
 
-test('an idle connection is closed after the idle timeout', async (t) => {
+test.serial('an idle connection is closed after the idle timeout', async (t) => {
   const { socket, ask } = await dial(t, await startNode(t, { idleTimeoutMs: 1_000 }));
   t.regex(await ask(publish(MESSAGE)), /Keep-Alive: timeout=1\r\n/);
   await within(once(socket, 'close'), 'the end of the connection');
@@ -218,7 +219,9 @@ test('a node that stops answers the publish whose body is arriving, and closes t
   await closed;
 });
 
-test("fetch and ws, as Node's programs use them, take the fast path", async (t) => {
+test.serial("fetch and ws, as Node's programs use them, take the fast path", async (t) => {
+  // an earlier node may have had the same port
+  plainRequests.clear();
   const node = await startNode(t);
   const reader = await new TestSocket(t, `${node.url}/v1/ws?channel=room`).opened();
   await reader.waitFor('subscribed');

@@ -164,19 +164,23 @@ test("invalid bytes after a publish get no error, because the client would take 
   t.is(text(), '');
 });
 
-test('requests that waited while the node was stalled are stored or can be retried, never refused for good', async (t) => {
-  const server = await listen(t);
-  const whole = await dial(t, server);
-  const half = await dial(t, server);
-  half.socket.write(REQUEST.slice(0, 40));
-  whole.socket.write(REQUEST);
-  // like SIGSTOP, for longer than the timeouts: sent data waits in the kernel, and every timer is due afterwards
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
-  half.socket.write(REQUEST.slice(40));
-  const answered = () => [whole, half].every(({ socket, text }) => text() !== '' || socket.destroyed);
-  await until(() => {
-    for (const request of server.publishes) request.done(stored);
-    return answered();
-  });
-  for (const { text } of [whole, half]) t.notRegex(text(), /"retry":false/);
-});
+// serial, because it blocks the event loop
+test.serial(
+  'requests that waited while the node was stalled are stored or can be retried, never refused for good',
+  async (t) => {
+    const server = await listen(t);
+    const whole = await dial(t, server);
+    const half = await dial(t, server);
+    half.socket.write(REQUEST.slice(0, 40));
+    whole.socket.write(REQUEST);
+    // like SIGSTOP, for longer than the timeouts: sent data waits in the kernel, and every timer is due afterwards
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
+    half.socket.write(REQUEST.slice(40));
+    const answered = () => [whole, half].every(({ socket, text }) => text() !== '' || socket.destroyed);
+    await until(() => {
+      for (const request of server.publishes) request.done(stored);
+      return answered();
+    });
+    for (const { text } of [whole, half]) t.notRegex(text(), /"retry":false/);
+  },
+);

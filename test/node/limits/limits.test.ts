@@ -35,7 +35,8 @@ test('messages that a user sends too fast are delayed but not lost, and other us
   t.is(alice.closed, undefined);
 });
 
-test('messages that were sent too fast and still wait when their client disconnects are dropped', async (t) => {
+// serial, because the quota refills while other tests use the event loop
+test.serial('messages that were sent too fast and still wait when their client disconnects are dropped', async (t) => {
   const { url, stats } = await startNode(t, { tokenSecret, userMessageRate: 10 });
   const clients = await Promise.all(Array.from({ length: 50 }, () => open(t, url, 'alice')));
   for (const client of clients) await client.waitFor('connected');
@@ -133,23 +134,27 @@ test('before its token is checked, a client cannot make the node buffer more tha
 });
 
 for (const path of ['/v1/ws', PEER_PATH]) {
-  test(`when one address opens many connections to ${path} at once, a client of another address does not wait for all of them`, async (t) => {
-    const node = await startNode(t, { trustProxy: ['loopback'] });
-    const addresses = [...new Array<string>(500).fill('203.0.113.7'), '203.0.113.8'];
-    const sockets = addresses.map(() => connect(Number(new URL(node.url).port), '127.0.0.1'));
-    t.teardown(() => sockets.forEach((socket) => void socket.destroy()));
-    await Promise.all(sockets.map((socket) => once(socket, 'connect')));
-    await until(() => node.stats.sockets === sockets.length);
-    const answered: string[] = [];
-    sockets.forEach((socket, i) => {
-      const address = addresses[i]!;
-      socket.once('data', () => answered.push(address));
-      socket.write(
-        `GET ${address === '203.0.113.8' ? '/v1/ws' : path} HTTP/1.1\r\nhost: 127.0.0.1\r\nx-forwarded-for: ${address}\r\nconnection: upgrade\r\nupgrade: websocket\r\n` +
-          'sec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n',
-      );
-    });
-    await until(() => answered.length === sockets.length);
-    t.true(answered.indexOf('203.0.113.8') < answered.length / 2);
-  });
+  // serial, because its load would give the quotas of other tests time to refill
+  test.serial(
+    `when one address opens many connections to ${path} at once, a client of another address does not wait for all of them`,
+    async (t) => {
+      const node = await startNode(t, { trustProxy: ['loopback'] });
+      const addresses = [...new Array<string>(500).fill('203.0.113.7'), '203.0.113.8'];
+      const sockets = addresses.map(() => connect(Number(new URL(node.url).port), '127.0.0.1'));
+      t.teardown(() => sockets.forEach((socket) => void socket.destroy()));
+      await Promise.all(sockets.map((socket) => once(socket, 'connect')));
+      await until(() => node.stats.sockets === sockets.length);
+      const answered: string[] = [];
+      sockets.forEach((socket, i) => {
+        const address = addresses[i]!;
+        socket.once('data', () => answered.push(address));
+        socket.write(
+          `GET ${address === '203.0.113.8' ? '/v1/ws' : path} HTTP/1.1\r\nhost: 127.0.0.1\r\nx-forwarded-for: ${address}\r\nconnection: upgrade\r\nupgrade: websocket\r\n` +
+            'sec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n',
+        );
+      });
+      await until(() => answered.length === sockets.length);
+      t.true(answered.indexOf('203.0.113.8') < answered.length / 2);
+    },
+  );
 }

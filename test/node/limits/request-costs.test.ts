@@ -7,7 +7,8 @@ import { call, post, startCluster, startNode, TestSocket } from '../running.js';
 const apiKey = 'the key of the app in this test';
 const asApp = { authorization: `Bearer ${apiKey}` };
 
-test('asking who is in a room counts by the members in the answer', async (t) => {
+// serial, because the quota refills while other tests use the event loop
+test.serial('asking who is in a room counts by the members in the answer', async (t) => {
   const node = await startNode(t, { apiKey, userMessageRate: 5 });
   const members = Array.from({ length: 120 }, (_, i) => new TestSocket(t, `${node.url}/v1/ws?user=u${i}&channel=room`));
   for (const member of members) await member.waitFor('subscribed', 2);

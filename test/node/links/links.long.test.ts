@@ -336,7 +336,8 @@ test('a silent stranger is disconnected after a time limit', async (t) => {
   t.is(code, CLOSE.timeout);
 });
 
-test('silent connections do not lock out other nodes, however many there are', async (t) => {
+// serial, because all connections have to open before the first handshake times out
+test.serial('silent connections do not lock out other nodes, however many there are', async (t) => {
   const a = await startPeer(t, { secret: 's' });
   const silent = Array.from({ length: LIMITS.unprovenLinksPerAddressMax + 40 }, () => {
     const ws = new WebSocket(peerUrlOf(a.url), PEER_SUBPROTOCOL);

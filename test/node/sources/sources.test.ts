@@ -92,6 +92,7 @@ test('entries that cannot be messages are reported and counted, and the others a
   list.add({ to: 'out', text: 'x'.repeat(70_000) }, {}, null, { to: ['out'] }, { to: 'a\nb' }, { to: '#source:list' });
   list.add({ to: 'over' }, { to: 'out' }, { to: 'over' });
   const status = await statusWhen(node, ({ skipped }) => skipped === 10);
+  await until(() => received.length > 0);
   t.deepEqual(received, [{ to: 'out' }]);
   t.is(status.state, 'running');
   t.regex(status.error!, /^skipped the entry list:11: /);
@@ -119,13 +120,14 @@ test('a source that fails is read again from its position, and every node shows 
   list.add(2);
   for (const node of nodes)
     await statusWhen(node, ({ state, lag, error }) => state === 'running' && lag === 0 && error === null);
+  await until(() => received.length >= 3);
   t.deepEqual(received, [0, 1, 2]);
   t.is(list.starts.at(-1), 2);
 });
 
 test('a source moves with its slot, and only one node reads it', async (t) => {
   const list = new List();
-  const nodes = await startCluster(t, 3, { sources: [list.source()], preset: 'local' });
+  const nodes = await startCluster(t, 3, { sources: [list.source()] });
   const owner = nodes.find(({ id, core }) => core.locate('#source:list').owner.id === id)!;
   const other = nodes.find((node) => node !== owner)!;
   const received = collect(other, 'out');

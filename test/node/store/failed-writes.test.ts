@@ -4,6 +4,16 @@ import { join } from 'node:path';
 import test from 'ava';
 import { startNode, until } from '../running.js';
 
+/** Returns false while a file has that name. */
+function tryToMakeDirectory(path: string): boolean {
+  try {
+    mkdirSync(path);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 for (const when of ['while the node runs', 'when the node stops']) {
   test(`revocations and members that could not be written are written ${when}`, async (t) => {
     const data = mkdtempSync(join(tmpdir(), 'halod-writes-'));
@@ -15,7 +25,7 @@ for (const when of ['while the node runs', 'when the node stops']) {
     await until(() => existsSync(members), 'the first list of members');
     // a directory in place of the temporary file makes each write fail
     const obstacles = [revocations, members].map((file) => `${file}.${process.pid}.new`);
-    for (const path of obstacles) mkdirSync(path);
+    for (const path of obstacles) await until(() => tryToMakeDirectory(path), 'the end of a write');
     await t.throwsAsync(node.revoke({ user: 'eve' }), { code: 'unavailable' });
     const peer = await startNode(t, { seeds: [node.url] });
     await until(() => warnings.some((text) => text.includes(`could not write ${members}`)), 'the warning');

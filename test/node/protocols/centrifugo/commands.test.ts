@@ -315,7 +315,7 @@ test('a client that renews a subscription with an expired token is made to conne
 });
 
 for (const [limit, rule] of [
-  ['age', { historyAge: '2s' }],
+  ['age', { historyAge: '5s' }],
   ['count', { history: 2 }],
 ] as const) {
   test(`a client that has missed nothing recovers after deletions have left the history by ${limit}`, async (t) => {
