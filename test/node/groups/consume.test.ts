@@ -65,9 +65,7 @@ for (const where of ['publisher', 'node'] as const) {
   test(`${where}: channels run at once, and close finishes what has begun and returns the rest`, async (t) => {
     const node = await withWork(t, ['a1', 'a2', 'b1']);
     const [begun, { opened, open }] = [[] as unknown[], latch()];
-    // With a free handler, an open request would lease the returned message, and `close` waits only briefly for its answer.
-    const options = where === 'publisher' ? { concurrency: 2 } : {};
-    const worker = hostOf(t, node).consume('work', ORDERS, ({ data }) => begun.push(data) && opened, options);
+    const worker = hostOf(t, node).consume('work', ORDERS, ({ data }) => begun.push(data) && opened);
     await until(() => begun.length === 2);
     const closed = worker.close();
     open();
