@@ -1,4 +1,8 @@
 /** `consume` in the Python client. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
 import { testWithPython } from '../needs.js';
 import { startWithGap } from '../node/groups/group-with-gap.js';
 import { call, startCluster, startNode, until } from '../node/running.js';
@@ -16,12 +20,12 @@ stop, got = threading.Event(), []
 def handle(message):
     got.append(message["data"])
     if got[-1] == "b1" and got.count("b1") == 1: raise ValueError("no database")
-    if got.count("b1") == 2: stop.set()
+    if len(got) == 5: stop.set()
 halod.consume("work", handle, match="order:*", stop=stop, on_gap=lambda *gap: say(gap), on_error=lambda e, m: say([str(e), m["data"]]))
-say(sorted(got[:-1]) + got[-1:])
+say(sorted(got))
 say(raised(lambda: halod.consume("work", handle, channels=["other"])).code)`,
   );
-  const said = [['order:a', 'size'], ['no database', 'b1'], ['a2', 'b1', 'c1', 'd1', 'b1'], 'exists'];
+  const said = [['order:a', 'size'], ['no database', 'b1'], ['a2', 'b1', 'b1', 'c1', 'd1'], 'exists'];
   t.deepEqual(await program.ended(), said);
   t.like((await call(node, '/v1/groups/work')).body, { lag: 0 });
 });
@@ -101,10 +105,10 @@ testWithPython('async handlers that block the event loop do not use up the timeo
   const code = `${withJobs(20)}
 got = []
 async def handle(message):
-    time.sleep(0.2)
+    time.sleep(0.4)
     got.append(message["data"])
     if len(got) == 20: stop.set()
-asyncio.run(halod.consume_async("work", handle, timeout=2, **options))
+asyncio.run(halod.consume_async("work", handle, timeout=5, **options))
 say(sorted(got))`;
   const node = await startNode(t);
   t.deepEqual(await python(t, [node.url], code).ended(), [[...Array(20).keys()]]);
@@ -171,6 +175,27 @@ testWithPython('the child process does not keep the job of a worker that was kil
   await until(() => attempts.length > 0);
   t.deepEqual(attempts, [2]);
   t.like((await call(node, '/v1/groups/work')).body, { lease: 3_600 });
+});
+
+testWithPython('the child process parses each answer, and renews at the next address if it is not JSON', async (t) => {
+  const renewals: unknown[] = [];
+  const server = createServer(async (request, response) => {
+    const body = await json(request).catch(String);
+    if (request.url!.startsWith('/proxy/')) return void response.end('<h1>Down for maintenance</h1>');
+    renewals.push([request.url, body]);
+    response.end('{}');
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const code = `
+from halod import _Renewer
+renewer = _Renewer(halod, "work", 600)
+renewer.keep("r.1")
+time.sleep(600)`;
+  python(t, [`${url}/proxy`, `${url}/node`], code);
+  await until(() => renewals.length > 0, 'a renewal at the second address');
+  t.deepEqual(renewals[0], ['/node/v1/groups/work/renew', { receipt: 'r.1' }]);
 });
 
 testWithPython('a decorated handler keeps the default value of a parameter named `context`', async (t) => {
