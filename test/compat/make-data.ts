@@ -19,7 +19,7 @@ interface StoringNode extends Running {
   readonly url: string;
 }
 
-const CONFIG = { cluster: 'fixture', preset: 'local', history: 1000, 'history-bytes': '2MiB', 'history-age': '2d' };
+const CONFIG = { cluster: 'fixture', history: 1000, 'history-bytes': '2MiB', 'history-age': '2d' };
 const NAMES = ['room:1', '@alice', '@José/ünï', 'emoji 🎉 with spaces', 'a/b?c=d&e#f%2F', '__proto__', 'x'.repeat(255)];
 const VALUES = [null, false, -1.5, '', 'ünï 🎉 "quoted"\n', [1, [2]], { a: { b: null } }, 'long '.repeat(10_000)];
 const KEYED = ['keys', 'keys-beyond-history', 'keys-cleared', 'keys-ended'];

@@ -84,7 +84,14 @@ async function assertRestores(t: ExecutionContext, stored: Unpacked, backup: str
 
 /** Resolves when the node has written its history to snapshots, and the older files are deleted or set aside. */
 export function untilRewritten(data: string): Promise<void> {
-  const isCurrent = ({ path }: { readonly path: string }): boolean =>
-    existsSync(path) && readHeader(path)?.role !== undefined;
+  const isCurrent = ({ path }: { readonly path: string }): boolean => {
+    try {
+      return readHeader(path)?.role !== undefined;
+    } catch (error) {
+      // another thread may have deleted the file since it was listed
+      if (existsSync(path)) throw error;
+      return false;
+    }
+  };
   return until(() => journalFilesIn(data).every(isCurrent), 'the history to be rewritten');
 }

@@ -87,7 +87,8 @@ export async function openStored(
   const wallNow = (): number => Math.floor(createdAt + 3_600_000 + performance.now());
   const { apiKey, tokenSecret, ...config } = await readEnvironment({ HALOD_CONFIG: join(folder, 'config.json') });
   const node = new Node(
-    completeOptions({ ...config, port: 0, ...options }),
+    // the stored preset tolerates shorter stalls than a busy machine has
+    completeOptions({ ...config, preset: 'lan', port: 0, ...options }),
     (complete, identity, url, ports) => new Core(coreOptions(complete, identity, url), { ...ports, wallNow }),
   );
   t.teardown(() => node.close({ drain: false }));

@@ -26,7 +26,7 @@ const MESSAGES_PER_SECOND = 200;
 /** This many messages are acknowledged with each mix of releases. */
 const ACKED_MIN = 400;
 /** History keeps all messages, because the check counts every gap as a failure. */
-const OPTIONS = ['--preset', 'local', '--history', '100000', '--history-bytes', '64MiB'];
+const OPTIONS = ['--history', '100000', '--history-bytes', '64MiB'];
 
 /** A user who reads one channel with presence. */
 class Watcher {
@@ -164,6 +164,7 @@ async function assertNothingWentWrong(t: ExecutionContext, testbed: TortureTestb
 const { commit, version } = LAST_RELEASE;
 
 testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade from ${commit}, or back`, async (t) => {
+  t.timeout(600_000);
   const release = await buildRelease(LAST_RELEASE);
   const oldLibrary: Library = await import(pathToFileURL(join(release, 'dist/lib/client/index.js')).href);
   const libraries = [oldLibrary, currentLibrary];

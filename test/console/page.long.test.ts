@@ -20,7 +20,7 @@ async function open(t: ExecutionContext, url: string) {
 const scrollsSideways = (page: Page) => page.evaluate(() => document.documentElement.scrollWidth > innerWidth);
 
 testWithChromium('the overview charts the cluster without the internet, and marks a failure', async (t) => {
-  const [first, second] = await startCluster(t, 2, { preset: 'local', console: true });
+  const [first, second] = await startCluster(t, 2, { console: true });
   await new TestSocket(t, `${second!.url}/v1/ws?user=ann&relay=1`).waitFor('connected');
   const { page, errors } = await open(t, `${second!.url}/console`);
   for (const { id } of [first!, second!]) await page.locator('#nodes', { hasText: id }).waitFor();

@@ -18,7 +18,7 @@ async function prepareNodes(t: ExecutionContext): Promise<{ readonly url: string
     url: `http://127.0.0.1:${port}`,
     start: async () => {
       const place = { name: `n${i}`, prefix: [], options: ['--port', String(port)] };
-      const options = ['--data', join(directory, `n${i}`), '--preset', 'local', '--slots', '64', ...seeds];
+      const options = ['--data', join(directory, `n${i}`), '--slots', '64', ...seeds];
       const node = await TortureNode.start({ place, options });
       t.teardown(() => node.kill());
       return node;
@@ -41,21 +41,26 @@ const publish = (url: string): Promise<Response> =>
     body: '{"channel":"room","data":1}',
   });
 
+/** Resolves with the number of live members that each node sees. */
+function untilOneCluster(nodes: readonly TortureNode[]): Promise<unknown[]> {
+  return until('one cluster', PATIENCE_MS, async () => {
+    const views = await Promise.all(nodes.map(({ url }) => viewOf(url)));
+    const seen = views.map((view) => view?.nodes.filter(({ state }) => state === 'alive').length);
+    return seen.every((count) => count === nodes.length) ? seen : undefined;
+  });
+}
+
 test.serial('three processes that start together with the same seeds form one cluster', async (t) => {
   const prepared = await prepareNodes(t);
   const nodes = await Promise.all(prepared.map((node) => node.start()));
-  const sizes = await until('one cluster', PATIENCE_MS, async () => {
-    const views = await Promise.all(nodes.map(({ url }) => viewOf(url)));
-    const seen = views.map((view) => view?.nodes.filter(({ state }) => state === 'alive').length);
-    return seen.every((count) => count === 3) ? seen : undefined;
-  });
-  t.deepEqual(sizes, [3, 3, 3]);
+  t.deepEqual(await untilOneCluster(nodes), [3, 3, 3]);
 });
 
 test.serial('after an outage, the first node that restarts refuses publishes until a second one starts', async (t) => {
   const prepared = await prepareNodes(t);
   const nodes = await Promise.all(prepared.map((node) => node.start()));
-  for (const node of nodes) await node.kill();
+  await untilOneCluster(nodes);
+  await Promise.all(nodes.map((node) => node.kill()));
   const [first, second] = prepared as [(typeof prepared)[0], (typeof prepared)[0]];
   const started = first.start();
   await until('the first node answers', PATIENCE_MS, async () => (await statusOf(`${first.url}/livez`)) === 200);

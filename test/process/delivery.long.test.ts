@@ -68,7 +68,7 @@ for (const { name, cause } of FAULTS) {
     t.log(`seed ${seed}`);
     // keeps all messages, because the check counts every gap as a failure
     const history = ['--history', '100000', '--history-bytes', '64MiB'];
-    const testbed = await openTestbed(t, { nodes: 3, network: 'loopback', options: ['--preset', 'local', ...history] });
+    const testbed = await openTestbed(t, { nodes: 3, network: 'loopback', options: history });
     await populate(testbed, seed);
     await untilAcked(testbed, ACKED_MIN);
     await cause(testbed);

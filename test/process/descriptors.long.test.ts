@@ -16,10 +16,10 @@ const LIMITING_SHELL = ['sh', '-c', `ulimit -n ${DESCRIPTORS_MAX}; exec "$@"`, '
 async function start(t: ExecutionContext, name: string, prefix: readonly string[], extra: string[]): Promise<string> {
   const data = await mkdtemp(join(tmpdir(), 'halod-'));
   const place = { name, prefix, options: ['--host', '127.0.0.1', '--port', '0'] };
-  const options = ['--preset', 'local', '--data', data, ...extra];
+  const options = ['--data', data, ...extra];
   const node = await TortureNode.start({ place, options });
   t.teardown(async () => {
-    node.kill();
+    await node.kill();
     await rm(data, { recursive: true, force: true });
   });
   return node.url;
@@ -43,21 +43,24 @@ for (const [what, request] of [
     'GET /v1/ws HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n',
   ],
 ] as const) {
-  test(`a client that uses up all connections and ${what} affects neither other nodes nor the history on disk`, async (t) => {
-    const full = await start(t, 'full', LIMITING_SHELL, []);
-    for (let i = 0; i < 2 * DESCRIPTORS_MAX; i++) await openConnection(t, full, request);
-    const other = await start(t, 'other', [], ['--seed', full]);
-    await until('two nodes', PATIENCE_MS, async () => {
-      const alive = (await viewOf(other))?.nodes.filter((node) => node.state === 'alive');
-      return alive?.length === 2 || undefined;
-    });
-    // a node confirms its copy only after writing it to disk, so two copies mean that the full node can still write
-    const response = await fetch(`${other}/v1/publish`, {
-      method: 'POST',
-      body: JSON.stringify({ channel: 'room', data: 1 }),
-      headers: { 'content-type': 'application/json' },
-    });
-    t.is(((await response.json()) as { copies: number }).copies, 2);
-    t.is((await fetch(`${full}/livez`)).status, 200);
-  });
+  test.serial(
+    `a client that uses up all connections and ${what} affects neither other nodes nor the history on disk`,
+    async (t) => {
+      const full = await start(t, 'full', LIMITING_SHELL, []);
+      for (let i = 0; i < 2 * DESCRIPTORS_MAX; i++) await openConnection(t, full, request);
+      const other = await start(t, 'other', [], ['--seed', full]);
+      await until('two nodes', PATIENCE_MS, async () => {
+        const alive = (await viewOf(other))?.nodes.filter((node) => node.state === 'alive');
+        return alive?.length === 2 || undefined;
+      });
+      // a node confirms its copy only after writing it to disk, so two copies mean that the full node can still write
+      const response = await fetch(`${other}/v1/publish`, {
+        method: 'POST',
+        body: JSON.stringify({ channel: 'room', data: 1 }),
+        headers: { 'content-type': 'application/json' },
+      });
+      t.is(((await response.json()) as { copies: number }).copies, 2);
+      t.is((await fetch(`${full}/livez`)).status, 200);
+    },
+  );
 }

@@ -32,7 +32,7 @@ class RestartableNode {
   constructor(t: ExecutionContext, name: string, directory: string, options: readonly string[]) {
     this.name = name;
     this.#data = join(directory, name);
-    this.#options = ['--preset', 'local', '--slots', '64', ...options];
+    this.#options = ['--slots', '64', ...options];
     t.teardown(() => this.#process?.kill());
   }
 

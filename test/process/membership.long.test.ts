@@ -1,6 +1,8 @@
 /** Real processes find each other, die, pause, leave and restart. */
 import test from 'ava';
-import { makeCluster, PATIENCE_MS, startCluster, stateOf } from './started.js';
+import { until } from '../../bench/torture/harness/cluster.js';
+import type { ClusterInfo } from '../../lib/core/cluster/cluster-info.js';
+import { makeCluster, PATIENCE_MS, startCluster } from './started.js';
 
 test.serial('three processes find each other, agree on one table, and share the slots evenly', async (t) => {
   const cluster = await startCluster(t, 3);
@@ -19,7 +21,7 @@ test.serial(
     await cluster.node('n2').kill();
     const whileDead = await cluster.untilAgreed(PATIENCE_MS);
     t.not(whileDead.iteration, before.iteration);
-    t.is(whileDead.nodes.find((node) => node.id === id)?.state, 'failed');
+    t.is(stateIn(whileDead, id), 'failed');
     const restarted = await cluster.start('n2');
     t.is(restarted.id, id);
     const after = await cluster.untilAgreed(PATIENCE_MS);
@@ -36,12 +38,12 @@ test.serial(
     const paused = cluster.node('n3');
     const others = cluster.live.filter((node) => node !== paused);
     paused.signal('SIGSTOP');
-    await cluster.untilAgreed(PATIENCE_MS, others);
-    t.is(await stateOf(others[0]!.url, paused.id), 'failed');
+    t.is(stateIn(await cluster.untilAgreed(PATIENCE_MS, others), paused.id), 'failed');
     paused.signal('SIGCONT');
-    const after = await cluster.untilAgreed(PATIENCE_MS);
+    // the result is the view of the first of these nodes
+    const after = await cluster.untilAgreed(PATIENCE_MS, [paused, ...others]);
     t.is(after.iteration, before.iteration);
-    for (const other of others) t.is(await stateOf(paused.url, other.id), 'alive');
+    for (const other of others) t.is(stateIn(after, other.id), 'alive');
   },
 );
 
@@ -50,9 +52,10 @@ test.serial('a node that gets SIGTERM hands over its slots, leaves and exits wit
   const leaving = cluster.node('n1');
   leaving.signal('SIGTERM');
   t.is(await leaving.exited, 0);
-  const view = await cluster.untilAgreed(PATIENCE_MS);
-  // the others may already have forgotten it
-  t.is(view.nodes.find((node) => node.id === leaving.id)?.state ?? 'left', 'left');
+  await until('the others know that it has left', PATIENCE_MS, async () => {
+    // they may already have forgotten it
+    return (stateIn(await cluster.untilAgreed(PATIENCE_MS), leaving.id) ?? 'left') === 'left';
+  });
   const phases = leaving.log.filter((line) => line.includes('"phase"')).map((line) => JSON.parse(line).phase as string);
   t.is(phases.at(-1), 'left');
 });
@@ -89,6 +92,10 @@ for (const [difference, options] of [
       t.is(after.nodes.length, 2);
     },
   );
+}
+
+function stateIn({ nodes }: ClusterInfo, id: string): string | undefined {
+  return nodes.find((node) => node.id === id)?.state;
 }
 
 /** By slot, the id of its owner. `owners` are indices into `nodes`, whose order may differ between two answers. */

@@ -1,16 +1,15 @@
 /** Starts clusters of real processes for a test, and closes them when it ends. */
 import type { ExecutionContext } from 'ava';
-import { TortureCluster, viewOf } from '../../bench/torture/harness/cluster.js';
+import { TortureCluster } from '../../bench/torture/harness/cluster.js';
 import { LoopbackNetwork } from '../../bench/torture/harness/network.js';
 import { TortureTestbed, type TortureTestbedSettings } from '../../bench/torture/harness/testbed.js';
-import type { MemberState } from '../../lib/core/cluster/membership/types.js';
 
 /** The deadline for each step of a test, far longer than any step takes. */
-export const PATIENCE_MS = 30_000;
+export const PATIENCE_MS = 90_000;
 
-/** Creates a cluster without nodes. */
+/** Creates a cluster without nodes. It has the default timing, because `--preset local` takes a stall of 1.5 s for a failure. */
 export function makeCluster(t: ExecutionContext, options: readonly string[] = []): TortureCluster {
-  const cluster = new TortureCluster({ network: new LoopbackNetwork(), options: ['--preset', 'local', ...options] });
+  const cluster = new TortureCluster({ network: new LoopbackNetwork(), options });
   t.teardown(() => cluster.close());
   return cluster;
 }
@@ -30,9 +29,4 @@ export async function openTestbed(t: ExecutionContext, settings: TortureTestbedS
   const testbed = await TortureTestbed.open(settings);
   t.teardown(() => testbed.close());
   return testbed;
-}
-
-/** The state of node `id` in the view of the node at `url`. */
-export async function stateOf(url: string, id: string): Promise<MemberState | undefined> {
-  return (await viewOf(url))?.nodes.find((node) => node.id === id)?.state;
 }
