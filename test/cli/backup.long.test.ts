@@ -55,7 +55,7 @@ function shell(line: string): Promise<Ended> {
   });
 }
 
-test('a backup restores the messages of a lost cluster, with their ids, times and positions', async (t) => {
+test.serial('a backup restores the messages of a lost cluster, with their ids, times and positions', async (t) => {
   const nodes = await startCluster(t, 3, { copies: 1, acks: 1 });
   const readAll = (node: { readonly url: string }) =>
     Promise.all(
@@ -80,12 +80,13 @@ test('a backup restores the messages of a lost cluster, with their ids, times an
   t.deepEqual(await readAll(second), before, 'the first node hands over the history of a slot with the slot');
 });
 
-test('a backup has each message and value once, although three nodes hold it', async (t) => {
+test.serial('a backup has each message and value once, although three nodes hold it', async (t) => {
   const nodes = await startCluster(t, 3, { history: 1 });
   for (const channel of CHANNELS) {
     await nodes[0]!.publish(channel, `value of ${channel}.`, { key: 'topic' });
     await nodes[0]!.publish(channel, `message of ${channel}.`);
   }
+  await until(() => nodes.every(({ core }) => core.channels.stats().underReplicated === 0), 'the third copies');
   const file = join(await makeDirectory(t), 'backup');
   t.like(await run(['backup', file, '--node', nodes[1]!.url]), { code: 0, stderr: '' });
   const text = await readFile(file, 'utf8');

@@ -12,6 +12,7 @@ import { freePort } from '../../bench/harness/servers.js';
 import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { REQUEST_TIMEOUT_MS } from '../../lib/cli/request.js';
 import { createNode } from '../../lib/index.js';
+import { until } from '../node/running.js';
 import { run, start } from './running.js';
 
 const COMMANDS = [
@@ -342,9 +343,10 @@ test('publish edits the message of a user with --as, and keeps a value with --if
   t.is((await node.channelState('room')).get('seat'), 'ann');
 });
 
-test('status, locate and plan show the cluster as its nodes see it', async (t) => {
-  const first = await createNode({ port: 0, preset: 'local', moveRate: 70 });
-  const second = await createNode({ port: 0, preset: 'local', moveRate: 50, seeds: [first.url] });
+test.serial('status, locate and plan show the cluster as its nodes see it', async (t) => {
+  const first = await createNode({ port: 0, moveRate: 70 });
+  const second = await createNode({ port: 0, moveRate: 50, seeds: [first.url] });
+  await until(() => first.core.cluster().nodes.filter(({ slots }) => slots > 0).length === 2, 'a table with both');
   const at = ['--node', first.url];
   const status = await run(['status', ...at]);
   t.is(status.code, 0);
@@ -372,9 +374,9 @@ test('status, locate and plan show the cluster as its nodes see it', async (t) =
   await first.close();
 });
 
-test('drain makes a node leave, and waits until it has left', async (t) => {
-  const first = await createNode({ port: 0, preset: 'local' });
-  const second = start(['start', '--port', '0', '--preset', 'local', '--seed', first.url, '--json']);
+test.serial('drain makes a node leave, and waits until it has left', async (t) => {
+  const first = await createNode({ port: 0 });
+  const second = start(['start', '--port', '0', '--seed', first.url, '--json']);
   const { id, url } = JSON.parse(await second.line((line) => line.includes('"ready"')));
   const drained = await run(['drain', '--node', url, '--json']);
   t.is(drained.code, 0, drained.stderr);
@@ -398,7 +400,7 @@ test('drain reports that a node has left, even if it has already restarted', asy
   t.like(JSON.parse(stdout), { event: 'left', id: 'a' });
 });
 
-test('if one node of a cluster cannot start, the command ends with its exit code', async (t) => {
+test.serial('if one node of a cluster cannot start, the command ends with its exit code', async (t) => {
   const first = await createNode({ port: 0 });
   // the second node would get the next port, which is taken
   const port = Number(new URL(first.url).port) - 1;
@@ -412,7 +414,7 @@ test('a command waits for an answer for longer than a node retries a publish', (
   t.true(REQUEST_TIMEOUT_MS > TIMEOUTS.routeMs);
 });
 
-test('top prints a line of JSON per refresh, with the rates of each node', async (t) => {
+test.serial('top prints a line of JSON per refresh, with the rates of each node', async (t) => {
   const node = await createNode({ port: 0 });
   const top = start(['top', '--json', '--interval', '100ms', '--node', node.url]);
   t.deepEqual(JSON.parse(await top.line(() => true)).rates, {}, 'rates need two readings');

@@ -53,7 +53,8 @@ const STEADY_LOAD = `
 `;
 
 test('a small heap can grow by half without a major collection', async (t) => {
-  const options = ['--expose-gc', '--input-type=module', '--eval', STEADY_LOAD];
+  // the memory reducer starts major collections by the clock, if a program takes more than 8 s
+  const options = ['--expose-gc', '--no-memory-reducer', '--input-type=module', '--eval', STEADY_LOAD];
   const { stdout } = await promisify(execFile)(process.execPath, options);
   t.is(Number(stdout), 0);
 });

@@ -37,7 +37,7 @@ async function statusWith(url: string, bearer: string): Promise<number> {
   return (await call({ url }, '/v1/cluster', { headers: { authorization: `Bearer ${bearer}` } })).status;
 }
 
-test('SIGHUP replaces the API key, the token secret and the cluster secret', async (t) => {
+test.serial('SIGHUP replaces the API key, the token secret and the cluster secret', async (t) => {
   const [file, tokens] = [await fileWith(t, OLD), await fileWith(t, OLD)];
   const config = await fileWith(t, JSON.stringify({ 'cluster-secret': OLD }));
   const node = startProcess(t, ['start', '--api-key-file', file, '--token-secret-file', tokens, '--config', config]);
@@ -94,7 +94,7 @@ test('a reload that fails keeps the old secrets, and says why', async (t) => {
   }
 });
 
-test('SIGHUP reaches every worker', async (t) => {
+test.serial('SIGHUP reaches every worker', async (t) => {
   const file = await fileWith(t, OLD);
   const group = startProcess(t, ['start', '--workers', '2', '--api-key-file', file]);
   const { workers } = await nextEvent(group, 'ready');
@@ -104,7 +104,7 @@ test('SIGHUP reaches every worker', async (t) => {
   for (const { url } of workers) t.deepEqual([await statusWith(url, OLD), await statusWith(url, NEW)], [401, 200]);
 });
 
-test('SIGHUP reaches every node of halod cluster', async (t) => {
+test.serial('SIGHUP reaches every node of halod cluster', async (t) => {
   const file = await fileWith(t, OLD);
   const cluster = startProcess(t, ['cluster', '2'], { HALOD_API_KEY_FILE: file });
   const nodes = [await nextEvent(cluster, 'ready'), await nextEvent(cluster, 'ready')];
@@ -157,7 +157,7 @@ test('halod key prints a key for the given rights, but not from a limited key', 
 });
 
 for (const workers of ['1', '2']) {
-  test(`with --workers ${workers}, a node serves on when its output cannot be written`, async (t) => {
+  test.serial(`with --workers ${workers}, a node serves on when its output cannot be written`, async (t) => {
     const args = [MAIN, 'start', '--port', '0', '--json', '--workers', workers];
     const child = spawn(process.execPath, args, { env: { HALOD_LOG: '*' } });
     t.teardown(() => void child.kill('SIGKILL'));

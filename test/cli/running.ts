@@ -77,6 +77,14 @@ export function start(args: readonly string[], options: RunOptions = {}): Runnin
   };
 }
 
-export function run(args: readonly string[], options: RunOptions = {}): Promise<Ended> {
-  return start(args, options).ended;
+/** The tests of a file run at once, and dozens of starting processes would stall the nodes of all tests on the machine. */
+const RUNS_MAX = 4;
+const runs = new Set<Promise<Ended>>();
+
+/** Waits for its turn if many commands are running. Use `start` for a command that another one has to end. */
+export async function run(args: readonly string[], options: RunOptions = {}): Promise<Ended> {
+  while (runs.size >= RUNS_MAX) await Promise.race(runs);
+  const ended: Promise<Ended> = start(args, options).ended.finally(() => runs.delete(ended));
+  runs.add(ended);
+  return ended;
 }

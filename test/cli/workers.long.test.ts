@@ -10,8 +10,11 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
+import { until as eventually } from '../../bench/torture/harness/cluster.js';
 import { testsThatNeed } from '../needs.js';
 import { until } from '../node/running.js';
+import { publishWithRetries, sendAll } from '../process/publishing.js';
+import { PATIENCE_MS } from '../process/started.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url));
 
@@ -29,6 +32,11 @@ async function startGroup(...flags: string[]): Promise<{ child: ChildProcess; re
     if (event.event === 'ready') return { child, ready: event };
   }
   throw new Error('the group ended before it served');
+}
+
+/** Waits for the end, because workers write to their directories while they leave. */
+async function stop(group: ChildProcess): Promise<void> {
+  if (group.kill('SIGTERM')) await once(group, 'exit');
 }
 
 test.serial('workers are members of one cluster, serve one port, and leave together', async (t) => {
@@ -71,7 +79,7 @@ test.serial('a group that is drained through its port leaves as a whole', async 
 
 test.serial('a connection that was given to a worker which dies before it takes it goes to another one', async (t) => {
   const { child, ready } = await startGroup('--workers', '2');
-  t.teardown(() => child.kill('SIGTERM'));
+  t.teardown(() => stop(child));
   const [healthy, dying] = ready.workers;
   process.kill(dying!.pid, 'SIGSTOP');
   const answers = Array.from({ length: 4 }, async () => {
@@ -88,7 +96,7 @@ test.serial('a connection that was given to a worker which dies before it takes 
 
 test.serial('a worker that is killed is started again', async (t) => {
   const { child, ready } = await startGroup('--workers', '2');
-  t.teardown(() => child.kill('SIGTERM'));
+  t.teardown(() => stop(child));
   process.kill(ready.workers[1]!.pid, 'SIGKILL');
   // without --data, the restarted worker has a new id
   const countOthers = async (): Promise<number> => {
@@ -96,15 +104,12 @@ test.serial('a worker that is killed is started again', async (t) => {
     const { nodes } = (await response.json()) as { nodes: { id: string; state: string }[] };
     return nodes.filter((n) => n.state === 'alive' && n.id !== ready.workers[1]!.id).length;
   };
-  const deadline = Date.now() + 30_000;
-  let alive = await countOthers();
-  while (alive < 2 && Date.now() < deadline) alive = await countOthers();
-  t.is(alive, 2);
+  t.true(await eventually('two live workers', PATIENCE_MS, async () => (await countOthers()) === 2));
 });
 
 test.serial('if all workers are killed at once, those that replace them form one cluster', async (t) => {
   const { child, ready } = await startGroup('--workers', '2');
-  t.teardown(() => child.kill('SIGTERM'));
+  t.teardown(() => stop(child));
   for (const { pid } of ready.workers) process.kill(pid, 'SIGKILL');
   const aliveNodes = async (): Promise<number> => {
     // a connection that a worker has taken is reset when it dies
@@ -112,11 +117,9 @@ test.serial('if all workers are killed at once, those that replace them form one
     const cluster = (await response?.json()) as { nodes: { state: string }[] } | undefined;
     return cluster?.nodes.filter(({ state }) => state === 'alive').length ?? 0;
   };
-  const deadline = Date.now() + 30_000;
   // new connections go to the workers in turn
-  let counts = [0, 0];
-  while (counts.some((count) => count < 2) && Date.now() < deadline) counts = [await aliveNodes(), await aliveNodes()];
-  t.deepEqual(counts, [2, 2]);
+  const seeEachOther = async (): Promise<boolean> => (await aliveNodes()) === 2 && (await aliveNodes()) === 2;
+  t.true(await eventually('one cluster', PATIENCE_MS, seeEachOther));
 });
 
 for (const ports of ['the same ports', 'other fixed ports', 'any free ports']) {
@@ -139,11 +142,13 @@ for (const ports of ['the same ports', 'other fixed ports', 'any free ports']) {
       Array.from({ length: 50 }, () => 2),
     );
     const ended = once(first.child, 'exit');
-    first.child.kill('SIGKILL');
-    for (const { pid } of first.ready.workers) process.kill(pid, 'SIGKILL');
+    // all are paused first, so that none reacts to the death of another
+    const pids = [first.child.pid!, ...first.ready.workers.map(({ pid }) => pid)];
+    for (const pid of pids) process.kill(pid, 'SIGSTOP');
+    for (const pid of pids.toReversed()) process.kill(pid, 'SIGKILL');
     await ended;
     const second = await startGroup('--workers', '2', '--data', data, '--port', String(secondPort));
-    t.teardown(() => second.child.kill('SIGTERM'));
+    t.teardown(() => stop(second.child));
     t.deepEqual(second.ready.workers.map(({ id }) => id).sort(), first.ready.workers.map(({ id }) => id).sort());
     for (const { url } of second.ready.workers) {
       for (let i = 0; i < 50; i++) {
@@ -168,25 +173,16 @@ test.serial('--workers cannot be combined with --advertise', async (t) => {
 
 test.serial('requests that have waited at the shared port through a stall are not carried out', async (t) => {
   const { child, ready } = await startGroup('--workers', '2');
-  t.teardown(() => child.kill('SIGTERM'));
-  const request = {
-    method: 'POST',
-    body: '{"channel":"room","data":1}',
-    headers: { 'content-type': 'application/json' },
-  };
-  const publish = () =>
-    fetch(`${ready.url}/v1/publish`, request).then(
-      ({ status }) => status,
-      () => 'closed',
-    );
+  t.teardown(() => stop(child));
+  const message = { channel: 'room', data: 1 };
   child.kill('SIGSTOP');
-  const answers = Promise.all(Array.from({ length: 200 }, publish));
+  const { answers } = await sendAll(ready.url, Array(200).fill(message));
   await new Promise((resolve) => setTimeout(resolve, 5_000));
   child.kill('SIGCONT');
-  t.deepEqual(new Set(await answers), new Set(['closed']));
+  t.deepEqual(new Set((await answers).map(({ error }) => error?.code)), new Set(['none']));
   const history = await fetch(`${ready.workers[0]!.url}/v1/history/room`);
   t.deepEqual(((await history.json()) as { messages: unknown[] }).messages, []);
-  t.is(await publish(), 200);
+  t.is((await publishWithRetries(ready.url, { ...message, id: 'later' })).error, undefined);
 });
 
 const testOnLinux = testsThatNeed(process.platform === 'linux', 'run on Linux');
@@ -203,7 +199,9 @@ async function beginGroup(t: ExecutionContext) {
 testOnLinux('a group becomes ready although a worker has crashed during its start', async (t) => {
   const { child, worker } = await beginGroup(t);
   process.kill(worker, 'SIGKILL');
-  const [line] = await once(createInterface({ input: child.stdout }), 'line', { signal: AbortSignal.timeout(30_000) });
+  const [line] = await once(createInterface({ input: child.stdout }), 'line', {
+    signal: AbortSignal.timeout(PATIENCE_MS),
+  });
   t.is(JSON.parse(line).workers.length, 2);
   child.kill('SIGTERM');
   await once(child, 'exit');
@@ -212,5 +210,5 @@ testOnLinux('a group becomes ready although a worker has crashed during its star
 testOnLinux('a group that is stopped during its start ends without starting further workers', async (t) => {
   const { child } = await beginGroup(t);
   child.kill('SIGTERM');
-  t.deepEqual(await once(child, 'exit', { signal: AbortSignal.timeout(30_000) }), [0, null]);
+  t.deepEqual(await once(child, 'exit', { signal: AbortSignal.timeout(PATIENCE_MS) }), [0, null]);
 });

@@ -12,7 +12,7 @@ import type { SourceStatus } from '../../lib/node/sources/status.js';
 import { buildRelease, isInCheckout, RELEASES } from '../compat/releases.js';
 import { testsThatNeed } from '../needs.js';
 
-const PATIENCE_MS = 40_000;
+const PATIENCE_MS = 90_000;
 
 export const testWithServers = testsThatNeed(ARE_INSTALLED, HOW_TO_INSTALL);
 

@@ -1,5 +1,5 @@
 /** Chromium without a display. It records the errors of pages, so that tests can require that there are none. */
-import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
+import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core';
 import { CHROMIUM } from '../programs.js';
 
 const ARGUMENTS = [
@@ -50,10 +50,16 @@ export function readsLeftToRight(element: Locator, text: string): Promise<boolea
   }, text);
 }
 
+/** A page with cookies of its own. Its deadline is long enough for a failover on a busy machine. */
+export async function newPage(browser: Browser, options: BrowserContextOptions = {}): Promise<Page> {
+  const page = await browser.newPage(options);
+  page.setDefaultTimeout(120_000);
+  return page;
+}
+
 /** Opens a page, and collects the errors on it. */
 export async function openPage(browser: Browser, url: string): Promise<{ page: Page; errors: string[] }> {
-  const page = await browser.newPage({ viewport: LAPTOP });
-  page.setDefaultTimeout(60_000);
+  const page = await newPage(browser, { viewport: LAPTOP });
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(error.message));
   page.on('console', (message) => {

@@ -3,10 +3,15 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { readChannel } from '../compat/stored.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { call, post, startCluster, TestSocket, TestStream, until } from '../node/running.js';
 import { CLIENT_PATHS, PRIVATE_PATHS } from './paths.js';
 import { CADDY, NGINX, NGINX_FOR_APPS, startProxy } from './proxies.js';
+
+/** How many messages are published during a drain depends on the machine. */
+const MESSAGES_MAX = 10_000;
+const KEEPING_ALL = { history: 2 * MESSAGES_MAX, historyBytes: 16 << 20 };
 
 for (const proxy of [NGINX, CADDY, NGINX_FOR_APPS]) {
   testsThatNeed(findProgram(proxy.program), `install ${proxy.program}`)(
@@ -38,7 +43,9 @@ for (const proxy of [NGINX, CADDY]) {
         accept: 'text/event-stream',
       });
       const socket = await new TestSocket(t, `${site.url}/v1/ws?user=alice&channel=room:1`).opened();
-      await socket.waitFor('subscribed');
+      // one of the two is for the user's own channel
+      await socket.waitFor('subscribed', 2);
+      await until(() => stream.events.some(({ event }) => event === 'subscribed'), 'the subscription of the stream');
       t.is((await post(site, '/v1/publish', { channel: 'room:1', data: 'hi' })).status, 200);
       t.is((await socket.waitFor('message')).data, 'hi');
       await until(() => stream.messages.length > 0, 'the message on the stream');
@@ -50,7 +57,7 @@ for (const proxy of [NGINX, CADDY]) {
   testIfInstalled(
     `while a node leaves, publishes that are retried through ${proxy.program} with the same id are stored only once`,
     async (t) => {
-      const nodes = await startCluster(t, 3, { relay: true, trustProxy: ['loopback'] });
+      const nodes = await startCluster(t, 3, { ...KEEPING_ALL, relay: true, trustProxy: ['loopback'] });
       const site = await startProxy(t, proxy, nodes);
       const ids: string[] = [];
       const publish = async (): Promise<void> => {
@@ -63,12 +70,12 @@ for (const proxy of [NGINX, CADDY]) {
       const closed = nodes[2]!.close().then(() => {
         isGone = true;
       });
-      while (!isGone) await Promise.all([publish(), publish(), publish(), publish()]);
+      while (!isGone && ids.length < MESSAGES_MAX) await Promise.all([publish(), publish(), publish(), publish()]);
+      await closed;
       // the port of the node is closed now, so the proxy must choose another node
       for (let i = 0; i < 20; i++) await publish();
-      await closed;
-      const { messages } = (await call(site, '/v1/history/room%3A1?limit=1000')).body;
-      t.deepEqual(messages.map((message: { id: string }) => message.id).sort(), ids.sort());
+      const { messages } = await readChannel(site, 'room:1');
+      t.deepEqual(messages.map(({ id }) => id).sort(), ids.sort());
     },
   );
 }

@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
+import { until } from '../../bench/torture/harness/cluster.js';
 import { findProgram } from '../needs.js';
-import { until } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 
 export interface ExampleProxy {
   readonly program: string;
@@ -77,12 +78,8 @@ export async function startProxy(
     await rm(directory, { recursive: true });
   });
   const url = `http://127.0.0.1:${port}`;
-  let answers = false;
-  const ask = async (): Promise<void> => {
-    while (!answers && child.exitCode === null) answers = await fetch(url).then(Boolean, () => false);
-  };
-  void ask();
-  await until(() => answers || child.exitCode !== null, `${proxy.program} to answer`);
+  const hasStartedOrEnded = () => fetch(url).then(Boolean, () => child.exitCode !== null);
+  await until(`${proxy.program} answers`, PATIENCE_MS, hasStartedOrEnded);
   t.is(child.exitCode, null, `${proxy.program} refused its configuration`);
   return { url };
 }

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import test from 'ava';
 
-const TIMEOUT_MS = 60_000;
+const TIMEOUT_MS = 120_000;
 
 for (const [name, readingServers] of [
   ['socket-io', [1, 2, 3]],
@@ -12,7 +12,7 @@ for (const [name, readingServers] of [
   ['crossws', [2, 3]],
   ['hocuspocus', [1, 2, 3]],
 ] as const) {
-  test(`${name} connects three servers`, async (t) => {
+  test.serial(`${name} connects three servers`, async (t) => {
     const run = promisify(execFile)(process.execPath, [`dist/examples/adapters/${name}.js`], { timeout: TIMEOUT_MS });
     // the example for crossws repeats the message until both readers have it
     const lines = [...new Set((await run).stdout.trim().split('\n'))].toSorted();

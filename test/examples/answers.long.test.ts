@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import type { Browser, Page } from 'playwright-core';
-import { launch } from '../console/chromium.js';
+import { launch, newPage } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { within } from '../node/running.js';
 import { type Instance, KEY, startInstances } from './instances.js';
@@ -24,8 +24,7 @@ async function startWorker(t: ExecutionContext, instances: readonly Instance[]):
 
 /** Each page has cookies of its own, like another device. */
 async function login(browser: Browser, { port }: Instance, user: string): Promise<Page> {
-  const page = await browser.newPage();
-  page.setDefaultTimeout(60_000);
+  const page = await newPage(browser);
   await page.goto(`http://127.0.0.1:${port}`);
   await page.getByLabel('Name').fill(user);
   await page.keyboard.press('Enter');

@@ -1,17 +1,14 @@
 /** The chat example in a browser, with three instances of its server behind one address, one of which is killed. */
 
-import type { ExecutionContext } from 'ava';
 import type { Browser, Page } from 'playwright-core';
-import { launch, readsLeftToRight } from '../console/chromium.js';
+import { launch, newPage, readsLeftToRight } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { balance } from '../node/balancer.js';
 import { post } from '../node/running.js';
 import { KEY, startInstances } from './instances.js';
 
-async function login(t: ExecutionContext, browser: Browser, url: string, user: string): Promise<Page> {
-  const context = await browser.newContext();
-  t.teardown(() => context.close());
-  const page = await context.newPage();
+async function login(browser: Browser, url: string, user: string): Promise<Page> {
+  const page = await newPage(browser);
   await page.goto(url);
   await page.getByPlaceholder('name').fill(user);
   await page.keyboard.press('Enter');
@@ -35,8 +32,8 @@ testWithChromium('a chat continues when one of its three instances is killed', a
   const browser = await launch();
   t.teardown(() => browser.close());
 
-  const alice = await login(t, browser, url, 'alice');
-  const bob = await login(t, browser, url, 'bob');
+  const alice = await login(browser, url, 'alice');
+  const bob = await login(browser, url, 'bob');
   await bob.getByPlaceholder('message').fill('h');
   await alice.getByText('bob is typing').waitFor();
   for (let i = 1; i <= 25; i++) await say(alice, `message ${i}.`);
@@ -48,7 +45,7 @@ testWithChromium('a chat continues when one of its three instances is killed', a
   await say(bob, 'are you there?');
   await alice.getByText('are you there?').waitFor();
   await say(alice, 'still here');
-  await bob.getByText('still here').waitFor();
+  for (const page of [alice, bob]) await page.getByText('still here').waitFor();
   const all = [
     ...Array.from({ length: 25 }, (_, i) => `alice message ${i + 1}.`),
     'bob are you there?',
@@ -57,7 +54,7 @@ testWithChromium('a chat continues when one of its three instances is killed', a
   t.deepEqual(await messages(alice), all);
   t.deepEqual(await messages(bob), all);
 
-  const admin = await login(t, browser, url, 'admin');
+  const admin = await login(browser, url, 'admin');
   await admin.getByText('still here').waitFor();
   t.deepEqual(await messages(admin), all.slice(-20), 'a page begins with the newest 20 messages');
   await admin.getByText('older').click();

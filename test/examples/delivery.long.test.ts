@@ -19,7 +19,6 @@ test('an order that is delivered offline is billed, although a node is killed me
   const browser = await launch();
   t.teardown(() => browser.close());
   const { page } = await openPage(browser, String(url).trim());
-  page.setDefaultTimeout(60_000);
   const frame = (role: string) => page.frameLocator(`[title=${role}]`);
   const [customer, dispatcher, courier] = [frame('customer'), frame('dispatcher'), frame('courier')];
 

@@ -3,7 +3,9 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
+import { until } from '../../bench/torture/harness/cluster.js';
 import { within } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 
 export const KEY = 'the api key of this test';
 
@@ -37,10 +39,11 @@ async function start(t: ExecutionContext, server: string, seeds: readonly Instan
 /** Waits until each instance sees all others as alive. */
 async function untilConnected(instances: readonly Instance[]): Promise<void> {
   for (const { port } of instances) {
-    for (let alive = 0; alive < instances.length; ) {
+    await until('the instances are connected', PATIENCE_MS, async () => {
       const headers = { authorization: `Bearer ${KEY}` };
       const cluster = await (await fetch(`http://127.0.0.1:${port}/halod/v1/cluster`, { headers })).json();
-      alive = (cluster as { nodes: { state: string }[] }).nodes.filter(({ state }) => state === 'alive').length;
-    }
+      const alive = (cluster as { nodes: { state: string }[] }).nodes.filter(({ state }) => state === 'alive').length;
+      return alive === instances.length;
+    });
   }
 }

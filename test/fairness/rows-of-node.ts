@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
 import { LIMITS } from '../../lib/base/limits.js';
+import { TIMEOUTS } from '../../lib/base/timeouts.js';
 import { ALL_GRANTS } from '../../lib/core/delivery/grants.js';
 import { Webhooks } from '../../lib/node/app/webhooks.js';
 import { AuthService } from '../../lib/node/auth/auth-service.js';
@@ -126,6 +127,10 @@ export const ROWS_OF_NODE: readonly StoreRow[] = [
   [
     'messages that wait for a receipt',
     async (t) => {
+      // only a lack of room may cause a report, however long the flood takes
+      const { unreachedAfterMs } = TIMEOUTS;
+      Object.assign(TIMEOUTS, { unreachedAfterMs: 600_000 });
+      t.teardown(() => void Object.assign(TIMEOUTS, { unreachedAfterMs }));
       const node = await startNode(t);
       const reported = new Set<string>();
       node.on('unreached', ({ user }) => reported.add(user));

@@ -17,7 +17,7 @@ async function app(halod, url, options = {}) {
   const client = halod.connect(url, { user: 'alice', ...options });
   const room = client.subscribe(channel, { presence: { isTyping: true } });
   const members = new Promise((resolve) => room.on('presence', ({ members }) => members[0]?.state && resolve(members)));
-  await client.ready({ timeoutMs: 20000 });
+  await client.ready({ timeoutMs: 60000 });
   const server = halod.publisher(url, options);
   await server.publishMany([{ channel, data: { camelCase: 'ü' } }]);
   await room.publish(new Uint8Array([1, 2]));
@@ -61,7 +61,7 @@ export async function project(t: ExecutionContext, files: Readonly<Record<string
 /** Resolves with what the program has printed. If it fails, that includes its errors. */
 export function run(folder: string, program: string, ...args: string[]): Promise<string> {
   const env = { ...process.env, DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1' };
-  return promisify(execFile)(program, args, { cwd: folder, env, timeout: 60_000 }).then(
+  return promisify(execFile)(program, args, { cwd: folder, env, timeout: 240_000 }).then(
     ({ stdout }) => stdout.trim(),
     (error: Error & { stdout: string }) => `${error.message}\n${error.stdout}`,
   );

@@ -8,16 +8,18 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
 import { CADDY, EARLIER_NGINX, type ExampleProxy, NGINX, NGINX_FOR_APPS, startProxy } from '../deploy/proxies.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { startCluster, startNode, until } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 import { CHROMIUM } from '../programs.js';
 
 /** The parts of puppeteer-core that are used here. It is not installed with the root package. */
 interface Page {
-  goto(url: string): Promise<unknown>;
+  goto(url: string, options: { timeout: number }): Promise<unknown>;
   evaluate(code: string): Promise<unknown>;
   close(): Promise<void>;
 }
@@ -45,10 +47,11 @@ const launched = new Map<BrowserName, Browser>();
 test.after.always(() => Promise.all([...launched.values()].map((browser) => browser.close())).then(() => undefined));
 
 async function openTab(t: ExecutionContext, name: BrowserName, url: string): Promise<Page> {
-  if (!launched.has(name)) launched.set(name, await createRequire(import.meta.url)(PUPPETEER).launch(BROWSERS[name]));
+  const options = { ...BROWSERS[name], timeout: PATIENCE_MS };
+  if (!launched.has(name)) launched.set(name, await createRequire(import.meta.url)(PUPPETEER).launch(options));
   const page = await launched.get(name)!.newPage();
   t.teardown(() => page.close().catch(() => undefined));
-  await page.goto(url);
+  await page.goto(url, { timeout: PATIENCE_MS });
   return page;
 }
 
@@ -56,7 +59,7 @@ async function openTab(t: ExecutionContext, name: BrowserName, url: string): Pro
 async function expectIn(t: ExecutionContext, page: Page, expression: string, expected: unknown): Promise<void> {
   const read = async (): Promise<unknown> =>
     JSON.parse((await page.evaluate(`JSON.stringify(${expression})`)) as string);
-  const end = performance.now() + 30_000;
+  const end = performance.now() + PATIENCE_MS;
   while (!isDeepStrictEqual(await read(), expected) && performance.now() < end) await pause(50);
   t.deepEqual(await read(), expected);
 }
@@ -86,9 +89,9 @@ interface Site {
 }
 
 /** Nodes behind the proxy. The pages have another origin, unless the nodes are in the app. */
-async function startSite(t: ExecutionContext, proxy: ExampleProxy, size: number): Promise<Site> {
+async function startSite(t: ExecutionContext, proxy: ExampleProxy, size: number, port = 0): Promise<Site> {
   if (proxy !== NGINX_FOR_APPS) {
-    const nodes = await startCluster(t, size, BEHIND_PROXY);
+    const nodes = await startCluster(t, size, { ...BEHIND_PROXY, port });
     const { url } = await startProxy(t, proxy, nodes);
     const app = await startApp(t, proxy === EARLIER_NGINX ? nodes[0]!.url : url);
     return { pageUrl: app.url, url, nodes };
@@ -172,7 +175,9 @@ for (const name of ['Chromium', 'Firefox'] as const) {
 
   for (const proxy of [NGINX, CADDY]) {
     browserTest(`${name} behind ${proxy.program}: every reader comes back after a time without any node`, async (t) => {
-      const { pageUrl, url, nodes } = await startSite(t, proxy, 1);
+      // with port 0, another test could get the port while the node is down
+      const port = await freePort();
+      const { pageUrl, url, nodes } = await startSite(t, proxy, 1, port);
       const page = await openTab(t, name, pageUrl);
       await page.evaluate(readInAllWays(url));
       await page.evaluate('window.errors = 0; plain.onerror = () => errors++; 0');
@@ -180,7 +185,7 @@ for (const name of ['Chromium', 'Firefox'] as const) {
       await nodes[0]!.close({ drain: false });
       // the end of the stream, and an attempt that finds no node
       await expectIn(t, page, 'errors >= 2', true);
-      const node = await startNode(t, { ...BEHIND_PROXY, port: Number(new URL(nodes[0]!.url).port) });
+      const node = await startNode(t, { ...BEHIND_PROXY, port });
       await node.publish('room', 1);
       await expectIn(t, page, 'got', { websocket: [1], sse: [1], poll: [1], plain: [1] });
     });

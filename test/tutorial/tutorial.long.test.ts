@@ -11,7 +11,7 @@ import type { Browser, Page } from 'playwright-core';
 import { freePort } from '../../bench/harness/servers.js';
 import { ROOT } from '../architecture/sources.js';
 import { testWithHistory } from '../compat/history.js';
-import { launch } from '../console/chromium.js';
+import { launch, newPage } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { pack } from '../package/packed.js';
 import { CHROMIUM } from '../programs.js';
@@ -119,7 +119,7 @@ async function followReadme(t: ExecutionContext, reader: Walkthrough, browser: B
   await reader.follow(await sectionOf('README.md', 'Add it to your app'));
   await reader.run('npm run build');
   await reader.startServers(['npx tsx server.ts']);
-  const page = await browser.newPage();
+  const page = await newPage(browser);
   await page.goto(FIRST_URL);
   t.is(await page.textContent('p'), 'Dinner is ready');
   await expectTypedData(t, reader);
@@ -128,7 +128,7 @@ async function followReadme(t: ExecutionContext, reader: Walkthrough, browser: B
 async function followGettingStarted(t: ExecutionContext, reader: Walkthrough, browser: Browser): Promise<void> {
   await reader.follow(await sectionOf('docs/getting-started.md', 'In a Node app'));
   await reader.startServers(['node clock.mjs']);
-  const page = await browser.newPage();
+  const page = await newPage(browser);
   await page.goto(FIRST_URL);
   t.regex((await page.textContent('h1:not(:empty)'))!, /^It is .*\d/);
 }
@@ -156,7 +156,7 @@ async function expectTypedData(t: ExecutionContext, reader: Walkthrough): Promis
 }
 
 async function logIn(t: ExecutionContext, browser: Browser, url: string, user: string): Promise<Page> {
-  const page = await browser.newPage({ viewport: { width: 448, height: 600 } });
+  const page = await newPage(browser, { viewport: { width: 448, height: 600 } });
   page.on('pageerror', (error) => t.log(`${user}: ${error.message}`));
   await page.goto(url);
   await page.getByPlaceholder('Name').fill(user);
