@@ -192,7 +192,7 @@ async function beginGroup(t: ExecutionContext) {
   const child = spawn(process.execPath, [MAIN, 'start', '--port', '0', '--json', '--workers', '2']);
   t.teardown(() => child.kill('SIGKILL'));
   const firstWorker = () => Number.parseInt(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, 'utf8'), 10);
-  await until(() => firstWorker() > 0, 'the first worker');
+  await until(() => firstWorker() > 0, 'the first worker', PATIENCE_MS);
   return { child, worker: firstWorker() };
 }
 

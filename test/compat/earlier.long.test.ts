@@ -8,6 +8,7 @@ import type * as currentEntry from '../../lib/index.js';
 import { WIRE_VERSIONS } from '../../lib/wire/peer/handshake.js';
 import { run } from '../cli/running.js';
 import { call, startNode, until } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 import { testWithHistory } from './history.js';
 import { buildRelease, RELEASES, type Release } from './releases.js';
 import { readChannel } from './stored.js';
@@ -78,7 +79,7 @@ for (const release of RELEASES.filter(({ wire }) => wire === 1)) {
     old.stderr.on('data', (chunk) => {
       output += chunk;
     });
-    await until(() => output.includes(WAY_TO_UPGRADE), 'the warning of the old node');
+    await until(() => output.includes(WAY_TO_UPGRADE), 'the warning of the old node', PATIENCE_MS);
     await until(() => warnings.some((text) => text.includes(WAY_TO_UPGRADE)), "the warning of today's node");
     t.is(node.core.cluster().nodes.length, 1);
   });

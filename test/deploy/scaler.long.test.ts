@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { until } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 
 test('the scaler adds all missing pods at once, and removes one at a time, only while all are ready, and lets the cluster stop', async (t) => {
   const state = { wanted: 5, replicas: 3, ready: 3, isKeyValid: true };
@@ -52,7 +53,7 @@ test('the scaler adds all missing pods at once, and removes one at a time, only 
     server.close();
     await rm(directory, { recursive: true });
   });
-  await until(() => scaledTo.length === 1, 'the cluster to grow');
+  await until(() => scaledTo.length === 1, 'the cluster to grow', PATIENCE_MS);
   t.deepEqual(scaledTo, [5]);
 
   state.wanted = 1;

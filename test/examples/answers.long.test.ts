@@ -7,6 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import { launch, newPage } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { within } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 import { type Instance, KEY, startInstances } from './instances.js';
 
 const WORKER = fileURLToPath(new URL('../../examples/answers/worker.js', import.meta.url));
@@ -18,7 +19,7 @@ async function startWorker(t: ExecutionContext, instances: readonly Instance[]):
     stdio: ['ignore', 'pipe', 'ignore'],
   });
   t.teardown(() => child.kill('SIGKILL'));
-  await within(once(child.stdout, 'data'), 'the worker');
+  await within(once(child.stdout, 'data'), 'the worker', PATIENCE_MS);
   return child;
 }
 

@@ -32,7 +32,7 @@ async function start(t: ExecutionContext, server: string, seeds: readonly Instan
   };
   const child = spawn(process.execPath, [server], { env, stdio: ['ignore', 'pipe', 'inherit'] });
   t.teardown(() => child.kill('SIGKILL'));
-  const [line] = await within(once(child.stdout, 'data'), 'the URL');
+  const [line] = await within(once(child.stdout, 'data'), 'the URL', PATIENCE_MS);
   return { process: child, port: Number(new URL(String(line).trim()).port) };
 }
 

@@ -30,8 +30,8 @@ testWithPython(
     const writer = python(t, urls, WRITER);
     const workers = [work(t, urls, 'start')];
     const handled = (): Handled[] => workers.flatMap(({ said }) => said as Handled[]);
-    const untilHandled = (count: number) =>
-      until(`${count} messages are handled`, PATIENCE_MS, () => handled().length >= count);
+    const untilHandled = (count: number, timeoutMs = PATIENCE_MS) =>
+      until(`${count} messages are handled`, timeoutMs, () => handled().length >= count);
     const go = () => python(t, urls.toReversed(), 'halod.publish("go", 1)').ended();
 
     await untilHandled(30);
@@ -46,7 +46,8 @@ testWithPython(
     // it still accepts connections, and closes none
     live[1]!.signal('SIGSTOP');
     await go();
-    await untilHandled(COUNT);
+    // sooner than the timeout of a silent stream
+    await untilHandled(COUNT, 30_000);
     await writer.ended();
     await live[1]!.kill();
 

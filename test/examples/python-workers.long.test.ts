@@ -6,6 +6,7 @@ import { json } from 'node:stream/consumers';
 import { testWithPython } from '../needs.js';
 import { startWithGap } from '../node/groups/group-with-gap.js';
 import { call, startCluster, startNode, until } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 import { python } from './python.js';
 
 testWithPython('gaps and failures are reported, and a worker that stops acknowledges what it has done', async (t) => {
@@ -111,7 +112,7 @@ async def handle(message):
 asyncio.run(halod.consume_async("work", handle, timeout=5, **options))
 say(sorted(got))`;
   const node = await startNode(t);
-  t.deepEqual(await python(t, [node.url], code).ended(), [[...Array(20).keys()]]);
+  t.deepEqual(await python(t, [node.url], code).ended(PATIENCE_MS), [[...Array(20).keys()]]);
   t.like((await call(node, '/v1/groups/work')).body, { lag: 0 });
 });
 
@@ -159,7 +160,7 @@ for (const [where, setUp] of [
     const program = python(t, [node.url], setUp + holdingTheLock(10));
     await until(() => program.said.length > 0);
     node.consume('work', { match: 'job:*' }, () => t.fail('the job runs twice'));
-    t.deepEqual(await program.ended(), ['begun']);
+    t.deepEqual(await program.ended(PATIENCE_MS), ['begun']);
     t.like((await call(node, '/v1/groups/work')).body, { lag: 0 });
   });
 }
@@ -194,7 +195,7 @@ renewer = _Renewer(halod, "work", 600)
 renewer.keep("r.1")
 time.sleep(600)`;
   python(t, [`${url}/proxy`, `${url}/node`], code);
-  await until(() => renewals.length > 0, 'a renewal at the second address');
+  await until(() => renewals.length > 0, 'a renewal at the second address', PATIENCE_MS);
   t.deepEqual(renewals[0], ['/node/v1/groups/work/renew', { receipt: 'r.1' }]);
 });
 

@@ -28,7 +28,7 @@ export interface PythonProgram {
   /** What it has passed to `say` so far. */
   readonly said: unknown[];
   /** Resolves with all that it has said. */
-  ended(): Promise<unknown[]>;
+  ended(timeoutMs?: number): Promise<unknown[]>;
   kill(): Promise<unknown>;
 }
 
@@ -50,8 +50,8 @@ export function python(
     return closed;
   };
   t.teardown(kill);
-  const ended = async (): Promise<unknown[]> => {
-    t.is((await within(closed, 'the end of the Python program'))[0], 0);
+  const ended = async (timeoutMs?: number): Promise<unknown[]> => {
+    t.is((await within(closed, 'the end of the Python program', timeoutMs))[0], 0);
     return said;
   };
   return { said, ended, kill };

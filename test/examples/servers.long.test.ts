@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { TestSocket, until, within } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 
 /** Starts an example, and resolves with its URL, the first line that it prints. */
 async function run(t: ExecutionContext, name: string, signal?: AbortSignal): Promise<string> {
@@ -11,7 +12,7 @@ async function run(t: ExecutionContext, name: string, signal?: AbortSignal): Pro
   const child = spawn(process.execPath, [file], { env: { PORT: '0' }, stdio: ['ignore', 'pipe', 'inherit'] });
   t.teardown(() => child.kill('SIGKILL'));
   signal?.addEventListener('abort', () => child.kill('SIGTERM'));
-  const [line] = await within(once(child.stdout, 'data'), 'the URL');
+  const [line] = await within(once(child.stdout, 'data'), 'the URL', PATIENCE_MS);
   return String(line).trim().replace('localhost', '127.0.0.1').replace('[::1]', '127.0.0.1');
 }
 

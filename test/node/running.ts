@@ -53,10 +53,10 @@ export async function until(isTrue: () => boolean, what = 'a condition', timeout
 }
 
 /** Settles as `promise` does. `what` names it in the error. @throws Error if that takes too long */
-export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
+export async function within<T>(promise: Promise<T>, what: string, timeoutMs = TIMEOUT_MS): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`waited ${TIMEOUT_MS} ms in vain for ${what}`)), TIMEOUT_MS);
+    timer = setTimeout(() => reject(new Error(`waited ${timeoutMs} ms in vain for ${what}`)), timeoutMs);
   });
   try {
     return await Promise.race([promise, late]);

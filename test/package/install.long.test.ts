@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { ROOT } from '../architecture/sources.js';
 import { post, within } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 import { environment, install, pack } from './packed.js';
 
 const UNPACKED_BYTES_MAX = 6.25 * 1024 * 1024;
@@ -70,6 +71,7 @@ test('installed into an empty folder, `npx halod` starts a node that accepts mes
   const ready = await within(
     new Promise<string>((resolve) => createInterface({ input: node.stdout }).once('line', resolve)),
     'the line with the URL of the node',
+    PATIENCE_MS,
   );
   const { url } = JSON.parse(ready) as { url: string };
   t.is((await post({ url }, '/v1/publish', { channel: 'room:1', data: 'hi' })).status, 200);

@@ -59,7 +59,8 @@ async function openTab(t: ExecutionContext, name: BrowserName, url: string): Pro
 async function expectIn(t: ExecutionContext, page: Page, expression: string, expected: unknown): Promise<void> {
   const read = async (): Promise<unknown> =>
     JSON.parse((await page.evaluate(`JSON.stringify(${expression})`)) as string);
-  const end = performance.now() + PATIENCE_MS;
+  // less than the time after which a client gives up a silent request
+  const end = performance.now() + 50_000;
   while (!isDeepStrictEqual(await read(), expected) && performance.now() < end) await pause(50);
   t.deepEqual(await read(), expected);
 }

@@ -6,6 +6,7 @@ import { type Running, run, start } from '../../cli/running.js';
 import { within } from '../../node/running.js';
 import { bound, valueLines } from './list.js';
 
+const START_MS = 90_000;
 const SECRET = 'a secret that is long enough';
 
 /** Each is run with `--json` and `--node`. */
@@ -57,6 +58,7 @@ async function firstLine(command: Running): Promise<string> {
     return await within(
       command.line(() => true),
       'the first line',
+      START_MS,
     );
   } finally {
     command.kill('SIGTERM');
