@@ -314,6 +314,8 @@ export class PublishRouter {
   #onForward(from: NodeId, forward: Forward, isStale: boolean, now: number): void {
     const { req, hops, ageMs, toNode } = forward;
     const entry = readForwarded(forward.entry);
+    // a message for one node is never retried and overwrites nothing, so it is delivered even if it is late
+    if (entry?.kind === 'ephemeral' && toNode !== null) return this.#routeEphemeral(entry, toNode, hops, now);
     // a stale publish may have been stored elsewhere meanwhile; if its sender is still waiting, `moved` makes it retry
     if (entry === null || isStale) {
       const result = entry === null ? INVALID_DATA : SLOT_MOVED;
