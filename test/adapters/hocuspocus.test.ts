@@ -10,6 +10,8 @@ import { ValueChannel } from '../../lib/adapters/value-channel.js';
 import type { Node } from '../../lib/index.js';
 import { startCluster, until } from '../node/running.js';
 
+// The tests are serial, because on a busy machine, nodes that share an event loop delay each other beyond timeouts.
+
 /** The adapter's `ValueChannel` for the document `page`. */
 const PAGE_CHANNEL = 'hocuspocus#page';
 /** With this `storeAfterMs`, a server stores a document only when its last client leaves, because tests end sooner. */
@@ -49,10 +51,20 @@ function serverOf(node: Node, storage: Storage, storeAfterMs = 10): Hocuspocus {
   return new Hocuspocus({ quiet: true, debounce: storeAfterMs, extensions: [storage, createExtension(node)] });
 }
 
+/** A growing list of the stored messages about the document. Whether the others reach a new subscription depends on timing. */
+function storedMessagesAt(node: Node): unknown[] {
+  const messages: unknown[] = [];
+  node.subscribe(privateName(PAGE_CHANNEL), { after: 'start' }).on('message', (message) => {
+    if (message.keep !== false) messages.push(message);
+  });
+  return messages;
+}
+
 const wordsOf = (document: Doc | null): unknown[] => document!.getArray('words').toArray();
 
-test('changes of any size, cursors and messages reach the clients of all servers', async (t) => {
-  const nodes = await startCluster(t, 3);
+test.serial('changes of any size, cursors and messages reach the clients of all servers', async (t) => {
+  // cursors are not stored, so they are lost in a stall that outlasts the lease, which is longest with this preset
+  const nodes = await startCluster(t, 3, { preset: 'wan' });
   const clients: HocuspocusProvider[] = [];
   const got: string[] = [];
   const servers: Hocuspocus[] = [];
@@ -98,15 +110,14 @@ test('changes of any size, cursors and messages reach the clients of all servers
   t.pass();
 });
 
-test('an unsaved change survives a crash of the server where it was made', async (t) => {
+test.serial('an unsaved change survives a crash of the server where it was made', async (t) => {
   const nodes = await startCluster(t, 3);
   // separate, so that the second server can get the change only from the cluster
   const firstStorage = new Storage();
   const secondStorage = new Storage();
   const first = await serverOf(nodes[0]!, firstStorage, LONGER_THAN_A_TEST_MS).openDirectConnection('page');
   await first.transact((document) => document.getArray('words').push(['unsaved']));
-  const messages: unknown[] = [];
-  nodes[1]!.subscribe(privateName(PAGE_CHANNEL), { after: 'start' }).on('message', (message) => messages.push(message));
+  const messages = storedMessagesAt(nodes[1]!);
   // the first message only announces that the server loads the document
   await until(() => messages.length === 2, 'the change at another node');
   await nodes[0]!.close({ drain: false });
@@ -120,7 +131,7 @@ test('an unsaved change survives a crash of the server where it was made', async
   await second.disconnect();
 });
 
-test('only one server at a time stores a document, with all earlier changes', async (t) => {
+test.serial('only one server at a time stores a document, with all earlier changes', async (t) => {
   const nodes = await startCluster(t, 3);
   const storage = new Storage();
   const connections = await Promise.all(nodes.map((node) => serverOf(node, storage).openDirectConnection('page')));
@@ -136,27 +147,29 @@ test('only one server at a time stores a document, with all earlier changes', as
   );
 });
 
-test('a server that waits for another to store the document goes next, even if that one queues again', async (t) => {
-  const [node] = await startCluster(t, 1);
-  const storage = new Storage();
-  const connection = await serverOf(node!, storage, LONGER_THAN_A_TEST_MS).openDirectConnection('page');
-  // plays the other server
-  const other = new ValueChannel<unknown>(node!, PAGE_CHANNEL);
-  await other.send(['other', { step: 'storing' }]);
-  const stored = connection.disconnect();
-  const messages: unknown[] = [];
-  node!.subscribe(privateName(PAGE_CHANNEL), { after: 'start' }).on('message', (message) => messages.push(message));
-  // the server's `loading`, and `storing` from both
-  await until(() => messages.length === 3, 'both in the queue');
-  void other.send(['other', { step: 'stored' }]);
-  void other.send(['other', { step: 'storing' }]);
-  // less than the 10 s after which the server stops waiting in any case
-  const late = new Promise((resolve) => setTimeout(resolve, 8_000, 'late').unref());
-  t.not(await Promise.race([stored, late]), 'late');
-  t.is(storage.writes, 1);
-});
+test.serial(
+  'a server that waits for another to store the document goes next, even if that one queues again',
+  async (t) => {
+    const [node] = await startCluster(t, 1);
+    const storage = new Storage();
+    const connection = await serverOf(node!, storage, LONGER_THAN_A_TEST_MS).openDirectConnection('page');
+    // plays the other server
+    const other = new ValueChannel<unknown>(node!, PAGE_CHANNEL);
+    await other.send(['other', { step: 'storing' }]);
+    const stored = connection.disconnect();
+    const messages = storedMessagesAt(node!);
+    // the server's `loading`, and `storing` from both
+    await until(() => messages.length === 3, 'both in the queue');
+    void other.send(['other', { step: 'stored' }]);
+    void other.send(['other', { step: 'storing' }]);
+    // less than the 10 s after which the server stops waiting in any case
+    const late = new Promise((resolve) => setTimeout(resolve, 8_000, 'late').unref());
+    t.not(await Promise.race([stored, late]), 'late');
+    t.is(storage.writes, 1);
+  },
+);
 
-test('if the app replaces a closed document in storage, the old content does not come back', async (t) => {
+test.serial('if the app replaces a closed document in storage, the old content does not come back', async (t) => {
   const nodes = await startCluster(t, 3);
   const storage = new Storage();
   const first = await serverOf(nodes[0]!, storage).openDirectConnection('page');

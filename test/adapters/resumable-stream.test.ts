@@ -38,6 +38,9 @@ test('simultaneous increments from several nodes all count, and a value expires'
   t.is(await publishers[1]!.get('visits'), 'DONE');
   await t.throwsAsync(publishers[2]!.incr('visits'), { message: /not an integer/ });
   await publishers[0]!.set('visits', '1', { EX: 0 });
+  // a node that has just gained slots may date its messages ahead
+  const [change] = (await nodes[0]!.history(privateName('visits'), { limit: 1 })).messages;
+  await until(() => Date.now() >= change!.time, 'the value to expire');
   t.is(await publishers[1]!.get('visits'), null);
   t.is(await publishers[2]!.incr('visits'), 1);
 });

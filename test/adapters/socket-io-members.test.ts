@@ -11,11 +11,13 @@ import { createNode, type Node } from '../../lib/index.js';
 import { startCluster, startNode, until } from '../node/running.js';
 import { client, MODES, serve, untilCounts } from './socket-io-servers.js';
 
+// The tests are serial, because on a busy machine, nodes that share an event loop delay each other beyond timeouts.
+
 const HOUR_MS = 3_600_000;
 const adapterOf = (node: Node) => ({ adapter: createAdapter(node, { heartbeatTimeout: HOUR_MS }) });
 
 for (const [mode, options] of MODES) {
-  test(`a server's first events arrive in order, and it counts once, ${mode}`, async (t) => {
+  test.serial(`a server's first events arrive in order, and it counts once, ${mode}`, async (t) => {
     const [first, second] = await startCluster(t, 2);
     const { io, url } = await serve(t, first!, { ...options, ...adapterOf(first!) });
     const got: unknown[] = [];
@@ -39,7 +41,6 @@ for (const [mode, options] of MODES) {
     }
   });
 
-  // serial, because a node whose event loop has stalled drops events that are not stored
   test.serial(`a process that only emits and ends loses nothing, ${mode}`, async (t) => {
     const [first] = await startCluster(t, 1);
     const { io, url } = await serve(t, first!, { ...options, ...adapterOf(first!) });
@@ -57,7 +58,7 @@ for (const [mode, options] of MODES) {
     await untilCounts(io.of('/'), 1);
   });
 
-  test(`a server that closes before its subscription is active still sends its events, ${mode}`, async (t) => {
+  test.serial(`a server that closes before its subscription is active still sends its events, ${mode}`, async (t) => {
     const node = await startNode(t);
     const got: unknown[] = [];
     await client(t, (await serve(t, node, options)).url, got);
@@ -69,7 +70,7 @@ for (const [mode, options] of MODES) {
     t.deepEqual(got, ['bye']);
   });
 
-  test(`a namespace that comes and goes with its client sends its first and last event, ${mode}`, async (t) => {
+  test.serial(`a namespace that comes and goes with its client sends its first and last event, ${mode}`, async (t) => {
     const servers = [];
     for (const node of await startCluster(t, 2)) {
       const server = await serve(t, node, { ...options, ...adapterOf(node), cleanupEmptyChildNamespaces: true });
@@ -92,7 +93,7 @@ for (const [mode, options] of MODES) {
     await untilCounts(namespace, 1);
   });
 
-  test(`requests do not wait for a server whose node has failed, ${mode}`, async (t) => {
+  test.serial(`requests do not wait for a server whose node has failed, ${mode}`, async (t) => {
     const nodes = await startCluster(t, 3);
     const [asking, answering] = await Promise.all(
       nodes.map((node) => serve(t, node, { ...options, ...adapterOf(node) })),
@@ -111,12 +112,12 @@ for (const [mode, options] of MODES) {
   });
 }
 
-test('a server whose node was wrongly declared failed gets events again once the node is back', async (t) => {
+test.serial('a server whose node was wrongly declared failed gets events again once the node is back', async (t) => {
   const [first, second] = await startCluster(t, 2);
   const { io } = await serve(t, first!, adapterOf(first!));
   const got: unknown[] = [];
   await client(t, (await serve(t, second!)).url, got);
-  t.is(await io.of('/').adapter.serverCount(), 2);
+  await untilCounts(io.of('/'), 2);
   first!.emit('member', { id: second!.id, state: 'failed' });
   t.is(await io.of('/').adapter.serverCount(), 1);
   first!.emit('member', { id: second!.id, state: 'alive' });
@@ -125,7 +126,7 @@ test('a server whose node was wrongly declared failed gets events again once the
   await untilCounts(io.of('/'), 2);
 });
 
-test('a server that starts again on a node with the same id replaces its predecessor', async (t) => {
+test.serial('a server that starts again on a node with the same id replaces its predecessor', async (t) => {
   const data = await mkdtemp(join(tmpdir(), 'halod-'));
   t.teardown(() => rm(data, { recursive: true, force: true }));
   const first = await startNode(t);
@@ -143,19 +144,22 @@ test('a server that starts again on a node with the same id replaces its predece
   }
 });
 
-test('events wait for a node whose server does not listen yet, and two servers on one node get each once', async (t) => {
-  const http = createServer();
-  const node = await createNode({ server: http });
-  t.teardown(() => node.close());
-  t.teardown(() => http.close());
-  const [early, other] = [new Server(adapterOf(node)), await serve(t, node)];
-  const [got, gotByOther]: unknown[][] = [[], []];
-  await client(t, other.url, gotByOther!);
-  early.on('said', (value) => got!.push(value));
-  other.io.emit('said', 1);
-  other.io.serverSideEmit('said', 2);
-  http.listen(0, '127.0.0.1');
-  early.emit('said', 3);
-  await until(() => gotByOther!.includes(3) && got!.length > 0, 'the events');
-  t.deepEqual([got, gotByOther], [[2], [1, 3]]);
-});
+test.serial(
+  'events wait for a node whose server does not listen yet, and two servers on one node get each once',
+  async (t) => {
+    const http = createServer();
+    const node = await createNode({ server: http });
+    t.teardown(() => node.close());
+    t.teardown(() => http.close());
+    const [early, other] = [new Server(adapterOf(node)), await serve(t, node)];
+    const [got, gotByOther]: unknown[][] = [[], []];
+    await client(t, other.url, gotByOther!);
+    early.on('said', (value) => got!.push(value));
+    other.io.emit('said', 1);
+    other.io.serverSideEmit('said', 2);
+    http.listen(0, '127.0.0.1');
+    early.emit('said', 3);
+    await until(() => gotByOther!.includes(3) && got!.length > 0, 'the events');
+    t.deepEqual([got, gotByOther], [[2], [1, 3]]);
+  },
+);

@@ -5,9 +5,10 @@ import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import { type Namespace, Server, type ServerOptions } from 'socket.io';
 import { io as connect, type Socket } from 'socket.io-client';
+import { privateName } from '../../lib/adapters/private-name.js';
 import { createAdapter } from '../../lib/adapters/socket.io/index.js';
 import type { GivenOptions, Node } from '../../lib/index.js';
-import { startCluster, until } from '../node/running.js';
+import { startCluster, until, within } from '../node/running.js';
 
 interface Running {
   readonly nodes: readonly Node[];
@@ -65,6 +66,14 @@ export async function client(t: ExecutionContext, url: string, got: unknown[]): 
   socket.on('said', (value) => got.push(value));
   await once(socket as unknown as NodeJS.EventEmitter, 'connect');
   return socket;
+}
+
+/** Resolves once the cluster has stored the client's session, which its server saves in the background. */
+export async function untilSaved(node: Node, socket: Socket): Promise<void> {
+  const { _pid } = socket as unknown as Record<'_pid', string>;
+  const saves = node.subscribe(privateName(`socket.io#session#${_pid}`), { after: 'start' });
+  await within(once(saves, 'message'), 'the saved session');
+  saves.close();
 }
 
 /** Connects a new client that continues the session of another one, as a client does by itself when it reconnects. */

@@ -7,7 +7,7 @@ import { original, portable } from '../../lib/adapters/socket.io/values.js';
 import { encode } from '../../lib/adapters/value-channel.js';
 import type { Node } from '../../lib/index.js';
 import { until } from '../node/running.js';
-import { client, MODES, RECOVERY, resume, start, untilCounts } from './socket-io-servers.js';
+import { client, MODES, RECOVERY, resume, start, untilCounts, untilSaved } from './socket-io-servers.js';
 
 function warningsOf(node: Node): string[] {
   const warnings: string[] = [];
@@ -28,7 +28,7 @@ test('an event has the same JSON after its way to another server', (t) => {
 });
 
 for (const [mode, options] of MODES) {
-  // serial, because a node whose event loop has stalled drops events that are not stored
+  // serial, because the property test above blocks the event loop
   test.serial(`clients of all servers get the same for odd values and rooms, ${mode}`, async (t) => {
     const { nodes, servers, urls } = await start(t, options);
     await untilCounts(servers[0]!.of('/'), 3);
@@ -65,6 +65,7 @@ test.serial(
     });
     const got: unknown[] = [];
     const old = await client(t, urls[0]!, got);
+    await untilSaved(nodes[0]!, old);
     await untilCounts(servers[1]!.of('/'), 3);
     const kept = { user: 'ann', since: new Date(0) };
     t.deepEqual((await servers[1]!.fetchSockets())[0]!.data, kept);
@@ -84,6 +85,7 @@ test('a session that has become too large is not recovered in an earlier state',
   const warnings = warningsOf(nodes[0]!);
   const got: unknown[] = [];
   const old = await client(t, urls[0]!, got);
+  await untilSaved(nodes[0]!, old);
   servers[1]!.emit('said', 1);
   await until(() => got.length === 1, 'the event');
   const socket = servers[0]!.of('/').sockets.get(old.id!)!;

@@ -4,10 +4,12 @@ import { mock } from 'node:test';
 import test from 'ava';
 import { io as connect } from 'socket.io-client';
 import type { AppSubscription } from '../../lib/index.js';
-import { until } from '../node/running.js';
-import { client, RECOVERY, resume, start, untilCounts } from './socket-io-servers.js';
+import { until, within } from '../node/running.js';
+import { client, RECOVERY, resume, start, untilCounts, untilSaved } from './socket-io-servers.js';
 
-test('with state recovery, the clients of all servers get broadcasts in the same order', async (t) => {
+// The tests are serial, because on a busy machine, nodes that share an event loop delay each other beyond timeouts.
+
+test.serial('with state recovery, the clients of all servers get broadcasts in the same order', async (t) => {
   const { servers, urls } = await start(t, RECOVERY);
   const got = urls.map((): unknown[] => []);
   await Promise.all(urls.map((url, i) => client(t, url, got[i]!)));
@@ -17,7 +19,7 @@ test('with state recovery, the clients of all servers get broadcasts in the same
   t.deepEqual(got[2], got[0]);
 });
 
-test('a packet larger than the largest halod message arrives whole', async (t) => {
+test.serial('a packet larger than the largest halod message arrives whole', async (t) => {
   const { servers, urls } = await start(t);
   const got: unknown[] = [];
   await client(t, urls[1]!, got);
@@ -27,11 +29,24 @@ test('a packet larger than the largest halod message arrives whole', async (t) =
   t.true(large.equals(got[0] as Buffer));
 });
 
-test('a client whose server was killed resumes at another one, and misses nothing', async (t) => {
+test.serial('events and answers reach a server whose node has just stalled', async (t) => {
+  const { nodes, servers, urls } = await start(t);
+  const got: unknown[] = [];
+  await client(t, urls[1]!, got);
+  await untilCounts(servers[0]!.of('/'), 3);
+  const stalls = nodes.map(({ core }) => mock.method(core.channels.lease, 'isLost', () => true).mock);
+  servers[0]!.emit('said', 'late');
+  await until(() => got.length > 0, 'the event');
+  t.is((await servers[0]!.fetchSockets()).length, 1);
+  for (const stall of stalls) stall.restore();
+});
+
+test.serial('a client whose server was killed resumes at another one, and misses nothing', async (t) => {
   const maxDisconnectionDuration = 200;
   const { nodes, servers, urls } = await start(t, { connectionStateRecovery: { maxDisconnectionDuration } });
   const got: unknown[] = [];
   const old = await client(t, urls[0]!, got);
+  await untilSaved(nodes[0]!, old);
   // a connection may last longer than `maxDisconnectionDuration`
   await new Promise((resolve) => setTimeout(resolve, 2 * maxDisconnectionDuration));
   servers[1]!.to('room').emit('said', 1);
@@ -51,94 +66,107 @@ test('a client whose server was killed resumes at another one, and misses nothin
   t.true(resumed.recovered);
 });
 
-test('a client that reconnects gets each event once, even those emitted while a middleware checks the client', async (t) => {
-  const { servers, urls } = await start(t, { connectionStateRecovery: { skipMiddlewares: false } });
-  const got: unknown[] = [];
-  const gotByOther: unknown[] = [];
-  await client(t, urls[2]!, gotByOther);
-  const old = await client(t, urls[0]!, got);
-  servers[1]!.to('room').emit('said', 1);
-  await until(() => got.length === 1 && gotByOther.length === 1, 'the first message');
-  old.io.engine.close();
-  servers[1]!.to('room').emit('said', 2);
-  await until(() => gotByOther.length === 2, 'the second message');
-  let admit: (() => void) | undefined;
-  servers[2]!.use((_, next) => {
-    admit = next;
-  });
-  const resumed = resume(t, old, urls[2]!, got);
-  await until(() => admit !== undefined, 'the call of the middleware');
-  servers[1]!.to('room').emit('said', 3);
-  await until(() => gotByOther.length === 3, 'the third message');
-  admit!();
-  await until(() => resumed.connected, 'the connection');
-  servers[1]!.to('room').emit('said', 4);
-  await until(() => got.includes(4), 'the last message');
-  t.true(resumed.recovered);
-  t.deepEqual(got, [1, 2, 3, 4]);
-});
+test.serial(
+  'a client that reconnects gets each event once, even those emitted while a middleware checks the client',
+  async (t) => {
+    const { nodes, servers, urls } = await start(t, { connectionStateRecovery: { skipMiddlewares: false } });
+    const got: unknown[] = [];
+    const gotByOther: unknown[] = [];
+    await client(t, urls[2]!, gotByOther);
+    const old = await client(t, urls[0]!, got);
+    await untilSaved(nodes[0]!, old);
+    servers[1]!.to('room').emit('said', 1);
+    await until(() => got.length === 1 && gotByOther.length === 1, 'the first message');
+    old.io.engine.close();
+    servers[1]!.to('room').emit('said', 2);
+    await until(() => gotByOther.length === 2, 'the second message');
+    let admit: (() => void) | undefined;
+    servers[2]!.use((_, next) => {
+      admit = next;
+    });
+    const resumed = resume(t, old, urls[2]!, got);
+    await until(() => admit !== undefined, 'the call of the middleware');
+    servers[1]!.to('room').emit('said', 3);
+    await until(() => gotByOther.length === 3, 'the third message');
+    admit!();
+    await until(() => resumed.connected, 'the connection');
+    servers[1]!.to('room').emit('said', 4);
+    await until(() => got.includes(4), 'the last message');
+    t.true(resumed.recovered);
+    t.deepEqual(got, [1, 2, 3, 4]);
+  },
+);
 
-test('a client that joins a room gets the next event there, even if its server had no client in the room before', async (t) => {
-  const { nodes, servers, urls } = await start(t);
-  const got: unknown[] = [];
-  const gotByOther: unknown[] = [];
-  await client(t, urls[1]!, got);
-  await client(t, urls[2]!, gotByOther);
-  await untilCounts(servers[0]!.of('/'), 3);
-  const publishes = mock.method(nodes[0]!, 'publish').mock;
-  let countBefore = -1;
-  await until(() => {
-    if (publishes.callCount() === countBefore) return true;
-    countBefore = publishes.callCount();
-    servers[0]!.to('kitchen').emit('said', 'to nobody');
-    return false;
-  }, 'server 0 to stop sending events for the empty room');
-  // events that are still on their way must arrive before the client joins
-  await servers[0]!.fetchSockets();
-  servers[0]!.on('joined', () => servers[0]!.to('kitchen').emit('said', 'dinner'));
-  const [socket] = servers[1]!.of('/').sockets.values();
-  void socket!.join('kitchen');
-  servers[1]!.serverSideEmit('joined');
-  await until(() => got.length > 0, 'the event');
-  t.deepEqual(got, ['dinner']);
-  t.deepEqual(gotByOther, []);
-});
+test.serial(
+  'a client that joins a room gets the next event there, even if its server had no client in the room before',
+  async (t) => {
+    const { nodes, servers, urls } = await start(t);
+    const got: unknown[] = [];
+    const gotByOther: unknown[] = [];
+    await client(t, urls[1]!, got);
+    await client(t, urls[2]!, gotByOther);
+    await untilCounts(servers[0]!.of('/'), 3);
+    const publishes = mock.method(nodes[0]!, 'publish').mock;
+    let countBefore = -1;
+    await until(() => {
+      if (publishes.callCount() === countBefore) return true;
+      countBefore = publishes.callCount();
+      servers[0]!.to('kitchen').emit('said', 'to nobody');
+      return false;
+    }, 'server 0 to stop sending events for the empty room');
+    // events that are still on their way must arrive before the client joins
+    await servers[0]!.fetchSockets();
+    servers[0]!.on('joined', () => servers[0]!.to('kitchen').emit('said', 'dinner'));
+    const [socket] = servers[1]!.of('/').sockets.values();
+    void socket!.join('kitchen');
+    servers[1]!.serverSideEmit('joined');
+    await until(() => got.length > 0, 'the event');
+    t.deepEqual(got, ['dinner']);
+    t.deepEqual(gotByOther, []);
+  },
+);
 
-test('if a server missed events that are no longer kept, its clients reconnect and learn that they missed some', async (t) => {
-  const subscriptions: AppSubscription[] = [];
-  const { servers, urls } = await start(t, RECOVERY, { history: 10 }, (node) => {
-    const { subscribe } = node;
-    node.subscribe = <D>(...args: Parameters<typeof subscribe>) => {
-      const subscription = subscribe.apply(node, args) as AppSubscription<D>;
-      subscriptions.push(subscription as AppSubscription);
-      return subscription;
-    };
-  });
-  const got: unknown[] = [];
-  const socket = connect(urls[0]!, { transports: ['websocket'], forceNew: true, reconnectionDelay: 10 });
-  t.teardown(() => socket.disconnect());
-  socket.on('said', (value) => got.push(value));
-  await once(socket as unknown as NodeJS.EventEmitter, 'connect');
-  servers[1]!.emit('said', 'first');
-  await until(() => got.length === 1, 'the first event');
-  const reconnected = once(socket as unknown as NodeJS.EventEmitter, 'connect');
-  // server 0 falls behind by more messages than the history keeps
-  subscriptions[0]!.pause();
-  for (let i = 0; i < 30; i++) {
-    servers[1]!.emit('said', i);
-    // in separate turns, because events of one turn share a message
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-  subscriptions[0]!.resume();
-  await reconnected;
-  t.false(socket.recovered);
-  t.deepEqual(got, ['first']);
-});
+test.serial(
+  'if a server missed events that are no longer kept, its clients reconnect and learn that they missed some',
+  async (t) => {
+    const subscriptions: AppSubscription[] = [];
+    const { servers, urls } = await start(t, RECOVERY, { history: 10 }, (node) => {
+      const { subscribe } = node;
+      node.subscribe = <D>(...args: Parameters<typeof subscribe>) => {
+        const subscription = subscribe.apply(node, args) as AppSubscription<D>;
+        subscriptions.push(subscription as AppSubscription);
+        return subscription;
+      };
+    });
+    const got: unknown[] = [];
+    const socket = connect(urls[0]!, { transports: ['websocket'], forceNew: true, reconnectionDelay: 10 });
+    t.teardown(() => socket.disconnect());
+    socket.on('said', (value) => got.push(value));
+    await once(socket as unknown as NodeJS.EventEmitter, 'connect');
+    servers[1]!.emit('said', 'first');
+    await until(() => got.length === 1, 'the first event');
+    const gotByOther: unknown[] = [];
+    await client(t, urls[1]!, gotByOther);
+    const reconnected = once(socket as unknown as NodeJS.EventEmitter, 'connect');
+    // server 0 falls behind by more messages than the history keeps
+    subscriptions[0]!.pause();
+    for (let i = 0; i < 30; i++) {
+      servers[1]!.emit('said', i);
+      // each event must be stored, in a message of its own, before server 0 reads on
+      await until(() => gotByOther.includes(i), `event ${i}`);
+    }
+    subscriptions[0]!.resume();
+    await within(reconnected, 'the new connection');
+    t.false(socket.recovered);
+    t.deepEqual(got, ['first']);
+  },
+);
 
-test('once `leave` has resolved, a client whose server is killed is not back in the room', async (t) => {
+test.serial('once `leave` has resolved, a client whose server is killed is not back in the room', async (t) => {
   const { nodes, servers, urls } = await start(t, RECOVERY);
   const got: unknown[] = [];
   const old = await client(t, urls[0]!, got);
+  await untilSaved(nodes[0]!, old);
   servers[1]!.to('room').emit('said', 1);
   await until(() => got.length === 1, 'the first message');
   await servers[0]!.of('/').sockets.get(old.id!)!.leave('room');

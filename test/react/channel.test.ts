@@ -361,8 +361,14 @@ function Orders({ heard }: { heard: string[] }): ReactNode {
 
 test.serial('the hooks follow the keys and the messages of all channels that match a pattern', async (t) => {
   const heard: string[] = [];
-  const room = await open(t, createElement(Orders, { heard }));
-  await act(() => room.client.ready());
+  const room = await open(t, null);
+  // `useMessages` has no status, and its pattern may become active after the other one
+  const subscribe = room.client.subscribe.bind(room.client);
+  const active = new Set<string>();
+  room.client.subscribe = ((pattern: { match: string }, options?: object) =>
+    subscribe(pattern, options).on('subscribed', () => active.add(pattern.match))) as never;
+  await room.show(createElement(Orders, { heard }));
+  await act(() => until('both patterns are active', () => active.size === 2));
   await untilShows(t, room, 'connected');
   await room.node.publishToMany(['order:1', 'note:1'], 'new', { key: 'is' });
   await room.node.publish('order:2', 'paid', { key: 'is' });

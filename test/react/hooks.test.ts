@@ -117,7 +117,8 @@ test.serial('messages that arrive within a frame of the screen cause one render,
   const renders: (() => void)[] = [];
   const { setTimeout } = globalThis;
   const timers = mock.method(globalThis, 'setTimeout', (run: () => void, ms: number) =>
-    ms === 16 ? renders.push(run) : setTimeout(run, ms),
+    // the node's timers may have the same delay
+    ms === 16 && new Error().stack!.includes('renderSoon') ? renders.push(run) : setTimeout(run, ms),
   );
   for (let n = 0; n < 20; n++) await act(() => Promise.all([room.node.publish('room', n), arrivals.next()]));
   timers.mock.restore();

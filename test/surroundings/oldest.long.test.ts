@@ -54,9 +54,23 @@ test('the versions under test are the lowest that package.json allows', async (t
     t.is(tested[name], lowestOf(ranges[name]!), name);
 });
 
+const RUN_MS_MAX = 600_000;
+
+interface FailedRun extends Error {
+  readonly stdout: string;
+  readonly killed: boolean;
+}
+
+/** The failed tests in ava's TAP output, with their details. If there are none, the error of the process. */
+function failuresOf({ stdout, killed, message }: FailedRun): string {
+  const failures: string[] = stdout.match(/^not ok .*(?:\n(?: .*|$))*/gm) ?? [];
+  if (killed) failures.push(`ava was stopped after ${RUN_MS_MAX} ms, following: ${stdout.match(/^ok .*/gm)?.at(-1)}`);
+  return failures.join('\n') || message;
+}
+
 /** Runs ava in a copy of the build, from which Node finds the old packages first, and all others further up. */
 async function runWithOldest(t: ExecutionContext, args: readonly string[]): Promise<string> {
-  t.timeout(300_000);
+  t.timeout(RUN_MS_MAX + 20_000);
   const copy = join(OLDEST, 'dist');
   await rm(copy, { recursive: true, force: true });
   t.teardown(() => rm(copy, { recursive: true, force: true }));
@@ -65,8 +79,8 @@ async function runWithOldest(t: ExecutionContext, args: readonly string[]): Prom
   await symlink(join(ROOT, 'bench'), join(copy, 'bench'));
   t.true(createRequire(join(copy, 'package.json')).resolve('socket.io-adapter').startsWith(OLDEST));
   const ava = [join(ROOT, 'node_modules/.bin/ava'), '--tap', ...args];
-  const { stdout } = await promisify(execFile)(process.execPath, ava, { cwd: copy, timeout: 280_000 }).catch(
-    (failure: { stdout: string; message: string }) => t.fail(`${failure.message}\n${failure.stdout}`),
+  const { stdout } = await promisify(execFile)(process.execPath, ava, { cwd: copy, timeout: RUN_MS_MAX }).catch(
+    (run: FailedRun) => t.fail(failuresOf(run)),
   );
   return stdout;
 }
