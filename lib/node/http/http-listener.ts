@@ -28,11 +28,13 @@ const SILENCE_TIMEOUT_MS = 120_000;
 const FAST_PATH_WAIT_MS = 1_000;
 const HEADERS_MAX = 100;
 const HEADER_BYTES_MAX = 16 * 1024;
+/** With the higher default mark of Node 22, a request that waits would hold two chunks of its body instead of one. */
+const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true, highWaterMark: 16 * 1024 } as const;
 
 export class HttpListener {
   readonly #httpServer: Server;
   /** Accepts the connections. The HTTP server only gets those that `#fastPath` hands over. */
-  #netServer: NetServer = createNetServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
+  #netServer: NetServer = createNetServer(SOCKET_OPTIONS, (socket) => this.#accept(socket));
   readonly #sockets: Sockets;
   readonly #fastPath: FastPath;
   readonly endpoint: HttpEndpoint;

@@ -172,7 +172,8 @@ export function readBody(
     };
     const onEnd = (): void => {
       try {
-        resolve(bodyText(joined(chunks)));
+        // the listeners would keep the chunks in memory until the request is answered
+        resolve(bodyText(joined(chunks.splice(0))));
       } catch {
         reject(new HalodError('bad-json', 'the body is not valid UTF-8'));
       }
