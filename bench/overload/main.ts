@@ -88,7 +88,7 @@ const sizeNames = Object.keys(SHAPES);
 const command = new Command('npm run bench -- overload')
   .description('offer three nodes ten times the messages that they can store')
   .option('--sizes <NAMES>', 'sizes of messages, separated by commas', oneOrMore(sizeNames), sizeNames)
-  .option('--connections <N>', 'the most connections of the publishing app', wholeNumber(1), 2_000);
+  .option('--connections <N>', 'the most connections of the publishing app', wholeNumber(1), 5_000);
 
 await run<{ readonly sizes: string[]; readonly connections: number }>(command, async ({ sizes, connections }) => {
   const options = [
