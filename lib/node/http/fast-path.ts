@@ -11,6 +11,7 @@ import { HalodError } from '../../base/errors.js';
 import { type PublishCall, readPublishBody } from '../../wire/client/codec-json.js';
 import type { Access } from '../auth/authenticator.js';
 import { SMALL_BODY_BYTES } from '../limits/body-budget.js';
+import { refusalDelayMs } from '../limits/intake.js';
 import type { NodeContext } from '../node-context.js';
 import { agedSince, publishAs } from '../pipeline/requests.js';
 import { mustRefuseAsStale } from '../pipeline/stale.js';
@@ -160,7 +161,7 @@ class FastConnection {
       this.#incoming = null;
       context.stats.httpRequests++;
       context.stats.httpErrors++;
-      this.answer(error);
+      setTimeout(this.answer, refusalDelayMs(error, context.now() - arrivedAt), error);
     };
     context.intake.passOrRefuse(incoming.bytes).then(() => {
       if (mustRefuseAsStale(arrivedAt, context)) refuse(plainError('copies'));

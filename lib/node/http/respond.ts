@@ -58,6 +58,8 @@ export function sendErrorAndLinger(response: ServerResponse, error: HalodError):
 
 /** Answers without reading the body. The sender has a moment to read the answer before the connection is reset. */
 export async function sendErrorUnread(response: ServerResponse, error: HalodError): Promise<void> {
+  // a node that stops has already answered its waiting requests
+  if (response.headersSent) return;
   const json = errorJson(error);
   // `end` would make `node:http` read the rest of the body
   response.writeHead(error.status, { ...jsonHeaders(json), ...errorHeaders(error), connection: 'close' }).write(json);

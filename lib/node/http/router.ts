@@ -2,11 +2,13 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import { HalodError } from '../../base/errors.js';
 import { checkNames } from '../../base/nearest.js';
 import { RateExceeded } from '../../core/clients/session/request-costs.js';
 import { PEER_PATH } from '../../wire/peer/handshake.js';
 import { type AllowedCallers, MissingRight } from '../auth/callers.js';
+import { refusalDelayMs } from '../limits/intake.js';
 import type { NodeContext } from '../node-context.js';
 import { admitRequest } from '../pipeline/requests.js';
 import type { SocketGateway } from '../sockets/gateway.js';
@@ -58,8 +60,9 @@ export class Router {
     if (this.#context.wasStalled()) return void request.destroy();
     this.#context.stats.httpRequests++;
     const { boundary } = this.#context;
-    this.#route(request, response, hasRoom)
-      .catch((error: unknown) => this.#refuse(response, boundary.handleError(error)))
+    const arrivedAt = this.#context.now();
+    this.#route(request, response, hasRoom, arrivedAt)
+      .catch((error: unknown) => this.#refuse(response, boundary.handleError(error), arrivedAt))
       .then(() => this.#trackBacklog(response))
       .catch((error: unknown) => {
         boundary.handleError(error);
@@ -67,10 +70,12 @@ export class Router {
       });
   }
 
-  #refuse(response: ServerResponse, refusal: HalodError): void {
+  async #refuse(response: ServerResponse, refusal: HalodError, arrivedAt: number): Promise<void> {
     this.#context.stats.httpErrors++;
     if (refusal instanceof MissingRight) this.#context.stats.refusedKeys++;
     if (refusal instanceof RateExceeded) this.#context.stats.refusedLimits++;
+    const delayMs = refusalDelayMs(refusal, this.#context.now() - arrivedAt);
+    if (delayMs > 0) await delay(delayMs);
     if (response.req.complete || response.headersSent) return sendError(response, refusal);
     // close the connection instead of reading all the rest of a refused body
     response.setHeader('connection', 'close');
@@ -94,7 +99,7 @@ export class Router {
     backlog.update(pending);
   }
 
-  async #route(request: IncomingMessage, response: ServerResponse, hasRoom: boolean): Promise<void> {
+  async #route(request: IncomingMessage, response: ServerResponse, hasRoom: boolean, arrivedAt: number): Promise<void> {
     const { origins } = this.#context;
     origins.check(request);
     const { origin } = request.headers;
@@ -117,7 +122,7 @@ export class Router {
     const check = method === 'DELETE' ? checkNames : this.#context.mistakes.checkNames;
     // monitoring tools may add parameters of their own to other paths, such as /metrics
     if (path.startsWith('/v1/')) check('query parameter', [...target.query.keys()], [...query, ...COMMON_QUERY]);
-    const call = { request, response, target, rest, arrivedAt: this.#context.now(), port: this.#port };
+    const call = { request, response, target, rest, arrivedAt, port: this.#port };
     const route = routeOf(name, call);
     if (isOpen(route)) return route.handle(call, this.#context);
     const admitted = await this.#admit(call, route.allow);

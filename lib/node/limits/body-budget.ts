@@ -5,10 +5,12 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { setTimeout as delay } from 'node:timers/promises';
 import { LIMITS } from '../../base/limits.js';
 import { sendErrorUnread } from '../http/respond.js';
 import type { ClientBacklog, ClientBacklogs } from '../transports/backlog.js';
-import type { Intake } from './intake.js';
+import { type Intake, refusalDelayMs } from './intake.js';
+import { RequestQueue } from './request-queue.js';
 
 /** One read from a socket. A body up to this size usually arrives with its headers, so making it wait would save no memory. */
 export const SMALL_BODY_BYTES = 64 * 1024;
@@ -17,7 +19,7 @@ export const SMALL_BODY_BYTES = 64 * 1024;
  * the sender for its own delays.
  */
 const RESERVATION = { checks: 10, checkMs: 25 } as const;
-/** The most requests that may wait, since each keeps the first chunk of its body in memory. Further requests are refused at once. */
+/** The most requests that may wait, since each keeps the first chunk of its body in memory. */
 const WAITING_MAX = 1_024;
 const OVERDUE_CHECK_MS = 20;
 /**
@@ -29,7 +31,6 @@ const DISCARD = { bytesPerMs: 4 * 1024, burstMs: 4_000, pauseMs: 1_000 } as cons
 
 interface WaitingBody {
   readonly bytes: number;
-  readonly refuseAt: number;
   decide(isReserved: boolean): void;
 }
 
@@ -41,7 +42,7 @@ export interface BodyBudgetPorts {
 
 export class BodyBudget {
   readonly #ports: BodyBudgetPorts;
-  readonly #waiting = new Set<WaitingBody>();
+  readonly #waiting = new RequestQueue<WaitingBody>();
   /** The reserved bytes. They can exceed the limit when slow bodies finish after losing their reservations. New bodies then wait. */
   #bytes = 0;
   /** The time at which all bodies refused so far would have been read at `DISCARD.bytesPerMs`. */
@@ -74,7 +75,8 @@ export class BodyBudget {
   ): Promise<T> {
     const { backlog, intake } = this.#ports;
     const request = response.req;
-    if (!(await this.#reserve(bytes))) return this.#refuse(response, bytes);
+    const arrivedAt = this.#ports.now();
+    if (!(await this.#reserve(bytes))) return this.#refuse(response, bytes, arrivedAt);
     let counted = bytes;
     const count = (newBytes: number): void => {
       this.#bytes += newBytes - counted;
@@ -105,8 +107,9 @@ export class BodyBudget {
     }
   }
 
-  async #refuse(response: ServerResponse, bytes: number): Promise<never> {
+  async #refuse(response: ServerResponse, bytes: number, arrivedAt: number): Promise<never> {
     const error = this.#ports.intake.refusal();
+    await delay(refusalDelayMs(error, this.#ports.now() - arrivedAt));
     const now = this.#ports.now();
     const behindMs = Math.max(0, this.#discardedAt - now);
     this.#discardedAt = now + Math.min(behindMs + bytes / DISCARD.bytesPerMs, DISCARD.burstMs + DISCARD.pauseMs);
@@ -117,25 +120,25 @@ export class BodyBudget {
 
   #reserve(bytes: number): Promise<boolean> {
     return new Promise((decide) => {
-      if (this.#waiting.size >= WAITING_MAX) return decide(false);
-      this.#waiting.add({ bytes, refuseAt: this.#ports.now() + LIMITS.overloadWaitMs, decide });
+      if (this.#waiting.isFull || this.#waiting.length >= WAITING_MAX) return decide(false);
+      this.#waiting.add({ bytes, decide }, this.#ports.now());
       this.#admitWaiting();
     });
   }
 
   #admitWaiting(): void {
     for (const body of this.#waiting) {
-      const hasRoom = this.#bytes + body.bytes <= LIMITS.bodiesBytesMax;
-      if (!hasRoom && body.refuseAt > this.#ports.now()) break;
-      this.#waiting.delete(body);
-      if (hasRoom) this.#bytes += body.bytes;
-      body.decide(hasRoom);
+      if (this.#bytes + body.bytes > LIMITS.bodiesBytesMax) break;
+      this.#waiting.deleteServed(body);
+      this.#bytes += body.bytes;
+      body.decide(true);
     }
-    if (this.#waiting.size > 0) this.#refusalTimer ??= setTimeout(this.#refuseOverdue, OVERDUE_CHECK_MS);
+    if (this.#waiting.length > 0) this.#refusalTimer ??= setTimeout(this.#refuseOverdue, OVERDUE_CHECK_MS);
   }
 
   readonly #refuseOverdue = (): void => {
     this.#refusalTimer = null;
+    for (const body of this.#waiting.takeRefused(this.#ports.now())) body.decide(false);
     this.#admitWaiting();
   };
 }

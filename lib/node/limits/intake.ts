@@ -5,9 +5,9 @@
  * being refused costs almost no CPU time.
  */
 import { HalodError } from '../../base/errors.js';
-import { LIMITS } from '../../base/limits.js';
 import { MESSAGE_OVERHEAD_BYTES } from '../../core/delivery/routing/publish-windows.js';
 import type { Stats } from '../stats.js';
+import { RequestQueue } from './request-queue.js';
 
 export const BYTES_PER_TURN = 1024 * 1024;
 /** Publishers also get at most this much time per turn, which matters on a slow machine. */
@@ -23,13 +23,22 @@ const ACCEPTING = { bytes: 256 * 1024, turns: 32 } as const;
  * small message.
  */
 const BYTES_PER_RESUME = 64 * 1024;
-/** If the bodies of waiting requests are this large, further requests are refused at once. */
+/** If the bodies of waiting requests are this large, further requests are refused. */
 const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 /** While the cluster has no room, the intake looks again at this interval. */
 const RECHECK_MS = 1;
+const REFUSAL_DELAY_MS = 500;
 
 /** Shared, so that a refusal does not pay for a stack trace. */
 const REFUSAL = new HalodError('overloaded', 'this node receives more than the cluster can store; try again later');
+
+/**
+ * How much longer to wait before answering with this error. If refusals were answered at once, senders that retry at
+ * once would keep the node busy with nothing else.
+ */
+export function refusalDelayMs(error: unknown, waitedMs: number): number {
+  return error === REFUSAL ? Math.max(0, Math.round(REFUSAL_DELAY_MS - waitedMs)) : 0;
+}
 
 export interface IntakeWaiter {
   /** Must not throw. */
@@ -38,7 +47,6 @@ export interface IntakeWaiter {
 
 interface WaitingRequest extends IntakeWaiter {
   readonly bytes: number;
-  readonly refuseAt: number;
   refuse(error: HalodError): void;
 }
 
@@ -56,7 +64,7 @@ export class Intake {
   /** In the order of arrival. */
   readonly #waiting = new Set<IntakeWaiter>();
   /** The waiters in `#waiting` that can be refused. Invariant: `#requestBytes` is the sum of their bytes. */
-  readonly #requests = new Set<WaitingRequest>();
+  readonly #requests = new RequestQueue<WaitingRequest>();
   #requestBytes = 0;
   #bytesInTurn = 0;
   #turnEndsAt = 0;
@@ -124,14 +132,15 @@ export class Intake {
   /** Resolves when the request may pass. @throws HalodError `overloaded` if that takes too long, or too many requests wait */
   async passOrRefuse(bytes: number): Promise<void> {
     if (this.tryPass(bytes)) return;
-    if (this.#requestBytes + bytes > REQUEST_BYTES_MAX) throw this.refusal();
+    if (this.#requests.isFull || this.#requestBytes + bytes > REQUEST_BYTES_MAX) throw this.refusal();
     await new Promise<void>((resolve, refuse) => {
       const resume = (): void => {
-        this.#deleteRequest(request);
+        this.#requests.deleteServed(request);
+        this.#requestBytes -= bytes;
         resolve();
       };
-      const request = { bytes, refuseAt: this.#ports.now() + LIMITS.overloadWaitMs, resume, refuse };
-      this.#requests.add(request);
+      const request = { bytes, resume, refuse };
+      this.#requests.add(request, this.#ports.now());
       this.#requestBytes += bytes;
       this.wait(request);
     });
@@ -151,12 +160,6 @@ export class Intake {
     if (this.#bytesInTurn > 0 && this.#ports.now() >= this.#turnEndsAt) return false;
     if (this.#bytesInTurn >= BYTES_PER_TURN || this.#turnsForAccepting > 0) return false;
     return this.#bytesInSlices < BYTES_PER_TURN && this.#ports.hasRoom();
-  }
-
-  #deleteRequest(request: WaitingRequest): void {
-    this.#waiting.delete(request);
-    this.#requests.delete(request);
-    this.#requestBytes -= request.bytes;
   }
 
   #schedule(): void {
@@ -180,9 +183,9 @@ export class Intake {
     this.#countAcceptingTurn();
     this.#bytesInTurn = 0;
     if (this.#waiting.size === 0) return;
-    for (const request of this.#requests) {
-      if (request.refuseAt > this.#ports.now()) break;
-      this.#deleteRequest(request);
+    for (const request of this.#requests.takeRefused(this.#ports.now())) {
+      this.#waiting.delete(request);
+      this.#requestBytes -= request.bytes;
       request.refuse(this.refusal());
     }
     this.#resumeNext();

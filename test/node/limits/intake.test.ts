@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import { BYTES_PER_TURN, Intake } from '../../../lib/node/limits/intake.js';
+import { BYTES_PER_TURN, Intake, refusalDelayMs } from '../../../lib/node/limits/intake.js';
 import { Stats } from '../../../lib/node/stats.js';
 
 const newIntake = (now = () => 0) => new Intake({ stats: new Stats(), hasRoom: () => true, now });
@@ -43,4 +43,12 @@ test('while connections wait to be accepted, heavy publishers get few turns, and
 test('a refusal is logged', (t) => {
   const warn = (text: string): void => void t.regex(text, /overloaded/);
   new Intake({ stats: new Stats(), hasRoom: () => false, now: () => 0, warn }).refusal();
+});
+
+test('only a refusal that has hardly waited is delayed', (t) => {
+  const refusal = newIntake().refusal();
+  t.deepEqual(
+    [refusalDelayMs(refusal, 100), refusalDelayMs(refusal, 2_000), refusalDelayMs(new Error('other'), 0)],
+    [400, 0, 0],
+  );
 });
