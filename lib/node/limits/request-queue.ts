@@ -1,11 +1,11 @@
 /**
- * HTTP requests that wait for room, in the order of their arrival. A burst may wait as a whole. But once a request has waited
- * in vain, the queue keeps only as many as it can serve in half that time, until it is empty again. The others would only
- * hold their bodies in memory before they are refused too.
+ * HTTP requests that wait for room, in the order of their arrival. The length is unlimited at first, which absorbs bursts.
+ * Once a request has timed out, the queue keeps only as many as it can serve in half the timeout, until it is empty again.
+ * The others would only hold their bodies in memory before they time out too.
  */
 import { LIMITS } from '../../base/limits.js';
 
-/** So many requests may always wait, so that a short queue does not run empty while the overload lasts. */
+/** This many requests may always wait, so that a short queue does not run empty while the overload lasts. */
 const LENGTH_MIN = 16;
 
 interface Arrival {
