@@ -18,19 +18,25 @@ const LOG_LINES_KEPT = 10;
 /** A cluster picks all its ports before any server listens, so a port that is still free may already be taken. */
 const givenPorts = new Set<number>();
 
-export async function freePort(): Promise<number> {
+/** Returns the first of `count` consecutive free ports. */
+export async function freePort(count = 1): Promise<number> {
   for (;;) {
-    const port = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN));
-    if (givenPorts.has(port)) continue;
-    givenPorts.add(port);
-    const server = createServer().listen(port, '127.0.0.1');
-    const isFree = await once(server, 'listening').then(
-      () => true,
-      () => false,
-    );
-    server.close();
-    if (isFree) return port;
+    const first = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN));
+    const claims = await Promise.all(Array.from({ length: count }, (_, i) => claimPort(first + i)));
+    if (claims.every(Boolean)) return first;
   }
+}
+
+async function claimPort(port: number): Promise<boolean> {
+  if (givenPorts.has(port)) return false;
+  givenPorts.add(port);
+  const server = createServer().listen(port, '127.0.0.1');
+  const isFree = await once(server, 'listening').then(
+    () => true,
+    () => false,
+  );
+  server.close();
+  return isFree;
 }
 
 const directories = new Set<string>();

@@ -124,9 +124,9 @@ test.serial('if all workers are killed at once, those that replace them form one
 
 for (const ports of ['the same ports', 'other fixed ports', 'any free ports']) {
   test.serial(`workers that were killed together still have their history after a restart on ${ports}`, async (t) => {
-    // the workers take the next ports, which are probably free too
-    const port = ports === 'any free ports' ? 0 : await freePort();
-    const secondPort = ports === 'other fixed ports' ? await freePort() : port;
+    // the two workers take the next ports
+    const port = ports === 'any free ports' ? 0 : await freePort(3);
+    const secondPort = ports === 'other fixed ports' ? await freePort(3) : port;
     const data = await mkdtemp(join(tmpdir(), 'halod-workers-'));
     t.teardown(() => rm(data, { recursive: true, force: true }));
     const first = await startGroup('--workers', '2', '--data', data, '--port', String(port));

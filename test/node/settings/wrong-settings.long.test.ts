@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../../bench/harness/servers.js';
 import { completeOptions } from '../../../lib/config/complete.js';
 import type { GivenOptions } from '../../../lib/config/options.js';
 import { Core } from '../../../lib/core/core.js';
@@ -123,8 +124,8 @@ for (const isKnown of [true, false])
 for (const hasData of [true, false])
   test.serial(`shorter limits apply once the last node has them, ${hasData ? 'with' : 'without'} --data`, async (t) => {
     const [a, b] = hasData ? [await directory(t), await directory(t)] : ['', ''];
-    const first = await start(t, { ...LONG, data: a });
-    const second = await start(t, { ...LONG, data: b, seeds: [first.url] });
+    const first = await start(t, { ...LONG, port: await freePort(), data: a });
+    const second = await start(t, { ...LONG, port: await freePort(), data: b, seeds: [first.url] });
     await fill(first, 30);
     await first.close();
     const firstAgain = await start(t, { ...SHORT, data: a, port: portOf(first), seeds: [second.url] });
@@ -141,7 +142,7 @@ for (const hasData of [true, false])
 
 test.serial('messages and keys outlive the ages of one node, until all nodes have those ages', async (t) => {
   const brief = { historyAgeMs: 1_000, channels: { 'chat:*': { keyAge: 1 }, canary: { keyAge: 2 } } };
-  const right = await start(t, { channels: { canary: { keyAge: 2 } } });
+  const right = await start(t, { port: await freePort(), channels: { canary: { keyAge: 2 } } });
   const wrong = await start(t, { ...brief, seeds: [right.url] });
   for (const channel of [...CHANNELS, 'canary']) await wrong.publish(channel, 1, { key: 'k' });
   const values = (): number => wrong.core.channels.store.keys.count;
