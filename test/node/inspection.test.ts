@@ -1,4 +1,5 @@
 /** What operators learn about channels and users, from any node of a real cluster. */
+import { mock } from 'node:test';
 import test, { type ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
 import type { Node } from '../../lib/node/node.js';
@@ -31,6 +32,15 @@ async function eventually<T>(ask: () => Promise<T>, isTrue: (answer: T) => boole
     if (isTrue(answer) || tries === 1_000) return answer;
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
+}
+
+/** Polls and readers of patterns stay listed for only two seconds. Stops that clock for a serial test, until the result is called. */
+function stopWallClock(t: ExecutionContext): () => void {
+  const now = Date.now();
+  const stopped = mock.method(Date, 'now', () => now).mock;
+  const restart = (): void => stopped.restore();
+  t.teardown(restart);
+  return restart;
 }
 
 const sentence = ({ reason, message }: Explanation): string => `${reason}: ${message.replace(/\d+ s ago/, 'N s ago')}`;
@@ -94,7 +104,6 @@ test('pages by name have each channel and each user once', async (t) => {
   t.deepEqual([channels, users], [names, names]);
 });
 
-// serial, because a poll stays listed for only two seconds
 test.serial("a user's connections appear with their node and transport, whichever protocol they use", async (t) => {
   const [a, b] = (await startCluster(t, 2, { centrifugo: true })) as [Node, Node];
   await read(t, a, 'user=bob', 'room');
@@ -103,6 +112,7 @@ test.serial("a user's connections appear with their node and transport, whicheve
   const other = await new TestSocket(t, `${b.url}/connection/websocket?user=bob`).opened();
   other.send({ id: 1, connect: {} });
   await until(() => other.frames.length > 0);
+  const restartClock = stopWallClock(t);
   await call(a, '/v1/poll?user=bob&channel=polled&wait=0&relay=1');
   const { connections } = (await call(b, '/v1/users/bob')).body as Awaited<ReturnType<Node['userInfo']>>;
   t.deepEqual(connections.map(({ transport, node, channels }) => [transport, node, channels.toSorted()]).sort(), [
@@ -112,6 +122,7 @@ test.serial("a user's connections appear with their node and transport, whicheve
     ['websocket', a.id, ['@bob', 'room']],
   ]);
   t.like(await a.users(), { users: [{ user: 'bob' }], anonymous: 1 });
+  restartClock();
   await a.disconnect('bob');
   const { disconnects } = await a.userInfo('bob');
   t.like(
@@ -142,6 +153,8 @@ test('why names what keeps a user from a channel', async (t) => {
   await a.publish('Rooms:1', 1);
   t.regex(await why('ann', 'room:1'), /nothing was published to it; "Rooms:1" has messages\.$/);
   await a.publish('room:1', 1);
+  // if b owns the channel, the publish can be acknowledged before it is delivered
+  await ann.waitFor('message');
   t.regex(await why('ann', 'room:1'), /^receiving/);
   await a.kick('ann', 'room:2');
   t.is(await why('ann', 'room:2'), 'kicked: "ann" was kicked from "room:2".');
@@ -155,12 +168,12 @@ test('why names what keeps a user from a channel', async (t) => {
   t.regex(await why('ann', 'news'), /^refused: .* N s ago, and is not connected now: its token allows only/);
 });
 
-// serial, because the reader of a pattern stays listed for only two seconds
 test.serial('why tells the reader of a pattern from the reader of a channel with a * in its name', async (t) => {
   const [a, b] = (await startCluster(t, 2)) as [Node, Node];
   await read(t, a, 'user=lit', 'case:*');
   const sal = await read(t, a, 'user=sal');
   await a.publish('case:1', 1);
+  stopWallClock(t);
   // the reader is between two pages, as the reader of a busy pattern mostly is
   sal.send({ type: 'history', ref: 1, channel: '', match: 'case:*', after: 'start' });
   await sal.waitFor('history');

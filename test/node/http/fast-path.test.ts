@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { connect as connectTls } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import type { GivenOptions } from '../../../lib/config/options.js';
+import { FastPath } from '../../../lib/node/http/fast-path.js';
 import type { Node } from '../../../lib/node/node.js';
 import { testWithOpenssl } from '../../needs.js';
 import { call, post, startNode, TestSocket, until, within } from '../running.js';
@@ -22,6 +23,14 @@ subscribe('http.server.request.start', (message) => {
   const ports = `${localPort} ${remotePort}`;
   plainRequests.set(ports, (plainRequests.get(ports) ?? 0) + 1);
 });
+
+/** A stall of a second would send a new connection to `node:http`, so nodes wait longer unless their port is in this set. */
+const portsWithRealWait = new Set<number>();
+const { accept } = FastPath.prototype;
+FastPath.prototype.accept = function (socket) {
+  if (!portsWithRealWait.has(socket.localPort!)) Object.assign(this.ports, { handOverAfterMs: 60_000 });
+  accept.call(this, socket);
+};
 
 function publish(body: string, ...headers: string[]): string {
   const host = headers.some((header) => header.startsWith('Host')) ? [] : ['Host: 127.0.0.1'];
@@ -90,7 +99,6 @@ const CASES: Record<string, [isFast: boolean, GivenOptions, request: string]> = 
 };
 
 for (const [name, [isFast, options, request]] of Object.entries(CASES)) {
-  // serial, because a turn of the event loop that takes a second sends a new connection to `node:http`
   test.serial(`${name}: the answer and the counts are those of node:http`, async (t) => {
     const node = await startNode(t, options);
     const plain = await dial(t, node);
@@ -103,7 +111,6 @@ for (const [name, [isFast, options, request]] of Object.entries(CASES)) {
       const text = isFast ? answer : answer.replace(/(?:connection|keep-alive): .*\r\n/gi, '');
       return { answer: masked(text), counts: names.map((count) => node.stats[count] - before[count]) };
     };
-    // opened last, because a connection that is silent for a second goes to `node:http`
     const fast = await dial(t, node);
     t.deepEqual(await outcomeOn(fast), await outcomeOn(plain));
     t.deepEqual([fast.plainCount(), plain.plainCount()], [isFast ? 0 : 1, 2]);
@@ -129,6 +136,7 @@ test('a request is stored once, wherever it is cut into two packets', async (t) 
 
 test('a connection that is silent at first, or in the middle of a body, is still served', async (t) => {
   const node = await startNode(t);
+  portsWithRealWait.add(Number(new URL(node.url).port));
   const [silent, slow] = [await dial(t, node), await dial(t, node)];
   slow.socket.write(publish(MESSAGE).slice(0, -3));
   await until(() => slow.plainCount() === 1, 'node:http to get the request');

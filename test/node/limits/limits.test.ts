@@ -6,6 +6,7 @@ import { SignJWT } from 'jose';
 import { LIMITS } from '../../../lib/base/limits.js';
 import { PEER_PATH } from '../../../lib/wire/peer/handshake.js';
 import { call, post, startNode, TestSocket, TestStream, until, WS_CLOSE, within } from '../running.js';
+import { refillSteadily } from './steady-refills.js';
 
 const tokenSecret = 'a secret of more than thirty-two bytes';
 
@@ -19,7 +20,8 @@ async function open(t: ExecutionContext, url: string, user: string): Promise<Tes
   return new TestSocket(t, `${url}/v1/ws?token=${await tokenOf(user)}`);
 }
 
-test('messages that a user sends too fast are delayed but not lost, and other users do not wait', async (t) => {
+test.serial('messages that a user sends too fast are delayed but not lost, and other users do not wait', async (t) => {
+  refillSteadily(t);
   const { url } = await startNode(t, { tokenSecret, userMessageRate: 20 });
   const [alice, bob] = [await open(t, url, 'alice'), await open(t, url, 'bob')];
   for (const each of [alice, bob]) await each.waitFor('connected');
@@ -35,8 +37,8 @@ test('messages that a user sends too fast are delayed but not lost, and other us
   t.is(alice.closed, undefined);
 });
 
-// serial, because the quota refills while other tests use the event loop
 test.serial('messages that were sent too fast and still wait when their client disconnects are dropped', async (t) => {
+  refillSteadily(t);
   const { url, stats } = await startNode(t, { tokenSecret, userMessageRate: 10 });
   const clients = await Promise.all(Array.from({ length: 50 }, () => open(t, url, 'alice')));
   for (const client of clients) await client.waitFor('connected');
@@ -47,7 +49,7 @@ test.serial('messages that were sent too fast and still wait when their client d
   for (const client of clients) client.ws.terminate();
   const published = stats.publishesWs;
   await until(() => stats.webSockets === 0);
-  // Only the second write to a client shows that it is gone, so a few more get through. On a slow machine, the low rate keeps them few.
+  // Only the second write to a client shows that it is gone, so a few more get through.
   t.true(stats.publishesWs <= published + 10, `${stats.publishesWs - published} more were published`);
 });
 

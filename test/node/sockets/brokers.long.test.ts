@@ -8,6 +8,7 @@ import { startProcess } from '../../../lib/cli/start/processes.js';
 import { ROOT } from '../../architecture/sources.js';
 import { launch, openPage } from '../../console/chromium.js';
 import { testsThatNeed } from '../../needs.js';
+import { PATIENCE_MS } from '../../process/started.js';
 import { CHROMIUM } from '../../programs.js';
 import { startCluster, until } from '../running.js';
 import { Broker, MOSQUITTO, RABBITMQ } from './brokers.js';
@@ -138,7 +139,7 @@ testInPage('the pages of the example chat through RabbitMQ, after a break and wi
   t.teardown(() => example.kill('SIGKILL'));
   const browser = await launch();
   t.teardown(() => browser.close());
-  await until(() => url !== '', 'the example to start');
+  await until(() => url !== '', 'the example to start', PATIENCE_MS);
   const balancer = await startBalancer(t, [{ url }]);
   const { page, errors } = await openPage(browser, balancer.url);
   const other = await browser.newPage();
