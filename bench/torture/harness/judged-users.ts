@@ -181,6 +181,7 @@ export class JudgedUsers {
     callers.readSubscriptions();
     const violations = judge(history, {
       acks: CHANNELS_DEFAULTS.acks,
+      copies: CHANNELS_DEFAULTS.copies,
       nodes: this.#nodes,
       memoryBytes: CHANNELS_DEFAULTS.historyBytesPerNode,
       noticeMs: NOTICE_MS,

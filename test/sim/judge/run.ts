@@ -114,7 +114,8 @@ class JudgeRun {
         ...ruleOf(options, channel).history,
         keyAgeMs: options.keyLimits.find(({ pattern }) => pattern === channel)?.keyAge,
       });
-      const settings = { acks: options.acks, nodes, memoryBytes: options.historyBytesPerNode, limitsOf };
+      const { acks, copies } = options;
+      const settings = { acks, copies, nodes, memoryBytes: options.historyBytesPerNode, limitsOf };
       this.#violations.push(...judge(history, { ...settings, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS }));
     } catch (error) {
       this.#violations.push({ rule: 'crash', what: error instanceof Error ? error.stack! : String(error) });

@@ -60,7 +60,8 @@ export class Callers {
     switch (operation.kind) {
       case 'join': {
         if (this.#openReading(user, channel) !== undefined) return;
-        const reading = { user, channel, calledAt, subscribedAt: NEVER, endedAt: NEVER, movedAt: [], events: [] };
+        const times = { calledAt, subscribedAt: NEVER, endedAt: NEVER, movedAt: [] };
+        const reading = { user, channel, after: operation.after, ...times, events: [] };
         this.history.readings.push(reading);
         return this.#ports.client(user, channel).join(reading, operation.after);
       }

@@ -61,6 +61,7 @@ export class GapRules {
     if (mayEvict && (!isGroup || (!reading.refuses && work.mayBeFull(since, gap.at)))) return true;
     if (rollbacks.some(({ at }) => at <= gap.at && (at >= since || isFirstLossSince(at, reading, gap)))) return true;
     if (timeline.wentOnDivided(since, gap.at) || timeline.hasOutageOf(CHANNEL_KEPT_MS, since, gap.at)) return true;
+    if (this.#isAboutLostHolders(reading, gap)) return true;
     const isRecent = (of: ChannelModel, write: Write) => write.calledAt <= gap.at && of.placedBy(write) >= since;
     // nodes that were away may have stored such a write alone
     const isStray = ({ calledAt, returnedAt }: Write) => timeline.isDivided(calledAt, returnedAt);
@@ -86,6 +87,16 @@ export class GapRules {
         channel.mayBeCleared(write, gap.at)
       );
     });
+  }
+
+  /** docs/protocol.md: a subscription that asks for a channel's beginning gets `lost` if all its holders have failed. */
+  #isAboutLostHolders({ after, events, subscribedAt }: ReaderRecord, gap: GapEvent): boolean {
+    // a reader from `start` has no position before its first event, whereas one from `last-3` gets it by subscribing
+    const wantsBeginning =
+      after === 'start' || (after?.startsWith('last-') === true && gap.at <= subscribedAt + CONNECT_MS);
+    return (
+      wantsBeginning && gap === events[0] && gap.reason === 'lost' && this.#facts.timeline.mayLackAllHolders(gap.at)
+    );
   }
 
   /** By `served-soon`, the reader has had all that was written before the returned time, or the gap for it, at the time `at`. */

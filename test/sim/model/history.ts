@@ -73,6 +73,8 @@ export interface ReaderRecord {
   readonly user: string;
   readonly channel: string;
   readonly calledAt: number;
+  /** Where a client's subscription begins, such as `start` or `last-3`. */
+  readonly after?: string;
   /** When it first became active. */
   subscribedAt: number;
   /** When the user left, or the channel ended. */
@@ -147,6 +149,7 @@ export interface ChannelLimits {
 
 export interface Settings {
   readonly acks: number;
+  readonly copies: number;
   /** The number of nodes before any joins. */
   readonly nodes: number;
   /** `--history-memory` */

@@ -36,7 +36,7 @@ function brokenRules(addFault: (history: UserHistory) => void): string[] {
   const message = { kind: 'publish', text: 'a', id: 'a', channel: 'room', user: 'ann', bytes: 10 } as const;
   history.writes.push({ ...message, outcome: 'stored', calledAt: 29_000, returnedAt: 29_010 });
   const limitsOf = () => ({ messages: 100, bytes: 100_000, ageMs: 3_600_000 });
-  const settings = { acks: 2, nodes: 5, memoryBytes: 1_000_000, meetMs: 1_000, noticeMs: 1_000, limitsOf };
+  const settings = { acks: 2, copies: 3, nodes: 5, memoryBytes: 1_000_000, meetMs: 1_000, noticeMs: 1_000, limitsOf };
   return judge(history, settings).map(({ rule }) => rule);
 }
 

@@ -18,6 +18,7 @@ const DAY = 86_400;
 
 class Story {
   readonly history = new UserHistory();
+  #copies = 3;
   limits: ChannelLimits = { messages: 100, bytes: 100_000, ageMs: 3_600_000 };
 
   /** Its id is its text, unless `fields` has another. */
@@ -47,6 +48,7 @@ class Story {
     const events = got.map((text, i): ReaderEvent => {
       const at = 9_000 + i;
       if (text === 'gap') return { at, type: 'gap', reason: 'size' };
+      if (text === 'lost') return { at, type: 'gap', reason: 'lost' };
       if (text === 'gap of all') return { at, type: 'gap', reason: 'unknown', isOfAll: true };
       return text === 'cleared'
         ? { at, type: 'deleted', id: null }
@@ -127,13 +129,25 @@ class Story {
     return this;
   }
 
+  hasCopies(copies: number): this {
+    this.#copies = copies;
+    return this;
+  }
+
   holds(at: number, bytes: number): this {
     this.history.memory.push({ node: 'a', at: at * 1_000, bytes });
     return this;
   }
 
   get broken(): Rule[] {
-    const cluster = { acks: 2, nodes: 3, memoryBytes: MEMORY_BYTES, noticeMs: 4_000, meetMs: 2_000 };
+    const cluster = {
+      acks: 2,
+      copies: this.#copies,
+      nodes: 3,
+      memoryBytes: MEMORY_BYTES,
+      noticeMs: 4_000,
+      meetMs: 2_000,
+    };
     return [...new Set(judge(this.history, { ...cluster, limitsOf: () => this.limits }).map(({ rule }) => rule))];
   }
 }
@@ -141,6 +155,14 @@ class Story {
 const story = () => new Story();
 const one = () => story().write(1, 'publish', 'x');
 const two = () => one().write(2, 'publish', 'y');
+/** With two copies, Ann reads a still empty channel from `start`, and gets this while the nodes are down. */
+const whileDown = (nodes: string, ...got: string[]) =>
+  story()
+    .hasCopies(2)
+    .write(200, 'publish', 'later')
+    .away(8, 12, nodes, 'down')
+    .reader(100, ...got)
+    .reads({ after: 'start' });
 const deleted = () => one().write(2, 'delete', 'd', { target: 'x' });
 const cleared = () => one().write(2, 'clear', 'c');
 const repeated = (user = 'ann') => one().write(3, 'publish', 'y', { id: 'x', user });
@@ -239,6 +261,37 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'gap-has-cause',
     one().away(3, 5, 'abc', 'down').reader(100, 'x', 'gap of all').by('pattern'),
     one().away(1, 5, 'abc', 'down').reader(100, 'x', 'gap of all').by('pattern'),
+  ],
+  [
+    'a reader from the start gets `lost`, unless all holders may be down',
+    'gap-has-cause',
+    whileDown('a', 'lost'),
+    whileDown('ab', 'lost'),
+  ],
+  ['a reader gets `lost` although the last node has a copy', 'gap-has-cause', whileDown('ab', 'lost').hasCopies(3)],
+  ['a reader gets `lost` in a restart of all nodes', 'gap-has-cause', whileDown('abc', 'lost')],
+  [
+    'a reader gets `lost` after the holders have returned',
+    'gap-has-cause',
+    whileDown('ab', 'lost').gets({ at: 13_000 }),
+  ],
+  ['absent holders cause a gap with another reason', 'gap-has-cause', whileDown('ab', 'gap')],
+  ['absent holders cause a second gap', 'gap-has-cause', whileDown('ab', 'lost', 'lost')],
+  [
+    'absent holders cause a gap for a reader that has a message',
+    'gap-has-cause',
+    whileDown('ab', 'x', 'lost').write(1, 'publish', 'x'),
+  ],
+  [
+    'absent holders cause a gap for a reader from now',
+    'gap-has-cause',
+    whileDown('ab', 'lost').reads({ after: 'now' }),
+  ],
+  [
+    'absent holders cause a gap for a reader of the last messages, unless it is just subscribing',
+    'gap-has-cause',
+    whileDown('ab', 'lost').reads({ after: 'last-3' }),
+    whileDown('ab', 'lost').reads({ after: 'last-3', calledAt: 8_900, subscribedAt: 9_000 }),
   ],
   [
     'a join costs a pattern the messages of a channel that did not move',

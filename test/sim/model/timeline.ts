@@ -45,10 +45,14 @@ export class Timeline {
       ...spans.filter((span) => settings.nodes - this.#awayThrough(span) < acks),
     ];
     for (const span of spans) {
-      const members = outages.findLast(({ from }) => from <= span.from)?.members ?? settings.nodes;
+      const members = this.#membersAt(span.from);
       const absent = this.#awayThrough(span);
       if (absent >= acks && members - absent >= acks) this.#continued.push(span);
     }
+  }
+
+  #membersAt(at: number): number {
+    return this.#outages.findLast(({ from }) => from <= at)?.members ?? this.#settings.nodes;
   }
 
   #awayThrough({ from, to }: Period): number {
@@ -71,6 +75,12 @@ export class Timeline {
   /** The nodes that went on cannot know what the absent ones have stored. */
   wentOnDivided(from: number, to: number): boolean {
     return this.#continued.some((period) => overlaps(period, from, to));
+  }
+
+  /** `copies` nodes or more are away, so a node that is left may own a channel of which it has never had a copy. */
+  mayLackAllHolders(at: number): boolean {
+    const absent = this.#awayThrough({ from: at, to: at });
+    return absent >= this.#settings.copies && absent < this.#membersAt(at);
   }
 
   /** A node came back just as another failed, joined or left, so no node may have been there to see what it brought. */
