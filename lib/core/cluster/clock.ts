@@ -11,6 +11,8 @@ type TimeMessage = Extract<RoutingMessage, { type: 'time' }>;
 /** A clock that is this far off is wrong. Smaller differences come from network delay, or from a clock that is being adjusted. */
 const WRONG_BY_MS = 1_000;
 const ROUND_TRIP_MAX_MS = 500;
+/** Up to this round trip, it hardly matters which direction took the time. */
+const ROUND_TRIP_PRECISE_MS = 20;
 
 interface PeerClock {
   /** When the peer sent its last time message, by its monotonic clock, and when that arrived, by this node's. */
@@ -18,6 +20,16 @@ interface PeerClock {
   receivedAt: number;
   /** How far the peer's cluster time is ahead of this node's; undefined until it has answered quickly enough. */
   aheadMs: number | undefined;
+}
+
+/**
+ * A round trip proves only that the peer is ahead by between `leastMs` and `leastMs + roundTripMs`. A long one may have been
+ * held up in one direction, so it moves the estimate no further than into that range, unless the estimate was far off.
+ */
+function estimateAheadMs(leastMs: number, roundTripMs: number, previousMs = 0): number {
+  const middleMs = leastMs + roundTripMs / 2;
+  if (roundTripMs <= ROUND_TRIP_PRECISE_MS || Math.abs(middleMs - previousMs) >= WRONG_BY_MS) return middleMs;
+  return Math.min(Math.max(previousMs, leastMs), leastMs + roundTripMs);
 }
 
 export class ClusterClock {
@@ -84,7 +96,7 @@ export class ClusterClock {
     const roundTripMs = echo === null ? Number.POSITIVE_INFINITY : now - echo.sentAt - echo.heldMs;
     // −1, because nodes round the times that they send
     const isQuick = roundTripMs >= -1 && roundTripMs <= ROUND_TRIP_MAX_MS;
-    const aheadMs = isQuick ? time + roundTripMs / 2 - this.at(now) : previous?.aheadMs;
+    const aheadMs = isQuick ? estimateAheadMs(time - this.at(now), roundTripMs, previous?.aheadMs) : previous?.aheadMs;
     this.#peers.set(peer, { sentAt, receivedAt: now, aheadMs });
     if (echo !== null) this.lowerBeganAt(echo.beganAt);
     if (isQuick) this.#adjustToMedian(now);

@@ -90,3 +90,36 @@ test('a node knows what the clock of a peer shows, also if the difference is too
   const [own, other] = clocks.ofNode;
   t.true(Math.abs(own!.atPeer('n1' as NodeId, clocks.now) - other!.at(clocks.now)) < 5);
 });
+
+/** Node 0 asks node 1 for its time. Returns by how much it then misjudges that node's clock. */
+function errorAfterRoundTrip(clocks: Clocks, outMs: number, backMs: number): number {
+  const [own, other] = clocks.ofNode as [ClusterClock, ClusterClock];
+  const [ownId, otherId] = ['n0', 'n1'] as [NodeId, NodeId];
+  const question = own.messageFor(otherId, clocks.now);
+  clocks.now += outMs;
+  other.onMessage(ownId, question, clocks.now);
+  const answer = other.messageFor(ownId, clocks.now);
+  clocks.now += backMs;
+  own.onMessage(otherId, answer, clocks.now);
+  return Math.abs(own.atPeer(otherId, clocks.now) - other.at(clocks.now));
+}
+
+test('a delay in one direction is not taken for a difference of the clocks', (t) => {
+  const clocks = new Clocks([0, 70]);
+  t.is(errorAfterRoundTrip(clocks, 1, 1), 0);
+  t.is(errorAfterRoundTrip(clocks, 490, 1), 0);
+  t.is(clocks.ofNode[0]!.aheadMs, 70);
+  t.is(errorAfterRoundTrip(clocks, 1, 490), 0);
+});
+
+test('a delayed first comparison shows only the difference that it proves', (t) => {
+  t.is(errorAfterRoundTrip(new Clocks([0, 0]), 1, 490), 0);
+  t.is(errorAfterRoundTrip(new Clocks([0, 70]), 490, 1), 1);
+  t.is(errorAfterRoundTrip(new Clocks([0, -70]), 1, 490), 1);
+});
+
+test('a wrong clock is set to the time of a distant peer', (t) => {
+  const clocks = new Clocks([2 * HOUR, 0]);
+  t.is(errorAfterRoundTrip(clocks, 100, 100), 0);
+  t.is(clocks.ofNode[0]!.at(clocks.now), EPOCH + clocks.now);
+});
