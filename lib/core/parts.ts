@@ -170,6 +170,13 @@ export class Parts implements DeliveryParts {
       verify: (key, bytes, signature) => ports.verify(key, bytes, signature),
       nodeIdOf: (key) => ports.nodeIdOf(key),
       isCutOff: (now) => !this.channels.lease.isValid(now),
+      isWithdrawn: (now) => {
+        this.channels.lease.checkStalls(now);
+        return this.channels.lease.isWithdrawn;
+      },
+      onSuspectedBy: (reporters) => {
+        if (this.options.channels.mayWithdraw) this.channels.lease.onSuspectedBy(reporters);
+      },
       random: ports.random,
       onViewChange: core.viewChanged,
       onSuperseded: (generation) => ports.onSuperseded(generation),
@@ -201,6 +208,7 @@ export class Parts implements DeliveryParts {
       unreachableMembers: () => this.unreachableMembers.ids,
       isReplaced: (peer) => this.membership.isReplaced(peer),
       repairs: () => this.patterns.repairs,
+      onWithdrawalEnded: (now) => this.membership.refuteAll(now),
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {
         this.feeds.onEntries(channel.name, entries);

@@ -32,7 +32,13 @@ const SOURCE_CHANNELS_RULE = {
 };
 
 /** `sharesPort`: other processes may listen at `url` too. */
-export function coreOptions(options: NodeOptions, identity: Identity, url: string, sharesPort = false): CoreOptions {
+export function coreOptions(
+  options: NodeOptions,
+  identity: Identity,
+  url: string,
+  sharesPort = false,
+  isEmbedded = false,
+): CoreOptions {
   return {
     membership: {
       cluster: options.cluster,
@@ -60,6 +66,8 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       historyBytesPerNode: options.historyMemory,
       fsync: options.fsync,
       fillBytesPerSecond: options.fillRate,
+      // an app that blocks its event loop has no other node for its own calls
+      mayWithdraw: !isEmbedded,
     },
     relay: options.relay,
     sessionsPerSecond: options.connectRate,

@@ -6,7 +6,7 @@
 import type { Session } from '../../lib/core/clients/session/session.js';
 import type { SessionSink } from '../../lib/core/clients/session/types.js';
 import type { SavedMembership } from '../../lib/core/cluster/membership/memory.js';
-import { TIMINGS } from '../../lib/core/cluster/membership/options.js';
+import { type MembershipTiming, TIMINGS } from '../../lib/core/cluster/membership/options.js';
 import type { ScalingOptions } from '../../lib/core/cluster/scaling/options.js';
 import { Core } from '../../lib/core/core.js';
 import type { Grants } from '../../lib/core/delivery/grants.js';
@@ -110,6 +110,8 @@ export class TestCluster {
     members: SavedMembership | null;
   }[] = [];
   #events: Event[] = [];
+  /** The inputs that wait for each stalled node. */
+  readonly #backlogs = new Map<TestNode, (() => void)[]>();
 
   constructor(seed = 1) {
     this.#random = new SeededRandom(seed);
@@ -120,6 +122,7 @@ export class TestCluster {
       seeds?: number[];
       channels?: Partial<ChannelsOptions>;
       slots?: number;
+      timing?: MembershipTiming;
       weight?: number;
       zone?: string;
       sessionsPerSecond?: number;
@@ -155,7 +158,7 @@ export class TestCluster {
           zone: options.zone ?? '',
           version: '0',
           seeds: (options.seeds ?? []).map((i) => this.nodes[i]!.url),
-          timing: TIMINGS.local,
+          timing: options.timing ?? TIMINGS.local,
         },
         table: { slots: options.slots ?? 64, copies: channels.copies, loadTolerance: 0 },
         channels,
@@ -222,6 +225,25 @@ export class TestCluster {
     this.breakLink(a, b);
   }
 
+  /** Runs the cluster while these nodes are paused. Their inputs wait, as in sockets, and follow the overdue timers. */
+  stall(nodes: readonly TestNode[], ms: number): void {
+    for (const node of nodes) this.#backlogs.set(node, []);
+    this.run(ms);
+    const inputs = [...this.#backlogs.values()].flat();
+    this.#backlogs.clear();
+    for (const node of nodes) node.core.tick(this.now);
+    for (const input of inputs) input();
+  }
+
+  #isRunning(node: TestNode): boolean {
+    return node.alive && !this.#backlogs.has(node);
+  }
+
+  #deliver(node: TestNode, input: () => void): void {
+    if (this.#isRunning(node)) input();
+    else this.#backlogs.get(node)?.push(input);
+  }
+
   heal(): void {
     this.#cut.clear();
   }
@@ -233,8 +255,8 @@ export class TestCluster {
   breakLink(a: TestNode, b: TestNode): void {
     if (!this.#links.delete(linkKey(a.index, b.index))) return;
     this.#after(this.delayMs, () => {
-      if (a.alive) a.core.onLinkDown(b.core.id, 'closed', this.now);
-      if (b.alive) b.core.onLinkDown(a.core.id, 'closed', this.now);
+      this.#deliver(a, () => a.core.onLinkDown(b.core.id, 'closed', this.now));
+      this.#deliver(b, () => b.core.onLinkDown(a.core.id, 'closed', this.now));
     });
   }
 
@@ -298,13 +320,14 @@ export class TestCluster {
       this.#flush();
       if (done()) return;
       const wakeAt = Math.min(
-        ...this.nodes.filter((n) => n.alive).map((n) => n.core.nextWakeAt()),
+        ...this.nodes.filter((n) => this.#isRunning(n)).map((n) => n.core.nextWakeAt()),
         this.#events[0]?.at ?? end,
         end,
       );
       this.now = Math.max(this.now, wakeAt);
       while ((this.#events[0]?.at ?? Number.POSITIVE_INFINITY) <= this.now) this.#events.shift()!.run();
-      for (const node of this.nodes) if (node.alive && node.core.nextWakeAt() <= this.now) node.core.tick(this.now);
+      for (const node of this.nodes)
+        if (this.#isRunning(node) && node.core.nextWakeAt() <= this.now) node.core.tick(this.now);
       // time passes even if something is always due
       if (wakeAt <= this.now) this.now += 0.05;
     }
@@ -314,7 +337,7 @@ export class TestCluster {
     // a flush may request another one; the limit ends the loop if that never stops
     for (let round = 0; round < 10; round++) {
       for (const node of this.nodes) {
-        if (!node.alive || !node.needsFlush) continue;
+        if (!this.#isRunning(node) || !node.needsFlush) continue;
         node.needsFlush = false;
         node.core.flush(this.now);
       }
@@ -347,6 +370,8 @@ export class TestCluster {
       this.#after(this.delayMs, () => {
         const reachable = other?.alive === true && !this.#cut.has(linkKey(index, other.index));
         if (!self().alive) return;
+        const backlog = this.#backlogs.get(self()) ?? (other && this.#backlogs.get(other));
+        if (backlog) return void backlog.push(() => open(url));
         if (!reachable) {
           self().core.onDialFailed(url, 'refused', this.now);
           if (other !== undefined && !this.dropsFramesSilently)
@@ -379,7 +404,7 @@ export class TestCluster {
         }
         const copy = bytes.slice();
         this.#at(this.#nextArrival(`${index}>${other.index}`), () => {
-          if (other.alive && this.#links.has(link)) other.core.onFrame(self().core.id, copy, this.now);
+          if (this.#links.has(link)) this.#deliver(other, () => other.core.onFrame(self().core.id, copy, this.now));
         });
       },
       closeLink: (peer, why, reason) => {

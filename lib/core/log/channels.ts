@@ -53,6 +53,8 @@ const APPENDS_PER_FLUSH = 64;
  */
 const RESTORE_MEMORY_FACTOR = 1.5;
 
+const WITHDRAWN_WARNING =
+  'this node keeps stalling, so it leaves its channels to the others until it runs steadily; check its CPU limit and swapping';
 const LEASE_LOST_WARNING =
   'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
   'check its load and the network, and use --preset wan for long round trips';
@@ -99,6 +101,10 @@ export class Channels {
         if (this.copies.isMember) ports.warn?.(LEASE_LOST_WARNING);
       },
       onRegained: (now) => this.#takeover.pauseAndAskAgain(now),
+      onWithdrawalChange: (isWithdrawn, now) => {
+        if (isWithdrawn) ports.warn?.(WITHDRAWN_WARNING);
+        else ports.onWithdrawalEnded?.(now);
+      },
       idleMs: ports.idleMs,
       timers: ports.timers,
     });

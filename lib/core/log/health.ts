@@ -25,6 +25,7 @@ const CUT_OFF_AFTER_MS = 2_000;
 const OUT_OF_BALANCER_MS_MAX = 60_000;
 
 const CUT_OFF = new HalodError('unavailable', 'this node is cut off from the other nodes of its cluster');
+const STALLING = new HalodError('unavailable', 'this node keeps stalling');
 const TOO_FEW_NODES = new HalodError('copies', 'too few nodes are up to store messages');
 
 export const TOO_FEW_NODES_ADVICE =
@@ -32,7 +33,7 @@ export const TOO_FEW_NODES_ADVICE =
 
 export class ClusterHealth {
   /** Says whether this node itself is in touch with the cluster. */
-  readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs'>;
+  readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs' | 'isWithdrawn'>;
   readonly #options: ChannelsOptions;
   /** Knows the tables and the peers. The configured number of copies is `#options.copies`. */
   readonly #copies: Copies;
@@ -47,9 +48,9 @@ export class ClusterHealth {
 
   // can this node serve? The errors say why not, and are meant for clients
 
-  /** This node reaches too few others to store or to read anything. */
+  /** This node reaches too few others to store or to read anything, or has withdrawn from them. */
   get isCutOff(): boolean {
-    return this.lease.unconfirmedMs >= CUT_OFF_AFTER_MS;
+    return this.lease.unconfirmedMs >= CUT_OFF_AFTER_MS || this.lease.isWithdrawn;
   }
 
   /**
@@ -57,7 +58,7 @@ export class ClusterHealth {
    * node still answers reads.
    */
   get outage(): HalodError | null {
-    if (this.isCutOff) return CUT_OFF;
+    if (this.isCutOff) return this.lease.isWithdrawn ? STALLING : CUT_OFF;
     return this.#copies.refusesPublishes ? TOO_FEW_NODES : null;
   }
 
@@ -71,7 +72,7 @@ export class ClusterHealth {
    * fault it still returns null.
    */
   whyCannotReach(owner: NodeId): HalodError | null {
-    if (this.isCutOff) return CUT_OFF;
+    if (this.isCutOff) return this.outage;
     if (!this.unreachableMembers.has(owner)) return null;
     return new HalodError('unavailable', `this node cannot reach the node that owns a subscribed channel: ${owner}`);
   }
@@ -87,6 +88,8 @@ export class ClusterHealth {
    * nodes forever.
    */
   get shouldLeaveBalancer(): boolean {
+    // a node only withdraws if others can serve, so this needs no time limit
+    if (this.lease.isWithdrawn) return true;
     if (!this.isCutOff || this.lease.unconfirmedMs >= OUT_OF_BALANCER_MS_MAX) return false;
     const mayRun = this.#silentMembers().filter((id) => !this.#peers.isRefusing(id) && !this.#peers.isReplaced(id));
     return mayRun.length >= this.#copies.requiredHolders;

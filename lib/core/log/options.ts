@@ -61,6 +61,8 @@ export interface ChannelsOptions {
   readonly fsync: 'second' | 'always';
   /** A node may act as an owner for this long after enough others have answered it (lease.ts). It follows from the membership's timing. */
   readonly leaseMs: number;
+  /** Whether a node that keeps stalling leaves its slots to the others (repeated-stalls.ts). */
+  readonly mayWithdraw: boolean;
   /** A new owner waits this long before it asks other nodes what they hold, because the table may change back. */
   readonly takeoverDelayMs: number;
   /** A new owner serves the slot after this long even if some nodes did not answer. takeover.ts explains why that is safe. */
@@ -105,6 +107,7 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
   journalBytesMin: 64 * 1024 * 1024,
   fsync: 'second',
   leaseMs: 2_250,
+  mayWithdraw: true,
   takeoverDelayMs: 50,
   takeoverTimeoutMs: 800,
   deferMs: 20,

@@ -70,6 +70,8 @@ export interface ChannelsPorts extends PeerFacts {
    * only counts as absent once all presence reports that arrived before `reportsUntil` have been applied.
    */
   presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
+  /** This node runs steadily again. It must refute the claims that it has ignored, before it asks for a lease. */
+  onWithdrawalEnded?(now: number): void;
   /** The queued publishes have waited through a stall or a partition, and must not be applied. */
   onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */

@@ -5,7 +5,7 @@
  */
 
 import type { Generation, NodeId } from '../../../wire/ids.js';
-import type { MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
+import type { Claim, MemberRecord, MembershipMessage, SignedState } from '../../../wire/peer/membership.js';
 import { assert } from '../../runtime/errors.js';
 import type { TableMember } from '../table/types.js';
 import { AntiEntropy } from './anti-entropy.js';
@@ -229,10 +229,21 @@ export class Membership {
     if (state === 'alive') this.#founding.restoreFormerMembers(now);
     this.#ownRecord.update({ state }, now, 'own decision');
     // these states change the table, and publishes wait until all nodes have adopted it, so gossip alone is too slow
-    if (state === 'alive' || state === 'left')
-      for (const peer of this.#links.peers)
-        this.#send(peer, { type: 'news', records: [this.#self.record], claims: [] });
+    if (state === 'alive' || state === 'left') this.#sendRecordToAll();
     this.#endInput();
+  }
+
+  /** Refutes the claims that this node has ignored while it was withdrawn. */
+  refuteAll(now: number): void {
+    if (this.#isStopped || this.#self.state === 'left') return;
+    this.#beginInput(now);
+    this.#ownRecord.update({}, now, 'runs steadily again');
+    this.#sendRecordToAll();
+    this.#endInput();
+  }
+
+  #sendRecordToAll(): void {
+    for (const peer of this.#links.peers) this.#send(peer, { type: 'news', records: [this.#self.record], claims: [] });
   }
 
   /** Must be called at `nextWakeAt` or earlier. A late call shows that the event loop was blocked. */
@@ -328,7 +339,7 @@ export class Membership {
     this.#beginInput(now);
     switch (message.type) {
       case 'ping':
-        this.#prober.onPing(from, message.seq);
+        if (!this.#ports.isWithdrawn?.(now)) this.#prober.onPing(from, message.seq);
         break;
       case 'ack':
         this.#prober.onAck(from, message.seq, now);
@@ -345,7 +356,7 @@ export class Membership {
       case 'news':
         for (const record of message.records) this.#onRecord(from, record, now);
         for (const claim of message.claims)
-          if (claim.id === this.#self.id) this.#ownRecord.onClaim(from, claim, now);
+          if (claim.id === this.#self.id) this.#onClaimAgainstSelf(from, claim, now);
           else this.#suspicions.onClaim(from, claim, now);
         break;
       case 'sync':
@@ -358,6 +369,12 @@ export class Membership {
         message satisfies never;
     }
     this.#endInput();
+  }
+
+  #onClaimAgainstSelf(from: NodeId, claim: Claim, now: number): void {
+    if (!this.#ports.isWithdrawn?.(now)) this.#ownRecord.onClaim(from, claim, now);
+    // a verdict names only its first reporter, but its sender shares it
+    this.#ports.onSuspectedBy?.(claim.kind === 'failed' ? [from, ...claim.reporters] : claim.reporters);
   }
 
   /** A peer has this node's own id if it is another process with the same key. Such a peer is never probed. */

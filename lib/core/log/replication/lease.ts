@@ -5,11 +5,13 @@
  * the request, because the answer may have waited in a socket during a stall or a partition.
  */
 
+import type { NodeId } from '../../../wire/ids.js';
 import { WAITING_REQUESTS_MS } from '../../cluster/peer-network.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { NOT_URGENT, type Timers } from '../../runtime/timers.js';
 import type { Copies } from './copies.js';
 import type { Peer } from './peer.js';
+import { RepeatedStalls } from './repeated-stalls.js';
 
 /** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
 const RENEWALS_PER_LEASE = 6;
@@ -28,6 +30,8 @@ interface LeasePorts {
   /** The requests that wait on this node are too old to be applied. */
   onLost(): void;
   onRegained(now: number): void;
+  /** This node has withdrawn because it keeps stalling, or has returned. */
+  onWithdrawalChange(isWithdrawn: boolean, now: number): void;
   readonly timers: Timers;
   readonly idleMs: (() => number) | undefined;
 }
@@ -50,6 +54,7 @@ export class Lease {
    */
   #socketBacklog = { until: 0, idleMs: 0 };
   readonly #renewal: Timer;
+  readonly #stalls: RepeatedStalls;
   /** When each recent request was sent, by its number. */
   readonly #askedAt = new Map<number, number>();
   /** For each peer, the send time of the last request that it has answered. */
@@ -59,6 +64,7 @@ export class Lease {
     this.#copies = copies;
     this.#leaseMs = leaseMs;
     this.#ports = ports;
+    this.#stalls = new RepeatedStalls(copies, leaseMs / 2);
     this.#renewal = ports.timers.after(0, (now) => this.#renew(now));
     // runs whenever a timer wakes the node, because after a stall the lease must lapse before any other timer of the channels acts
     ports.timers.every(0, (now) => this.update(now), NOT_URGENT);
@@ -77,6 +83,24 @@ export class Lease {
   /** Whether the lease was held at the last `update`. */
   get isHeld(): boolean {
     return this.#state === 'held';
+  }
+
+  /** Whether this node keeps stalling, and leaves its slots to the others. Invariant: it has no lease meanwhile. */
+  get isWithdrawn(): boolean {
+    return this.#stalls.isWithdrawn;
+  }
+
+  onSuspectedBy(reporters: readonly NodeId[]): void {
+    this.#stalls.onSuspectedBy(reporters);
+  }
+
+  /** Brings `isWithdrawn` up to date. After a stall, frames may be read before any timer has called `update`. */
+  checkStalls(now: number): void {
+    const wasWithdrawn = this.isWithdrawn;
+    this.#stalls.onRunning(now, this.isValid(now));
+    if (this.isWithdrawn === wasWithdrawn) return;
+    this.#renewal.setAtLatest(now);
+    this.#ports.onWithdrawalChange(this.isWithdrawn, now);
   }
 
   isValid(now: number): boolean {
@@ -115,6 +139,7 @@ export class Lease {
   }
 
   update(now: number): void {
+    this.checkStalls(now);
     const wasHeld = this.isHeld;
     if (wasHeld && !this.isValid(now)) {
       this.#state = 'lapsed';
@@ -142,6 +167,11 @@ export class Lease {
 
   #renew(now: number): void {
     this.begin(now);
+    this.checkStalls(now);
+    if (this.isWithdrawn) {
+      this.#askedAt.clear();
+      return void this.#renewal.setAt(this.#stalls.steadyAt);
+    }
     const intervalMs = this.#leaseMs / RENEWALS_PER_LEASE;
     this.#renewal.setAt(now + intervalMs);
     const needed = this.#copies.witnessesNeeded;
@@ -177,6 +207,7 @@ export class Lease {
   }
 
   #confirm(askedAt: number, now: number): void {
+    if (this.isWithdrawn) return;
     this.#confirmedAt = Math.max(this.#confirmedAt!, askedAt);
     if (this.isHeld || now - this.#confirmedAt >= this.#leaseMs) return;
     this.#state = 'held';
