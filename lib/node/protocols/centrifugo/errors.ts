@@ -1,5 +1,5 @@
 /** The codes of Centrifugo's protocol, and which of them stands for each of halod's errors. */
-import { CLOSE, type ErrorCode } from '../../../base/errors.js';
+import { CLOSE, type ErrorBody, type ErrorCode } from '../../../base/errors.js';
 
 /** Refuses one command. Clients repeat a `temporary` one by themselves. */
 export interface ReplyError {
@@ -39,9 +39,23 @@ const ERROR_OF: Partial<Record<ErrorCode, ReplyError>> = {
   'too-many': ERROR.tooManyRequests,
 };
 
-export function errorOf({ code, message }: { readonly code: ErrorCode; readonly message: string }): ReplyError {
+type Refusal = Pick<ErrorBody, 'code' | 'message'>;
+
+function plainErrorOf({ code, message }: Refusal): ReplyError {
   const custom = CUSTOM_CODES[code];
   return custom === undefined ? (ERROR_OF[code] ?? ERROR.internal) : { code: custom, message };
+}
+
+/** Libraries check only the code, so halod's reason can be appended to Centrifugo's message. */
+export function explainedErrorOf(refusal: Refusal): ReplyError {
+  const error = plainErrorOf(refusal);
+  return { ...error, message: `${error.message}: ${refusal.message}` };
+}
+
+/** Centrifugo has one code for all faults of a server, so only the reason distinguishes an outage from a bug. */
+export function errorOf(refusal: Refusal): ReplyError {
+  const error = plainErrorOf(refusal);
+  return error === ERROR.internal && refusal.code !== 'internal' ? explainedErrorOf(refusal) : error;
 }
 
 export interface EndReason {

@@ -10,7 +10,7 @@ import type { After, ClientMessage, ServerMessage } from '../../../wire/messages
 import { ExpiredToken, type Principal } from '../../auth/tokens.js';
 import type { NodeContext } from '../../node-context.js';
 import { ChannelTokens } from './channel-tokens.js';
-import { DISCONNECT, type EndReason, ERROR, errorOf, UNSUBSCRIBE } from './errors.js';
+import { DISCONNECT, type EndReason, ERROR, errorOf, explainedErrorOf, UNSUBSCRIBE } from './errors.js';
 import { JoinsAndLeaves } from './joins-and-leaves.js';
 import { epochTime, keepsHistory } from './queries.js';
 import type { CommandOf, ProtocolReply, SubscribeResult } from './schema.js';
@@ -144,8 +144,7 @@ export class ClientSubscriptions implements ParentOfSubscription {
       context.userLog.onRefusal(session!.user, 'subscribe', channel, explained);
       if (refusal instanceof ExpiredToken) return onExpired();
       context.mistakes.onRefusal(accountOf(session!.user, session!.grants), explained);
-      const error = errorOf(refusal);
-      this.#host.reply({ id, error: { ...error, message: `${error.message}: ${refusal.message}` } });
+      this.#host.reply({ id, error: explainedErrorOf(refusal) });
     };
     this.#host.waitFor(context.authenticator.verifyChannelToken(session!, clientId, channel, token), add, refuse);
   }

@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { SignJWT } from 'jose';
+import { HalodError } from '../../../../lib/base/errors.js';
 import { type CreateNodeOptions, createNode } from '../../../../lib/index.js';
 import type { Node } from '../../../../lib/node/node.js';
 import { contextOf } from '../../pipeline/entrances.js';
@@ -454,3 +455,14 @@ test('without the option, a node loads nothing of the protocol, and has neither 
   t.is((await run(false)).stdout, '404\n404\n');
   await t.throwsAsync(run(true), { message: /Error: loaded the protocol/ });
 });
+
+for (const code of ['unavailable', 'timeout', 'copies'] as const) {
+  test(`a client gets the reason for ${code}, in an error that it may retry`, async (t) => {
+    const node = await startCentrifugo(t);
+    const client = await connected(t, node);
+    const error = new HalodError(code, 'the owner is away').toBody();
+    node.core.history = (_channel, _after, _limit, onResult) => onResult({ ok: false, error });
+    const reply = await client.ask({ history: { channel: 'room', limit: 1 } });
+    t.deepEqual(reply.error, { code: 100, message: 'internal server error: the owner is away', temporary: true });
+  });
+}

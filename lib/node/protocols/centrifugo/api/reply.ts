@@ -1,16 +1,15 @@
 /** The reply to one command of the server API. */
 import type { ErrorBody } from '../../../../base/errors.js';
-import { errorOf } from '../errors.js';
+import { explainedErrorOf } from '../errors.js';
 
 /** `result` is JSON. */
 export type ApiReply =
   | { readonly result: string }
   | { readonly error: { readonly code: number; readonly message: string } };
 
-/** Libraries check only the code, so halod's reason can be appended to Centrifugo's message. */
 export function failure(error: Pick<ErrorBody, 'code' | 'message'>): ApiReply {
-  const { code, message } = errorOf(error);
-  return { error: { code, message: `${message}: ${error.message}` } };
+  const { code, message } = explainedErrorOf(error);
+  return { error: { code, message } };
 }
 
 /** In a batch, a result has the name of its method. `id` is 0 if the command had none. */
