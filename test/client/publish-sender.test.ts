@@ -376,6 +376,27 @@ test('if the nodes forgot the publisher after an unanswered attempt, the publish
   t.like(result.outcome, { error: { code: 'unknown' } });
 });
 
+test('a publish during the pause of an idle channel is sent, even if another channel has retried meanwhile', (t) => {
+  const { s, connection } = connected();
+  const first = s.publish('a', '1');
+  // after these failures, the next pause of `a` lasts at least 400 ms
+  for (let i = 0; i < 3; i++) {
+    answer(s, connection, takeFrames(s)[0]!, () => refused('timeout'));
+    s.advance(500);
+  }
+  answer(s, connection, takeFrames(s)[0]!, () => refused('publisher-unknown'));
+  t.like(first.outcome, { error: { code: 'unknown' } });
+  s.publish('b', '1');
+  answer(s, connection, takeFrames(s)[0]!, () => refused('timeout'));
+  s.advance(100);
+  answer(s, connection, takeFrames(s)[0]!, stored);
+
+  s.publish('a', '2');
+  t.deepEqual(takeFrames(s), []);
+  s.advance(1_000);
+  t.deepEqual(takeFrames(s).map(seqsOf), [[1]]);
+});
+
 test('if the first request of a session is lost, later messages wait for its retry, with growing pauses', (t) => {
   const { s, connection } = connected();
   const results = [s.publish('a', '1')];

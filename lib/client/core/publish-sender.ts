@@ -377,9 +377,9 @@ export class PublishSender {
   #scheduleDueRetries(now: number): void {
     this.#retryAt = NEVER;
     for (const queue of this.#queues.values()) {
-      if (queue.retryAt === 0 || queue.isIdle) continue;
+      // an idle queue keeps its timer too, because a publish may join it before its delay ends
       if (queue.retryAt > now) this.#retryAt = Math.min(this.#retryAt, queue.retryAt);
-      else this.#schedule(queue);
+      else if (queue.retryAt && !queue.isIdle) this.#schedule(queue);
     }
   }
 
