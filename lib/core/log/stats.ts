@@ -15,7 +15,6 @@ export interface ChannelStats {
   readonly removed: number;
   /** The part of `removed` that was evicted because the node was full. */
   readonly evictedEarly: number;
-  readonly gaps: number;
   /** How often a slot got an extra copy because the others did not confirm in time. */
   readonly hedges: number;
   /** Batches from another node that believed it owned a slot of this node. */

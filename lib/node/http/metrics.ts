@@ -21,6 +21,7 @@ const COUNTERS: readonly CounterRow[] = [
   ['halod_published_total', 'Messages received for publishing', 'publishesWs', { by: 'websocket' }],
   ['halod_publishes_refused_total', 'Publishes over HTTP or WebSocket answered with an error', 'publishesRefused'],
   ['halod_delivered_total', 'Messages written to persistent connections', 'deliveries'],
+  ['halod_gaps_total', 'Gaps reported to readers and workers', 'gaps'],
   ['halod_client_bytes_out_total', 'Bytes written to persistent connections', 'bytesOut'],
   ['halod_connections_accepted_total', 'Persistent client connections accepted', 'clientsAccepted'],
   ['halod_redirects_total', 'Clients redirected to another node', 'clientsRedirected'],
@@ -72,7 +73,6 @@ const CHANNEL_COUNTERS: readonly ChannelRow[] = [
   ['halod_committed_total', 'Messages committed in the channels that this node owns', 'committed'],
   ['halod_evicted_total', 'Messages that retention deleted', 'removed'],
   ['halod_evicted_early_total', 'Messages that were evicted because --history-memory was full', 'evictedEarly'],
-  ['halod_gaps_total', 'Gaps reported to readers and workers', 'gaps'],
   ['halod_hedges_total', 'Times that a slot got an extra copy because its replicas were slow to confirm', 'hedges'],
   ['halod_two_owners_total', "Batches received from another node that claimed one of this node's slots", 'twoOwners'],
 ];
@@ -235,7 +235,6 @@ export class Metrics {
       const channelStats = core.channels.stats();
       for (const [name, , from] of CHANNEL_COUNTERS) counters.get(name)!.inc(channelStats[from]);
       for (const [name, , from] of CHANNEL_GAUGES) gauges.get(name)!.set(channelStats[from]);
-      counters.get('halod_gaps_total')!.inc(stats.patternGaps);
       counters.get('halod_refused_total')!.inc({ why: 'full' }, core.balance.refusals);
       connections.set({ transport: 'websocket' }, stats.webSockets);
       connections.set({ transport: 'stream' }, stats.streams);

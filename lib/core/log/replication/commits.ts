@@ -51,7 +51,6 @@ export class Delivery {
   /** Invariant: the number of unanswered publishes in `#uncommitted` and `#toAnswer`. */
   #inFlight = 0;
   #committed = 0;
-  #gapCount = 0;
   #hedges = 0;
 
   constructor(
@@ -73,7 +72,7 @@ export class Delivery {
   }
 
   get counters() {
-    return { committed: this.#committed, gaps: this.#gapCount, hedges: this.#hedges, inFlight: this.#inFlight };
+    return { committed: this.#committed, hedges: this.#hedges, inFlight: this.#inFlight };
   }
 
   get hasWork(): boolean {
@@ -139,7 +138,6 @@ export class Delivery {
   addGap(channel: Channel, now: number, reason = channel.removalReason): void {
     if (channel === this.#outgoingChannel) this.#flushOutgoing(now);
     // entries that are missing in several logs make one gap
-    if (!this.#gaps.has(channel)) this.#gapCount++;
     this.#gaps.set(channel, { reason, position: channel.head() });
   }
 
