@@ -257,8 +257,11 @@ export class Takeover {
   /** Asks the peer again, because its answer may have been lost with its old link. */
   onPeerUp(peer: Peer): void {
     for (const round of this.#rounds.values()) if (round.waitingFor.has(peer)) this.#askPeer(round, peer);
-    for (const [request, { leasedSlots, waitingFor }] of this.#timedOutRounds)
-      if (leasedSlots.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...leasedSlots] }, peer);
+    for (const [request, { leasedSlots, slotsWithoutLogs, waitingFor }] of this.#timedOutRounds) {
+      // until it is cleared, `leasedSlots` has all slots of the round
+      const awaited = leasedSlots.size > 0 ? leasedSlots : slotsWithoutLogs;
+      if (awaited.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...awaited] }, peer);
+    }
   }
 
   /** Stops waiting for peers that have failed. During the pause of `pauseAndAskAgain`, a new round also asks the peers that are back. */
