@@ -45,6 +45,8 @@ export class Delivery {
   #toAnswer: WaitingPublish[] = [];
   /** Gap notices that readers get before the next message. */
   readonly #gaps = new Map<Channel, Gap>();
+  /** The channels in `#gaps` that lack entries. The others only have a late deletion, which patterns report themselves. */
+  readonly #lackingEntries = new Set<Channel>();
   /** Messages of `#outgoingChannel` that readers get together. */
   #outgoing = NO_ENTRIES;
   #outgoingChannel: Channel | null = null;
@@ -135,7 +137,12 @@ export class Delivery {
   }
 
   /** Readers of the channel miss entries that will not come. */
-  addGap(channel: Channel, now: number, reason = channel.removalReason): void {
+  addGap(channel: Channel, now: number): void {
+    this.#queueGap(channel, channel.removalReason, now);
+    this.#lackingEntries.add(channel);
+  }
+
+  #queueGap(channel: Channel, reason: Gap['reason'], now: number): void {
     if (channel === this.#outgoingChannel) this.#flushOutgoing(now);
     // entries that are missing in several logs make one gap
     this.#gaps.set(channel, { reason, position: channel.head() });
@@ -145,9 +152,10 @@ export class Delivery {
     const gap = this.#gaps.get(channel);
     if (gap === undefined) return;
     this.#gaps.delete(channel);
+    const lacksEntries = this.#lackingEntries.delete(channel);
     // a clear among the missed entries may have become known only after the gap
     this.#ports.gapFound(channel.name, channel.removalReason === 'reset' ? { ...gap, reason: 'reset' } : gap, now);
-    this.#store.reportMissedIfLate(channel, channel.removedStamp || channel.lastStamp);
+    if (lacksEntries) this.#store.reportMissedIfLate(channel, channel.removedStamp || channel.lastStamp);
   }
 
   /** Commits what enough nodes hold by now, and delivers it. */
@@ -242,7 +250,7 @@ export class Delivery {
       if (lackedPrevious) this.addGap(channel, now);
       // readers would apply a late deletion to newer messages that they already have, so they must start over
       const isLateDeletion = channel.hasDeletions && deletions.isLate(channel, i, isDelivered);
-      if (isLateDeletion) this.addGap(channel, now, 'reset');
+      if (isLateDeletion) this.#queueGap(channel, 'reset', now);
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
       else {
         channel.setDelivered(part, s, stamp);

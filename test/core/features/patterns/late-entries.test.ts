@@ -195,3 +195,19 @@ test('late entries that are older than the history cause a gap in their channel 
   cluster.run(15_000);
   t.deepEqual(shown(cluster.readAll('order:*', position).items), ['gap in order:1']);
 });
+
+test('a late deletion resets the readers that have passed it, and is not reported as a loss', (t) => {
+  const cluster = new PatternCluster(3);
+  const owner = cluster.ownerOf('order:1');
+  const other = cluster.live.find((node) => node !== owner)!;
+  const { position: start } = cluster.read('order:*', 'now', other);
+  cluster.isolate(owner);
+  cluster.publish(owner, 'order:1', 'id', undefined, 'deletion');
+  cluster.run(8_000);
+  cluster.send('newer', { channel: 'order:1', explicitId: 'id' }, other);
+  const { position } = cluster.readAll('order:*', start, other);
+  cluster.rejoin();
+  const gapsAfter = (after: string) => cluster.readAll('order:*', after).items.flatMap(({ gap }) => gap ?? []);
+  t.deepEqual(gapsAfter(position), ['reset']);
+  t.deepEqual(gapsAfter(start), []);
+});
