@@ -10,8 +10,10 @@ export class Stats {
   /** Messages and bytes written to persistent connections of clients. */
   deliveries = 0;
   bytesOut = 0;
-  /** Gaps given to this node's readers and workers. */
-  gaps = 0;
+  /** Gaps given to readers of single channels. */
+  channelGaps = 0;
+  /** Gaps given to readers of patterns and to workers. */
+  patternGaps = 0;
   /** Current TCP connections on the port, of all kinds. */
   sockets = 0;
   /** Current persistent connections of clients. */

@@ -226,7 +226,7 @@ export class AppSubscription<T = unknown, Value = unknown>
     if (!this.#dispatcher.hasReceiver && this.listenerCount('gap') === 0) return this.#stopReading('idle');
     const before = this.#after;
     this.#after = gap.position;
-    this.#context().stats.gaps++;
+    this.#context().stats.channelGaps++;
     this.#dispatcher.push({ gap, before });
   }
 

@@ -75,7 +75,7 @@ export class GroupService {
     const gaps = itemsForWorker(batch)
       .filter(({ gap }) => gap !== undefined)
       .map(({ channel, gap }): GroupGap => ({ channel: channel || null, reason: gap! }));
-    this.#context().stats.gaps += gaps.length;
+    this.#context().stats.patternGaps += gaps.length;
     const attempts = batch.attempts?.filter((_, i) => batch.items[i]?.gap === undefined);
     return {
       messages,

@@ -21,7 +21,7 @@ const COUNTERS: readonly CounterRow[] = [
   ['halod_published_total', 'Messages received for publishing', 'publishesWs', { by: 'websocket' }],
   ['halod_publishes_refused_total', 'Publishes over HTTP or WebSocket answered with an error', 'publishesRefused'],
   ['halod_delivered_total', 'Messages written to persistent connections', 'deliveries'],
-  ['halod_gaps_total', 'Gaps reported to readers and workers', 'gaps'],
+  ['halod_gaps_total', 'Gaps reported to readers and workers', 'channelGaps'],
   ['halod_client_bytes_out_total', 'Bytes written to persistent connections', 'bytesOut'],
   ['halod_connections_accepted_total', 'Persistent client connections accepted', 'clientsAccepted'],
   ['halod_redirects_total', 'Clients redirected to another node', 'clientsRedirected'],
@@ -235,6 +235,7 @@ export class Metrics {
       const channelStats = core.channels.stats();
       for (const [name, , from] of CHANNEL_COUNTERS) counters.get(name)!.inc(channelStats[from]);
       for (const [name, , from] of CHANNEL_GAUGES) gauges.get(name)!.set(channelStats[from]);
+      counters.get('halod_gaps_total')!.inc(stats.patternGaps);
       counters.get('halod_refused_total')!.inc({ why: 'full' }, core.balance.refusals);
       connections.set({ transport: 'websocket' }, stats.webSockets);
       connections.set({ transport: 'stream' }, stats.streams);

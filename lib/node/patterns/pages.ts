@@ -81,7 +81,7 @@ export async function readPage(
   context.stats.deliveries += messages.length;
   // older messages do not count towards the delivery latency, because they were waiting for the reader
   for (const { entry } of messages) if (entry.time >= beganAt) context.trend.onDelivery(entry.time);
-  context.stats.gaps += gaps.length;
+  context.stats.patternGaps += gaps.length;
   for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);
   const page = { messages, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
   const accessChangedAt = context.core.permissions.accessChangedAt(client);

@@ -109,7 +109,7 @@ export abstract class ClientConnection
     if (this.isClosed) return;
     this.#newestValues?.onMessage(message);
     this.context.userLog.onSent(this.#user, message);
-    if (message.type === 'gap') this.context.stats.gaps++;
+    if (message.type === 'gap') this.context.stats.channelGaps++;
     if (message.type === 'published')
       for (const outcome of message.results) if ('error' in outcome) this.context.stats.publishesRefused++;
     const queuedBefore = this.queuedBytes;

@@ -58,7 +58,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           clearTimeout(timer);
           pinger.delete(pingable);
           stats.deliveries += longPoll.messages.length;
-          stats.gaps += longPoll.gaps.length;
+          stats.channelGaps += longPoll.gaps.length;
           for (const { channel, reason } of longPoll.gaps) userLog.onGap(user, channel, reason);
           if (error !== null) userLog.onDisconnect(user, error.code, error.message);
           else if (!disconnected.aborted) userLog.onPollAnswered(user, rest.positions.channels);

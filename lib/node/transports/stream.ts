@@ -212,7 +212,7 @@ export class StreamConnection extends ClientConnection {
 
   #startWithGap(message: Extract<ServerMessage, { type: 'subscribed' }>): void {
     const { channel, position } = message;
-    this.context.stats.gaps++;
+    this.context.stats.channelGaps++;
     this.#pushJson('subscribed', jsonOfMessage({ ...message, recovered: false }));
     this.#pushJson('gap', jsonOfMessage({ type: 'gap', channel, reason: 'unknown', position }));
   }
