@@ -52,6 +52,8 @@ export class Absences {
    * node's previous process.
    */
   #backBeforeRestart = 0;
+  /** The names of the latest `failed` notes in the journal, without that word. They name the owners before the restart. */
+  #failuresBeforeRestart: readonly string[] = [];
 
   constructor(parts: NoteParts, notes: PatternNotes, repairs: Repairs) {
     this.#parts = parts;
@@ -62,6 +64,9 @@ export class Absences {
   /** Call it after the journal has been read. */
   onRestored(): void {
     this.#backBeforeRestart = this.#notes.stampOf(`${BACK} ${this.#parts.self}`);
+    const failures = this.#notes.ofKind(FAILED);
+    const latest = Math.max(0, ...failures.map(([, stamp]) => stamp));
+    this.#failuresBeforeRestart = failures.flatMap(([name, stamp]) => (stamp === latest ? name : []));
   }
 
   /** This node is about to close a stamp for a reader. */
@@ -202,6 +207,11 @@ export class Absences {
     const { table } = placement;
     const hash = hashOf(table.members.map(({ id }) => id).filter((id) => !failed.includes(id)));
     if (!failed.some((id) => this.#notes.stampOf(`${FAILED} ${id} ${hash}`) > 0)) return [];
+    // That note may be about a table that the previous process never had. Old entries that this node has just copied would
+    // then count as late. That risk is worth taking only if a failed node is back, and may have brought real late entries.
+    const hasSameMembers = failed.some((id) => this.#failuresBeforeRestart.includes(`${id} ${hash}`));
+    const { failedMembers } = this.#parts.channels.copies;
+    if (!hasSameMembers && failed.every((id) => failedMembers.includes(id))) return [];
     const isInherited = (order: readonly NodeId[]): boolean =>
       order[0] !== self && order.find((id) => !failed.includes(id)) === self;
     return [...table.owners.keys()].filter((slot) => isInherited(table.orderOf(slot)));

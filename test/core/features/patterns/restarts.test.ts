@@ -112,6 +112,40 @@ test('a node that returns while another stays down does not take what was stored
   t.deepEqual(reader.got, channels);
 });
 
+test('the first node to return from a lost zone does not take the history that it copies for late entries', (t) => {
+  const cluster = new PatternCluster(1, {}, { hasDisks: true });
+  const join = (options: { zone?: string; url?: string } = {}) => {
+    const node = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16, ...options });
+    cluster.rejoin();
+    return node;
+  };
+  // a replaced member stays in the table as failed, and other nodes inherit its slots
+  const replaced = join({ zone: 'west' });
+  const zone = [cluster.nodes[0]!, join(), join(), join()];
+  cluster.read('order:*', 'now');
+  cluster.kill(replaced);
+  cluster.run(3_000);
+  const survivor = join({ zone: 'west', url: replaced.url });
+  for (let i = 0; i < 60; i++) cluster.send(i, { channel: `order:${i}` });
+  const { position } = cluster.read('order:*', 'now');
+  cluster.run(1_000);
+
+  for (const node of zone) cluster.kill(node);
+  cluster.run(3_000);
+  cluster.delayMs = 20;
+  const [first, ...slow] = zone.map((node) => cluster.restart(node));
+  cluster.runUntil(() => slow.every(({ core }) => survivor.core.membership.get(core.id)?.state === 'joining'), 5_000);
+  cluster.stall(slow, 1_500);
+  t.deepEqual(
+    [first, ...slow].map((node) => node!.core.state),
+    ['serving', 'joining', 'joining', 'joining'],
+  );
+  cluster.rejoin();
+
+  cluster.send('new', ORDER);
+  t.deepEqual(shown(cluster.readAll('order:*', position).items), ['new']);
+});
+
 test('a member that was replaced does not make the absence of one more node a partition', (t) => {
   for (const [fault, isSuccessor] of [
     ['kill', false],
