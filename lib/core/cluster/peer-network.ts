@@ -6,13 +6,14 @@
 import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { Forward } from '../../wire/peer/forwards.js';
+import { WIRE_WITH_LINK_FAULTS } from '../../wire/peer/handshake.js';
 import { encodeFrame } from '../../wire/peer/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../../wire/peer/routing.js';
 import type { Slices } from '../runtime/slices.js';
 import type { Timers } from '../runtime/timers.js';
 import type { ClusterClock } from './clock.js';
 import type { Membership } from './membership/membership.js';
-import type { LinkDownReason, Member, MemberState } from './membership/types.js';
+import { isLive, type LinkDownReason, type Member, type MemberState } from './membership/types.js';
 import { PeerOutbox } from './peer-outbox.js';
 import type { Placement } from './placement.js';
 
@@ -63,7 +64,8 @@ export class PeerNetwork {
 
   /**
    * Whether a member is silent or unreachable now, or has been suspected, declared failed or found to be back since `time`. A member that
-   * refuses connections does not count as silent, because its clients go elsewhere at once.
+   * refuses connections does not count as silent, because its clients go elsewhere at once. A broken link that this node or a peer
+   * has reported since `time` counts too.
    */
   hadFaultSince(time: number): boolean {
     const isSilent = ({ id, state }: Member): boolean => {
@@ -131,6 +133,10 @@ export class PeerNetwork {
     this.#clientCounts.set(peer, connections);
   }
 
+  onLinkFault(now: number): void {
+    this.#lastFaultAt = now;
+  }
+
   onTime(peer: NodeId, message: Extract<RoutingMessage, { type: 'time' }>, now: number): void {
     const needsAnswer = this.#parts.clock.onMessage(peer, message, now);
     if (needsAnswer) this.#sendTime(peer, now);
@@ -172,6 +178,22 @@ export class PeerNetwork {
   #report(now: number): void {
     this.sendLoad(this.#parts.core.loadMessage(now));
     for (const peer of this.#linked) this.#sendTime(peer, now);
+    this.#reportLinkFault(now);
+  }
+
+  /**
+   * A single broken link raises no suspicion, so only its two ends know of it. They send clients away after two seconds, and the
+   * owners of these clients' other channels must not conclude that the users have left.
+   */
+  #reportLinkFault(now: number): void {
+    const isBroken = (peer: NodeId): boolean => {
+      const member = this.#parts.membership.get(peer);
+      return member !== undefined && isLive(member) && !this.isRefusing(peer);
+    };
+    if (![...this.#unreachable.keys()].some(isBroken)) return;
+    this.onLinkFault(now);
+    for (const peer of this.#linked)
+      if ((this.wireOf(peer) ?? 0) >= WIRE_WITH_LINK_FAULTS) this.sendRouting(peer, { type: 'link-fault' });
   }
 
   /** Sends the load to all linked peers, and to those that link before the next report. */

@@ -196,3 +196,48 @@ test('a bound key is removed instead of hidden while a node runs a release that 
   cluster.run(20_000);
   t.like(neighbour.core.channels.store.keys.of('room')!.newestOf('a'), { isHidden: false, length: 0 });
 });
+
+for (const [link, otherEnd] of [
+  ['two other nodes', 'home'],
+  ['the owner and another node', 'owner'],
+] as const) {
+  for (const healsAtOnce of [false, true]) {
+    test(`a user who is sent away over a ${healsAtOnce ? 'short' : 'long'} cut between ${link} gets her keys back`, (t) => {
+      const { cluster, session: first, ...nodes } = holding(3);
+      const { owner, neighbour, [otherEnd]: node } = nodes;
+      const session = join(cluster, node);
+      first.onClosed(cluster.now);
+      const names = Array.from({ length: 50 }, (_, i) => `other${i}`);
+      const channel = names.find((name) => cluster.ownerOf(name) === neighbour)!;
+      session.onMessage({ type: 'subscribe', channel }, cluster.now);
+      cluster.run(40_000);
+      cluster.dropsFramesSilently = true;
+      cluster.cut(node, neighbour);
+      cluster.runUntil(() => session.state === 'closed', 10_000);
+      if (healsAtOnce) cluster.heal();
+      cluster.run(10_000);
+      t.deepEqual(cluster.state(owner), {});
+      const next = join(cluster, owner);
+      cluster.run(2_000);
+      t.deepEqual(cluster.state(owner), { a: 'ann', b: 'ann' });
+
+      cluster.rejoin();
+      cluster.run(10_000);
+      next.onClosed(cluster.now);
+      cluster.run(4_000);
+      join(cluster, owner);
+      cluster.run(2_000);
+      t.deepEqual(cluster.state(owner), {}, 'after the fault, a user who leaves loses her keys again');
+    });
+  }
+}
+
+test('a broken link is not reported to a node whose release does not know the message', (t) => {
+  const { cluster, owner, home, neighbour } = holding(3);
+  for (const { core } of [home, neighbour])
+    core.onLinkUp(owner.core.id, owner.core.generation, cluster.now, undefined, 3);
+  cluster.dropsFramesSilently = true;
+  cluster.cut(home, neighbour);
+  cluster.run(10_000);
+  t.false(owner.core.channels.health.hadFaultWithin(5_000, cluster.now));
+});
