@@ -96,8 +96,8 @@ export class MemoryJournal implements JournalPort {
     return true;
   }
 
-  addToSnapshot(record: Uint8Array): boolean {
-    this.#write(this.#snapshot!, record);
+  addToSnapshot(...records: Uint8Array[]): boolean {
+    for (const record of records) this.#write(this.#snapshot!, record);
     return true;
   }
 

@@ -125,7 +125,8 @@ export interface JournalPort {
   releaseReserve(): void;
   /** Later records go to a new log file. A step of a snapshot that fails returns false, and discards the snapshot. */
   beginSnapshot(shard: number): boolean;
-  addToSnapshot(record: Uint8Array): boolean;
+  /** Adds all the records with one write. */
+  addToSnapshot(...records: Uint8Array[]): boolean;
   /** Saves the snapshot in the background, and then deletes the files that it makes obsolete. */
   endSnapshot(): boolean;
   readonly isSavingSnapshot: boolean;

@@ -288,8 +288,8 @@ export class JournalFiles implements JournalPort {
     return this.#snapshots.begin(shard);
   }
 
-  addToSnapshot(record: Uint8Array): boolean {
-    return this.#snapshots.add(record);
+  addToSnapshot(...records: Uint8Array[]): boolean {
+    return this.#snapshots.add(...records);
   }
 
   endSnapshot(): boolean {

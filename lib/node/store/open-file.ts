@@ -31,12 +31,12 @@ export class OpenFile {
     return this.#syncedBytes;
   }
 
-  /** Returns the number of bytes. A write that fails leaves no part of the record in the file. */
-  write(record: Uint8Array): number {
-    const frame = frameOf(record);
+  /** Returns the number of bytes. A write that fails leaves no part of the records in the file. */
+  write(...records: Uint8Array[]): number {
+    const frames = records.length === 1 ? frameOf(records[0]!) : Buffer.concat(records.map(frameOf));
     try {
-      for (let written = 0; written < frame.length; )
-        written += writeSync(this.#fd, frame, written, frame.length - written, this.#bytes + written);
+      for (let written = 0; written < frames.length; )
+        written += writeSync(this.#fd, frames, written, frames.length - written, this.#bytes + written);
     } catch (error) {
       try {
         ftruncateSync(this.#fd, this.#bytes);
@@ -45,8 +45,8 @@ export class OpenFile {
       }
       throw error;
     }
-    this.#bytes += frame.length;
-    return frame.length;
+    this.#bytes += frames.length;
+    return frames.length;
   }
 
   /** Only one call may run at a time. Never call it again after a failure, because it may then succeed although data was lost. */

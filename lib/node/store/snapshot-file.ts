@@ -28,8 +28,8 @@ export class SnapshotFile {
   }
 
   /** This and `end` return the number of bytes written. */
-  write(record: Uint8Array): number {
-    return this.#file.write(record);
+  write(...records: Uint8Array[]): number {
+    return this.#file.write(...records);
   }
 
   end(): number {

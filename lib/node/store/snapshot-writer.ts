@@ -38,9 +38,9 @@ export class SnapshotWriter {
     });
   }
 
-  add(record: Uint8Array): boolean {
+  add(...records: Uint8Array[]): boolean {
     const snapshot = this.#current;
-    return snapshot !== null && this.#attempt(() => this.#files.onWritten(snapshot.write(record)));
+    return snapshot !== null && this.#attempt(() => this.#files.onWritten(snapshot.write(...records)));
   }
 
   end(): boolean {

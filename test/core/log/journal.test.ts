@@ -124,6 +124,27 @@ test('on a disk that is smaller than the budget, the journal stays smaller too',
   t.true(node.journal.peakBytes <= 1.5 * MEMORY, `${node.journal.peakBytes / MEMORY}`);
 });
 
+test('a late snapshot catches up with few writes, because each one blocks a node whose disk is slow', (t) => {
+  const node = startNode(undefined, { historyBytesPerNode: 16 * MEMORY });
+  const add = node.journal.addToSnapshot.bind(node.journal);
+  const turns: { writes: number; records: number }[] = [];
+  node.journal.addToSnapshot = (...records) => {
+    turns.at(-1)!.writes++;
+    turns.at(-1)!.records += records.length;
+    return add(...records);
+  };
+  for (let i = 0; i < 80; i++) {
+    turns.push({ writes: 0, records: 0 });
+    for (let room = 0; room < 8; room++) node.publish(`room:${room}`, 50_000);
+    node.turn(300);
+  }
+  t.true(Math.max(...turns.map(({ records }) => records)) > 10, 'a snapshot was late');
+  const writesMax = Math.max(...turns.map(({ writes }) => writes));
+  // one write to catch up, and the two steps of a slice
+  t.true(writesMax <= 3, `${writesMax} writes in one turn`);
+  t.deepEqual(idsOf(restart(node)), idsOf(node));
+});
+
 test('wherever a node is killed, it restores exactly the messages and keys that it held', (t) => {
   const random = new SeededRandom(3);
   let node = startNode(undefined, { history: { ...UNLIMITED, messages: 5 }, journalBytesMin: 20_000 });

@@ -166,6 +166,17 @@ test('log files are deleted once every shard has a later snapshot, and so is a s
   t.deepEqual(next.warnings, []);
 });
 
+test('records that are added to a snapshot together are read back one by one', async (t) => {
+  const path = await directory(t);
+  const { store } = await open(t, path);
+  const texts = ['one', 'two', 'three'];
+  store.beginSnapshot(0);
+  store.addToSnapshot(...texts.map((text) => Buffer.from(text)));
+  store.endSnapshot();
+  await store.close();
+  t.deepEqual(textsOf((await open(t, path)).store), texts);
+});
+
 test('an unfinished snapshot leaves nothing behind, whether its process closes or is killed', async (t) => {
   const path = await directory(t);
   await writeJournal(t, path, ['one']);

@@ -44,6 +44,11 @@ const EARLY_DEBT_SHARE = 1 / 640;
  * bytes of it for each byte of new records.
  */
 const LATE_BYTES_PER_BYTE = 16;
+/**
+ * A snapshot catches up in writes of about this size. It is often late because the disk is slow, and a write for each
+ * record would then block the node for many times the disk's latency.
+ */
+const BATCH_BYTES = 4 * 1024 * 1024;
 /** A snapshot that is on time rests for `REST_MS` after every `STEPS_AT_ONCE` steps, which keeps it below 50 MB/s. The disk also has new entries to write. */
 const REST_MS = 10;
 const STEPS_AT_ONCE = 16;
@@ -316,12 +321,13 @@ export class Compaction {
   /** Adds about this many bytes to the snapshot, and ends it once it is complete. */
   #write(bytes: number): void {
     for (let left = bytes; left > 0 && this.#snapshot !== null; ) {
-      const step = this.#snapshot.next();
-      if (step.done === true) {
+      const batch = takeBatch(this.#snapshot, Math.min(left, BATCH_BYTES));
+      left -= batch.bytes;
+      if (batch.bytes > 0 && !this.#port.addToSnapshot(...batch.records)) this.#giveUp();
+      else if (batch.isLast) {
         this.#snapshot = null;
         if (!this.#port.endSnapshot()) this.#giveUp();
-      } else if (this.#port.addToSnapshot(step.value)) left -= step.value.length;
-      else this.#giveUp();
+      }
     }
   }
 
@@ -331,6 +337,23 @@ export class Compaction {
     this.#retryAt = this.#slices.now + RETRY_MS;
     return false;
   }
+}
+
+/** Takes records until they have `bytesMin` bytes, or the snapshot has no more. */
+function takeBatch(
+  snapshot: Iterator<Uint8Array>,
+  bytesMin: number,
+): { readonly records: Uint8Array[]; readonly bytes: number; readonly isLast: boolean } {
+  const records: Uint8Array[] = [];
+  let bytes = 0;
+  while (bytes < bytesMin) {
+    const step = snapshot.next();
+    if (step.done === true) return { records, bytes, isLast: true };
+    bytes += step.value.length;
+    // a record may point into the store, so it is copied if another step follows
+    records.push(bytes < bytesMin ? Buffer.from(step.value) : step.value);
+  }
+  return { records, bytes, isLast: false };
 }
 
 function largestSnapshotBytes(files: readonly JournalFile[]): number {
