@@ -94,15 +94,22 @@ export class LibraryApi implements ClientApi {
 
 export class HttpApi implements ChannelApi {
   readonly #url: string;
+  readonly #outages: Readonly<UserHistory['outages']>;
 
-  constructor(url: string) {
+  constructor(url: string, outages: Readonly<UserHistory['outages']> = []) {
     this.#url = url;
+    this.#outages = outages;
   }
 
   write(write: Write, done: (answer: WriteAnswer) => void): void {
     const { kind, channel, user, target } = write;
     const { data, options } = publishOf(write);
     const body = JSON.stringify({ channel, data, ...options, ...(user !== '' && { as: user }) });
+    const sentAt = performance.now();
+    // docs/overload.md: a slow node makes others refuse requests, and callers must retry. The model's callers would
+    // give up, because they take `overloaded` for the refusal of a full group.
+    const isBackpressure = (error?: ErrorBody): boolean =>
+      error?.code === 'overloaded' && this.#outages.some(({ kind, to }) => kind === 'stalled' && to >= sentAt);
     const answer =
       kind === 'delete' || kind === 'clear'
         ? this.#fetch(`history?${new URLSearchParams({ channel, ...(target && { id: target }) })}`, 'DELETE')
@@ -110,7 +117,7 @@ export class HttpApi implements ChannelApi {
     answer
       .then((response) => response.json() as Promise<{ readonly id: string; readonly error?: ErrorBody }>)
       .then(
-        ({ id, error }) => done(error ?? { id }),
+        ({ id, error }) => done(isBackpressure(error) ? NO_CONNECTION : (error ?? { id })),
         (error: { readonly cause?: { readonly code?: string } }) =>
           done(error.cause?.code === 'ECONNREFUSED' ? NO_CONNECTION : { code: 'timeout', retry: true }),
       );

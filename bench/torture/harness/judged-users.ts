@@ -87,7 +87,7 @@ export class JudgedUsers {
       after: (ms, run) => void setTimeout(run, ms),
       client: (user, channel) =>
         this.#steady.clients.get(user) ?? this.#clients.get(`${channel.split(':')[1]} ${user}`)!,
-      node: (number) => new HttpApi(cluster.urls[number % cluster.urls.length]!),
+      node: (number) => new HttpApi(cluster.urls[number % cluster.urls.length]!, this.#callers.history.outages),
     });
     this.#callers.history.unreached = unreached;
     this.#steady = new SteadyUsers(cluster.urls, this.#callers, new SeededRandom(random.below(2 ** 30), 13));
