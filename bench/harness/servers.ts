@@ -101,5 +101,12 @@ export function pidsOf(server: RunningProcess): number[] {
 export function killTree(server: RunningProcess): void {
   const [, ...others] = pidsOf(server);
   server.kill('SIGKILL');
-  for (const pid of others) process.kill(pid, 'SIGKILL');
+  for (const pid of others) {
+    try {
+      process.kill(pid, 'SIGKILL');
+    } catch (error) {
+      // a child may exit by itself, as those of Postgres do when their parent dies
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
+  }
 }
