@@ -20,6 +20,7 @@ export interface TortureClusterOptions {
   readonly onDisk?: boolean | undefined;
   /** Whether the nodes log everything, for debugging; true by default, but costs CPU time. */
   readonly isVerbose?: boolean;
+  readonly onLog?: NodeSettings['onLog'];
 }
 
 /** Waits for a result of `probe` other than undefined or false. After the timeout it throws an error that ends with `why()`. */
@@ -92,7 +93,7 @@ export class TortureCluster {
       this.#places.set(name, place);
     }
     const seeds = this.urls.filter((url) => url !== this.nodes.get(name)?.url).flatMap((url) => ['--seed', url]);
-    const { options, isVerbose } = this.#settings;
+    const { options, isVerbose, onLog } = this.#settings;
     const machine = this.machineOf(name);
     const allOptions = [
       ...machine.options,
@@ -101,7 +102,7 @@ export class TortureCluster {
       ...options,
       ...extraOptions,
     ];
-    const node = await TortureNode.start({ ...machine, place, options: allOptions, release, isVerbose });
+    const node = await TortureNode.start({ ...machine, place, options: allOptions, release, isVerbose, onLog });
     this.nodes.set(name, node);
     this.namesById.set(node.id, name);
     return node;

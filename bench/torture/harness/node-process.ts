@@ -16,6 +16,7 @@ export interface NodeSettings {
   readonly release?: string | undefined;
   /** Whether the node logs everything, for debugging; true by default, but costs CPU time. */
   readonly isVerbose?: boolean | undefined;
+  readonly onLog?: ((node: string, line: string) => void) | undefined;
 }
 
 export class TortureNode {
@@ -46,6 +47,7 @@ export class TortureNode {
     const log: string[] = [];
     const onLog = (line: string) => {
       if (log.push(line) > LOG_LINES_KEPT) log.shift();
+      settings.onLog?.(place.name, line);
     };
     const process = await startNodeProcess([...place.prefix, ...nodeCommand([...place.options, ...options], main)], {
       environment: { ...serverEnvironment(), ...(isVerbose ? { HALOD_LOG: '*' } : {}), ...settings.environment },

@@ -3,7 +3,7 @@
  * files. `close` removes all of it.
  */
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { createWriteStream, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { HistoryEvent } from '../../../test/sim/checkers/history.js';
@@ -48,12 +48,13 @@ export class TortureTestbed {
   readonly cluster: TortureCluster;
   readonly app = new EventsApp();
   readonly directory = mkdtempSync(join(tmpdir(), 'halod-history-'));
-  /** Whether `close` keeps the history files, so that a violation can be investigated. */
+  /** Whether `close` keeps the history files and the nodes' log, so that a violation can be investigated. */
   keep = false;
   onFault: ((fault: string, nodes: readonly string[]) => void) | undefined;
   readonly #processes: RemoteProcess<ClientProcess>[] = [];
   /** Records the faults that this process causes. */
   readonly #history: HistoryFile;
+  readonly #log = createWriteStream(join(this.directory, 'nodes.log'));
   readonly #files: string[] = [];
   /** Of every node. */
   readonly #options: string[];
@@ -63,7 +64,10 @@ export class TortureTestbed {
   private constructor({ network, options = ENDLESS_HISTORY, onDisk }: TortureTestbedSettings) {
     this.network = network === 'loopback' ? new LoopbackNetwork() : bestNetwork();
     this.#options = [...options];
-    this.cluster = new TortureCluster({ network: this.network, options: this.#options, onDisk });
+    const onLog = (node: string, line: string): void => {
+      if (this.#log.writable) this.#log.write(`${node} ${line}\n`);
+    };
+    this.cluster = new TortureCluster({ network: this.network, options: this.#options, onDisk, onLog });
     this.#history = new HistoryFile(this.#newFile('faults'));
   }
 
@@ -139,6 +143,7 @@ export class TortureTestbed {
     await this.app.close();
     await this.cluster.close();
     this.#history.close();
+    await new Promise((resolve) => this.#log.end(resolve));
     if (!this.keep) rmSync(this.directory, { recursive: true, force: true });
   }
 
