@@ -11,7 +11,8 @@ import { descendants } from './proc.js';
 /** Below the range that the kernel uses for outgoing connections, so that it does not take our ports. */
 const PORT_MIN = 12_000;
 const PORT_MAX = 32_000;
-const READY_TIMEOUT_MS = 20_000;
+/** After a kill, Kafka recovers its log and waits for its former session to expire, perhaps on a busy machine. */
+const READY_TIMEOUT_MS = 90_000;
 const RETRY_DELAY_MS = 30;
 const LOG_LINES_KEPT = 10;
 
