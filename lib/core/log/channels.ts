@@ -29,6 +29,7 @@ import { NO_REQUEST } from './replication/peer.js';
 import { Receiver } from './replication/receiver.js';
 import { Sender } from './replication/sender.js';
 import { copyStore } from './replication/slot-copy.js';
+import { Succession } from './replication/succession.js';
 import type { SyncBarrier } from './replication/sync-barrier.js';
 import { Eviction } from './retention/eviction.js';
 import { LimitChanges } from './retention/limit-changes.js';
@@ -134,7 +135,7 @@ export class Channels {
     this.#sender = new Sender(this.store, this.copies, this.#barrier, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, { ...ports, health });
     this.#commitReplay = new CommitReplay(this.store, this.copies, { ...ports, health });
-    this.#eviction = new Eviction(this.store, ports);
+    this.#eviction = new Eviction(this.store, new Succession(this.copies), ports);
     this.#workRelease = new WorkRelease(this.store, ports);
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, health, isReadable });
     this.#formerSlots = new FormerSlots(this.store, this.copies, health, ports.slices, () =>

@@ -6,6 +6,7 @@
  */
 
 import { LIMITS } from '../../../base/limits.js';
+import type { Slot } from '../../../wire/ids.js';
 import { COST } from '../../runtime/slices.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Channel } from '../storage/channel.js';
@@ -44,8 +45,14 @@ type Step = 'history' | 'largest' | 'dropping' | 'work';
 
 type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
 
+/** See replication/succession.ts. */
+interface SlotRanks {
+  rankOf(slot: Slot): number;
+}
+
 export class Eviction {
   readonly #store: ChannelStore;
+  readonly #ranks: SlotRanks;
   readonly #ports: Ports;
   readonly #makeRoom: (budget: number) => void;
   readonly #compact: (budget: number) => void;
@@ -72,8 +79,9 @@ export class Eviction {
   #addedBytes = 0;
   #warnAt = 0;
 
-  constructor(store: ChannelStore, ports: Ports) {
+  constructor(store: ChannelStore, ranks: SlotRanks, ports: Ports) {
     this.#store = store;
+    this.#ranks = ranks;
     this.#ports = ports;
     this.#makeRoom = ports.slices.job(() => this.#evict({ inBulk: false }));
     this.#compact = ports.slices.job(() => this.#moveTogether());
@@ -136,7 +144,7 @@ export class Eviction {
   /**
    * Evicts in this order: cleared entries, work of `drop` groups beyond its share, what heavy users have added, other
    * history, and empty channels. Only then do `refuse` groups lose work, for example after this node has taken over the
-   * slots of failed nodes.
+   * slots of failed nodes. Copies of their work go before the work that this node owns.
    */
   *#evict({ inBulk }: { readonly inBulk: boolean }): Generator<number, void> {
     const { userBytes, holds } = this.#store;
@@ -158,8 +166,36 @@ export class Eviction {
       if (!this.#isFull) return;
     }
     yield* this.#evictWork('dropping');
+    yield* this.#evictCopiesOfWork();
     yield* this.#evictWork('work');
     this.#isStuck = this.#isFull;
+  }
+
+  /**
+   * Evicts from the slots that this node is least likely to own. The usual holders of a slot had room for its work when
+   * it was published, so they keep all of it, and only the copies that replace a failed node are incomplete.
+   */
+  *#evictCopiesOfWork(): Generator<number, void> {
+    const store = this.#store;
+    const isDue = (): boolean => this.#isFull && store.work.isRefusingExcessive;
+    for (let rank = store.options.copies; rank > 0; rank--) {
+      // the last entry of a channel stays if possible, because a forgotten channel gives its groups a gap
+      for (const keptCount of [1, 0]) {
+        for (const slot of store.slots) {
+          if (!isDue()) return;
+          const applies = (): boolean => isDue() && this.#ranks.rankOf(slot.number) >= rank;
+          for (const channel of slot.iterateChannels()) {
+            if (!applies()) break;
+            while (channel.length > keptCount && store.mayRemoveFirst(channel) && applies()) {
+              this.#evictFirst(channel);
+              yield COST.item;
+            }
+            yield COST.check;
+          }
+          yield COST.check;
+        }
+      }
+    }
   }
 
   #chooseLargest(): void {

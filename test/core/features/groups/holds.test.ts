@@ -288,6 +288,21 @@ test('a group that refuses loses nothing, even if only a copy is full, and accep
   t.deepEqual([cluster.burst('job:a', [1]).map(codeOf), cluster.lost('work')], [['ok'], 0]);
 });
 
+test('a full group that refuses loses nothing if the copies of failed nodes do not fit on the others', (t) => {
+  const cluster = new WorkCluster(5, SMALL);
+  cluster.put('work', 'job:*', 'refuse');
+  const accepted = cluster.flood('job').filter(({ ok }) => ok).length;
+  for (const node of cluster.live.slice(-2)) {
+    cluster.stop(node);
+    cluster.run(61_000);
+  }
+  const stores = cluster.live.map(({ core }) => core.channels.store);
+  t.true(stores.every(({ bytes }) => bytes <= MEMORY));
+  t.true(cluster.live.some(({ warnings }) => warnings.some((text) => /history-memory .* is full/.test(text))));
+  t.is(cluster.lost('work'), 0);
+  t.deepEqual(cluster.workOff(), Array(accepted).fill(PADDING));
+});
+
 test('after a week without a worker the limits apply again, until a worker returns', (t) => {
   const cluster = withJobs(1);
   cluster.skip(6 * 24 * HOUR);

@@ -161,6 +161,11 @@ export class WaitingWork {
     return this.#ofAll.bytes > Math.max(0, this.#bytesMax);
   }
 
+  /** The work of `refuse` groups alone takes more than the share of all work. */
+  get isRefusingExcessive(): boolean {
+    return this.#ofRefusing.bytes > Math.max(0, this.#bytesMax);
+  }
+
   /**
    * The fraction of its allowed memory that the group uses. The allowance of a `refuse` group is reduced only by other
    * `refuse` groups.
