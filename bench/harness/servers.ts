@@ -1,23 +1,21 @@
 /** The servers of one run: on free loopback ports, in a temporary directory, stopped when the run ends. */
-import { once } from 'node:events';
+import { createSocket } from 'node:dgram';
+import { type EventEmitter, once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type RunningProcess, startProcess } from '../../lib/cli/start/processes.js';
+import { describeExit, type RunningProcess, startProcess } from '../../lib/cli/start/processes.js';
 import { descendants } from './proc.js';
 
 /** Below the range that the kernel uses for outgoing connections, so that it does not take our ports. */
 const PORT_MIN = 12_000;
 const PORT_MAX = 32_000;
-/** After a kill, Kafka recovers its log and waits for its former session to expire, perhaps on a busy machine. */
-const READY_TIMEOUT_MS = 90_000;
+/** After a kill, Kafka computes for 5 s and waits for its former session to expire. On a busy machine, that takes 30 s. */
+export const SERVER_START_TIMEOUT_MS = 180_000;
 const RETRY_DELAY_MS = 30;
 const LOG_LINES_KEPT = 10;
-
-/** A cluster picks all its ports before any server listens, so a port that is still free may already be taken. */
-const givenPorts = new Set<number>();
 
 /** Returns the first of `count` consecutive free ports. */
 export async function freePort(count = 1): Promise<number> {
@@ -28,16 +26,27 @@ export async function freePort(count = 1): Promise<number> {
   }
 }
 
-async function claimPort(port: number): Promise<boolean> {
-  if (givenPorts.has(port)) return false;
-  givenPorts.add(port);
+/**
+ * A port looks free while its server starts or restarts. The UDP port of the same number therefore serves as a lock among
+ * all processes, and is held until this one ends.
+ */
+export async function claimPort(port: number): Promise<boolean> {
+  const lock = createSocket('udp4').bind(port, '127.0.0.1').unref();
+  if (!(await listens(lock))) {
+    lock.close();
+    return false;
+  }
   const server = createServer().listen(port, '127.0.0.1');
-  const isFree = await once(server, 'listening').then(
+  const isFree = await listens(server);
+  server.close();
+  return isFree;
+}
+
+function listens(socket: EventEmitter): Promise<boolean> {
+  return once(socket, 'listening').then(
     () => true,
     () => false,
   );
-  server.close();
-  return isFree;
 }
 
 const directories = new Set<string>();
@@ -74,11 +83,14 @@ export async function startServer(command: readonly string[], port: number): Pro
     if (log.push(line) > LOG_LINES_KEPT) log.shift();
   };
   const server = startProcess(command, { environment: serverEnvironment(), onLine, onLog: onLine });
-  const deadline = performance.now() + READY_TIMEOUT_MS;
+  const deadline = performance.now() + SERVER_START_TIMEOUT_MS;
   while (!(await acceptsConnections(port))) {
     if (server.running() && performance.now() < deadline) continue;
+    const outcome = server.running()
+      ? `did not serve within ${SERVER_START_TIMEOUT_MS / 1_000} s`
+      : `${describeExit(await server.exited)} before it served`;
     killTree(server);
-    throw new Error([`${command[0]} does not serve:`, ...log].join('\n'));
+    throw new Error([`${command[0]} ${outcome}:`, ...log].join('\n'));
   }
   return server;
 }

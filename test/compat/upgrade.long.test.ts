@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { verdictFigures } from '../../bench/torture/harness/check.js';
 import { type TortureCluster, until } from '../../bench/torture/harness/cluster.js';
 import type { TortureNode } from '../../bench/torture/harness/node-process.js';
@@ -170,7 +171,7 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
   const libraries = [oldLibrary, currentLibrary];
   const testbed = await openTestbed(t, { nodes: 0, network: 'loopback', onDisk: true, options: OPTIONS });
   const { cluster } = testbed;
-  for (const name of NAMES) await cluster.start(name, [], release);
+  for (const name of NAMES) await cluster.start(name, ['--port', String(await freePort())], release);
   await cluster.untilAgreed(PATIENCE_MS);
   await startLoad(t, testbed);
   const staying = libraries.map(({ connect }, i) => new Watcher(t, connect(cluster.urls, { user: `u${i}` }), 'lobby'));
