@@ -32,7 +32,14 @@ export interface TestedQueue {
 
 const CHANNEL = 'to:{to}';
 const LOGIN = `:${encodeURIComponent(PASSWORD)}@127.0.0.1`;
-const READY_TIMEOUT_MS = 60_000;
+const READY_TIMEOUT_MS = 120_000;
+const KAFKA_RETRY_DELAY_MS = 200;
+const KAFKA_PRODUCER = {
+  // so that its own retries add no duplicates
+  idempotent: true,
+  // a broker that stalls for longer than its session leads no partitions for a while
+  retries: READY_TIMEOUT_MS / KAFKA_RETRY_DELAY_MS,
+};
 const POSTGRES_WRITERS = 4;
 export const KAFKA_PARTITIONS = 3;
 const PART_ENTRIES = 2_000;
@@ -207,15 +214,18 @@ export class KafkaQueue implements TestedQueue {
       bootstrapBrokers: [`127.0.0.1:${server.port}`],
       sasl,
       retries: 20,
-      retryDelay: 200,
+      retryDelay: KAFKA_RETRY_DELAY_MS,
+      connectTimeout: READY_TIMEOUT_MS,
+      // the broker also aborts a transaction that is open for longer than this, by default 5 s
+      timeout: READY_TIMEOUT_MS,
+      requestTimeout: 2 * READY_TIMEOUT_MS,
     };
   }
 
   async connect(): Promise<void> {
     await this.#disconnect();
     this.admin = new this.library.Admin(this.options);
-    // idempotent, so that its own retries add no duplicates
-    this.producer = new this.library.Producer({ ...this.options, idempotent: true });
+    this.producer = new this.library.Producer({ ...this.options, ...KAFKA_PRODUCER });
     await untilItWorks(async () => {
       const { brokers, topics } = await this.admin.metadata({ topics: this.#topics, forceUpdate: true });
       const leaders = [...topics.values()].flatMap(({ partitions }) => partitions.map(({ leader }) => leader));
@@ -239,7 +249,7 @@ export class KafkaQueue implements TestedQueue {
     orders: readonly Order[],
     end: 'commit' | 'abort' = 'commit',
   ): Promise<() => Promise<unknown>> {
-    const producer = new this.library.Producer({ ...this.options, idempotent: true, transactionalId: randomUUID() });
+    const producer = new this.library.Producer({ ...this.options, ...KAFKA_PRODUCER, transactionalId: randomUUID() });
     const transaction = await producer.beginTransaction();
     for (const part of partsOf(orders)) await transaction.send({ messages: recordsOf(topic, part) });
     return () => transaction[end]().finally(() => producer.close());
@@ -262,7 +272,7 @@ export class KafkaQueue implements TestedQueue {
 
   /** Resolves once these brokers have the topic, and the first one leads it. */
   async #assign(name: string, replicas: number[]): Promise<void> {
-    const connection = new this.library.Connection('writer', { sasl: this.options.sasl! });
+    const connection = new this.library.Connection('writer', this.options);
     await connection.connect('127.0.0.1', this.server.port);
     const partitions = Array.from({ length: KAFKA_PARTITIONS }, (_, partitionIndex) => ({ partitionIndex, replicas }));
     const { api } = this.library.alterPartitionReassignmentsV0;

@@ -4,7 +4,14 @@ import { chownSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { RunningProcess } from '../../lib/cli/start/processes.js';
-import { freePort, killTree, removeDirectory, startServer, temporaryDirectory } from '../harness/servers.js';
+import {
+  freePort,
+  killTree,
+  removeDirectory,
+  SERVER_START_TIMEOUT_MS,
+  startServer,
+  temporaryDirectory,
+} from '../harness/servers.js';
 
 const INSTALLED = fileURLToPath(new URL('../../../bench/sources/node_modules/', import.meta.url));
 const POSTGRES = '/usr/lib/postgresql';
@@ -152,6 +159,8 @@ export function startKafka(id: number, controllerPort: number): Promise<Server> 
       // after a crash the broker may register again only when its former session has expired
       'broker.session.timeout.ms': 4_000,
       'broker.heartbeat.interval.ms': 500,
+      // the broker exits after this time
+      'initial.broker.registration.timeout.ms': SERVER_START_TIMEOUT_MS,
       'log.dirs': join(directory, 'data'),
       'log.cleaner.dedupe.buffer.size': 2 * 1024 * 1024,
       'auto.create.topics.enable': false,
