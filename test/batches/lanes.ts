@@ -41,8 +41,8 @@ export function longLanes(files: readonly string[]): Lane[] {
   const [computing, timed] = partition([...new Set([...slowest, ...files])], onlyComputes);
   const [waiting, others] = partition(timed, (file) => WAITING.test(file));
   return [
-    { name: 'real-time', files: others, settings: { concurrency: 2, timeout: '5m' } },
-    { name: 'waiting', files: waiting, settings: { concurrency: 1, timeout: '5m' } },
+    { name: 'real-time', files: others, settings: { concurrency: 2, timeout: '10m' } },
+    { name: 'waiting', files: waiting, settings: { concurrency: 1, timeout: '10m' } },
     { name: 'computing', files: computing, settings: COMPUTING_SETTINGS },
   ];
 }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import test from 'ava';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { connect } from '../../lib/client/index.js';
+import { newPage } from '../console/chromium.js';
 import { APP, APP_RESULT } from '../surroundings/app.js';
 import { ClientTestCluster, until } from './cluster.js';
 
@@ -26,7 +27,7 @@ interface Seen {
 
 /** Opens a page of the node at `origin`, and starts a client in it that connects to this node first. */
 async function openPage(origin: string, user: string, transport: string): Promise<Page> {
-  const page = await browser.newPage();
+  const page = await newPage(browser);
   await page.goto(`${origin}/livez`);
   await page.evaluate(
     async ({ user, transport }) => {
@@ -104,7 +105,7 @@ browserTest('a page loads the client with one script tag, and notices by itself 
   const cluster = await ClientTestCluster.start(1);
   t.teardown(() => cluster.close());
   const url = cluster.urls[0]!;
-  const page = await browser.newPage();
+  const page = await newPage(browser);
   t.teardown(() => page.close());
   await page.goto(`${url}/livez`);
   await page.addScriptTag({ url: `${url}/v1/client.js` });
@@ -123,7 +124,7 @@ browserTest('a page loads the client with one script tag, and notices by itself 
 browserTest('the client in a page consists of modules from base/, wire/, reader/ and client/ only', async (t) => {
   const cluster = await ClientTestCluster.start(1);
   t.teardown(() => cluster.close());
-  const page = await browser.newPage();
+  const page = await newPage(browser);
   t.teardown(() => page.close());
   const loaded: string[] = [];
   page.on('response', (response) => loaded.push(new URL(response.url()).pathname));

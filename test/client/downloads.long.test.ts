@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { build } from 'esbuild';
 import { ROOT } from '../architecture/sources.js';
-import { launch } from '../console/chromium.js';
+import { launch, newPage } from '../console/chromium.js';
 import { testsThatNeed } from '../needs.js';
 import { startNode, until } from '../node/running.js';
 import { startEcho } from '../node/sockets/services.js';
@@ -66,7 +66,7 @@ for (const failure of ['reset', '503'] as const) {
     t.teardown(() => server.close().closeAllConnections());
     const browser = await launch();
     t.teardown(() => browser.close());
-    const page = await browser.newPage();
+    const page = await newPage(browser);
     const reports = new Set<string>();
     await page.exposeFunction('report', (text: string) => void reports.add(text));
     await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);

@@ -8,7 +8,7 @@ import { build } from 'esbuild';
 import { type Client, connect } from '../../lib/client/index.js';
 import { createNode } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
-import { launch } from '../console/chromium.js';
+import { launch, PAGE_TIMEOUT_MS } from '../console/chromium.js';
 import { testsThatNeed } from '../needs.js';
 import { startNode, until } from '../node/running.js';
 import { CHROMIUM } from '../programs.js';
@@ -158,6 +158,7 @@ testsThatNeed(CHROMIUM, "install Debian's chromium")(
     const browser = await launch();
     t.teardown(() => browser.close());
     const context = await browser.newContext();
+    context.setDefaultTimeout(PAGE_TIMEOUT_MS);
     let isOutboxCached = true;
     // as a service worker would, this serves the page while it is offline
     await context.route(/\/app\//, (route) => {

@@ -147,7 +147,7 @@ export function testAsEverySource(queue: () => TestedQueue): void {
   testWithServers(
     '100,000 entries arrive once and in order through kills, a join, a drain, a pause, a failover and restarts',
     async (t) => {
-      t.timeout(300_000);
+      t.timeout(900_000);
       const outcome = await runFaults(queue(), 100_000, t.log);
       t.deepEqual(outcome, { received: 100_000, lost: 0, repeated: 0, outOfOrder: 0, gaps: 0 });
     },

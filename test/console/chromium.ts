@@ -50,10 +50,13 @@ export function readsLeftToRight(element: Locator, text: string): Promise<boolea
   }, text);
 }
 
-/** A page with cookies of its own. Its deadline is long enough for a failover on a busy machine. */
+/** Long enough for a failover on a busy machine. */
+export const PAGE_TIMEOUT_MS = 120_000;
+
+/** A page with cookies of its own. */
 export async function newPage(browser: Browser, options: BrowserContextOptions = {}): Promise<Page> {
   const page = await browser.newPage(options);
-  page.setDefaultTimeout(120_000);
+  page.setDefaultTimeout(PAGE_TIMEOUT_MS);
   return page;
 }
 

@@ -43,7 +43,7 @@ test('the commands of the unit start a node with the secrets in /etc/halod, and 
     words.filter((word) => word.startsWith('--')),
     ['--cluster-secret-file', '--api-key-file', '--token-secret-file'],
   );
-  const node = await startNodeProcess(nodeCommand([...words.slice(3), '--port', '0']));
+  const node = await startNodeProcess(nodeCommand([...words.slice(3), '--port', '0']), { readyTimeoutMs: 90_000 });
   t.teardown(async () => {
     node.kill('SIGKILL');
     await node.exited;

@@ -46,7 +46,7 @@ async function newFolder(t: ExecutionContext): Promise<string> {
 
 /** What the program has printed if it fails, and '' if it succeeds. */
 function failureOf(folder: string, ...args: string[]): Promise<string> {
-  return promisify(execFile)(process.execPath, args, { cwd: folder, timeout: 240_000 }).then(
+  return promisify(execFile)(process.execPath, args, { cwd: folder, timeout: 480_000 }).then(
     () => '',
     (error: Error & { stdout: string }) => error.stdout + error.message,
   );

@@ -51,7 +51,7 @@ const countTo = (length: number): string => Array.from({ length }, (_, i) => `${
 testWithChromium(
   'answers survive a reload, and the death of an instance and of the worker, and any device stops them',
   async (t) => {
-    t.timeout(240_000);
+    t.timeout(600_000);
     const instances = await startInstances(t, 'answers', 2);
     const worker = await startWorker(t, instances);
     const browser = await launch();

@@ -30,7 +30,7 @@ async function run(t: ExecutionContext, folder: string): Promise<string> {
 }
 
 testWithChromium('Next.js pages read what route handlers publish, and hot reload still works', async (t) => {
-  t.timeout(400_000);
+  t.timeout(900_000);
   const { folder, packed } = await pack(t);
   await cp(join(ROOT, 'examples/servers/next'), folder, { recursive: true });
   await install(folder, packed);

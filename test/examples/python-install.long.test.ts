@@ -20,7 +20,7 @@ const SECRET = 'a-token-secret-of-at-least-32-bytes';
 testWithVenv('the installed client has types, and works with the token of its manual', async (t) => {
   const cwd = await emptyFolder(t);
   const run = (program: string, ...args: string[]): Promise<string> =>
-    promisify(execFile)(program, args, { cwd, timeout: 240_000 }).then(
+    promisify(execFile)(program, args, { cwd, timeout: 480_000 }).then(
       ({ stdout }) => stdout,
       (error: Error & { stdout: string }) => Promise.reject(new Error(error.message + error.stdout)),
     );

@@ -2,7 +2,7 @@
 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { launch } from '../console/chromium.js';
+import { launch, newPage } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { post, startCluster, until } from './running.js';
 
@@ -22,7 +22,7 @@ testWithChromium(
       await browser.close();
       site.close();
     });
-    const page = await browser.newPage();
+    const page = await newPage(browser);
     await page.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}/`);
     const got: string[] = [];
     await page.exposeFunction('got', (text: string) => got.push(text));

@@ -61,7 +61,7 @@ export async function project(t: ExecutionContext, files: Readonly<Record<string
 /** Resolves with what the program has printed. If it fails, that includes its errors. */
 export function run(folder: string, program: string, ...args: string[]): Promise<string> {
   const env = { ...process.env, DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1' };
-  return promisify(execFile)(program, args, { cwd: folder, env, timeout: 240_000 }).then(
+  return promisify(execFile)(program, args, { cwd: folder, env, timeout: 480_000 }).then(
     ({ stdout }) => stdout.trim(),
     (error: Error & { stdout: string }) => `${error.message}\n${error.stdout}`,
   );

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
-import { freePort } from '../../bench/harness/servers.js';
+import { freePort, SERVER_START_TIMEOUT_MS } from '../../bench/harness/servers.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
 import { CADDY, EARLIER_NGINX, type ExampleProxy, NGINX, NGINX_FOR_APPS, startProxy } from '../deploy/proxies.js';
@@ -47,7 +47,7 @@ const launched = new Map<BrowserName, Browser>();
 test.after.always(() => Promise.all([...launched.values()].map((browser) => browser.close())).then(() => undefined));
 
 async function openTab(t: ExecutionContext, name: BrowserName, url: string): Promise<Page> {
-  const options = { ...BROWSERS[name], timeout: PATIENCE_MS };
+  const options = { ...BROWSERS[name], timeout: SERVER_START_TIMEOUT_MS };
   if (!launched.has(name)) launched.set(name, await createRequire(import.meta.url)(PUPPETEER).launch(options));
   const page = await launched.get(name)!.newPage();
   t.teardown(() => page.close().catch(() => undefined));

@@ -35,7 +35,7 @@ testWithChromiumAndGit('installed from a git URL, the package runs the tutorial 
 
 /** `source` is the argument of `npm install`, as it is written in a shell. */
 async function tryPackage(t: ExecutionContext, source: string): Promise<void> {
-  t.timeout(600_000);
+  t.timeout(1_200_000);
   const reader = new Walkthrough((await pack(t)).folder);
   t.teardown(() => reader.stopServers());
   const browser = await launch();

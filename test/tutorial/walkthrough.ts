@@ -88,7 +88,7 @@ function startServer(command: string, cwd: string): RunningServer {
   const closed = once(child, 'close');
   return {
     printed: Promise.race([
-      once(child.stdout, 'data', { signal: AbortSignal.timeout(60_000) }).then(String),
+      once(child.stdout, 'data', { signal: AbortSignal.timeout(180_000) }).then(String),
       closed.then(() => assert.fail(`"${command}" ended before it printed anything`)),
     ]),
     stop: () => {

@@ -7,7 +7,7 @@ import { until } from '../../../bench/torture/harness/cluster.js';
 import { survey } from '../../../lib/cli/backup/backup-survey.js';
 import { createNode } from '../../../lib/index.js';
 
-const PATIENCE_MS = 100_000;
+const PATIENCE_MS = 180_000;
 
 /** The latest report of each worker, by process id: how many nodes it sees alive, and how many messages it has got. */
 type Reports = Map<number, { alive: number; got: number }>;

@@ -6,7 +6,7 @@ import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { WebSocket } from 'ws';
 import { startProcess } from '../../../lib/cli/start/processes.js';
 import { ROOT } from '../../architecture/sources.js';
-import { launch, openPage } from '../../console/chromium.js';
+import { launch, newPage, openPage } from '../../console/chromium.js';
 import { testsThatNeed } from '../../needs.js';
 import { PATIENCE_MS } from '../../process/started.js';
 import { CHROMIUM } from '../../programs.js';
@@ -142,7 +142,7 @@ testInPage('the pages of the example chat through RabbitMQ, after a break and wi
   await until(() => url !== '', 'the example to start', PATIENCE_MS);
   const balancer = await startBalancer(t, [{ url }]);
   const { page, errors } = await openPage(browser, balancer.url);
-  const other = await browser.newPage();
+  const other = await newPage(browser);
   await other.addInitScript('delete globalThis.WebSocket');
   await other.goto(balancer.url);
   for (const each of [page, other]) await each.getByText('connected', { exact: true }).waitFor();

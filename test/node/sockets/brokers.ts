@@ -5,15 +5,13 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { freePort } from '../../../bench/harness/servers.js';
+import { freePort, SERVER_START_TIMEOUT_MS } from '../../../bench/harness/servers.js';
 import { type RunningProcess, startProcess } from '../../../lib/cli/start/processes.js';
 import { findProgram } from '../../programs.js';
 
 /** Debian's script on the PATH would switch to the user and the directories of the system's service. */
 export const RABBITMQ = ['/usr/lib/rabbitmq/bin/rabbitmq-server'].find(existsSync);
 export const MOSQUITTO = findProgram('mosquitto');
-
-const START_TIMEOUT_MS = 100_000;
 
 export class Broker {
   port = 0;
@@ -64,7 +62,7 @@ export class Broker {
     const server = startProcess(command, { environment, onLine, onLog: onLine });
     this.#processes.push(server);
     for (
-      const end = performance.now() + START_TIMEOUT_MS;
+      const end = performance.now() + SERVER_START_TIMEOUT_MS;
       server.running() && performance.now() < end;
       await pause(50)
     ) {
@@ -73,6 +71,8 @@ export class Broker {
       socket.destroy();
       if (isUp) return;
     }
-    throw new Error(`${command[0]} does not listen:\n${log.slice(-20).join('\n')}`);
+    throw new Error(
+      `${command[0]} ${server.running() ? 'did not listen in time' : 'has exited'}:\n${log.slice(-20).join('\n')}`,
+    );
   }
 }

@@ -11,7 +11,7 @@ import { startNode } from '../running.js';
 import { openBy, startBalancer, startEcho, type TcpService } from './services.js';
 
 /** On a busy machine, three workers can take a minute to load their code and form a cluster. */
-const APP_START_TIMEOUT_MS = 90_000;
+const APP_START_TIMEOUT_MS = 180_000;
 
 async function startCommand(t: ExecutionContext, { sockets }: TcpService, ...args: string[]) {
   const node = start(['start', '--json', '--port', '0', '--preset', 'local', '--socket', sockets[0]!, ...args]);

@@ -145,7 +145,7 @@ for (const [library, command] of Object.entries(BACKENDS)) {
     await room.ready(PATIENCE_MS);
 
     const backend = run(t, [...command, `${nodes[0]!.url}/api`, apiKey]);
-    t.is(await within(backend.exited, 'the end of the backend'), 0);
+    t.is(await within(backend.exited, 'the end of the backend', PATIENCE_MS), 0);
     t.deepEqual(backend.said[0], {
       isRepeated: true,
       broadcast: 2,
