@@ -198,6 +198,7 @@ export class Core {
     this.slices.setTime(now);
     // parts that send something from here on need not request a flush, because it is sent below
     this.#flushRequested = true;
+    this.#parts.patterns.scans.beforeFlush(now);
     // Flushing the channels may give them new work, whose messages should go into the same frames. After three passes
     // the rest waits for the next flush.
     for (let pass = 0; pass < 3 && this.channels.needsFlush(now); pass++) this.channels.flush(now);

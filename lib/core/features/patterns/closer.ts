@@ -6,6 +6,7 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
+import { STAMPS_AHEAD_MS_MAX } from '../../log/storage/closed-stamps.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { Absences } from './absences.js';
@@ -75,6 +76,19 @@ export class StampCloser {
     if (!this.#parts.channels.areAllReadable(now)) return false;
     if (this.#needsCheck || !this.#hasClosedUnderTable) this.#check(isRead, now);
     return isRead && this.#hasClosedUnderTable;
+  }
+
+  /**
+   * Journals the stamp that `close` is about to return, so that `close` has nothing to write. New entries get higher stamps from
+   * now on, but no entry counts as late yet.
+   */
+  journalAhead(stamp: number, now: number): void {
+    const { channels } = this.#parts;
+    if (this.#needsCheck || !this.#hasClosedUnderTable || !channels.areAllReadable(now)) return;
+    const { store } = channels;
+    const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
+    store.closed.raiseFloor(Math.max(wanted, store.stamps.present(now), store.closed.highestStored));
+    this.rollbacks.onClosed(store.closed.floor);
   }
 
   /** Closes `stamp` or a higher one, and returns it. */

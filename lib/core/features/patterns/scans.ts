@@ -189,6 +189,16 @@ export class PatternScans {
       if (stream.from === peer && (isGone || stream.name === undefined)) this.#drop(stream);
   }
 
+  /** Call it before the channels flush, so that the entries of this turn and the stamp for its pulls share one blocking write. */
+  beforeFlush(now: number): void {
+    if (this.#waiting.size === 0 || this.#parts.ports.journal === undefined) return;
+    let closeAt: number | null = null;
+    for (const { pull } of this.#waiting)
+      if (pull!.closed === null && pull!.request.iteration === this.#table.iteration)
+        closeAt = Math.max(closeAt ?? 0, pull!.request.closeAt);
+    if (closeAt !== null) this.#closer.journalAhead(closeAt, now);
+  }
+
   /** Answers the pulls that can be answered. Call it after the channels have delivered what is committed. */
   flush(now: number): void {
     const closer = this.#closer;

@@ -366,3 +366,23 @@ test('readers and groups get the messages of a merged backup, or else a gap', (t
     }
   }
 });
+
+test('the entries of a turn and its closed stamp share one write to the journal', (t) => {
+  const { cluster, position } = afterFirstMessage(3);
+  const owner = cluster.ownerOf(ORDER.channel);
+  const flush = owner.core.flush.bind(owner.core);
+  const writesPerFlush: number[] = [];
+  let writes = 0;
+  cluster.onWriting = (index) => {
+    if (index === owner.index) writes++;
+  };
+  // as on a slow disk, a new message has arrived before each flush
+  owner.core.flush = (now) => {
+    cluster.publish(owner, ORDER.channel, 'next');
+    writes = 0;
+    flush(now);
+    writesPerFlush.push(writes);
+  };
+  for (const node of cluster.live) t.is(shown(cluster.read('order:*', position, node, 1, 1_000).items)[0], 'next');
+  t.is(Math.max(...writesPerFlush), 1);
+});
