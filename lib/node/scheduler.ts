@@ -1,13 +1,21 @@
 /**
  * Calls the core at the right times: `tick` when the core's timer is due, and `flush` once at the end of each turn of the event
  * loop that requested it. It also detects that the process was suspended or blocked for long.
+ *
+ * A flush writes to the journal, so on a slow disk every turn would take as long as a write. Whatever needs many turns would then
+ * fall behind without limit: Node.js accepts one connection per turn, and a node that has lost its lease refuses requests until
+ * it has been idle. The scheduler therefore pauses between slow writes. Meanwhile turns are short, and their input shares one write.
  */
 
 import { TIMEOUTS } from '../base/timeouts.js';
-import type { Slices, Work } from '../core/runtime/slices.js';
+import { SLICE_MS, type Slices, type Work } from '../core/runtime/slices.js';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const STALL_CHECK_INTERVAL_MS = 1_000;
+/** The disk is slow if two writes in a row take this long. A single one may just have waited for a processor. */
+const SLOW_WRITE_MS = 20;
+/** The pause after a slow write, as a share of its duration. The limit is below the delay that membership counts as a stall. */
+const PAUSE = { share: 1 / 4, msMax: 100 } as const;
 
 export class Scheduler {
   /** Flushes the core, and returns the time at which the core's timer is due. */
@@ -21,6 +29,11 @@ export class Scheduler {
   #lastRunAt = 0;
   #flushRequested = false;
   #running = false;
+  #lastWriteMs = 0;
+  /** The pause that is due after the present or next flush; 0 unless a write since the last flush was slow. */
+  #pauseMs = 0;
+  #pausesUntil = 0;
+  #pauseTimer: NodeJS.Timeout | null = null;
 
   /** Monotonic milliseconds, which also advance while the process is suspended. */
   readonly now: () => number;
@@ -47,7 +60,15 @@ export class Scheduler {
   requestFlush(): void {
     if (this.#flushRequested || !this.#running) return;
     this.#flushRequested = true;
-    setImmediate(this.#onImmediate);
+    setImmediate(this.#flushOrPause);
+  }
+
+  /** A write to the journal has just blocked the process for this long. The next slice grows like the pause, because slices have become rare. */
+  onWrite(tookMs: number, slices: Pick<Slices, 'stretchNext'>): void {
+    const isSlow = Math.min(tookMs, this.#lastWriteMs) >= SLOW_WRITE_MS;
+    this.#lastWriteMs = tookMs;
+    this.#pauseMs = isSlow ? Math.min(tookMs * PAUSE.share, PAUSE.msMax) : 0;
+    slices.stretchNext(this.#pauseMs / SLICE_MS);
   }
 
   /** Can be followed by another `start()`. */
@@ -56,14 +77,24 @@ export class Scheduler {
     this.#flushRequested = false;
     if (this.#timer !== null) clearTimeout(this.#timer);
     if (this.#stallTimer !== null) clearInterval(this.#stallTimer);
+    if (this.#pauseTimer !== null) clearTimeout(this.#pauseTimer);
     this.#timer = null;
     this.#timerAt = NEVER;
   }
 
-  readonly #onImmediate = (): void => {
+  readonly #flushOrPause = (): void => {
+    const pauseMs = this.#pausesUntil > 0 && this.#running ? this.#pausesUntil - this.now() : 0;
+    if (pauseMs > 0) this.#pauseTimer = setTimeout(() => setImmediate(this.#flushNow), pauseMs);
+    else this.#flushNow();
+  };
+
+  readonly #flushNow = (): void => {
     if (!this.#running) return;
     this.#flushRequested = false;
     const wakeAt = this.#flush();
+    // the pause counts from here, because a snapshot may have been written after the journal
+    this.#pausesUntil = this.#pauseMs > 0 ? this.now() + this.#pauseMs : 0;
+    this.#pauseMs = 0;
     if (this.#running) this.#arm(wakeAt);
   };
 

@@ -48,6 +48,8 @@ export interface JournalFilesEvents {
   onFailure(error: HistoryError): void;
   /** An fsync that the core has asked for has finished. */
   onSynced(): void;
+  /** A record has been appended, which has blocked the process for this long. */
+  onAppended?(tookMs: number): void;
 }
 
 export type JournalOptions = JournalScope & Pick<NodeOptions, 'historyMemory' | 'fsync'>;
@@ -238,7 +240,9 @@ export class JournalFiles implements JournalPort {
     if (record.length === 0) throw new Error('a record must not be empty');
     if (record.length > LIMITS.diskRecordBytesMax) this.fail(`a record of ${record.length} bytes is too large`);
     try {
+      const beganAt = performance.now();
       this.#logs.append(record);
+      this.#events.onAppended?.(performance.now() - beganAt);
     } catch (error) {
       if (this.#snapshots.state === 'idle') throw this.#recordFailure(error);
       // the snapshot may have taken the room, so try again without it
