@@ -10,6 +10,7 @@ import { expectsNoOthers, leavingMembers, type SavedMembership } from './cluster
 import { isLive, type Member } from './cluster/membership/types.js';
 import type { DeliveryParts } from './delivery/parts.js';
 import type { GroupCalls } from './features/groups/calls.js';
+import type { Patterns } from './features/patterns/patterns.js';
 import type { ChannelPresence } from './features/presence/presence.js';
 import type { DrainProgress, NodeState } from './host/ports.js';
 import type { Handover, Unconfirmed } from './log/replication/handover.js';
@@ -19,6 +20,8 @@ import type { Timer } from './runtime/timer-queue.js';
 export const LIFECYCLE_TIMES = {
   /** A joiner that has not copied everything, and has made no progress for this long, joins anyway and gets the rest later. */
   prepareMs: 15_000,
+  /** How long a joiner with a damaged journal waits, at most, for the owners to confirm the repair. */
+  repairMs: 5_000,
   /** How long a joiner waits, at most, for another node to adopt a table that includes it. */
   adoptionMs: 1_000,
   joinStepMs: 20,
@@ -34,6 +37,7 @@ type Remaining = Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>;
 interface LifecycleParts extends DeliveryParts {
   readonly groupCalls: GroupCalls;
   readonly handover: Handover;
+  readonly patterns: Pick<Patterns, 'repairs'>;
   readonly presence: ChannelPresence;
   readonly sessions: Sessions;
   readonly sessionMoves: SessionMoves;
@@ -55,6 +59,7 @@ export class Lifecycle {
   /** The iteration of the table for which this node last began to fetch data. */
   #preparedIteration = '';
   #prepareDeadline: number | null = null;
+  #repairDeadline: number | null = null;
   #hasAnnouncedAlive = false;
   #adoptionDeadline = 0;
   #drainBeganAt = 0;
@@ -111,8 +116,15 @@ export class Lifecycle {
     handover.fetchMissing(now);
     this.#prepareDeadline ??= now + LIFECYCLE_TIMES.prepareMs;
     this.#prepareDeadline = Math.max(this.#prepareDeadline, handover.progressAt + LIFECYCLE_TIMES.prepareMs);
-    const isPrepared = handover.isPrepared && !presence.hasBacklog;
+    const isPrepared = handover.isPrepared && !presence.hasBacklog && !this.#awaitsRepair(now);
     if (isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
+  }
+
+  /** Until a damaged journal is repaired, the failure of any other node gives all readers a gap, so this node is not ready. */
+  #awaitsRepair(now: number): boolean {
+    if (!this.#parts.patterns.repairs.repairBeforeJoin(now)) return false;
+    this.#repairDeadline ??= now + LIFECYCLE_TIMES.repairMs;
+    return now < this.#repairDeadline;
   }
 
   #becomeAlive(now: number): void {

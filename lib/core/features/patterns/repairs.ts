@@ -6,14 +6,14 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { Member } from '../../cluster/membership/types.js';
-import { DAMAGED, openDamage, REFILLED } from '../../log/journal/damage.js';
+import { DAMAGED, lostUpTo, openDamage, REFILLED } from '../../log/journal/damage.js';
 import type { RepairFacts } from '../../log/ports.js';
 import type { SlotLog } from '../../log/storage/log.js';
 import type { NoteParts, PatternNotes } from './notes.js';
 
 /** `away <absence>`: an owner has decided whether this absence needs a gap (absences.ts). Its repair begins then. */
 export const AWAY = 'away';
-/** `rejoined <node>`: the node has taken its slots over after it found its journal damaged. Its repair begins then. */
+/** `rejoined <node>`: all owners know the node's process that found its journal damaged. Its repair begins then. */
 const REJOINED = 'rejoined';
 /**
  * `copied <node>`: this owner has recovered from all faults up to this stamp, so `acks` nodes again hold everything it
@@ -117,15 +117,36 @@ export class Repairs implements RepairFacts {
   }
 
   /**
-   * The damaged nodes that have taken their slots over again. A repair cannot begin earlier, because other owners may
-   * still be counting the copies that the node's previous process held.
+   * Call it on a joining node once all owners have answered it. Begins the repair of its journal, if that is damaged and
+   * the owners can repair it without this node. Returns whether such a repair is under way.
+   */
+  repairBeforeJoin(now: number): boolean {
+    const { self, channels, placement } = this.#parts;
+    const { store } = channels;
+    const damagedAt = openDamage(store, now).get(self);
+    if (damagedAt === undefined || damagedAt <= lostUpTo(store)) return false;
+    const owners = placement.table.members.filter(({ live }) => live);
+    if (store.options.acks === 1 || owners.length < store.options.acks) return false;
+    this.#noteRejoined(damagedAt);
+    return true;
+  }
+
+  #noteRejoined(damagedAt: number): void {
+    const notes = this.#notes;
+    const name = `${REJOINED} ${this.#parts.self}`;
+    if (notes.stampOf(name) < damagedAt)
+      notes.raise(name, Math.max(damagedAt, notes.takeStamp(), ...notes.ofKind(COPIED).map(([, at]) => at + 1)));
+  }
+
+  /**
+   * The damaged nodes that have fetched their slots or taken them over. A repair cannot begin earlier, because other
+   * owners may still be counting the copies that the node's previous process held.
    */
   #rejoinedAfterDamage(now: number): { readonly id: NodeId; readonly at: number }[] {
     const notes = this.#notes;
     return [...openDamage(this.#parts.channels.store, now)].flatMap(([id, damagedAt]) => {
       const name = `${REJOINED} ${id}`;
-      if (id === this.#parts.self && notes.stampOf(name) < damagedAt)
-        notes.raise(name, Math.max(damagedAt, notes.takeStamp(), ...notes.ofKind(COPIED).map(([, at]) => at + 1)));
+      if (id === this.#parts.self) this.#noteRejoined(damagedAt);
       return notes.stampOf(name) < damagedAt ? [] : { id, at: notes.stampOf(name) };
     });
   }

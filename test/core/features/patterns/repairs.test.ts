@@ -116,3 +116,37 @@ test('slots whose holders have all failed together stay lost after the repair', 
   cluster.rejoin();
   t.true(cluster.live[0]!.core.channels.health.hasLostHolders(0));
 });
+
+test('once a node with a torn journal serves, another may fail at once without a gap or a loss', (t) => {
+  for (const nodes of [3, 4])
+    for (const downMs of [0, 3_000])
+      for (const fault of ['kill', 'isolate'] as const) {
+        const cluster = new FaultyCluster(nodes);
+        cluster.delayMs = 20;
+        cluster.kill(cluster.nodes[1]!);
+        cluster.run(downMs);
+        const { core } = cluster.restart(cluster.nodes[1]!, [], TORN);
+        cluster.runUntil(() => core.state === 'serving', 10_000);
+        cluster[fault](cluster.nodes[2]!);
+        cluster.run(10_000);
+        const what = `${nodes} nodes, down for ${downMs} ms, ${fault}`;
+        t.false(cluster.reportsLoss, what);
+        for (let i = 0; i < 8; i++) t.is(cluster.page(cluster.nodes[0]!, 'start', `room:${i}`).entries.length, 1, what);
+      }
+});
+
+test('a failure at any moment of the join of a damaged node loses nothing without a gap', (t) => {
+  for (let afterMs = 0; afterMs < 600; afterMs += 30) {
+    const cluster = new FaultyCluster(4);
+    cluster.delayMs = 20;
+    cluster.kill(cluster.nodes[1]!);
+    cluster.restart(cluster.nodes[1]!, [], TORN);
+    cluster.run(afterMs);
+    cluster.stop(2);
+    cluster.rejoin();
+    for (let i = 0; i < 8; i++) {
+      const { gap, entries } = cluster.page(cluster.nodes[0]!, 'start', `room:${i}`);
+      t.true(gap || entries.length === 1, `room:${i} after ${afterMs} ms`);
+    }
+  }
+});
