@@ -3,7 +3,7 @@ import { closeSync, fdatasync, fdatasyncSync, fstatSync, ftruncateSync, openSync
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { isMissingFile } from './directory.js';
-import { frameOf } from './records.js';
+import { framesOf } from './records.js';
 
 export class OpenFile {
   readonly path: string;
@@ -33,7 +33,7 @@ export class OpenFile {
 
   /** Returns the number of bytes. A write that fails leaves no part of the records in the file. */
   write(...records: Uint8Array[]): number {
-    const frames = records.length === 1 ? frameOf(records[0]!) : Buffer.concat(records.map(frameOf));
+    const frames = framesOf(records);
     try {
       for (let written = 0; written < frames.length; )
         written += writeSync(this.#fd, frames, written, frames.length - written, this.#bytes + written);

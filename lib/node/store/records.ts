@@ -27,12 +27,21 @@ const PREFIX_BYTES = 12;
 const BUFFER_BYTES = 256 * 1024;
 
 export function frameOf(payload: Uint8Array): Buffer {
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + payload.length);
-  frame.writeUInt32LE(payload.length, 0);
-  frame.writeUInt32LE(crc32(frame.subarray(0, 4)), 4);
-  frame.writeUInt32LE(crc32(payload), 8);
-  frame.set(payload, PREFIX_BYTES);
-  return frame;
+  return framesOf([payload]);
+}
+
+/** Frames each payload as a record, all in one buffer. */
+export function framesOf(payloads: readonly Uint8Array[]): Buffer {
+  const frames = Buffer.allocUnsafe(payloads.reduce((sum, { length }) => sum + PREFIX_BYTES + length, 0));
+  let at = 0;
+  for (const payload of payloads) {
+    frames.writeUInt32LE(payload.length, at);
+    frames.writeUInt32LE(crc32(frames.subarray(at, at + 4)), at + 4);
+    frames.writeUInt32LE(crc32(payload), at + 8);
+    frames.set(payload, at + PREFIX_BYTES);
+    at += PREFIX_BYTES + payload.length;
+  }
+  return frames;
 }
 
 /** Null if the header is damaged. @throws NewerFormatError, or an Error if the file cannot be read */
