@@ -5,7 +5,7 @@ import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ClientMessageOf, ServerMessageOf } from '../../wire/messages.js';
 import type { HistoryOptions } from '../../wire/queries.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
-import type { ConnectionId, ConnectionPorts } from './ports.js';
+import type { ClientPorts, ConnectionId } from './ports.js';
 
 export type Query = ClientMessageOf<'history' | 'presence'>;
 export type QueryRequest =
@@ -30,9 +30,11 @@ const RETRY_DELAY_MS = 250;
 
 export class PendingQueries {
   readonly #queries = new Map<number, PendingQuery>();
-  readonly #ports: Pick<ConnectionPorts, 'send'>;
+  readonly #ports: Pick<ClientPorts, 'send' | 'onProblem'>;
+  /** How often reads of patterns have timed out since the last answer. Only the first time is reported. */
+  #timeouts = 0;
 
-  constructor(ports: Pick<ConnectionPorts, 'send'>) {
+  constructor(ports: Pick<ClientPorts, 'send' | 'onProblem'>) {
     this.#ports = ports;
   }
 
@@ -46,6 +48,7 @@ export class PendingQueries {
   }
 
   onAnswer(answer: QueryAnswer): void {
+    this.#timeouts = 0;
     const pending = this.#queries.get(answer.ref);
     this.#queries.delete(answer.ref);
     pending?.done(answer);
@@ -54,6 +57,8 @@ export class PendingQueries {
   onError(ref: number, error: ErrorBody, now: number): void {
     const pending = this.#queries.get(ref);
     if (!pending) return;
+    // the reader of a pattern retries forever, so no call would fail with this error
+    if (error.code === 'timeout' && 'match' in pending.query && this.#timeouts++ === 0) this.#ports.onProblem(error);
     if (error.retry && now + RETRY_DELAY_MS < pending.deadlineAt) {
       pending.conn = null;
       pending.retryAt = now + RETRY_DELAY_MS;
