@@ -1,10 +1,12 @@
-/** Measures the free space and the duration of fsync, and warns before either stops the node. */
+/** Measures the free space and the duration of writes and fsyncs, and warns before they stop the node. */
 import { type StatsFs, statfsSync } from 'node:fs';
 import { MiB } from '../../config/kinds.js';
 import type { Stats } from '../stats.js';
 
 const SLOW_SYNC_MS = 2_000;
-const REPEAT_WARNING_AFTER_MS = { space: 10 * 60_000, sync: 60_000 } as const;
+/** Fewer slow writes in a row may just have waited for a processor. */
+const SLOW_WRITES = { ms: 100, inARow: 5 } as const;
+const REPEAT_WARNING_AFTER_MS = { space: 10 * 60_000, sync: 60_000, write: 60_000 } as const;
 
 export type DiskStats = Pick<Stats, 'diskBytes' | 'diskWritten' | 'diskSyncMs' | 'diskFreeBytes'>;
 
@@ -17,7 +19,8 @@ export class DiskWatch {
   #usableBytes = Number.POSITIVE_INFINITY;
   /** The running fsyncs, the oldest first. They are objects because two may begin at the same time. */
   readonly #syncs = new Set<{ readonly since: number }>();
-  readonly #mayWarnAt = { space: 0, sync: 0 };
+  readonly #mayWarnAt = { space: 0, sync: 0, write: 0 };
+  #slowWrites = 0;
 
   /** `neededBytes` returns how much more room the history may need. */
   constructor(directory: string, neededBytes: () => number, stats: DiskStats, warn: (text: string) => void) {
@@ -41,6 +44,15 @@ export class DiskWatch {
       this.#warnIfSlow(ms, 'has not finished after');
     }
     this.measureSpace();
+  }
+
+  onWrite(tookMs: number): void {
+    this.#slowWrites = tookMs < SLOW_WRITES.ms ? 0 : this.#slowWrites + 1;
+    if (this.#slowWrites < SLOW_WRITES.inARow) return;
+    this.#warnOf(
+      'write',
+      `each write to ${this.#directory} blocks this node for about ${Math.round(tookMs)} ms, which delays its channels and all patterns and groups; check the disk, or drain the node`,
+    );
   }
 
   async timeSync(sync: Promise<void>): Promise<void> {

@@ -242,7 +242,9 @@ export class JournalFiles implements JournalPort {
     try {
       const beganAt = performance.now();
       this.#logs.append(record);
-      this.#events.onAppended?.(performance.now() - beganAt);
+      const tookMs = performance.now() - beganAt;
+      this.#watch.onWrite(tookMs);
+      this.#events.onAppended?.(tookMs);
     } catch (error) {
       if (this.#snapshots.state === 'idle') throw this.#recordFailure(error);
       // the snapshot may have taken the room, so try again without it

@@ -1,4 +1,4 @@
-/** An fsync that hangs shows while it still runs. */
+/** An fsync that hangs shows while it still runs, and writes that stay slow cause a warning. */
 import { tmpdir } from 'node:os';
 import test from 'ava';
 import { Stats } from '../../../lib/node/stats.js';
@@ -30,4 +30,15 @@ test('a running fsync counts in the metric, and is warned about once after two s
   await syncing;
   await watch.timeSync(Promise.resolve());
   t.is(stats.diskSyncMs, 0);
+});
+
+test('five slow writes in a row cause one warning', (t) => {
+  const warnings: string[] = [];
+  const warn = (text: string) => warnings.push(text);
+  const watch = new DiskWatch(tmpdir(), () => 0, new Stats(), warn);
+  for (const ms of [300, 300, 300, 300, 1, 300, 300, 300, 300]) watch.onWrite(ms);
+  t.is(warnings.length, 0);
+  for (const ms of [300, 400]) watch.onWrite(ms);
+  t.is(warnings.length, 1);
+  t.regex(warnings[0]!, /^each write to .* blocks this node for about 300 ms/);
 });
