@@ -142,6 +142,8 @@ export class OutboxUsers extends MemoryStorage {
 }
 
 function answer(write: Write, result: WriteAnswer): void {
+  // the writing tab reads the other tab's acknowledgement later, and a rollback may have voided it in between
+  if ('id' in result && result.id === write.id) return;
   write.outcome = 'id' in result ? 'stored' : result.code;
   if ('id' in result) write.id = result.id;
 }
