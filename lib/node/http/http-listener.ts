@@ -9,7 +9,6 @@ import { bareAddress, listenUrl } from '../listen-url.js';
 import type { Stats } from '../stats.js';
 import type { Certificate } from '../tls/certificate.js';
 import { TlsTerminator } from '../tls/terminator.js';
-import { AcceptQueue } from './accept-queue.js';
 import { HttpEndpoint } from './endpoint.js';
 import { FastPath } from './fast-path.js';
 import { endWithTimeout, rawError } from './respond.js';
@@ -38,7 +37,6 @@ export class HttpListener {
   #netServer: NetServer = createNetServer(SOCKET_OPTIONS, (socket) => this.#accept(socket));
   readonly #sockets: Sockets;
   readonly #fastPath: FastPath;
-  readonly #acceptQueue = new AcceptQueue((socket) => this.#fastPath.accept(socket));
   readonly endpoint: HttpEndpoint;
   #tls: TlsTerminator | null = null;
   /** Requests that wait until the port is closed; null unless it is being closed. */
@@ -110,10 +108,8 @@ export class HttpListener {
     this.#sockets.add(socket);
     this.endpoint.context?.intake.onConnectionAccepted();
     // despite its type, it may be any stream that `acceptSocket` was given, and the fast path needs a real socket
-    if (!(socket instanceof Socket)) this.#httpServer.emit('connection', socket);
-    // with TLS, a caller cannot send its request before the node has accepted the connection
-    else if (this.#tls !== null) this.#fastPath.accept(socket);
-    else this.#acceptQueue.onAccepted(socket, performance.now());
+    if (socket instanceof Socket) this.#fastPath.accept(socket);
+    else this.#httpServer.emit('connection', socket);
   }
 
   #closeIdle(): void {
@@ -130,7 +126,6 @@ export class HttpListener {
     const delayed: (() => void)[] = [];
     this.#waitingForClose = delayed;
     await acceptBacklog(this.#netServer);
-    this.#acceptQueue.releaseAll();
     this.#netServer.close();
     this.#closeIdle();
     this.#waitingForClose = null;
