@@ -80,8 +80,8 @@ export class PeerInbox {
         this.#parts.network.onLoad(from, m.connections);
         this.#parts.balance.onReport(from, m.report?.clients);
         return this.#parts.load.onReport(from, m.report);
-      case 'link-fault':
-        return this.#parts.network.onLinkFault(now);
+      case 'fault':
+        return this.#parts.network.onFault(now);
       case 'time':
         return this.#parts.network.onTime(from, m, now);
       default:

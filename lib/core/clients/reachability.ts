@@ -81,6 +81,7 @@ export class Reachability {
       const treatment = this.#treatmentOf(channels, unserved.since);
       if (treatment !== null) this.#unserved.set(session, unserved);
       const hasSent = treatment !== null && apply(treatment, session, unserved, now);
+      if (hasSent) this.#parts.network.onClientSentAway(this.#parts.slices.now);
       yield (hasSent ? COST.send : COST.check) + channels.length * COST.check;
     }
     this.#isScanning = false;

@@ -3,10 +3,11 @@
  * nodes send each other every two seconds.
  */
 
+import { TIMEOUTS } from '../../base/timeouts.js';
 import type { AppendResult } from '../../wire/entry/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { Forward } from '../../wire/peer/forwards.js';
-import { WIRE_WITH_LINK_FAULTS } from '../../wire/peer/handshake.js';
+import { WIRE_WITH_FAULT_REPORTS } from '../../wire/peer/handshake.js';
 import { encodeFrame } from '../../wire/peer/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../../wire/peer/routing.js';
 import type { Slices } from '../runtime/slices.js';
@@ -50,6 +51,8 @@ export class PeerNetwork {
   readonly #longSilenceMs: number;
   #lastLoad: LoadMessage | null = null;
   #lastFaultAt = Number.NEGATIVE_INFINITY;
+  #sentClientAwayAt = Number.NEGATIVE_INFINITY;
+  #owesFaultReport = false;
 
   constructor(parts: NetworkParts, leaseMs: number) {
     // an idle link carries only the reports, so the pause between two of them is not a silence
@@ -64,7 +67,7 @@ export class PeerNetwork {
 
   /**
    * Whether a member is silent or unreachable now, or has been suspected, declared failed or found to be back since `time`. A member that
-   * refuses connections does not count as silent, because its clients go elsewhere at once. A broken link that this node or a peer
+   * refuses connections does not count as silent, because its clients go elsewhere at once. A fault that this node or a peer
    * has reported since `time` counts too.
    */
   hadFaultSince(time: number): boolean {
@@ -133,8 +136,18 @@ export class PeerNetwork {
     this.#clientCounts.set(peer, connections);
   }
 
-  onLinkFault(now: number): void {
+  onFault(now: number): void {
     this.#lastFaultAt = now;
+  }
+
+  /**
+   * This node has told a client that it cannot serve it. The owners of the client's channels must not conclude that the
+   * user has left. The next report reaches them in time, because a user stays listed for as long (`TIMEOUTS.goneMs`).
+   */
+  onClientSentAway(now: number): void {
+    this.onFault(now);
+    this.#sentClientAwayAt = now;
+    this.#owesFaultReport = true;
   }
 
   onTime(peer: NodeId, message: Extract<RoutingMessage, { type: 'time' }>, now: number): void {
@@ -178,22 +191,26 @@ export class PeerNetwork {
   #report(now: number): void {
     this.sendLoad(this.#parts.core.loadMessage(now));
     for (const peer of this.#linked) this.#sendTime(peer, now);
-    this.#reportLinkFault(now);
+    this.#reportFault(now);
   }
 
   /**
    * A single broken link raises no suspicion, so only its two ends know of it. They send clients away after two seconds, and the
    * owners of these clients' other channels must not conclude that the users have left.
    */
-  #reportLinkFault(now: number): void {
+  #reportFault(now: number): void {
     const isBroken = (peer: NodeId): boolean => {
       const member = this.#parts.membership.get(peer);
       return member !== undefined && isLive(member) && !this.isRefusing(peer);
     };
-    if (![...this.#unreachable.keys()].some(isBroken)) return;
-    this.onLinkFault(now);
-    for (const peer of this.#linked)
-      if ((this.wireOf(peer) ?? 0) >= WIRE_WITH_LINK_FAULTS) this.sendRouting(peer, { type: 'link-fault' });
+    if (!this.#owesFaultReport && ![...this.#unreachable.keys()].some(isBroken)) return;
+    this.#owesFaultReport = false;
+    this.onFault(now);
+    for (const peer of this.#linked) this.#sendFault(peer);
+  }
+
+  #sendFault(peer: NodeId): void {
+    if ((this.wireOf(peer) ?? 0) >= WIRE_WITH_FAULT_REPORTS) this.sendRouting(peer, { type: 'fault' });
   }
 
   /** Sends the load to all linked peers, and to those that link before the next report. */
@@ -267,6 +284,8 @@ export class PeerNetwork {
     if (!this.#linked.has(peer)) return;
     if (this.#lastLoad !== null) this.sendRouting(peer, this.#lastLoad);
     this.#sendTime(peer, now);
+    // the peer may have missed the report, and take over a channel while the user is still listed
+    if (now - this.#sentClientAwayAt <= TIMEOUTS.goneMs) this.#sendFault(peer);
   }
 
   #sendTime(peer: NodeId, now: number): void {

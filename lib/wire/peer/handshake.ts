@@ -95,8 +95,8 @@ export const WIRE_WITH_SUMMARY = 3;
 export const WIRE_WITH_SLACK = 3;
 /** Nodes of an earlier version do not know hidden values of keys, and would show them to readers. */
 export const WIRE_WITH_HIDDEN_VALUES = 3;
-/** The first version with the message `link-fault`. */
-export const WIRE_WITH_LINK_FAULTS = 4;
+/** The first version with the message `fault`. */
+export const WIRE_WITH_FAULT_REPORTS = 4;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {

@@ -117,8 +117,8 @@ const MESSAGES = {
   load: [62, { connections: uint, report }],
   /** `sentAt`: the sender's monotonic clock. `time`: the cluster's time as the sender knows it (core/cluster/clock.ts), in ms since 1970. */
   time: [63, { sentAt: uint, time: uint, echo }],
-  /** The sender cannot reach a live member, and may be sending clients away. Repeated every few seconds. */
-  'link-fault': [64, {}],
+  /** The sender has sent clients away, or may do so because it cannot reach a live member. Repeated every few seconds. */
+  fault: [64, {}],
 } as const;
 
 export type RoutingMessage = MessageOf<typeof MESSAGES>;

@@ -13,8 +13,8 @@ function join(cluster: KeyedCluster, node: TestNode) {
 }
 
 /** Ann holds two keys, at a node that does not own the channel. */
-function holding(nodes: number) {
-  const cluster = new KeyedCluster(nodes);
+function holding(nodes: number, { hasDisks = false } = {}) {
+  const cluster = new KeyedCluster(nodes, {}, { hasDisks });
   const owner = cluster.ownerOf('room');
   const [home, neighbour] = cluster.live.filter((node) => node !== owner) as [TestNode, TestNode];
   const session = join(cluster, home);
@@ -240,4 +240,55 @@ test('a broken link is not reported to a node whose release does not know the me
   cluster.cut(home, neighbour);
   cluster.run(10_000);
   t.false(owner.core.channels.health.hadFaultWithin(5_000, cluster.now));
+});
+
+for (const [when, pauseMs] of [
+  ['at once', 0],
+  ['later', 4_000],
+] as const) {
+  for (const survivor of ['owner', 'home'] as const) {
+    test(`a user whom the last node (${survivor}) sends away gets her keys back if the others return ${when}`, (t) => {
+      const { cluster, session: first, [survivor]: node } = holding(3, { hasDisks: true });
+      const session = join(cluster, node);
+      first.onClosed(cluster.now);
+      cluster.run(40_000);
+      const others = cluster.live.filter((other) => other !== node);
+      for (const other of others) cluster.kill(other);
+      cluster.runUntil(() => session.state === 'closed', 20_000);
+      cluster.run(pauseMs);
+      for (const other of others) cluster.restart(other);
+      cluster.runUntil(() => cluster.agreed(3), 60_000);
+      cluster.run(10_000);
+      t.deepEqual(cluster.state(), {});
+      const next = join(cluster, node);
+      cluster.run(2_000);
+      t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
+
+      next.onClosed(cluster.now);
+      cluster.run(4_000);
+      join(cluster, node);
+      cluster.run(2_000);
+      t.deepEqual(cluster.state(), {}, 'after the fault, a user who leaves loses her keys again');
+    });
+  }
+}
+
+test('a user whose poll times out on another channel gets her keys back', (t) => {
+  const { cluster, home, neighbour, session } = holding(3);
+  const names = Array.from({ length: 50 }, (_, i) => `other${i}`);
+  const channel = names.find((name) => cluster.ownerOf(name) === neighbour)!;
+  cluster.run(40_000);
+  // as during a slow takeover
+  neighbour.core.channels.isReadable = () => false;
+  const codes: string[] = [];
+  home.core.history(channel, 'start', 1, (read) => void codes.push(read.ok ? 'ok' : read.error.code), cluster.now, {
+    isCatchingUp: true,
+  });
+  cluster.runUntil(() => codes.length > 0, 10_000);
+  session.onClosed(cluster.now);
+  cluster.run(10_000);
+  t.deepEqual([codes, cluster.state()], [['timeout'], {}]);
+  join(cluster, home);
+  cluster.run(2_000);
+  t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
 });

@@ -61,7 +61,7 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
   [{ type: 'move-ask', waiting: 7 }, '923c07'],
   [{ type: 'move-grant', count: 7, spreadMs: 250 }, '933d07ccfa'],
   // from an older node
-  [{ type: 'link-fault' }, '9140'],
+  [{ type: 'fault' }, '9140'],
   [{ type: 'load', connections: 70_000, report: null }, '923ece00011170'],
   [
     {

@@ -198,6 +198,9 @@ export class HistoryQueries {
     this.#queries.delete(query);
     query.deadline.cancel();
     query.retry.cancel();
+    // a long-poll fails as a whole, so its user drops out of all its channels
+    if (query.isCatchingUp && (result === NO_ANSWER || result === TOO_FEW_NODES))
+      this.#parts.network.onClientSentAway(this.#parts.slices.now);
     query.answer(result);
   }
 
