@@ -69,6 +69,8 @@ export interface NodeContext {
   readonly sources: SourceList | null;
   /** The core's monotonic clock, in milliseconds. */
   now(): number;
+  /** Keeps the next turns short, because more connections may be waiting. */
+  onConnectionAccepted(): void;
   /** Returns true once after a long stall of the event loop. Input that arrived meanwhile is too old to handle. */
   wasStalled(): boolean;
   /** Hands over slots and clients and stops, as on SIGTERM. Calls `onFreed` once the ports and the directory are free. */

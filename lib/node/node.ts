@@ -526,6 +526,10 @@ export class Node extends AppCalls {
       groups: this.groupService,
       boundary: this.#boundary,
       now,
+      onConnectionAccepted: () => {
+        intake.onConnectionAccepted();
+        this.#scheduler.onConnectionAccepted();
+      },
       wasStalled: () => this.#scheduler.checkStall(),
       drainAndStop: (onFreed) => {
         if (onFreed !== undefined) this.#onFreedCallbacks.push(onFreed);

@@ -34,6 +34,9 @@ export class Scheduler {
   #pauseMs = 0;
   #pausesUntil = 0;
   #pauseTimer: NodeJS.Timeout | null = null;
+  #hasAccepted = false;
+  /** Until this time, a turn that has accepted a connection does not flush. */
+  #acceptsUntil = 0;
 
   /** Monotonic milliseconds, which also advance while the process is suspended. */
   readonly now: () => number;
@@ -71,6 +74,11 @@ export class Scheduler {
     slices.stretchNext(this.#pauseMs / SLICE_MS);
   }
 
+  /** More connections may be waiting, among them peers and health checks. Accepting them may take as long as the last flush did. */
+  onConnectionAccepted(): void {
+    this.#hasAccepted = true;
+  }
+
   /** Can be followed by another `start()`. */
   stop(): void {
     this.#running = false;
@@ -85,15 +93,20 @@ export class Scheduler {
   readonly #flushOrPause = (): void => {
     const pauseMs = this.#pausesUntil > 0 && this.#running ? this.#pausesUntil - this.now() : 0;
     if (pauseMs > 0) this.#pauseTimer = setTimeout(() => setImmediate(this.#flushNow), pauseMs);
+    else if (this.#hasAccepted && this.now() < this.#acceptsUntil) setImmediate(this.#flushOrPause);
     else this.#flushNow();
+    this.#hasAccepted = false;
   };
 
   readonly #flushNow = (): void => {
     if (!this.#running) return;
     this.#flushRequested = false;
+    const beganAt = this.now();
     const wakeAt = this.#flush();
+    const now = this.now();
+    this.#acceptsUntil = now + Math.min(now - beganAt, PAUSE.msMax);
     // the pause counts from here, because a snapshot may have been written after the journal
-    this.#pausesUntil = this.#pauseMs > 0 ? this.now() + this.#pauseMs : 0;
+    this.#pausesUntil = this.#pauseMs > 0 ? now + this.#pauseMs : 0;
     this.#pauseMs = 0;
     if (this.#running) this.#arm(wakeAt);
   };

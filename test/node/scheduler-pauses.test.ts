@@ -1,4 +1,4 @@
-/** On a slow disk, the scheduler lets the event loop turn between two writes. It mocks timers, so it runs in a worker of its own. */
+/** The scheduler lets the event loop turn between slow writes or long flushes. It mocks timers, so it runs in a worker of its own. */
 import { mock } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
@@ -24,12 +24,12 @@ function busyNode(t: ExecutionContext, writeMs: (flush: number) => number | null
   const scheduler = new Scheduler(flush, ignore, ignore, () => now);
   t.teardown(() => [scheduler.stop(), mock.timers.reset()]);
   scheduler.start();
-  /** Lets this time pass, and counts the flushes in the next `TURNS` turns. */
-  async function flushesAfter(ms: number): Promise<number> {
+  /** Lets this time pass, and counts the flushes in the next turns. */
+  async function flushesAfter(ms: number, turns = TURNS): Promise<number> {
     const before = flushes;
     now += ms;
     mock.timers.tick(ms);
-    for (let i = 0; i < TURNS; i++) await nextTurn();
+    for (let i = 0; i < turns; i++) await nextTurn();
     return flushes - before;
   }
   return { scheduler, slices, flushesAfter };
@@ -69,4 +69,16 @@ test.serial('a node that stops during a pause does not flush again', async (t) =
   await flushesAfter(0);
   scheduler.stop();
   t.is(await flushesAfter(100), 0);
+});
+
+test.serial('waiting connections get as much time as the flushes, and no more than they need', async (t) => {
+  const { scheduler, flushesAfter } = busyNode(t, () => 10);
+  await flushesAfter(0);
+  let flushes = 0;
+  for (let connection = 0; connection < 35; connection++) {
+    scheduler.onConnectionAccepted();
+    flushes += await flushesAfter(1, 1);
+  }
+  t.is(flushes, 3);
+  t.is(await flushesAfter(0), TURNS);
 });
