@@ -186,7 +186,7 @@ export class Handover {
       for (const log of slot.logs) {
         // if retention has removed all entries and no keys remain, none has to be confirmed
         const isEmpty = log.count === 0 && !this.#store.keys.keepsIn(slot.number);
-        const confirmed = isEmpty ? log.end : this.#confirmedUpTo(log, peers, inOtherZones);
+        const confirmed = isEmpty || log.isForgotten ? log.end : this.#confirmedUpTo(log, peers, inOtherZones);
         if (confirmed >= log.end) continue;
         left += log.end - confirmed;
         oldestMs = Math.max(oldestMs, this.#ageOf(log.recentAddress(confirmed + 1)));

@@ -357,7 +357,8 @@ export class Receiver {
       for (const log of slot.logs) {
         // records that the peer has none of a log that it did not list; for a listed log, the peer's own figure stays
         log.progressOf(peer).onConfirmed(0);
-        if (heldHere.length < LIMITS.digestItemsMax) heldHere.push(log.held);
+        // the peer waits for the entries of each listed log
+        if (!log.isForgotten && heldHere.length < LIMITS.digestItemsMax) heldHere.push(log.held);
       }
       this.#copies.replicateSlot(slot, now);
     }

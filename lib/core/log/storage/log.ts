@@ -74,6 +74,14 @@ export class SlotLog {
     return this.#writer;
   }
 
+  /**
+   * The log was forgotten, and exists only because a report of removed entries names it. It has its old `end`, but cannot
+   * be sent without its writer, so no node may wait for a copy of it.
+   */
+  get isForgotten(): boolean {
+    return this.#writer === null && this.#end > 0;
+  }
+
   /** The number of the last entry, even if it was removed since. */
   get end(): number {
     return this.#end;
