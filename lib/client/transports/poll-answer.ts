@@ -1,8 +1,15 @@
 /** Translates the answer of a long-poll into the messages that a WebSocket would have delivered. */
 
+import type { LogId } from '../../wire/ids.js';
 import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/messages.js';
 import { isStartWord } from '../../wire/position/after.js';
-import { EMPTY_POSITION, formatPosition, type Position, parsePosition } from '../../wire/position/position.js';
+import {
+  EMPTY_POSITION,
+  formatPosition,
+  isLostName,
+  type Position,
+  parsePosition,
+} from '../../wire/position/position.js';
 import { parseStreamPosition } from '../../wire/position/stream-position.js';
 
 export interface PollAnswer {
@@ -36,14 +43,23 @@ export function* messagesOf(
   for (const [channel, after] of starts) {
     // the position before this answer's messages; without messages it is the answer's own position, except after `start`
     const isCurrent = after !== 'start' && !messages.some((message) => message.channel === channel);
-    const position = formatPosition(isCurrent ? positions.get(channel)! : positionAt(after));
-    const recovered = !gaps.some((gap) => gap.channel === channel);
-    yield { type: 'subscribed', channel, position, recovered, ended: ended.includes(channel) };
+    yield {
+      type: 'subscribed',
+      channel,
+      position: formatPosition(isCurrent ? positions.get(channel)! : positionAt(after)),
+      recovered: !gaps.some((gap) => gap.channel === channel),
+      ended: ended.includes(channel),
+    };
   }
   for (const { channel, reason } of gaps) {
-    // the gap comes before this answer's messages, so it has the position from before the request, without lost logs
-    const remaining = [...positionAt(starts.get(channel) ?? 'now')].filter(([log]) => positions.get(channel)?.has(log));
-    yield { type: 'gap', channel, reason, position: formatPosition(new Map(remaining)) };
+    // The gap comes before this answer's messages, so it has the position from before the request. If entries of a log are lost,
+    // it goes back to the node's position, or the next connection would get the same gap again.
+    const remaining = new Map<LogId, number>();
+    for (const [log, s] of positions.get(channel)!) {
+      const had = isLostName(log) ? s : positionAt(starts.get(channel) ?? 'now').get(log);
+      if (had !== undefined) remaining.set(log, Math.min(s, had));
+    }
+    yield { type: 'gap', channel, reason, position: formatPosition(remaining) };
   }
   for (const message of messages) yield { type: 'message', ...message };
   yield* presence;
