@@ -74,6 +74,7 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
       (error) => t.fail(error.message),
     ),
     now: () => 0,
+    onConnectionAccepted: () => undefined,
     wasStalled: () => false,
   } as unknown as NodeContext;
   const port = Number(new URL(await listener.listen('127.0.0.1', 0, certificate)).port);
