@@ -206,10 +206,10 @@ export class PeerNetwork {
     if (!this.#owesFaultReport && ![...this.#unreachable.keys()].some(isBroken)) return;
     this.#owesFaultReport = false;
     this.onFault(now);
-    for (const peer of this.#linked) this.#sendFault(peer);
+    for (const peer of this.#linked) this.sendFault(peer);
   }
 
-  #sendFault(peer: NodeId): void {
+  sendFault(peer: NodeId): void {
     if ((this.wireOf(peer) ?? 0) >= WIRE_WITH_FAULT_REPORTS) this.sendRouting(peer, { type: 'fault' });
   }
 
@@ -285,7 +285,7 @@ export class PeerNetwork {
     if (this.#lastLoad !== null) this.sendRouting(peer, this.#lastLoad);
     this.#sendTime(peer, now);
     // the peer may have missed the report, and take over a channel while the user is still listed
-    if (now - this.#sentClientAwayAt <= TIMEOUTS.goneMs) this.#sendFault(peer);
+    if (now - this.#sentClientAwayAt <= TIMEOUTS.goneMs) this.sendFault(peer);
   }
 
   #sendTime(peer: NodeId, now: number): void {

@@ -117,7 +117,7 @@ const MESSAGES = {
   load: [62, { connections: uint, report }],
   /** `sentAt`: the sender's monotonic clock. `time`: the cluster's time as the sender knows it (core/cluster/clock.ts), in ms since 1970. */
   time: [63, { sentAt: uint, time: uint, echo }],
-  /** The sender has sent clients away, or may do so because it cannot reach a live member. Repeated every few seconds. */
+  /** The sender may be losing clients that have not left, for example because it cannot reach a live member. */
   fault: [64, {}],
 } as const;
 

@@ -292,3 +292,33 @@ test('a user whose poll times out on another channel gets her keys back', (t) =>
   cluster.run(2_000);
   t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
 });
+
+const DISTURBANCES: Record<string, (cluster: KeyedCluster, own: TestNode, other: TestNode) => unknown> = {
+  'a node joins': (cluster) => cluster.add(),
+  'another node drains': (cluster, _, other) => other.core.drain(cluster.now),
+  'her node stalls briefly': (cluster, own) => cluster.stall([own], 1_100),
+};
+
+for (const [disturbance, disturb] of Object.entries(DISTURBANCES)) {
+  for (const at of ['owner', 'home'] as const) {
+    test(`a user (${at}) who reconnects slowly while ${disturbance} gets her keys back`, (t) => {
+      const { cluster, session: first, neighbour, [at]: node } = holding(4);
+      const session = join(cluster, node);
+      first.onClosed(cluster.now);
+      cluster.run(40_000);
+      session.onClosed(cluster.now);
+      disturb(cluster, node, neighbour);
+      cluster.run(15_000);
+      t.deepEqual(cluster.state(node), {});
+      const next = join(cluster, node);
+      cluster.run(2_000);
+      t.deepEqual(cluster.state(node), { a: 'ann', b: 'ann' });
+
+      next.onClosed(cluster.now);
+      cluster.run(4_000);
+      join(cluster, node);
+      cluster.run(2_000);
+      t.deepEqual(cluster.state(node), {}, 'afterwards, a user who leaves loses her keys again');
+    });
+  }
+}

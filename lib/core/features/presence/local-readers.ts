@@ -156,6 +156,12 @@ export class LocalReaders {
     return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0 || this.#staysOccupiedUntil !== null;
   }
 
+  /** Whether `report` will now give up on a user whose connection has ended. */
+  hasOverdueUser(now: number): boolean {
+    const [goneAt] = this.#leaving.values();
+    return goneAt !== undefined && now >= Math.max(goneAt, this.#keepsLeavingUntil);
+  }
+
   /** Sends the changes since the last report, or the next part of a complete one. Returns how many users it has handled. */
   report(now: number, send: Send): number {
     if (this.#uncounted.length > 0) return this.#countNextPart();

@@ -46,7 +46,6 @@ export class ChannelPresence {
   /** The backlog holds a round of `#sendDue` that has not ended. */
   #isSendingDue = false;
   #lastBatchAt = 0;
-  #tableChangedAt = Number.NEGATIVE_INFINITY;
 
   constructor(coreParts: CoreParts) {
     const { self, network, ports, slices, timers } = coreParts;
@@ -220,7 +219,7 @@ export class ChannelPresence {
       case 'unwatch':
         return this.#rosters.onUnwatch(from, m.channel);
       case 'track':
-        for (const item of m.items) this.#reports.onTrack(from, item, this.#tableChangedAt);
+        for (const item of m.items) this.#reports.onTrack(from, item);
         return;
       case 'readers':
       case 'readers-changed':
@@ -263,7 +262,7 @@ export class ChannelPresence {
   }
 
   onTable(now: number): void {
-    this.#tableChangedAt = now;
+    this.#reports.onTable(now);
     // the observer comes first, because it needs the rosters of the slots that were lost
     this.#observer?.onTable(now);
     this.#rosters.onTable(now);

@@ -20,6 +20,7 @@ export class Reports {
   readonly #unfinished = new Set<LocalReaders>();
   readonly #sendChanged: (budget: number) => void;
   readonly #sendUnfinished: () => void;
+  #tableChangedAt = Number.NEGATIVE_INFINITY;
   #lastVersion = 0;
   readonly #nextVersion = (): number => ++this.#lastVersion;
 
@@ -72,7 +73,7 @@ export class Reports {
   }
 
   /** The owner of the channel asks who reads it here. `version` is that of the last report that the owner has. */
-  onTrack(from: NodeId, { channel, version }: TrackedChannel, tableChangedAt: number): void {
+  onTrack(from: NodeId, { channel, version }: TrackedChannel): void {
     const { placement, feeds, states, send, slices } = this.#parts;
     // a former owner that still asks must not divert the reports from the new one
     if (placement.ownerOf(placement.slotOf(channel)) !== from) return;
@@ -85,10 +86,14 @@ export class Reports {
     }
     // A user between two long-polls may send the next one to another node, which a new owner only hears of with that poll.
     // So this node goes on reporting such users until the new owner has had time to hear from all nodes.
-    if (version === NO_REPORT) local.keepLeavingUntil(tableChangedAt + PRESENCE_TIMES.settleMs);
+    if (version === NO_REPORT) local.keepLeavingUntil(this.#tableChangedAt + PRESENCE_TIMES.settleMs);
     local.trackFor(from, slices.now + PRESENCE_TIMES.ttlMs);
     local.syncOwner(version, send);
     this.#scheduleIfUnfinished(local);
+  }
+
+  onTable(now: number): void {
+    this.#tableChangedAt = now;
   }
 
   keepLeavingUntil(until: number): void {
@@ -115,11 +120,25 @@ export class Reports {
     const { self, slices, backlog, send, handleOwnMessages } = this.#parts;
     // as in `onUnsubscribe`, a user's departure from the owner's own node must not overtake the reports in its backlog
     const now = local.owner === self ? backlog.handledUpTo : slices.now;
+    if (local.hasOverdueUser(now)) this.#reportIfUnsettled(local.owner);
     const users = local.report(now, send);
     if (!local.hasLeaving) this.#changed.delete(local);
     this.#scheduleIfUnfinished(local);
     handleOwnMessages();
     return (local.hasLeaving ? COST.check : COST.channel) + COST.item * users;
+  }
+
+  /**
+   * While members change or this node is out of touch, clients are moved, refused or kept waiting, and may back off for
+   * seconds. The owner must not conclude that such a user has left, and only this node knows that the user has not
+   * unsubscribed.
+   */
+  #reportIfUnsettled(owner: NodeId): void {
+    const { self, slices, placement, health, network } = this.#parts;
+    const calmMs = slices.now - Math.max(this.#tableChangedAt, health.lease.lapsedAt);
+    if (placement.nextTable === null && calmMs >= PRESENCE_TIMES.recentFaultMs) return;
+    if (owner === self) network.onFault(slices.now);
+    else network.sendFault(owner);
   }
 
   #scheduleIfUnfinished(local: LocalReaders): void {

@@ -40,7 +40,10 @@ const NO_VALUE = 'null';
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
 interface UpkeepPorts
-  extends Pick<ChannelsPorts, 'slices' | 'slotOf' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'warn'> {
+  extends Pick<
+    ChannelsPorts,
+    'slices' | 'slotOf' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'log' | 'warn'
+  > {
   readonly health: ClusterHealth;
   isReadable(channel: string): boolean;
 }
@@ -183,7 +186,10 @@ export class KeyUpkeep {
     const isWhole = health.isWholeFor(RECONNECT_MS, this.#now) && !health.hadFaultWithin(RECONNECT_MS, this.#now);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
     const canHide = this.#copies.livePeers().every(({ wire }) => wire >= WIRE_WITH_HIDDEN_VALUES);
-    if (presence === 'left' || isWhole || isOverdue || !canHide) return 'remove';
+    if (presence === 'left' || isWhole || isOverdue || !canHide) {
+      this.#ports.log('keys', `removing a bound key of ${JSON.stringify(keys.channel)}; its user: ${presence}`);
+      return 'remove';
+    }
     return isHidden ? null : 'hide';
   }
 
