@@ -322,3 +322,30 @@ for (const [disturbance, disturb] of Object.entries(DISTURBANCES)) {
     });
   }
 }
+
+for (const isPresent of [true, false]) {
+  test(`a hidden value that wins a dispute returns with its user, who is ${isPresent ? 'present' : 'still missing'}`, (t) => {
+    const cluster = new KeyedCluster(5, { history: { messages: 100, bytes: 1_000_000, ageMs: 600_000 } });
+    const owner = cluster.ownerOf('room');
+    const side = cluster.live.filter((node) => node !== owner).slice(0, 2);
+    cluster.isolate(...side);
+    cluster.run(15_000);
+    const retried = { user: 'bob', explicitId: 'retried' };
+    t.is(codeOf(cluster.set('a', 'bob', retried, side[0])), 'ok');
+    t.is(codeOf(cluster.set('a', 'ann', { ...BOUND, explicitId: 'bound' }, side[0])), 'ok');
+    cluster.run(8_000);
+    cluster.set('a', 'bob', retried, owner);
+    t.deepEqual([cluster.state(side[0]), cluster.state(owner)], [{}, { a: 'bob' }]);
+
+    if (isPresent) join(cluster, owner);
+    cluster.rejoin();
+    cluster.run(8_000);
+    t.deepEqual(cluster.state(), isPresent ? { a: 'ann' } : {});
+    join(cluster, owner);
+    cluster.run(2_000);
+    t.deepEqual(cluster.state(), { a: 'ann' });
+    cluster.send('bound', { kind: 'deletion' });
+    cluster.run(100);
+    t.deepEqual(cluster.state(), {}, 'it is still deleted by the id of its first message');
+  });
+}

@@ -7,6 +7,7 @@
 import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import { laterVersion, stampOfVersion, versionAfter } from '../../../wire/entry/entry-head.js';
+import { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { WIRE_WITH_HIDDEN_VALUES } from '../../../wire/peer/handshake.js';
 import { COST } from '../../runtime/slices.js';
 import type { ClusterHealth } from '../health.js';
@@ -159,7 +160,7 @@ export class KeyUpkeep {
       return;
     }
     // there is no winner if the key's only entry reused an earlier message's id; readers that got it need a removal
-    const winner = value ?? this.#storedValue(channel, key);
+    const winner = withHiddenData(value ?? this.#storedValue(channel, key));
     const message = { channel, user, key, data: NO_VALUE, ...winner, ifAbsent: false, kind: undefined };
     const repeats = winner === undefined || winner.data === NO_VALUE ? undefined : (winner.repeats ?? winner.id);
     this.#publishAfter(laterVersion(version, newest?.version), { ...message, repeats });
@@ -294,4 +295,9 @@ export class KeyUpkeep {
     else return;
     this.#nextWarningAt = now + WARNING_INTERVAL_MS;
   }
+}
+
+/** The data of a hidden `Entry` is `null`, as readers see it. Republishing that would remove the key for good. */
+function withHiddenData(entry: Entry | undefined): Entry | undefined {
+  return entry?.hidden ? { ...entry, data: new EntryReader().read(entry.buffer, entry.start).data } : entry;
 }
