@@ -36,8 +36,7 @@ export function coreOptions(
   options: NodeOptions,
   identity: Identity,
   url: string,
-  sharesPort = false,
-  isEmbedded = false,
+  { sharesPort = false, isEmbedded = false } = {},
 ): CoreOptions {
   return {
     membership: {

@@ -97,7 +97,7 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
   const node = new Node(
     complete,
     (nodeOptions, identity, url, ports) =>
-      new Core(coreOptions(nodeOptions, identity, url, sharesPort(embedding), true), ports),
+      new Core(coreOptions(nodeOptions, identity, url, { sharesPort: sharesPort(embedding), isEmbedded: true }), ports),
     embedding,
     { isApp: true, awaitsStart: () => awaitsStart, failover: relaysByDefault ? { usesCookies } : undefined },
   );
