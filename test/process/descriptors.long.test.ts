@@ -1,9 +1,11 @@
 /** A client opens more connections than a node has file descriptors. Some are reserved for peers and files. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { until, viewOf } from '../../bench/torture/harness/cluster.js';
 import { TortureNode } from '../../bench/torture/harness/node-process.js';
@@ -64,3 +66,21 @@ for (const [what, request] of [
     },
   );
 }
+
+test.serial('a node outlives a time in which its app has used up all descriptors', async (t) => {
+  const program = `
+    import { closeSync, openSync } from 'node:fs';
+    import { createNode } from '${new URL('../../lib/index.js', import.meta.url)}';
+    const node = await createNode({ host: '127.0.0.1', port: 0 });
+    const taken = [];
+    try { for (let i = 0; i < ${DESCRIPTORS_MAX}; i++) taken.push(openSync('/dev/null')); } catch {}
+    // waits until the node measures its memory
+    const { rss } = process.memoryUsage;
+    await new Promise((resolve) => (process.memoryUsage.rss = () => (resolve(), rss())));
+    for (const fd of taken) closeSync(fd);
+    await node.publish('room', 1);
+    await node.close();
+    console.log('served');`;
+  const [shell, ...args] = [...LIMITING_SHELL, process.execPath, '--input-type=module', '-e', program];
+  t.is((await promisify(execFile)(shell!, args)).stdout, 'served\n');
+});

@@ -88,7 +88,7 @@ export class Trend {
       stored: rate('stored'),
       delivered: rate('delivered'),
       delayMs: this.#longestDelayMs,
-      memory: process.memoryUsage.rss(),
+      memory: residentBytes() ?? this.#samples.at(-1)?.memory ?? 0,
       history: channels.store.bytes,
     };
     this.#samples = [...this.#samples.slice(1 - KEPT_MS / SAMPLE_MS), sample];
@@ -98,5 +98,14 @@ export class Trend {
     this.#stats.deliveryLatency.add(this.#lastDelayMs, unmeasured);
     this.#stride = 0;
     this.#deliveriesUntilMeasuring = 0;
+  }
+}
+
+/** On Linux this reads a file, which fails if the process has no free descriptor. */
+function residentBytes(): number | undefined {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return undefined;
   }
 }
