@@ -44,6 +44,31 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
   });
 }
 
+for (const transport of ['sse', 'poll'] as const) {
+  test(`over ${transport}, a reader that cannot reach the target of a redirect is relayed`, async (t) => {
+    const node = await startNode(t);
+    const unreachable = await listen(
+      t,
+      createHttpServer(({ socket }) => socket.destroy()),
+    );
+    const redirecting = createHttpServer((incoming, response) => {
+      const { url, method, headers } = incoming;
+      if (!/hello=|relay=1/.test(url!)) return void response.writeHead(307, { location: unreachable + url }).end();
+      const forwarded = request(node.url + url, { method, headers }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+      );
+      incoming.pipe(forwarded.on('error', () => response.destroy()));
+    });
+    await node.publish('room', 1);
+    const client = connect(await listen(t, redirecting), { transports: [transport] });
+    t.teardown(() => client.close());
+    const received: unknown[] = [];
+    client.subscribe('room', { after: 'start' }).on('message', ({ data }) => received.push(data));
+    await until(() => received.length > 0);
+    t.deepEqual(received, [1]);
+  });
+}
+
 test('behind one address, a poll that a failed node holds is given up although other nodes answer pings', async (t) => {
   const [failing, other] = await startCluster(t, 2, { relay: true, preset: 'local' });
   let heldPolls = 0;

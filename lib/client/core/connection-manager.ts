@@ -118,7 +118,7 @@ export class ConnectionManager {
     const wasReady = c.phase === 'ready';
     if (c.relay) return this.#closeAsLost(c, 'the node did not relay', now);
     const isDeadEnd = c.redirects >= CLIENT_LIMITS.redirectsMax || this.#nodeSelector.avoids(url, now);
-    if (isDeadEnd && c === this.next) return this.#closeAsLost(c, 'redirected to a dead node', now);
+    if (isDeadEnd && c === this.next) return this.#closeAsLost(c, 'redirected', now);
     this.#core.disconnect(c, CLOSE.normal, 'redirected');
     this.#previous = c;
     if (c === this.main && this.next) return this.#promoteNext(now);
@@ -190,6 +190,8 @@ export class ConnectionManager {
       return this.#setState({ state: 'connecting', reason: 'the token was refused' });
     if (token.shouldRenewAfter(c, code)) token.set(undefined);
     const wasReady = c.phase === 'ready';
+    // `fetch` does not say if it was a redirect that failed; only a connection over HTTP is ready without a node's id
+    if (wasReady && !c.node && !c.isFullySubscribed) this.#relayUntil = now + TIMEOUTS.avoidNodeMs;
     const wasStable = wasReady && now - c.phaseAt >= CLIENT_LIMITS.stableMs;
     const isNodeGone =
       code === CLOSED_ABNORMALLY ||
@@ -339,9 +341,9 @@ export class ConnectionManager {
   /** The old connection was lost during a move, so the new one replaces it. */
   #promoteNext(now: number): void {
     this.#plannedMove = null;
-    this.main = this.next;
+    const c = this.next!;
+    this.main = c;
     this.next = null;
-    const c = this.main!;
     if (c.phase === 'ready') this.#onMainReady(c, now);
     else this.#setState({ state: 'moving', reason: 'the old connection was lost', url: c.url, silent: true });
   }
