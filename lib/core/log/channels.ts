@@ -318,13 +318,17 @@ export class Channels {
     return this.lease.isValid(now) && !this.#owner.isPaused && this.#takeover.isDone && !this.#delivery.isBehind;
   }
 
-  /** Returns a stamp, at least `stamp` and the present, and promises that new entries get higher ones (closed-stamps.ts). */
+  /** The stamp that `closeStamps` would close: at least `stamp`, the present, and that of every entry. */
+  stampToClose(stamp: number, now: number): number {
+    const { store } = this;
+    const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
+    return Math.max(wanted, store.stamps.present(now), store.closed.highestStored, store.closed.floor);
+  }
+
+  /** Returns `stampToClose`, and promises that new entries get higher stamps (closed-stamps.ts). */
   closeStamps(stamp: number, now: number): number {
     const { store, copies } = this;
-    const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
-    return store.closed.close(Math.max(wanted, store.stamps.present(now)), copies.table!.iteration, () =>
-      copies.servedSlots(),
-    );
+    return store.closed.close(this.stampToClose(stamp, now), copies.table!.iteration, () => copies.servedSlots());
   }
 
   /** Call it when the notes about late or lost entries (`store.closed.notes`) have changed. */

@@ -6,7 +6,6 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
-import { STAMPS_AHEAD_MS_MAX } from '../../log/storage/closed-stamps.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
 import type { Timer } from '../../runtime/timer-queue.js';
 import { Absences } from './absences.js';
@@ -85,10 +84,9 @@ export class StampCloser {
   journalAhead(stamp: number, now: number): void {
     const { channels } = this.#parts;
     if (this.#needsCheck || !this.#hasClosedUnderTable || !channels.areAllReadable(now)) return;
-    const { store } = channels;
-    const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
-    store.closed.raiseFloor(Math.max(wanted, store.stamps.present(now), store.closed.highestStored));
-    this.rollbacks.onClosed(store.closed.floor);
+    const closing = channels.stampToClose(stamp, now);
+    channels.store.closed.raiseFloor(closing);
+    this.rollbacks.onClosed(closing);
   }
 
   /** Closes `stamp` or a higher one, and returns it. */
