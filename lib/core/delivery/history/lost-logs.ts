@@ -116,8 +116,11 @@ export class LostLogs {
           isBlocked ||= now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS;
           continue;
         }
-        // the reader has already had a gap for this log, when `#addReturned` put it back into the position
-        if (hasKeysOrDeletions && part === undefined && from.has(lostName(id))) continue;
+        // The reader has already had a gap for this log. It names the log twice because `#addReturned` has put it back
+        // into the position, or because a client keeps all its logs after the gap `age`.
+        const reportedUpTo = from.get(lostName(id));
+        if (part === undefined && reportedUpTo !== undefined && (hasKeysOrDeletions || s <= reportedUpTo)) continue;
+        if (part === undefined && this.#isForgottenAndRead(id, slot, from)) continue;
         // the log reaches this far, so retention has removed the entry
         reason = 'age';
       } else {
@@ -138,6 +141,17 @@ export class LostLogs {
     if (hasKeysOrDeletions && this.#addReturned(channel, slot, position)) reason ??= 'lost';
     if (isBlocked) return { position, unavailable: reason, search: 'blocking' };
     return { position, unavailable: reason, search: isSearching ? 'running' : 'over' };
+  }
+
+  /**
+   * Whether the log is forgotten, and the reader surely needs no gap for that. The gap would also stand for the removed
+   * entries of logs that the position does not name, so all logs of the slot count.
+   */
+  #isForgottenAndRead(id: LogId, slot: Slot, from: Position): boolean {
+    const { forgottenLogs, unlistedUpTo, logs } = this.#store.slot(slot);
+    if (!forgottenLogs.has(id) || unlistedUpTo > 0) return false;
+    for (const [forgotten, { end }] of forgottenLogs) if (readUpTo(from, forgotten) < end) return false;
+    return logs.every((log) => from.has(log.id) || (log.count === log.end && log.purgedUpTo === 0));
   }
 
   /**
