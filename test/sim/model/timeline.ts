@@ -7,12 +7,14 @@ export const SOON_MS = 10_000;
 const PATIENT_MS = 34_000;
 /** A node that was down spends the end of its outage joining, so tables change then. */
 const REJOIN_MS = 1_000;
+/** docs/operations.md: a failed node stays a member for this long. */
+const FORGET_MS = 15 * 60_000;
 
 export class Timeline {
   readonly #outages: readonly Outage[];
   readonly #settings: Settings;
   readonly #divided: Period[] = [];
-  /** The divided periods in which `acks` nodes or more have gone on without the others. */
+  /** The divided periods in which some nodes have gone on without the others. */
   readonly #continued: Period[] = [];
   /** Each restarts the time within which a write is answered: a fault begins or ends, a stall follows another, or too few nodes are up. */
   readonly #delays: Period[];
@@ -47,12 +49,26 @@ export class Timeline {
     for (const span of spans) {
       const members = this.#membersAt(span.from);
       const absent = this.#awayThrough(span);
-      if (absent >= acks && members - absent >= acks) this.#continued.push(span);
+      // docs/concepts.md: in a cluster of one or two nodes, a single node accepts messages
+      const needed = members - this.#formerMembersIn(span) <= 2 ? 1 : acks;
+      if (absent >= acks && members - absent >= needed) this.#continued.push(span);
     }
   }
 
   #membersAt(at: number): number {
     return this.#outages.findLast(({ from }) => from <= at)?.members ?? this.#settings.nodes;
+  }
+
+  /** The absent nodes that have left, or that a working cluster has forgotten. */
+  #formerMembersIn({ from, to }: Period): number {
+    const isWorkingAt = (at: number): boolean =>
+      this.#membersAt(at) - this.#awayThrough({ from: at, to: at }) >= this.#settings.acks;
+    const former = this.#outages.filter((outage) => {
+      const isDrain = outage.spared !== undefined;
+      const removedAt = outage.from + (isDrain ? 0 : FORGET_MS);
+      return isAway(outage) && removedAt <= from && outage.to >= to && isWorkingAt(removedAt);
+    });
+    return new Set(former.flatMap(({ nodes }) => nodes)).size;
   }
 
   #awayThrough({ from, to }: Period): number {
