@@ -338,6 +338,28 @@ test('a client stays patient while its link is slow, and afterwards leaves a sil
   t.is(advanceToLoss(s), LEAVES_NODE_MS);
 });
 
+test('a reconnect does not prolong the patience that follows a stall', (t) => {
+  const s = new ScriptedClient().start();
+  s.accept();
+  advanceToLoss(s);
+  advanceToAttempt(s);
+  const second = s.accept();
+  s.advanceWithHeartbeats(second, TIMEOUTS.slowLinkMs / 2);
+  s.lose(second);
+  advanceToAttempt(s);
+  s.advanceWithHeartbeats(s.accept(), TIMEOUTS.slowLinkMs / 2 + TIMEOUTS.heartbeatMs);
+  t.is(advanceToLoss(s), LEAVES_NODE_MS);
+});
+
+test('a client becomes patient also if its link turns slow long after it has connected', (t) => {
+  const s = new ScriptedClient().start();
+  s.advanceWithHeartbeats(s.accept(), 2 * TIMEOUTS.slowLinkMs);
+  advanceToLoss(s);
+  advanceToAttempt(s);
+  s.accept();
+  t.true(advanceToLoss(s) > 2 * LEAVES_NODE_MS);
+});
+
 test('a query that a connected node never answers fails in the end', (t) => {
   const s = new ScriptedClient().start();
   const answers: unknown[] = [];

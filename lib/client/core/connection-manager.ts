@@ -52,7 +52,7 @@ export class ConnectionManager {
   /** When to connect again; NEVER while there is a main connection, or while the client waits for a token. */
   #connectAt = NEVER;
   #plannedMove: PlannedMove | null = null;
-  /** The next connection inherits this one's `timeouts` and `pingsMax`, which reflect how slow the network is. */
+  /** The next connection inherits this one's `timeouts`, `pingsMax` and `slowAt`, which reflect how slow the network is. */
   #previous: Connection | undefined;
   /** Until this time, new connections ask for `relay`, because a redirect may lead back to a node that cannot serve this client. */
   #relayUntil = 0;
@@ -314,8 +314,7 @@ export class ConnectionManager {
   }
 
   #open(target: Pick<ConnectionTarget, 'url' | 'relay' | 'redirects'>, now: number): Connection {
-    const { timeouts = 0, pingsMax } = this.#previous ?? {};
-    return this.#core.open({ ...target, timeouts, pingsMax }, now);
+    return this.#core.open({ ...this.#previous, redirects: 0, ...target }, now);
   }
 
   /**

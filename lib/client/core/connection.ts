@@ -22,9 +22,11 @@ export interface ConnectionTarget {
   /** Ask the node to serve the client itself instead of redirecting it. */
   readonly relay: boolean;
   /** How many attempts to open a socket have timed out since the network was last fast. Each makes the next timeout longer. */
-  readonly timeouts: number;
+  readonly timeouts?: number;
   /** How many pings in a row the node may leave unanswered. Default 1. */
   readonly pingsMax?: number | undefined;
+  /** When the network last seemed slow. `pingsMax` returns to 1 after `slowLinkMs` more, on whichever connection. */
+  readonly slowAt?: number | undefined;
   /** Number of consecutive redirects that led here. */
   readonly redirects?: number;
 }
@@ -34,9 +36,10 @@ export class Connection {
   readonly url: string;
   readonly relay: boolean;
   readonly redirects: number;
-  /** These two begin as in `ConnectionTarget`, and adapt to the network's speed. The next connection inherits them. */
+  /** These three begin as in `ConnectionTarget`, and adapt to the network's speed. The next connection inherits them. */
   timeouts: number;
   pingsMax: number;
+  slowAt: number;
   /** `opening`: no socket yet. `greeting`: the client has sent `connect` and waits for `connected`. `ready`: in use. */
   phase: 'opening' | 'greeting' | 'ready' = 'opening';
   /** When the current phase began. */
@@ -65,18 +68,16 @@ export class Connection {
   #graceMs = 0;
   #pingedAt = 0;
   #unansweredPings = 0;
-  /** When more than one ping was last needed, or else when the connection began. */
-  #slowAt: number;
 
   constructor(id: number, target: ConnectionTarget, ports: ConnectionPorts, now: number) {
     this.id = id;
     this.url = target.url;
     this.relay = target.relay;
     this.redirects = target.redirects ?? 0;
-    this.timeouts = target.timeouts;
+    this.timeouts = target.timeouts ?? 0;
     this.pingsMax = target.pingsMax ?? 1;
+    this.slowAt = target.slowAt ?? 0;
     this.#ports = ports;
-    this.#slowAt = now;
     this.phaseAt = now;
     this.heardAt = now;
   }
@@ -92,6 +93,7 @@ export class Connection {
   onOpen(now: number): void {
     const isNetworkFast = now - this.phaseAt < TIMEOUTS.openMs / 2;
     if (isNetworkFast) this.timeouts = 0;
+    else this.slowAt = now;
     this.#graceMs = Math.max(TIMEOUTS.suspectGraceMs, now - this.phaseAt);
     this.phase = 'greeting';
     this.phaseAt = now;
@@ -110,8 +112,7 @@ export class Connection {
   }
 
   onHeard(now: number): void {
-    if (this.#unansweredPings > 1) this.#slowAt = now;
-    if (now > this.#slowAt + TIMEOUTS.slowLinkMs) this.pingsMax = 1;
+    if (now > this.slowAt + TIMEOUTS.slowLinkMs) this.pingsMax = 1;
     this.#unansweredPings = 0;
     this.heardAt = now;
   }
@@ -143,6 +144,7 @@ export class Connection {
    * the client is alive while the node's own ping is stuck behind a large frame.
    */
   ping(now: number): boolean {
+    if (this.isPingPending) this.slowAt = now;
     if (this.phase !== 'ready' || this.#unansweredPings >= this.pingsMax) return false;
     this.#unansweredPings++;
     this.#pingedAt = now;
