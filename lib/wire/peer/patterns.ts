@@ -99,7 +99,7 @@ const MESSAGES = {
       /** Readers before this stamp get a gap for all channels. */
       missedUpTo: uint,
       items,
-      /** Deletions that are sent ahead of their place in the order. */
+      /** Deletions that are sent ahead of their place in the order. A gap stands for a clearing; 1.0.0-rc.3 ignores it. */
       deletions: items,
       /** The original places of entries that arrived late. Those entries are sent at later places instead. */
       supersededPlaces: listOf(place),

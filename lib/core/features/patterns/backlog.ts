@@ -2,7 +2,7 @@
  * On the owner: reads what the selected channels have stored between two stamps, in the order of stamps. It finds the channels once, and
  * keeps them in a heap by their next entry, so each further item costs O(log channels).
  */
-import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
+import { compareItems, gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { NodeQueue } from '../../cluster/table/node-queue.js';
 import type { Channel } from '../../log/storage/channel.js';
 import type { ChannelStore } from '../../log/storage/store.js';
@@ -11,6 +11,8 @@ import { bytesOfItem, RANKS, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const PAGE_BYTES = 1024 * 1024;
+/** A copy that lags lacks only the newest deletions, so this many are sent ahead. */
+const NEWEST_DELETIONS = 1_000;
 /** A `yield` costs more than one of these steps, so this many run between two yields. */
 const STEPS_AT_ONCE = { slots: 256, channels: 32, items: 16 } as const;
 
@@ -64,6 +66,29 @@ export class PatternBacklog {
       this.#cursors.push({ channel, readUpTo: after, entryIndex: 0 });
       this.#enqueue(this.#cursors.length - 1);
     });
+  }
+
+  /** The newest deletions in the channels that `find` has found. A gap stands for a clearing that retention has removed. */
+  *newestDeletions(): Generator<number, PatternItem[]> {
+    const store = this.#store;
+    const items: PatternItem[] = [];
+    const keepNewest = (): void => void items.sort(compareItems).splice(0, items.length - NEWEST_DELETIONS);
+    const add = (item: PatternItem | null): void => {
+      if (item !== null && items.push(item) >= 2 * NEWEST_DELETIONS) keepNewest();
+    };
+    for (const { channel, readUpTo } of this.#cursors) {
+      const rank = channel.slot.number;
+      for (const { stamp } of channel.deletions) {
+        if (stamp > readUpTo && stamp <= this.upTo)
+          for (const address of store.entries.between(channel, stamp, stamp))
+            add(storedItem(store, channel, address, { stamp, rank }));
+        yield COST.item;
+      }
+      if (channel.removedClearing > readUpTo) add(gapItem(channel.removedClearing, rank, channel.name, 'reset'));
+      yield COST.glance;
+    }
+    keepNewest();
+    return items;
   }
 
   /** The next items, about `limit` of them, and the stamp up to which they are complete. */

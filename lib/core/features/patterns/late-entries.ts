@@ -143,6 +143,11 @@ export class LateEntries {
     }
   }
 
+  /** Whether any node has learned of a late entry after this stamp. */
+  hasAnyAfter(after: number): boolean {
+    return [PLACED, LATE].some((kind) => this.#notes.ofKind(kind).some(([, stamp]) => stamp > after));
+  }
+
   /**
    * Whether the private records of any process end between the two stamps. If that process fails, a reader at `after`
    * gets a gap, but a reader at `upTo` does not.

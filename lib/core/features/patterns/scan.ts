@@ -88,10 +88,13 @@ export class PatternScan {
     if (this.#isRewound) yield* this.#completeBuffer(now);
     const after = this.#sentUpTo;
     let next = { items: [] as PatternItem[], upTo: after };
+    let storedDeletions: PatternItem[] = [];
     const isAllBuffered = this.#buffer.after !== null && this.#buffer.after <= after;
     if (limit > 0 && this.#backlog === null && !isAllBuffered) {
       this.#backlog = new PatternBacklog(this.#channels.store, Math.min(closed, this.#buffer.after ?? closed));
       yield* this.#backlog.find(this.selection, after);
+      // copies serve late entries too, and may not have received their deletions yet
+      if (this.#late.hasAnyAfter(after)) storedDeletions = yield* this.#backlog.newestDeletions();
     }
     if (limit > 0) next = this.#backlog === null ? this.#readBuffer(closed) : yield* this.#readBacklog(limit, now);
     this.#sentUpTo = Math.max(after, next.upTo);
@@ -99,7 +102,7 @@ export class PatternScan {
     const upTo = Math.min(this.#sentUpTo, closed);
     const { items: lateItems, places } = this.#late.between(this.selection, after, upTo);
     const items = next.items.concat(lateItems);
-    const deletions = this.#deletions.splice(0);
+    const deletions = storedDeletions.concat(this.#deletions.splice(0));
     return { upTo, hasMore: upTo < closed, gapsUpTo: this.#gapsUpTo, items, deletions, places };
   }
 

@@ -82,10 +82,11 @@ export class ItemWindow {
     this.#withdrawn.set(channel, { upTo: this.#upTo, reason });
   }
 
+  /** A gap counts as a clearing of its channel. */
   addDeletion(item: PatternItem): void {
     const { channel, stamp } = item;
     const entry = fieldsOf(item);
-    const id = entry && idToDelete(entry);
+    const id = entry === undefined ? null : idToDelete(entry);
     if (id === undefined) return;
     const name = `${channel}\n${id ?? ALL_IDS}`;
     if (stamp <= (this.#deletions.get(name) ?? 0)) return;

@@ -236,6 +236,11 @@ export class Channel {
     return this.#deletions?.size ?? 0;
   }
 
+  /** Of the stored deletions, the newest for each id. */
+  get deletions(): Iterable<Deletion> {
+    return this.#deletions?.values() ?? [];
+  }
+
   /** The newest deletion that names this id. */
   deletionNaming(id: Deletion['id']): Deletion | undefined {
     return this.#deletions?.get(id);

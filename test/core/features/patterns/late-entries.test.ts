@@ -1,14 +1,15 @@
 /** A message that turns up behind a reader's position reaches the reader, or a gap does, whichever nodes are left by then. */
 
 import test from 'ava';
+import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
 import { formatPlace, parsePlace } from '../../../../lib/wire/position/pattern-position.js';
 import { PatternCluster, shown } from './cluster.js';
 
 const GAP_OF_ALL = 'gap in ';
 
 /** The owner of `order:1` is cut off with an entry that only it has, and a reader passes that entry's stamp. */
-function passLateEntry(nodes: number, retry = false) {
-  const cluster = new PatternCluster(nodes);
+function passLateEntry(nodes: number, retry = false, channels: Partial<ChannelsOptions> = {}) {
+  const cluster = new PatternCluster(nodes, channels);
   const owner = cluster.ownerOf('order:1');
   const other = cluster.live.find((node) => node !== owner)!;
   const { position: start } = cluster.read('order:*', 'now', other);
@@ -211,3 +212,26 @@ test('a late deletion resets the readers that have passed it, and is not reporte
   t.deepEqual(gapsAfter(position), ['reset']);
   t.deepEqual(gapsAfter(start), []);
 });
+
+for (const [what, id, before, after] of [
+  ['a deletion', 'id', 0, 0],
+  ['a clearing', null, 0, 0],
+  ["a deletion beyond the owner's first page", 'id', 900, 0],
+  ['a clearing that retention has removed', null, 0, 2],
+] as const) {
+  test(`a new reader does not get a late entry from a copy that has not yet received ${what}`, (t) => {
+    const history = { messages: before + 2, bytes: 1_000_000, ageMs: 3_600_000 };
+    const { cluster, owner, heir } = passLateEntry(3, false, { history, deferMs: 200 });
+    cluster.rejoin();
+    // the node that forwards a publish gets its entry at once, and the other copy after `deferMs`
+    const forwarder = cluster.live.find((node) => node !== owner && node !== heir)!;
+    for (let n = 0; n < before; n++) cluster.send(n, { channel: 'order:1' }, forwarder);
+    cluster.run(1_000);
+    t.true(cluster.send(id, { channel: 'order:1', kind: 'deletion' }, forwarder).ok);
+    for (let n = 0; n < after; n++) cluster.send(n, { channel: 'order:1' }, forwarder);
+    // the owner learns of the commit after the forwarder
+    cluster.run(10);
+    t.false(heir.core.channels.store.channel('order:1')!.hasDeletions);
+    t.false(shown(cluster.readAll('order:*', 'start', forwarder).items).includes('late'));
+  });
+}
