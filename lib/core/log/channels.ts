@@ -13,7 +13,7 @@ import { COST_PER_SHARE } from '../runtime/slices.js';
 import type { Timers } from '../runtime/timers.js';
 import type { EntryRequest } from './append.js';
 import { ClusterHealth } from './health.js';
-import { forgetExpiredLoss, noteDamage, noteLossIfUnrepairable } from './journal/damage.js';
+import { forgetExpiredLoss, noteDamage, noteLossIfUnrepairable, openDamage } from './journal/damage.js';
 import { Journal } from './journal/journal.js';
 import type { ChannelsOptions } from './options.js';
 import { CommitReplay } from './owner/commit-replay.js';
@@ -87,6 +87,7 @@ export class Channels {
   /** A peer has pushed entries since the last flush, so channels or memory may be over their limits. */
   #hasReceived = false;
   #earlyFlushError: Error | null = null;
+  #hasRestoredAllSynced = false;
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
@@ -132,7 +133,7 @@ export class Channels {
       awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
     });
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
-    this.#sender = new Sender(this.store, this.copies, this.#barrier, ports);
+    this.#sender = new Sender(this.store, this.copies, options.fsync === 'always' ? this.#barrier : null, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, { ...ports, health });
     this.#commitReplay = new CommitReplay(this.store, this.copies, { ...ports, health });
     this.#eviction = new Eviction(this.store, new Succession(this.copies), ports);
@@ -164,11 +165,18 @@ export class Channels {
     this.limitChanges.onRestored(now);
     if (this.store.mayHoldExpired(now)) this.#retention.sweepAll();
     for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
+    const wasDamaged = openDamage(this.store, now).has(this.copies.self.id);
+    this.#hasRestoredAllSynced = damage?.hasAllSynced === true && damaged === 0 && !wasDamaged;
     if (damaged > 0 || damage?.hasLostRecords) noteDamage(this.store, this.copies, now);
     this.#journal?.compaction.onRestored(damaged + (damage?.damagedPlaces ?? 0) > 0, now);
     const { entries: messages, channels, bytes } = this.store.sizes;
     if (messages > 0) this.#ports.log('restored', `${messages} messages of ${channels} channels, ${damaged} damaged`);
     return { messages, channels, bytes, damaged };
+  }
+
+  /** `JournalDamage.hasAllSynced` was true, all records were valid, and no earlier damage awaited its repair. */
+  get hasRestoredAllSynced(): boolean {
+    return this.#hasRestoredAllSynced;
   }
 
   // the members
@@ -389,7 +397,8 @@ export class Channels {
     this.#takeover.expireAwaited(now);
     forgetExpiredLoss(this.store, now);
     this.#journal?.compaction.check(now);
-    this.#barrier?.failIfStuck(this.copies.livePeers().length >= this.copies.requiredHolders);
+    const canBeReplaced = this.copies.livePeers().length >= this.copies.requiredHolders;
+    this.#barrier?.failIfStuck(canBeReplaced && this.copies.commitsAwaitSync);
   }
 
   /**

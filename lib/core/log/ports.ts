@@ -28,6 +28,11 @@ export interface RepairFacts {
    * member.
    */
   isOutlived(failed: NodeId): boolean;
+  /**
+   * A power failure of one zone explains the damage, so no loss is to be noted now. `damaged` has the stamp of each node's
+   * damage. `lacking` has those nodes, and the failed ones that may share entries with them.
+   */
+  isZoneOutage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean;
 }
 
 /** What membership and the links know about other nodes. */
@@ -139,6 +144,8 @@ export interface JournalDamage {
   readonly damagedPlaces: number;
   /** Records are missing that may have been acknowledged. */
   readonly hasLostRecords: boolean;
+  /** The previous process synced what it committed in one zone, and no synced record is missing. Absent if that is unknown. */
+  readonly hasAllSynced?: boolean;
   /** Records are missing before the one just read, and no other node can have them, so logs skip the missing entries. */
   readonly acceptsHoles: boolean;
 }

@@ -56,6 +56,7 @@ export class JournalReader {
   #wasFsyncAlways = false;
   #damagedPlaces = 0;
   #hasLostRecords = false;
+  #hasAllSynced = false;
 
   /** `isAlone`: the node has no other members. */
   constructor(
@@ -80,6 +81,10 @@ export class JournalReader {
     return this.#hasLostRecords;
   }
 
+  get hasAllSynced(): boolean {
+    return this.#hasAllSynced;
+  }
+
   get acceptsHoles(): boolean {
     return this.#skipsDamaged && this.#hasLostRecords;
   }
@@ -87,6 +92,7 @@ export class JournalReader {
   /** The oldest file first. Warns about damage. */
   *records(manifest: ManifestContent): Generator<Uint8Array> {
     this.#wasFsyncAlways = manifest.awaitedSync;
+    this.#hasAllSynced = manifest.syncedOneZone;
     this.#checkNothingIsMissing(manifest);
     const read = (file: StoredFile) => (file.kind === 'snapshot' ? this.#readSnapshot(file) : this.#read(file));
     yield* currentRecords(this.#files, read);
@@ -123,6 +129,8 @@ export class JournalReader {
     const wasInterrupted = kind === 'torn' && file.kind !== 'snapshot' && mayBeInterrupted;
     this.#damagedPlaces++;
     this.#hasLostRecords ||= !wasInterrupted;
+    // a log file that ends within its header counts as an import
+    this.#hasAllSynced &&= kind === 'torn' && (file.kind === 'log' || offset === 0);
     if (!wasInterrupted) this.unreadable.add(path);
     this.#warn(text, /* isAlarm */ kind !== 'torn');
   }
@@ -130,6 +138,7 @@ export class JournalReader {
   #onLoss(text: string): void {
     this.#damagedPlaces++;
     this.#hasLostRecords = true;
+    this.#hasAllSynced = false;
     this.#warn(text, true);
   }
 }

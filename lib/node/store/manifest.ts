@@ -18,9 +18,11 @@ export interface ManifestContent {
   readonly files: readonly FileSize[];
   /** The process ran with `--fsync always`, so it has acknowledged nothing that was not on the disk. */
   readonly awaitedSync: boolean;
+  /** The process synced what it committed while its other zones were missing. Earlier releases did not. */
+  readonly syncedOneZone: boolean;
 }
 
-const NOTHING: ManifestContent = { files: [], awaitedSync: false };
+const NOTHING: ManifestContent = { files: [], awaitedSync: false, syncedOneZone: false };
 
 export class Manifest {
   readonly #path: string;
@@ -38,11 +40,12 @@ export class Manifest {
   /** Empty if the file is missing or unreadable, or was left by another cluster. */
   read(): ManifestContent {
     try {
-      const { cluster, slots, files, awaitedSync } = JSON.parse(readFileSync(this.#path, 'utf8').trim());
+      const { cluster, slots, files, awaitedSync, syncedOneZone } = JSON.parse(readFileSync(this.#path, 'utf8').trim());
       if (cluster !== this.#scope.cluster || slots !== this.#scope.slots) return NOTHING;
       return {
         files: files.map(([number, bytes]: FileSize) => [Number(number), Number(bytes)]),
         awaitedSync: awaitedSync === true,
+        syncedOneZone: syncedOneZone === true,
       };
     } catch {
       return NOTHING;
@@ -51,7 +54,12 @@ export class Manifest {
 
   /** Ignores errors, because an outdated manifest only lets the next start detect fewer losses. */
   write(files: readonly FileSize[]): Promise<void> {
-    const content = { ...this.#scope, awaitedSync: this.#awaitedSync, files: files.slice(-FILES_MAX) };
+    const content = {
+      ...this.#scope,
+      awaitedSync: this.#awaitedSync,
+      syncedOneZone: true,
+      files: files.slice(-FILES_MAX),
+    };
     const text = JSON.stringify(content).padEnd(FILE_BYTES);
     if (text === this.#text) return this.#writing;
     this.#text = text;

@@ -4,7 +4,12 @@ export const HEALTHY_PEERS: PeerFacts = {
   isRefusing: () => false,
   isSuspected: () => false,
   isReplaced: () => false,
-  repairs: () => ({ wasRepairedWith: () => false, isRetired: () => false, isOutlived: () => false }),
+  repairs: () => ({
+    wasRepairedWith: () => false,
+    isRetired: () => false,
+    isOutlived: () => false,
+    isZoneOutage: () => false,
+  }),
   unreachableMembers: () => new Set(),
   mayHaveOldFrames: () => false,
   hadFaultSince: () => false,

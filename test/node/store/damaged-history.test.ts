@@ -1,5 +1,5 @@
 /** Readers get a gap if a damaged journal may have lost messages, and none if other nodes have them. */
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -128,4 +128,18 @@ test('readers get no gap if the other nodes have what one has lost', async (t) =
   const node = await start(t, { seeds, data });
   for (const channel of channels)
     t.like(await read(node, channel, 'after=start'), { texts: ['one', 'two'], gap: false });
+});
+
+test('a zone whose files all end within a record returns without a gap', async (t) => {
+  const west = await start(t, { zone: 'west', data: await directory(t) });
+  const directories = [await directory(t), await directory(t)];
+  const startEast = () => Promise.all(directories.map((data) => start(t, { zone: 'east', data, seeds: [west.url] })));
+  const east = await startEast();
+  await west.publish('room', 'one');
+  await Promise.all(east.map((node) => node.close({ drain: false })));
+  for (const data of directories) await appendFile(journalFilesIn(data).at(-1)!.path, 'a part');
+  for (const node of await startEast()) {
+    t.is(node.restored!.damaged, 1);
+    t.like(await read(node, 'room', 'after=start'), { texts: ['one'], gap: false });
+  }
 });

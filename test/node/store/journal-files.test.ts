@@ -76,17 +76,18 @@ async function filesOf(path: string): Promise<string[]> {
 function restore(store: JournalFiles) {
   const records: Buffer[] = [];
   let hasLostRecords = false;
+  let hasAllSynced: boolean | undefined;
   const { damaged } = store.restore(
     {
       restore: (all, _, damage) => {
         for (const record of all) records.push(Buffer.from(record));
-        hasLostRecords = damage!.hasLostRecords;
+        ({ hasLostRecords, hasAllSynced } = damage!);
         return { messages: records.length, channels: 0, bytes: 0, damaged: 0 };
       },
     },
     0,
   );
-  return { records, damaged, hasLostRecords };
+  return { records, damaged, hasLostRecords, hasAllSynced };
 }
 
 function textsOf(store: JournalFiles): string[] {
@@ -213,7 +214,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
     await writeJournal(t, path, ['three'], true);
     await lose((number) => join(path, `history-${String(number).padStart(6, '0')}.log`));
     const { store, warnings } = await open(t, path);
-    t.true(restore(store).hasLostRecords);
+    t.like(restore(store), { hasLostRecords: true, hasAllSynced: false });
     t.true(warnings.length > 0 && warnings.every(({ isAlarm }) => isAlarm));
   });
 }
@@ -242,6 +243,23 @@ test('with fsync always, a cut in what was not on the disk is no loss, but one i
     t.like(restore(store), { hasLostRecords });
     await store.close();
     await truncate(file, size - 1);
+  }
+});
+
+test('a torn file has all synced records only if the manifest shows that', async (t) => {
+  const cases: [hasAllSynced: boolean, change: (file: string, manifest: string) => Promise<void>][] = [
+    [true, async () => undefined],
+    [false, async (file) => truncate(file, (await readFile(file)).indexOf('synced'))],
+    [false, async (file) => writeFile(file, (await readFile(file, 'latin1')).replace('synced', 'sinced'), 'latin1')],
+    [false, (_, manifest) => rm(manifest)],
+    [false, async (_, manifest) => writeFile(manifest, `${await readFile(manifest)}`.replace('syncedOneZone', 'x'))],
+  ];
+  for (const [hasAllSynced, change] of cases) {
+    const path = await directory(t);
+    const file = await writeJournal(t, path, ['synced'], true);
+    await appendFile(file, 'a part');
+    await change(file, join(path, 'manifest'));
+    t.like(restore((await open(t, path)).store), { hasLostRecords: true, hasAllSynced });
   }
 });
 

@@ -14,6 +14,7 @@ import { type NoteParts, PatternNotes } from './notes.js';
 import { Repairs } from './repairs.js';
 import type { PatternRequests } from './requests.js';
 import { Rollbacks } from './rollbacks.js';
+import { ZoneOutages } from './zone-outages.js';
 
 export class StampCloser {
   readonly notes: PatternNotes;
@@ -23,6 +24,7 @@ export class StampCloser {
   readonly #parts: NoteParts;
   readonly #requests: PatternRequests;
   readonly #absences: Absences;
+  readonly #zoneOutages: ZoneOutages;
   readonly #recheck: Timer;
   /** The table or the notes have changed since the last `#check`. */
   #needsCheck = true;
@@ -36,7 +38,8 @@ export class StampCloser {
     this.notes = new PatternNotes(parts, requests);
     this.late = new LateEntries(parts, requests, this.notes);
     this.rollbacks = new Rollbacks(parts, this.notes);
-    this.repairs = new Repairs(parts, this.notes);
+    this.#zoneOutages = new ZoneOutages(parts, this.notes);
+    this.repairs = new Repairs(parts, this.notes, this.#zoneOutages);
     this.#absences = new Absences(parts, this.notes, this.repairs);
     this.#recheck = parts.timers.create(() => {
       this.#needsCheck = true;
@@ -48,6 +51,7 @@ export class StampCloser {
     const closedUpTo = this.rollbacks.onRestored();
     this.late.adoptNotes();
     this.#absences.onRestored();
+    this.#zoneOutages.onRestored();
     this.#failedBeforeRestart = this.#absences.lastFailed;
     if (this.#failedBeforeRestart.length > 0) this.#parts.channels.store.closed.assumeClosed(closedUpTo);
   }
@@ -57,6 +61,7 @@ export class StampCloser {
     this.rollbacks.onNewNotes(merged, isStarting);
     if (merged.length > 0) this.late.adoptNotes();
     this.repairs.onNotes();
+    this.#zoneOutages.objectIfIncomplete();
     this.#needsCheck = true;
   }
 
@@ -65,6 +70,7 @@ export class StampCloser {
     this.#needsCheck = true;
     this.#hasClosedUnderTable = false;
     this.repairs.onTable();
+    this.#zoneOutages.onTable();
     this.notes.sendAgain(this.#requests.owners());
     this.notes.flush(this.rollbacks.isStarting);
   }

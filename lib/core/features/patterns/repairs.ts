@@ -10,6 +10,7 @@ import { DAMAGED, lostUpTo, openDamage, REFILLED } from '../../log/journal/damag
 import type { RepairFacts } from '../../log/ports.js';
 import type { SlotLog } from '../../log/storage/log.js';
 import type { NoteParts, PatternNotes } from './notes.js';
+import type { ZoneOutages } from './zone-outages.js';
 
 /** `away <absence>`: an owner has decided whether this absence needs a gap (absences.ts). Its repair begins then. */
 export const AWAY = 'away';
@@ -34,10 +35,12 @@ export const absenceNote = (kind: string, { id, record }: Member): string =>
 export class Repairs implements RepairFacts {
   readonly #parts: NoteParts;
   readonly #notes: PatternNotes;
+  readonly #zoneOutages: ZoneOutages;
 
-  constructor(parts: NoteParts, notes: PatternNotes) {
+  constructor(parts: NoteParts, notes: PatternNotes, zoneOutages: ZoneOutages) {
     this.#parts = parts;
     this.#notes = notes;
+    this.#zoneOutages = zoneOutages;
   }
 
   get absent(): Member[] {
@@ -58,6 +61,10 @@ export class Repairs implements RepairFacts {
 
   isOutlived(id: NodeId): boolean {
     return this.#stampOf(OUTLIVED, id) > 0;
+  }
+
+  isZoneOutage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean {
+    return this.#zoneOutages.explains(damaged, lacking);
   }
 
   #stampOf(kind: string, id: NodeId): number {
@@ -118,13 +125,16 @@ export class Repairs implements RepairFacts {
 
   /**
    * Call it on a joining node once all owners have answered it. Begins the repair of its journal, if that is damaged and
-   * the owners can repair it without this node. Returns whether such a repair is under way.
+   * the owners can repair it without this node. Returns whether such a repair is under way, or waits for the rest of
+   * this node's zone.
    */
   repairBeforeJoin(now: number): boolean {
     const { self, channels, placement } = this.#parts;
     const { store } = channels;
     const damagedAt = openDamage(store, now).get(self);
     if (damagedAt === undefined || damagedAt <= lostUpTo(store)) return false;
+    const unrepaired = this.absent.filter(({ id }) => !this.wasRepairedWith(id, self));
+    if (this.#zoneOutages.awaits(unrepaired, damagedAt)) return true;
     const owners = placement.table.members.filter(({ live }) => live);
     if (store.options.acks === 1 || owners.length < store.options.acks) return false;
     this.#noteRejoined(damagedAt);

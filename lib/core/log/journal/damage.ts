@@ -14,7 +14,7 @@ export const DAMAGED = 'damaged ';
 /** The note `refilled <node id>` says that the damage which the node found before the note's stamp is repaired. */
 export const REFILLED = 'refilled ';
 /** Acknowledged entries up to this stamp may be lost. */
-const LOST = 'lost';
+export const LOST = 'lost';
 /** After this time the other nodes have repaired a damaged one, even if no note says so. */
 const REPAIRED_MS = 60_000;
 
@@ -47,7 +47,8 @@ export function noteLossIfUnrepairable(store: ChannelStore, copies: Copies, repa
   const lacking = new Set([...damaged.keys(), ...copies.failedMembers.filter((id) => !isCopied(id))]);
   const isAlone = !copies.hasOtherMembers && ![...copies.peers].some(({ isUp }) => isUp);
   const holdersMin = isAlone || store.options.copies === 1 ? 1 : Math.max(2, store.options.acks);
-  if (lacking.size >= holdersMin) store.closed.mergeNotes([[LOST, Math.max(...damaged.values())]]);
+  if (lacking.size < holdersMin || repairs.isZoneOutage(damaged, lacking)) return;
+  store.closed.mergeNotes([[LOST, Math.max(...damaged.values())]]);
 }
 
 /** Forgets a loss once all entries from before it would have expired anyway. */

@@ -15,8 +15,7 @@ const NOTES_ROOM_BYTES = 256 * 1024;
 
 export class Journal {
   readonly compaction: Compaction;
-  /** Null unless each entry has to wait for an fsync. */
-  readonly barrier: SyncBarrier | null;
+  readonly barrier: SyncBarrier;
   readonly #store: ChannelStore;
   readonly #port: JournalPort;
   readonly #pieces = new Pieces();
@@ -27,11 +26,11 @@ export class Journal {
     this.#store = store;
     this.#port = port;
     this.compaction = new Compaction(store, port, ports, () => this.#write());
-    this.barrier = store.options.fsync === 'always' ? new SyncBarrier(() => this.flush(), port, ports.send) : null;
+    this.barrier = new SyncBarrier(() => this.flush(), port, ports.send);
   }
 
   get hasWork(): boolean {
-    return this.#pieces.length > 0 || this.#failure !== null || this.barrier?.hasWork === true;
+    return this.#pieces.length > 0 || this.#failure !== null || this.barrier.hasWork;
   }
 
   /** Records the writer of a new log in a run without entries (push.ts). Without it, the log's entries could not be read back. */

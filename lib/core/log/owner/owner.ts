@@ -268,7 +268,7 @@ export class Owner {
    */
   #mayDelegate(channel: Channel): boolean {
     // the forwarding node would not wait for an fsync
-    if (this.#journal?.barrier) return false;
+    if (this.#journal !== null && this.#copies.commitsAwaitSync) return false;
     return this.#copies.requiredHolders === 2 && !channel.isBehind && !channel.hasDuplicates;
   }
 

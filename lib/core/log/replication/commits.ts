@@ -184,7 +184,7 @@ export class Delivery {
   /** The last entry that may be committed. Later ones are not in another zone yet, or not on this node's disk. */
   #commitLimitOf(log: SlotLog): number {
     const limit = this.#copies.otherZones.committableUpTo(log);
-    if (this.#barrier === null) return limit;
+    if (this.#barrier === null || !this.#copies.commitsAwaitSync) return limit;
     const syncedEnd = this.#barrier.syncedEndOf(log, () => this.recheckCommit(log));
     return Math.min(limit, syncedEnd);
   }

@@ -77,6 +77,11 @@ export class Copies {
     return this.#refusesPublishes;
   }
 
+  /** Whether a node with a journal commits an entry only once it is on its own disk. */
+  get commitsAwaitSync(): boolean {
+    return this.#options.fsync === 'always' || this.otherZones.areMissing;
+  }
+
   /** When the table or a link last changed. */
   get changedAt(): number {
     return this.#changedAt;
@@ -169,6 +174,7 @@ export class Copies {
   setNextTable(next: Table | null): boolean {
     if (this.#nextTable?.iteration === next?.iteration) return false;
     this.#nextTable = next;
+    this.otherZones.adoptNext(next, this.self.id);
     this.#targets.fill(undefined);
     return true;
   }

@@ -1,6 +1,7 @@
 /**
  * The zones other than this node's own, as far as commits depend on them. While a node in one of them can be reached, an entry is
- * committed only once such a node holds it (docs/design/channels.md).
+ * committed only once such a node holds it. While none can, the entry must be on this node's disk instead
+ * (docs/design/channels.md).
  */
 import type { NodeId } from '../../../wire/ids.js';
 import type { Table } from '../../cluster/table/table.js';
@@ -16,6 +17,8 @@ export class OtherZones {
   #reachable = new Set<NodeId>();
   /** The live members without a link to this node, and since when. */
   #unlinkedSince = new Map<NodeId, number>();
+  /** The next table has members in other zones. A restarted node is only in that table until it has joined. */
+  #areExpected = false;
 
   constructor(options: Pick<ChannelsOptions, 'acks' | 'leaseMs'>) {
     this.#options = options;
@@ -31,16 +34,29 @@ export class OtherZones {
     return this.#members.size > 0 && this.#reachable.size === 0;
   }
 
+  /** The cluster has other zones, but commits cannot wait for them, because they are lost or still joining. */
+  get areMissing(): boolean {
+    return !this.areRequired && (this.#members.size > 0 || this.#areExpected);
+  }
+
   /** Whether the node is in another zone, and can be reached. */
   reaches(id: NodeId): boolean {
     return this.#reachable.has(id);
   }
 
   /** Call `update` next. */
-  adopt({ members }: Table, self: NodeId): void {
+  adopt(table: Table, self: NodeId): void {
+    this.#members = this.#membersIn(table, self);
+  }
+
+  adoptNext(next: Table | null, self: NodeId): void {
+    this.#areExpected = next !== null && this.#membersIn(next, self).size > 0;
+  }
+
+  #membersIn({ members }: Table, self: NodeId): Set<NodeId> {
     const own = members.find(({ id }) => id === self)?.zone;
     const others = own === undefined || this.#options.acks === 1 ? [] : members.filter(({ zone }) => zone !== own);
-    this.#members = new Set(others.map(({ id }) => id));
+    return new Set(others.map(({ id }) => id));
   }
 
   /**

@@ -1,6 +1,7 @@
 /**
  * With `--fsync always`, an entry counts as held only once it is on the disk itself. So commits wait for an fsync, and so does every
  * message from which a peer could conclude that this node holds an entry. One fsync serves all that was written before it began.
+ * With `--fsync second`, only commits wait, and only while the other zones are missing (other-zones.ts).
  */
 import type { ReplicationMessage } from '../../../wire/peer/replication.js';
 import { Deque } from '../../runtime/memory/deque.js';
