@@ -22,7 +22,7 @@ import type { SessionRequest, SessionSink } from './clients/session/types.js';
 import type { SurveyReports, SurveyResult } from './clients/surveys.js';
 import type { ChannelLocation, ClusterInfo } from './cluster/cluster-info.js';
 import type { Home } from './cluster/directory.js';
-import { countMachines, type DialFailure, isLive, type LinkDownReason } from './cluster/membership/types.js';
+import { type DialFailure, isLive, type LinkDownReason } from './cluster/membership/types.js';
 import type { HistoryQueries } from './delivery/history/history-queries.js';
 import type { Acknowledgement, BatchRenewal, GroupStatus, WorkBatch, WorkerTerms } from './features/groups/calls.js';
 import type { GroupSettings } from './features/groups/storage.js';
@@ -69,6 +69,7 @@ export class Core {
   readonly #inbox: PeerInbox;
   /** Members that had not failed or left when the table was last adopted. */
   #liveMembers: readonly NodeId[] = [];
+  #clusterSize = 0;
   #startedAt = 0;
   // the parts only record these changes, and the core acts on them at the end of the input
   #viewChanged = true;
@@ -494,11 +495,21 @@ export class Core {
 
   #onViewChange(now: number): void {
     this.#viewChanged = false;
-    if (!this.membership.isTableOutdated) this.placement.planNext();
+    if (!this.membership.isTableOutdated) {
+      if (this.#haveJoinersChanged()) this.#adoptTable(now);
+      else this.placement.planNext();
+    }
     // publishes wait while nodes have different tables, so a table that has been computed in advance is adopted at once
     else if (this.placement.hasPlanComeTrue) this.membership.adoptTableNow(now);
     // the planned table is kept until the new one is adopted, so that a node that has just joined goes on getting its copies
     else this.placement.precomputeTable();
+  }
+
+  /** Joining nodes are not in the table, but they affect how many copies a publish needs and whether it can get them. */
+  #haveJoinersChanged(): boolean {
+    const members = this.membership.members();
+    if (this.#parts.memberMemory.clusterSize(members) !== this.#clusterSize) return true;
+    return members.some((m) => !isLive(m) && m.id !== this.id && this.#liveMembers.includes(m.id));
   }
 
   #onPlanChange(now: number): void {
@@ -515,10 +526,8 @@ export class Core {
     // a member that this node has only heard of may not exist, so it does not count as live
     const members = this.membership.members().filter((m) => isLive(m) && m.met);
     const live = members.map((m) => ({ id: m.id, generation: m.record.generation }));
-    const listed = table.members.map(({ id }) => this.membership.get(id)!);
-    const { memberMemory } = this.#parts;
-    const machines = countMachines(listed.filter((m) => isLive(m) || !memberMemory.hasStoppedWithPreviousProcess(m)));
-    this.channels.setTable(table, live, now, machines);
+    this.#clusterSize = this.#parts.memberMemory.clusterSize(this.membership.members());
+    this.channels.setTable(table, live, now, this.#clusterSize);
     this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered
     const gone = this.#liveMembers.filter((id) => !live.some((m) => m.id === id));

@@ -6,7 +6,7 @@ import { Packr, Unpackr } from 'msgpackr';
 import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { type MemberRecord, packRecord, unpackRecord } from '../../../wire/peer/membership.js';
-import type { Member } from './types.js';
+import { countMachines, isLive, type Member } from './types.js';
 
 const MAGIC = 'halod members 1';
 
@@ -42,31 +42,52 @@ export class MemberMemory {
   readonly #leaving = new Map<NodeId, MemberRecord>();
   /** The generations of the members that were leaving when this node's previous process stopped. */
   readonly #leavingAtLastStop: ReadonlyMap<NodeId, number>;
+  /** A record of each member from after it joined. It distinguishes a member that rejoins after a crash from a new node. */
+  readonly #joined: Map<NodeId, MemberRecord>;
   #lastStoredText = '';
 
   constructor(self: NodeId, copies: number, saved: SavedMembership | null) {
     this.#self = self;
     this.#copies = copies;
     this.#leavingAtLastStop = new Map(leavingMembers(saved).map(({ id, generation }) => [id, generation]));
+    this.#joined = new Map(expectedMembers(saved).map((record) => [record.id, record]));
+  }
+
+  /** The cluster's size for `--when-short`. It includes members that are rejoining, although the table lacks them. */
+  clusterSize(members: readonly Member[]): number {
+    const counted = members.filter((member) => {
+      const record = this.#joinedRecordOf(member);
+      if (record.state === 'joining' || record.state === 'left') return false;
+      return isLive(member) || !this.#hasStoppedWithPreviousProcess(record);
+    });
+    return countMachines(counted);
+  }
+
+  /** The member's record, or the one from before its crash if it is rejoining. */
+  #joinedRecordOf({ id, record }: Member): MemberRecord {
+    return record.state === 'joining' ? (this.#joined.get(id) ?? record) : record;
   }
 
   /**
    * Whether the member was leaving when this node's previous process stopped. Such a member stays in the table for its
    * history, but its absence is not a sign of a partition, so `--when-short` does not count it as missing.
    */
-  hasStoppedWithPreviousProcess({ id, record }: Member): boolean {
-    return this.#leavingAtLastStop.get(id) === record.generation;
+  #hasStoppedWithPreviousProcess({ id, generation }: MemberRecord): boolean {
+    return this.#leavingAtLastStop.get(id) === generation;
   }
 
   onTransition(record: MemberRecord, to: Member['state'], isSelfDraining: boolean): void {
+    if (to === 'left' || to === 'forgotten') this.#joined.delete(record.id);
+    else if (record.state !== 'joining') this.#joined.set(record.id, record);
     if (record.state === 'draining' && to !== 'forgotten') this.#leaving.set(record.id, record);
     else if (to !== 'left' || !isSelfDraining) this.#leaving.delete(record.id);
   }
 
   /** What to store now; null if that has not changed. */
   takeChange(members: readonly Member[], hasLeft: boolean): SavedMembership | null {
-    const staying = members.filter(({ id, record }) => id !== this.#self && record.state === 'alive');
-    const saved = this.#withLeaving({ members: staying.map(({ record }) => record), hasLeft });
+    const records = members.map((member) => this.#joinedRecordOf(member));
+    const staying = records.filter(({ id, state }) => id !== this.#self && state === 'alive');
+    const saved = this.#withLeaving({ members: staying, hasLeft });
     const text = `${saved.hasLeft} ${saved.members.map((m) => `${m.id} ${m.generation} ${m.url} ${m.state}`).join()}`;
     if (text === this.#lastStoredText) return null;
     this.#lastStoredText = text;
