@@ -124,7 +124,7 @@ export class SteadyUsers {
       const worker = app.consume(
         'steady',
         { match: MATCH },
-        (m, { signal }) => this.#handle(readings, m, signal),
+        (m, { signal }) => this.#handle(`worker ${i}`, readings, m, signal),
         options,
       );
       void worker.ready().then(() => activate(readings, performance.now()));
@@ -132,7 +132,12 @@ export class SteadyUsers {
   }
 
   /** These workers never die, so a message may only come again if its handler was aborted. */
-  async #handle(readings: readonly ReaderRecord[], message: WireMessage, signal: AbortSignal): Promise<void> {
+  async #handle(
+    worker: string,
+    readings: readonly ReaderRecord[],
+    message: WireMessage,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { channel } = message;
     const [from, lease] = [performance.now(), { endsAt: NEVER }];
     record(readings, channel, eventsOf(message), { at: from, lease });
@@ -143,7 +148,7 @@ export class SteadyUsers {
     }
     const to = performance.now();
     if (signal.aborted) lease.endsAt = to;
-    this.#callers.history.jobs.push({ channel, from, to, lostAt: signal.aborted ? to : undefined });
+    this.#callers.history.jobs.push({ worker, channel, from, to, lostAt: signal.aborted ? to : undefined });
   }
 }
 

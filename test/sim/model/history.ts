@@ -128,6 +128,7 @@ export interface ClientError {
 
 /** A worker had messages of this channel, within its lease. */
 export interface Job extends Period {
+  readonly worker: string;
   readonly channel: string;
   /** When the worker learned that its lease was lost, although it had tried to renew it. */
   readonly lostAt?: number | undefined;

@@ -13,6 +13,7 @@ const RESTART_MS = 200;
 const GROUP_STALE_MS = 1_000;
 
 export interface WorkerSetup {
+  readonly name: string;
   readonly ports: ManyPorts;
   readonly random: SeededRandom;
   readonly plan: GroupPlan;
@@ -63,7 +64,7 @@ export class HttpWorker {
   }
 
   #handle(batch: SeenBatch, askedAt: number): void {
-    const { ports, jobs, renews } = this.#setup;
+    const { name, ports, jobs, renews } = this.#setup;
     const [from, lease] = [ports.now(), { endsAt: askedAt + this.#leaseMs }];
     for (const { channel, events } of batch.items)
       record(this.#app.readings, channel, events, { at: from, currentAt: askedAt - GROUP_STALE_MS, lease });
@@ -73,7 +74,7 @@ export class HttpWorker {
     };
     const finish = (lostAt?: number): void => {
       for (const channel of new Set(batch.items.map((item) => item.channel)))
-        jobs.push({ channel, from, to: Math.min(ports.now(), lease.endsAt), lostAt });
+        jobs.push({ worker: name, channel, from, to: Math.min(ports.now(), lease.endsAt), lostAt });
       this.#app.ask<true>((api, done) => api.acknowledge(batch.receipt, done), onAcknowledged);
     };
     if (!renews || !this.#happens(0.03)) return ports.after(this.#happens(0.3) ? 50 : 1, finish);

@@ -60,7 +60,8 @@ export class ManyReaders {
     const setup = { ports, random, plan, renews, jobs: this.#history.jobs, isCalm: () => this.#isCalm };
     const startWorkers = (): void => {
       for (const reading of readings) reading.beganAt = ports.now();
-      for (let i = 0; i < WORKERS; i++) new HttpWorker(this.#newApp(readings), setup).work();
+      for (let i = 0; i < WORKERS; i++)
+        new HttpWorker(this.#newApp(readings), { ...setup, name: `worker ${i}` }).work();
     };
     const app = this.#newApp(readings);
     app.ask<true>(

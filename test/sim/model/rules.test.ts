@@ -61,6 +61,7 @@ class Story {
 
   job(from: number, to: number, isLost = false): this {
     this.history.jobs.push({
+      worker: `worker ${this.history.jobs.length}`,
       channel: 'room',
       from: from * 1_000,
       to: to * 1_000,

@@ -1,5 +1,5 @@
 /** The rules about the leases of workers, and how much work a group has waiting. */
-import { NEVER, type Settings, seconds, type UserHistory } from './history.js';
+import { type Job, NEVER, type Settings, seconds, type UserHistory } from './history.js';
 import type { Timeline } from './timeline.js';
 import type { Violation } from './violation.js';
 
@@ -8,6 +8,8 @@ const WORK_SHARE_MIN = 1 / 4;
 const ENTRY_BYTES = 200;
 /** The memory of work that a worker has got is free after this long a calm time. */
 const RELEASE_MS = 3_000;
+
+const describeJob = ({ worker, from, to }: Job): string => `${worker} from ${seconds(from)} to ${seconds(to)}`;
 
 export class GroupWork {
   readonly #history: UserHistory;
@@ -21,12 +23,17 @@ export class GroupWork {
   }
 
   *ofJobs(): Generator<Violation> {
-    const busyUntil = new Map<string, number>();
-    for (const { channel, from, to, lostAt } of [...this.#history.jobs].sort((a, b) => a.from - b.from)) {
-      const until = busyUntil.get(channel) ?? 0;
-      busyUntil.set(channel, Math.max(until, to));
-      if (channel !== '' && from < Math.min(until, to) && !this.#timeline.isDivided(from, from))
-        yield { rule: 'one-worker', time: from, what: `two workers have ${channel}` };
+    const lastToEnd = new Map<string, Job>();
+    for (const job of [...this.#history.jobs].sort((a, b) => a.from - b.from)) {
+      const { channel, from, to, lostAt } = job;
+      const other = lastToEnd.get(channel);
+      if (other === undefined || to > other.to) lastToEnd.set(channel, job);
+      if (channel !== '' && other && from < Math.min(other.to, to) && !this.#timeline.isDivided(from, from))
+        yield {
+          rule: 'one-worker',
+          time: from,
+          what: `two workers have ${channel}: ${describeJob(other)}, and ${describeJob(job)}`,
+        };
       const what = `a worker that has renewed its lease of ${channel} since ${seconds(from)} has lost it`;
       if (lostAt !== undefined && this.#timeline.hasOneFaultAtMost(from, lostAt))
         yield { rule: 'lease-is-kept', time: lostAt, what };
