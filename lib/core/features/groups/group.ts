@@ -36,6 +36,13 @@ const JUMP_MS = 1_000;
 /** If a full ledger has blocked reading for this long, its deep channels are deferred (deep-channels.ts). */
 const FULL_MS = 250;
 
+/**
+ * After lost writes, workers may hold leases that the ledger lacks. A group that is loaded within `afterLossMs` of the
+ * loss therefore hands out nothing for `ms`. That is time for a worker's renewal to time out at one node and to be
+ * refused at the next, which aborts the job.
+ */
+const GRACE = { ms: TIMEOUTS.renewalMs + 500, afterLossMs: 20_000 } as const;
+
 const WARNING_INTERVAL_MS = 10 * 60_000;
 
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
@@ -68,6 +75,7 @@ export class Group {
   #settings: GroupSettings;
   readonly #ledger: GroupLedger;
   readonly #deepChannels: DeepChannels;
+  readonly #graceEndsAt: number;
   #lastPageAt = 0;
   #hasBacklog = false;
   /** Calls that wait for messages or for the ledger to load. Invariant: a call is in only one of `#waiting`, `#unsaved` and `#saving`. */
@@ -105,6 +113,7 @@ export class Group {
     this.#savedStamp = saved.ledger.upTo.stamp;
     this.#storageVersion = storage.version;
     this.#usedAt = this.#now;
+    this.#graceEndsAt = this.#now + GRACE.ms;
     this.#lastTime = this.#clusterTime;
   }
 
@@ -132,11 +141,22 @@ export class Group {
   onRequest(request: WorkerRequest, reply: PatternReply): void {
     if (request.type === 'group-status') return this.#answerStatus(reply);
     this.#usedAt = this.#now;
+    if (this.#renewsLostLease(request)) return this.#answer({ reply, request });
     // a retry replaces the earlier request with the same receipt, whose sender no longer waits for it
     if (request.type === 'group-next') this.#takeWaiting(request.receipt);
     else if (request.isUndelivered) for (const call of this.#takeWaiting(request.receipt)) this.#answer(call);
     this.#waiting.push({ reply, request, arrivedAt: this.#now, readsBefore: this.#readsBegun });
     this.#schedule();
+  }
+
+  /** Such a renewal must not wait for a read or a write, because a worker whose renewal times out continues its job. */
+  #renewsLostLease(request: Call['request']): boolean {
+    if (request.type !== 'group-ack' || !request.keep?.length) return false;
+    return this.#ledger.leaseOf(request.receipt) === undefined && !this.#parts.health.mayLackEntries;
+  }
+
+  get #isInGrace(): boolean {
+    return this.#now < this.#graceEndsAt && this.#parts.patterns.rollbacks.mayHaveLostWritesWithin(GRACE.afterLossMs);
   }
 
   /** Removes and returns the call that waits for a batch under this receipt, if there is one. */
@@ -211,11 +231,12 @@ export class Group {
 
   #serveCalls(): void {
     const time = this.#readClock();
+    const isInGrace = this.#isInGrace;
     const workers: Call<NextRequest>[] = [];
     for (const call of this.#waiting.splice(0)) {
       const { request } = call;
       if (request.type === 'group-ack') this.#settle({ ...call, request }, time);
-      else if (this.#isStaleAt(call.arrivedAt)) this.#waiting.push(call);
+      else if (isInGrace || this.#isStaleAt(call.arrivedAt)) this.#waiting.push(call);
       else if (!this.#repeat({ ...call, request }, time)) workers.push({ ...call, request });
     }
     if (workers.length > 0) this.#handOut(workers, time);
@@ -287,7 +308,7 @@ export class Group {
     });
   }
 
-  #answer({ reply, request }: Call): void {
+  #answer({ reply, request }: Pick<Call, 'reply' | 'request'>): void {
     const answer = { type: 'group-answer', ...this.#settings, ...NO_STATUS, items: [] } as const;
     const lease = this.#ledger.leaseOf(request.receipt);
     if (lease === undefined) return reply.send(answer);

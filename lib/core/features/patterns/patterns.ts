@@ -44,6 +44,10 @@ export class Patterns {
     return this.#closer.late;
   }
 
+  get rollbacks(): Pick<StampCloser['rollbacks'], 'mayHaveLostWritesWithin'> {
+    return this.#closer.rollbacks;
+  }
+
   get repairs(): StampCloser['repairs'] {
     return this.#closer.repairs;
   }
