@@ -11,12 +11,13 @@ import { gapItem } from '../../../wire/peer/pattern-items.js';
 import type { PatternMessageOf } from '../../../wire/peer/patterns.js';
 import { formatPlace, parsePlace } from '../../../wire/position/pattern-position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
+import { isLive } from '../../cluster/membership/types.js';
 import type { PublishRouter } from '../../delivery/routing/publish-router.js';
 import type { ClusterHealth } from '../../log/health.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import type { Patterns } from '../patterns/patterns.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
-import { ASK_AGAIN, type PatternReply } from '../patterns/requests.js';
+import { ASK_AGAIN, type PatternReply, type RequestParts } from '../patterns/requests.js';
 import { NO_ATTEMPT } from './calls.js';
 import { deadLetterDataOf } from './dead-letters.js';
 import { DeepChannels } from './deep-channels.js';
@@ -48,7 +49,7 @@ const WARNING_INTERVAL_MS = 10 * 60_000;
 /** Counting visits all unacknowledged messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
-export interface GroupParts extends StorageParts {
+export interface GroupParts extends StorageParts, Pick<RequestParts, 'membership' | 'network'> {
   readonly clock: ClusterClock;
   readonly publishRouter: PublishRouter;
   readonly health: ClusterHealth;
@@ -63,7 +64,9 @@ interface Call<Request = PatternMessageOf<'group-next' | 'group-ack'>> {
   readonly reply: PatternReply;
   readonly request: Request;
   readonly arrivedAt: number;
-  /** The number of reads that had begun before the call arrived. */
+  /** When the first request with this receipt arrived. If each retry needed a newer read, slow reads would serve none. */
+  readonly firstArrivedAt: number;
+  /** The number of reads that had begun before `firstArrivedAt`. */
   readonly readsBefore: number;
 }
 
@@ -142,11 +145,19 @@ export class Group {
     if (request.type === 'group-status') return this.#answerStatus(reply);
     this.#usedAt = this.#now;
     if (this.#renewsLostLease(request)) return this.#answer({ reply, request });
+    const { firstArrivedAt = this.#now, readsBefore = this.#readsBegun } = this.#earlierCallOf(request) ?? {};
     // a retry replaces the earlier request with the same receipt, whose sender no longer waits for it
     if (request.type === 'group-next') this.#takeWaiting(request.receipt);
     else if (request.isUndelivered) for (const call of this.#takeWaiting(request.receipt)) this.#answer(call);
-    this.#waiting.push({ reply, request, arrivedAt: this.#now, readsBefore: this.#readsBegun });
+    this.#waiting.push({ reply, request, arrivedAt: this.#now, firstArrivedAt, readsBefore });
     this.#schedule();
+  }
+
+  /** The unanswered call for a batch that this request retries. */
+  #earlierCallOf({ type, receipt }: Call['request']): Call | undefined {
+    if (type !== 'group-next') return undefined;
+    const isEarlier = ({ request }: Call): boolean => request.type === type && request.receipt === receipt;
+    return this.#waiting.find(isEarlier) ?? this.#unsaved.find(isEarlier) ?? this.#saving?.find(isEarlier);
   }
 
   /** Such a renewal must not wait for a read or a write, because a worker whose renewal times out continues its job. */
@@ -192,6 +203,11 @@ export class Group {
 
   /** The peer has given up its requests, so no messages may be leased to them. */
   onPeerReset(peer: NodeId): void {
+    // each failed dial resets the peer, but a peer whose calls are relayed is still waiting for them
+    const { membership, network, patterns } = this.#parts;
+    const member = membership.get(peer);
+    const isOnlyCutOff = member !== undefined && isLive(member) && network.isUnreachable(peer);
+    if (isOnlyCutOff && patterns.requests.relay.hopFrom(peer) !== undefined) return;
     this.#waiting = this.#waiting.filter(({ reply }) => reply.to !== peer);
   }
 
@@ -236,7 +252,7 @@ export class Group {
     for (const call of this.#waiting.splice(0)) {
       const { request } = call;
       if (request.type === 'group-ack') this.#settle({ ...call, request }, time);
-      else if (isInGrace || this.#isStaleAt(call.arrivedAt)) this.#waiting.push(call);
+      else if (isInGrace || this.#isStaleAt(call.firstArrivedAt)) this.#waiting.push(call);
       else if (!this.#repeat({ ...call, request }, time)) workers.push({ ...call, request });
     }
     if (workers.length > 0) this.#handOut(workers, time);

@@ -177,3 +177,18 @@ for (const poison of ['a1', 'b1', 'c1']) {
     );
   });
 }
+
+for (const [delayMs, trouble] of [
+  [100, 'dials fail while it waits'],
+  [300, 'each read is stale by the time of its next retry'],
+] as const) {
+  test(`a relayed call gets its batch although ${trouble}`, (t) => {
+    const cluster = new WorkCluster();
+    const node = cluster.others[0]!;
+    cluster.cut(cluster.owner, node);
+    cluster.run(6_000);
+    cluster.send('a1', { channel: 'order:a' });
+    cluster.delayMs = delayMs;
+    t.deepEqual(shown(cluster.take({ id: 'x' }, node).items), ['a1']);
+  });
+}
