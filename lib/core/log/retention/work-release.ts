@@ -16,7 +16,8 @@ const WARNING_INTERVAL_MS = 10 * 60_000;
 /**
  * A failed node may return with entries from the `beforeMs` before its failure, and a channel cannot accept an entry
  * that is older than one it has trimmed. Trimming therefore waits until the group has read `afterMs` past the failure.
- * The wait ends early once new messages take `share` of the memory, because they may push out other history.
+ * The wait ends early once new messages have taken `share` of the memory and less than that is free, because they may
+ * then push out other history.
  */
 const FAILURE = { beforeMs: 90_000, afterMs: 60_000, share: 1 / 8 } as const;
 
@@ -72,8 +73,10 @@ export class WorkRelease {
       }
       store.updateOverLimit(channel);
     }
+    const shareBytes = store.options.historyBytesPerNode * FAILURE.share;
+    const hasRoom = store.bytes + shareBytes <= store.options.historyBytesPerNode;
     for (const backlog of store.holds.backlogs) {
-      backlog.expireDelay(store.addedBytes - store.options.historyBytesPerNode * FAILURE.share);
+      backlog.expireDelay(hasRoom ? 0 : store.addedBytes - shareBytes);
       backlog.countLossesOfGainedSlots();
       this.#warnOfLoss(backlog, slices.now);
     }

@@ -186,6 +186,40 @@ test('jobs that a cut-off owner could not commit reach the worker late, although
   t.deepEqual(cluster.lengths(channel), [5, 5, 5]);
 });
 
+/** The owner of the channel is cut off with the job `late`, and the group has done 20 later jobs. */
+function withStrandedJob(): { cluster: WorkCluster; channel: string } {
+  const cluster = new WorkCluster(3, { ...SMALL, history: { messages: 10, bytes: MEMORY, ageMs: HOUR } });
+  cluster.put('work', 'job:*');
+  const channel = upTo(20)
+    .map((i) => `job:${i}`)
+    .find((name) => cluster.ownerOf(name) === cluster.live[2])!;
+  cluster.isolate(cluster.live[2]!);
+  cluster.publish(cluster.live[2]!, channel, 'late');
+  cluster.run(8_000);
+  cluster.burst(channel, upTo(20));
+  cluster.workOff();
+  return { cluster, channel };
+}
+
+test('a late job reaches the worker after any amount of traffic that leaves memory free', (t) => {
+  const { cluster } = withStrandedJob();
+  for (const _ of upTo(20)) cluster.burst('chat', Array(5).fill(PADDING.repeat(20)));
+  cluster.run(2_000);
+  cluster.rejoin();
+  t.deepEqual(cluster.workOff(), ['late']);
+});
+
+test('finished jobs that are kept for the sake of a late job push out no other history', (t) => {
+  const { cluster, channel } = withStrandedJob();
+  cluster.burst('chat', upTo(10));
+  for (const _ of upTo(40)) {
+    cluster.burst(channel, Array(4).fill(PADDING.repeat(10)));
+    cluster.workOff();
+    cluster.run(250);
+  }
+  t.deepEqual(cluster.lengths('chat').slice(0, 2), [10, 10]);
+});
+
 test('a message stays until the last group is done with it, or is deleted', (t) => {
   const cluster = new WorkCluster(3, SHORT);
   for (const group of ['work', 'audit']) cluster.put(group, 'job:*');
