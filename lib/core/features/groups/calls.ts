@@ -184,6 +184,8 @@ export class GroupCalls {
       if (!result.ok) return end(result);
       if (mismatch !== null) return end(failure(mismatch));
       const { items, leaseMs, batch } = result.value;
+      // a worker does not acknowledge a batch that looks empty, so its lease would block the channels until it expires
+      if (batch?.attempts.every((attempt) => attempt === NO_ATTEMPT)) this.#giveBack(group, receipt);
       if (items.length === 0 && slices.now < waitsUntil) ask();
       else end({ ok: true, value: { items, leaseMs, receipt, ...batch } });
     };

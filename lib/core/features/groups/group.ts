@@ -329,8 +329,11 @@ export class Group {
     const lease = this.#ledger.leaseOf(request.receipt);
     if (lease === undefined) return reply.send(answer);
     const tasks = request.type === 'group-next' ? lease.tasks.concat(this.#ledger.gapToCopy(lease) ?? []) : [];
-    // in a repeated batch, a gap replaces each message that was deleted meanwhile, so that the indexes stay the same
-    const attempts = tasks.map(({ tries, isGone }) => (isGone && lease.isRepeated ? NO_ATTEMPT : tries + 1));
+    // In a repeated batch, a gap replaces each message that was deleted meanwhile, so that the indexes stay the same.
+    // A lease from an earlier owner may have such placeholders too, even if the worker has called only once.
+    const attempts = tasks.map(({ item, tries, isGone }) =>
+      isGone && (lease.isRepeated || item.gap !== undefined) ? NO_ATTEMPT : tries + 1,
+    );
     const items = tasks.map(({ item }, i) =>
       attempts[i] === NO_ATTEMPT ? gapItem(item.stamp, item.rank, item.channel, 'size') : item,
     );

@@ -1,7 +1,7 @@
 /** No worker gets later messages before the group has heard of a gap for all channels, and none has to wait for that. */
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
-import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
+import { itemsForWorker, type WorkBatch } from '../../../../lib/core/features/groups/calls.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { acknowledgementFrom, receiptOf } from '../../../../lib/node/groups/fields.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
@@ -82,4 +82,35 @@ test('a gap outlives both its worker and the node that has reported it', (t) => 
   const { cluster } = withLeasedGap();
   cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
   t.deepEqual(shown(cluster.next(100, 2 * LEASE_MS).items), [GAP]);
+});
+
+/** The group's owner dies after it has stored a lease of these jobs, and `a` is deleted before the next owner answers. */
+function withInterruptedCall(...jobs: string[]): { cluster: PatternCluster; channel: string; batch: WorkBatch } {
+  const cluster = new PatternCluster(3);
+  cluster.putGroup('job:*', LEASE_MS);
+  const owner = cluster.ownerOf(`${GROUP_PREFIX}work`);
+  const node = cluster.live.find((other) => other !== owner)!;
+  const channel = Array.from({ length: 20 }, (_, i) => `job:${i}`).find((name) => cluster.ownerOf(name) === node)!;
+  for (const job of jobs) cluster.send(job, { channel, explicitId: job });
+  const savedAt = ({ core }: typeof node) => core.channels.store.channel(`${GROUP_PREFIX}work`)?.lastStamp ?? 0;
+  const before = savedAt(owner);
+  const batch = cluster.call<WorkBatch>((core, answer, now) => {
+    core.nextBatch('work', 100, 0, answer, now);
+    cluster.runUntil(() => cluster.live.some((other) => other !== owner && savedAt(other) > before), 1_000);
+    cluster.kill(owner);
+    cluster.send('a', { channel, kind: 'deletion' });
+  }, node);
+  return { cluster, channel, batch };
+}
+
+test('a job that is deleted during a failover is not a gap, even for a call without an id', (t) => {
+  const { batch } = withInterruptedCall('a', 'b');
+  t.deepEqual([shown(itemsForWorker(batch)), batch.attempts], [['b'], [0, 1]]);
+});
+
+test('a batch whose jobs were all deleted during a failover does not block their channel', (t) => {
+  const { cluster, channel, batch } = withInterruptedCall('a');
+  t.deepEqual(itemsForWorker(batch), []);
+  cluster.send('b', { channel });
+  t.deepEqual(shown(cluster.next().items), ['b']);
 });
