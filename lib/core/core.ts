@@ -240,6 +240,7 @@ export class Core {
     this.#parts.groupHolds.spread.onLinkUp(peer);
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
     this.membership.onLinkUp(peer, generation, now, dialled);
+    this.channels.onPeerGreeted(peer);
     this.#afterInput(now);
   }
 

@@ -209,6 +209,7 @@ export class Parts implements DeliveryParts {
       isReplaced: (peer) => this.membership.isReplaced(peer),
       repairs: () => this.patterns.repairs,
       onWithdrawalEnded: (now) => this.membership.refuteAll(now),
+      incarnation: () => this.membership.self.incarnation,
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {
         this.feeds.onEntries(channel.name, entries);

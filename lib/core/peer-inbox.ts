@@ -42,6 +42,7 @@ export class PeerInbox {
       if (member.record.state === 'joining' && !presence.hasPrepared(from)) return;
     }
     this.#parts.channels.onMessage(from, m, hasSameTable, now);
+    if (m.type === 'cover-ask' && m.withdrawnIn !== undefined) membership.onWithdrawn(from, m.withdrawnIn, now);
     if (m.type !== 'inventory') return;
     this.#parts.lostLogs.onInventory(from, m.slots, m.held);
     this.#parts.handover.onInventory(from, m.request, m.held);

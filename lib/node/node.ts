@@ -272,7 +272,7 @@ export class Node extends AppCalls {
         onWarning: (text, isAlarm) => (isAlarm ? this.#log('alarm', text) : this.#warnings.warn(text)),
         onFailure: (error) => this.#onFailure(error),
         onSynced: () => this.#scheduler.requestFlush(),
-        onAppended: (tookMs) => this.#scheduler.onWrite(tookMs, this.#core.slices),
+        onAppended: (slowWriteMs) => this.#scheduler.onWrite(slowWriteMs, this.#core.slices),
       });
       await this.#accessControl.start();
       for (const text of hiddenRules(options.channels)) this.#warnings.warn(text);

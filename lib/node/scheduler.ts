@@ -12,8 +12,6 @@ import { SLICE_MS, type Slices, type Work } from '../core/runtime/slices.js';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const STALL_CHECK_INTERVAL_MS = 1_000;
-/** The disk is slow if two writes in a row take this long. A single one may just have waited for a processor. */
-const SLOW_WRITE_MS = 20;
 /** The pause after a slow write, as a share of its duration. The limit is below the delay that membership counts as a stall. */
 const PAUSE = { share: 1 / 4, msMax: 100 } as const;
 
@@ -29,7 +27,6 @@ export class Scheduler {
   #lastRunAt = 0;
   #flushRequested = false;
   #running = false;
-  #lastWriteMs = 0;
   /** The pause that is due after the present or next flush; 0 unless a write since the last flush was slow. */
   #pauseMs = 0;
   #pausesUntil = 0;
@@ -66,11 +63,9 @@ export class Scheduler {
     setImmediate(this.#flushOrPause);
   }
 
-  /** A write to the journal has just blocked the process for this long. The next slice grows like the pause, because slices have become rare. */
-  onWrite(tookMs: number, slices: Pick<Slices, 'stretchNext'>): void {
-    const isSlow = Math.min(tookMs, this.#lastWriteMs) >= SLOW_WRITE_MS;
-    this.#lastWriteMs = tookMs;
-    this.#pauseMs = isSlow ? Math.min(tookMs * PAUSE.share, PAUSE.msMax) : 0;
+  /** Follows each write to the journal; `slowWriteMs` is from write-pace.ts. The next slice grows like the pause, because slices have become rare. */
+  onWrite(slowWriteMs: number, slices: Pick<Slices, 'stretchNext'>): void {
+    this.#pauseMs = Math.min(slowWriteMs * PAUSE.share, PAUSE.msMax);
     slices.stretchNext(this.#pauseMs / SLICE_MS);
   }
 

@@ -4,6 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { COST_PER_TURN, Slices, STRETCH_MAX } from '../../lib/core/runtime/slices.js';
 import { Scheduler } from '../../lib/node/scheduler.js';
+import { WritePace } from '../../lib/node/store/write-pace.js';
 
 const TURNS = 20;
 
@@ -12,10 +13,15 @@ function busyNode(t: ExecutionContext, writeMs: (flush: number) => number | null
   mock.timers.enable({ apis: ['setTimeout'] });
   const slices = new Slices(() => {});
   let [now, flushes] = [0, 0];
+  const writes = new WritePace(() => now);
   const flush = (): number => {
     const tookMs = writeMs(flushes++);
-    now += tookMs ?? 0;
-    if (tookMs !== null) scheduler.onWrite(tookMs, slices);
+    if (tookMs !== null) {
+      writes.measure(0, () => {
+        now += tookMs;
+      });
+      scheduler.onWrite(writes.slowWriteMs, slices);
+    }
     slices.run(now);
     scheduler.requestFlush();
     return Number.POSITIVE_INFINITY;

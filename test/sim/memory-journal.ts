@@ -19,6 +19,7 @@ export class MemoryJournal implements JournalPort {
   synced = 0;
   /** With a slow disk, only `finishSync` and `saveSnapshotNow` get anything onto it. */
   isSlow = false;
+  pace: JournalPort['pace'] = 'quick';
   isSavingSnapshot = false;
   /** The most that the files have taken, with unsaved snapshots. */
   peakBytes = 0;

@@ -66,6 +66,8 @@ export class Reachability {
     this.#outage = error && (this.#outage ?? { since: now, hasWarned: false });
     if (this.#outage === null || this.#outage.hasWarned || now - this.#outage.since < GRACE_MS) return;
     this.#outage.hasWarned = true;
+    // a node that withdraws has already logged the reason, which is not the network
+    if (health.lease.isWithdrawn) return;
     ports.warn?.(
       `${error!.message}, so publishes are refused, and reads and groups may fail; check the other nodes and the network between them`,
     );

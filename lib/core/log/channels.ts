@@ -29,6 +29,7 @@ import { NO_REQUEST } from './replication/peer.js';
 import { Receiver } from './replication/receiver.js';
 import { Sender } from './replication/sender.js';
 import { copyStore } from './replication/slot-copy.js';
+import { SlowDisk } from './replication/slow-disk.js';
 import { Succession } from './replication/succession.js';
 import type { SyncBarrier } from './replication/sync-barrier.js';
 import { Eviction } from './retention/eviction.js';
@@ -56,6 +57,8 @@ const RESTORE_MEMORY_FACTOR = 1.5;
 
 const WITHDRAWN_WARNING =
   'this node keeps stalling, so it leaves its channels to the others until it runs steadily; check its CPU limit and swapping';
+const SLOW_DISK_WARNING =
+  'writes to the disk block this node most of the time, so it leaves its channels to the others until the disk recovers; check the disk';
 const LEASE_LOST_WARNING =
   'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
   'check its load and the network, and use --preset wan for long round trips';
@@ -68,6 +71,7 @@ export class Channels {
   readonly health: ClusterHealth;
   readonly limitChanges: LimitChanges;
   readonly #ports: ChannelsPorts;
+  readonly #slowDisk: SlowDisk;
   readonly #delivery: Delivery;
   readonly #owner: Owner;
   readonly #receiver: Receiver;
@@ -92,6 +96,7 @@ export class Channels {
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
     this.copies = new Copies(options, self, ports);
+    this.#slowDisk = new SlowDisk(options, this.copies, { ...ports, health: () => this.health });
     this.lease = new Lease(this.copies, options.leaseMs, {
       onLapsed: () => {
         this.#delivery.onLeaseLapsed();
@@ -100,13 +105,14 @@ export class Channels {
       onLost: () => {
         this.#owner.expireQueued();
         ports.onLeaseLost?.();
-        if (this.copies.isMember) ports.warn?.(LEASE_LOST_WARNING);
+        if (this.copies.isMember && !this.lease.isWithdrawnForDisk) ports.warn?.(LEASE_LOST_WARNING);
       },
       onRegained: (now) => this.#takeover.pauseAndAskAgain(now),
       onWithdrawalChange: (isWithdrawn, now) => {
-        if (isWithdrawn) ports.warn?.(WITHDRAWN_WARNING);
+        if (isWithdrawn) ports.warn?.(this.lease.isWithdrawnForDisk ? SLOW_DISK_WARNING : WITHDRAWN_WARNING);
         else ports.onWithdrawalEnded?.(now);
       },
+      slowDisk: this.#slowDisk,
       idleMs: ports.idleMs,
       timers: ports.timers,
     });
@@ -221,6 +227,11 @@ export class Channels {
     this.#onHoldersChange({ isUrgent: peer.isLive }, now);
   }
 
+  /** Follows `onPeerUp`, once membership has sent its first message over the link. */
+  onPeerGreeted(id: NodeId): void {
+    this.#slowDisk.ask(this.copies.peer(id));
+  }
+
   onPeerDown(id: NodeId, now: number): void {
     this.copies.disconnect(id, now);
   }
@@ -263,6 +274,11 @@ export class Channels {
         this.#receiver.onHeld(peer, m.held, now);
         this.lease.onAnswer(peer, m.request, hasSameTable, now);
         return this.#takeover.onInventory(peer, m.request, m.held, now);
+      case 'cover-ask':
+        return this.#slowDisk.onAsk(from);
+      case 'cover-grant':
+        this.#slowDisk.onGrant(from);
+        return this.lease.update(now);
       default:
         m satisfies never;
     }
@@ -433,6 +449,8 @@ export class Channels {
     this.store.stamps.onStamp(this.store.closed, this.store.closed.floor, now);
     this.lease.update(now);
     this.#journal?.flush();
+    // right after the write, so that the answers arrive before the next one
+    this.#slowDisk.askIfDue(now);
     this.#barrier?.releaseSynced();
     this.#takeover.flush(now);
     this.#sender.flush(now);

@@ -26,6 +26,7 @@ const OUT_OF_BALANCER_MS_MAX = 60_000;
 
 const CUT_OFF = new HalodError('unavailable', 'this node is cut off from the other nodes of its cluster');
 const STALLING = new HalodError('unavailable', 'this node keeps stalling');
+const SLOW_DISK = new HalodError('unavailable', 'the disk of this node is too slow');
 const TOO_FEW_NODES = new HalodError('copies', 'too few nodes are up to store messages');
 
 export const TOO_FEW_NODES_ADVICE =
@@ -33,7 +34,10 @@ export const TOO_FEW_NODES_ADVICE =
 
 export class ClusterHealth {
   /** Says whether this node itself is in touch with the cluster. */
-  readonly lease: Pick<Lease, 'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs' | 'isWithdrawn'>;
+  readonly lease: Pick<
+    Lease,
+    'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs' | 'isWithdrawn' | 'isWithdrawnForDisk'
+  >;
   readonly #options: ChannelsOptions;
   /** Knows the tables and the peers. The configured number of copies is `#options.copies`. */
   readonly #copies: Copies;
@@ -58,6 +62,7 @@ export class ClusterHealth {
    * node still answers reads.
    */
   get outage(): HalodError | null {
+    if (this.lease.isWithdrawnForDisk) return SLOW_DISK;
     if (this.isCutOff) return this.lease.isWithdrawn ? STALLING : CUT_OFF;
     return this.#copies.refusesPublishes ? TOO_FEW_NODES : null;
   }

@@ -61,7 +61,7 @@ export interface ChannelsOptions {
   readonly fsync: 'second' | 'always';
   /** A node may act as an owner for this long after enough others have answered it (lease.ts). It follows from the membership's timing. */
   readonly leaseMs: number;
-  /** Whether a node that keeps stalling leaves its slots to the others (repeated-stalls.ts). */
+  /** Whether a node that keeps stalling, or is blocked by its disk, leaves its slots to the others (repeated-stalls.ts, slow-disk.ts). */
   readonly mayWithdraw: boolean;
   /** A new owner waits this long before it asks other nodes what they hold, because the table may change back. */
   readonly takeoverDelayMs: number;

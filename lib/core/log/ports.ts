@@ -77,6 +77,8 @@ export interface ChannelsPorts extends PeerFacts {
   presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
   /** This node runs steadily again. It must refute the claims that it has ignored, before it asks for a lease. */
   onWithdrawalEnded?(now: number): void;
+  /** The incarnation of this node's member record, which `onWithdrawalEnded` raises. */
+  incarnation?(): number;
   /** The queued publishes have waited through a stall or a partition, and must not be applied. */
   onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */
@@ -114,6 +116,7 @@ export interface JournalPort {
   /** Files that are begun from now on get higher numbers. */
   readonly lastNumber: number;
   readonly freeBytes: number;
+  readonly pace: DiskPace;
   /**
    * Returns once the operating system has the record, so that it outlives this process.
    * @throws JournalError if that fails; then nothing that this turn has produced may leave the node
@@ -169,3 +172,6 @@ export interface LivePeer {
 
 /** `left`: the user's node reported the leave while the cluster was healthy. `missing`: a fault may be the cause. */
 export type UserPresence = 'present' | 'left' | 'missing' | 'unknown';
+
+/** `blocking`: writes take most of the node's time. `slow`: the last write was slow, or the disk has yet to recover from blocking. */
+export type DiskPace = 'quick' | 'slow' | 'blocking';

@@ -1,16 +1,19 @@
 /** Measures the free space and the duration of writes and fsyncs, and warns before they stop the node. */
-import { type StatsFs, statfsSync } from 'node:fs';
+import { rmSync, type StatsFs, statfsSync } from 'node:fs';
 import { MiB } from '../../config/kinds.js';
 import type { Stats } from '../stats.js';
+import { journalFile } from './directory.js';
+import { OpenFile } from './open-file.js';
+import { WritePace } from './write-pace.js';
 
 const SLOW_SYNC_MS = 2_000;
-/** Fewer slow writes in a row may just have waited for a processor. */
-const SLOW_WRITES = { ms: 100, inARow: 5 } as const;
+const TEST_RECORD_BYTES = 4_096;
 const REPEAT_WARNING_AFTER_MS = { space: 10 * 60_000, sync: 60_000, write: 60_000 } as const;
 
 export type DiskStats = Pick<Stats, 'diskBytes' | 'diskWritten' | 'diskSyncMs' | 'diskFreeBytes'>;
 
 export class DiskWatch {
+  readonly writes = new WritePace();
   readonly #directory: string;
   readonly #neededBytes: () => number;
   readonly #stats: DiskStats;
@@ -20,7 +23,6 @@ export class DiskWatch {
   /** The running fsyncs, the oldest first. They are objects because two may begin at the same time. */
   readonly #syncs = new Set<{ readonly since: number }>();
   readonly #mayWarnAt = { space: 0, sync: 0, write: 0 };
-  #slowWrites = 0;
 
   /** `neededBytes` returns how much more room the history may need. */
   constructor(directory: string, neededBytes: () => number, stats: DiskStats, warn: (text: string) => void) {
@@ -44,14 +46,32 @@ export class DiskWatch {
       this.#warnIfSlow(ms, 'has not finished after');
     }
     this.measureSpace();
+    if (this.writes.needsTestWrite) this.writes.measure(TEST_RECORD_BYTES, () => this.#writeTestFile());
   }
 
-  onWrite(tookMs: number): void {
-    this.#slowWrites = tookMs < SLOW_WRITES.ms ? 0 : this.#slowWrites + 1;
-    if (this.#slowWrites < SLOW_WRITES.inARow) return;
+  #writeTestFile(): void {
+    // no history file has the number 0, and after a crash the next start removes the file as an unfinished one
+    const path = `${journalFile(this.#directory, 0).path}.new`;
+    let file: OpenFile | undefined;
+    try {
+      try {
+        file = new OpenFile(path);
+        file.write(new Uint8Array(TEST_RECORD_BYTES));
+      } finally {
+        file?.close();
+        rmSync(path, { force: true });
+      }
+    } catch {
+      // only the duration matters here; the journal's own writes report a full or broken disk
+    }
+  }
+
+  timeWrite(bytes: number, write: () => void): void {
+    this.writes.measure(bytes, write);
+    if (!this.writes.deservesWarning) return;
     this.#warnOf(
       'write',
-      `each write to ${this.#directory} blocks this node for about ${Math.round(tookMs)} ms, which delays its channels and all patterns and groups; check the disk, or drain the node`,
+      `each write to ${this.#directory} blocks this node for about ${Math.round(this.writes.slowWriteMs)} ms, which delays its channels and all patterns and groups; check the disk, or drain the node`,
     );
   }
 

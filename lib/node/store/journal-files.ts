@@ -9,7 +9,7 @@ import { LIMITS } from '../../base/limits.js';
 import { type NodeOptions, OptionError } from '../../config/options.js';
 import type { Core } from '../../core/core.js';
 import { DISK_BUDGET_FACTOR, RESERVE_SHARE } from '../../core/log/journal/compaction.js';
-import type { JournalPort, Restored } from '../../core/log/ports.js';
+import type { DiskPace, JournalPort, Restored } from '../../core/log/ports.js';
 import { JournalError } from '../../core/runtime/errors.js';
 import { checkFormat, removeUnfinished } from './directory.js';
 import { type DiskStats, DiskWatch } from './disk-watch.js';
@@ -48,8 +48,8 @@ export interface JournalFilesEvents {
   onFailure(error: HistoryError): void;
   /** An fsync that the core has asked for has finished. */
   onSynced(): void;
-  /** A record has been appended, which has blocked the process for this long. */
-  onAppended?(tookMs: number): void;
+  /** A record has been appended. `slowWriteMs` is how long that took if writes are slow, and otherwise 0. */
+  onAppended?(slowWriteMs: number): void;
 }
 
 export type JournalOptions = JournalScope & Pick<NodeOptions, 'historyMemory' | 'fsync'>;
@@ -181,6 +181,10 @@ export class JournalFiles implements JournalPort {
     return this.#files.lastNumber;
   }
 
+  get pace(): DiskPace {
+    return this.#watch.writes.pace;
+  }
+
   get freeBytes(): number {
     return this.#watch.freeBytes;
   }
@@ -240,11 +244,8 @@ export class JournalFiles implements JournalPort {
     if (record.length === 0) throw new Error('a record must not be empty');
     if (record.length > LIMITS.diskRecordBytesMax) this.fail(`a record of ${record.length} bytes is too large`);
     try {
-      const beganAt = performance.now();
-      this.#logs.append(record);
-      const tookMs = performance.now() - beganAt;
-      this.#watch.onWrite(tookMs);
-      this.#events.onAppended?.(tookMs);
+      this.#watch.timeWrite(record.length, () => this.#logs.append(record));
+      this.#events.onAppended?.(this.#watch.writes.slowWriteMs);
     } catch (error) {
       if (this.#snapshots.state === 'idle') throw this.#recordFailure(error);
       // the snapshot may have taken the room, so try again without it

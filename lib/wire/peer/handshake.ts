@@ -97,6 +97,8 @@ export const WIRE_WITH_SLACK = 3;
 export const WIRE_WITH_HIDDEN_VALUES = 3;
 /** The first version with the message `fault`. */
 export const WIRE_WITH_FAULT_REPORTS = 4;
+/** The first version with the messages `cover-ask` and `cover-grant`. */
+export const WIRE_WITH_COVER = 4;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {

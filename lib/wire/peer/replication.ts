@@ -40,6 +40,12 @@ const MESSAGES = {
    * It also follows a push with only a part of a slot.
    */
   inventory: [24, { request: uint, slots, held: heldLogs }],
+  /**
+   * The sender is blocked by its disk, and asks whether the receiver can serve without it. There is no negative answer.
+   * Once it has withdrawn, it names its incarnation, in which it will never hold a lease again.
+   */
+  'cover-ask': [25, { withdrawnIn: optional(uint) }],
+  'cover-grant': [26, {}],
 } as const;
 
 export type ReplicationMessage = MessageOf<typeof MESSAGES>;

@@ -330,6 +330,9 @@ export class ScriptedCluster {
         return `asks how far it has ${this.#describeHeld(message.held)}`;
       case 'ask':
         return `asks what it holds; has ${this.#describeHeld(message.held)}`;
+      case 'cover-ask':
+      case 'cover-grant':
+        return message.type;
       case 'inventory':
         return `has ${this.#describeHeld(message.held)}`;
       default:

@@ -1,10 +1,12 @@
 /** An fsync that hangs shows while it still runs, and writes that stay slow cause a warning. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import test from 'ava';
 import { Stats } from '../../../lib/node/stats.js';
 import { DiskWatch } from '../../../lib/node/store/disk-watch.js';
 
-test('a running fsync counts in the metric, and is warned about once after two seconds', async (t) => {
+test.serial('a running fsync counts in the metric, and is warned about once after two seconds', async (t) => {
   let now = 0;
   performance.now = () => now;
   const [stats, warnings]: [Stats, string[]] = [new Stats(), []];
@@ -32,13 +34,36 @@ test('a running fsync counts in the metric, and is warned about once after two s
   t.is(stats.diskSyncMs, 0);
 });
 
-test('five slow writes in a row cause one warning', (t) => {
+test.serial('five slow writes in a row cause one warning', (t) => {
   const warnings: string[] = [];
   const warn = (text: string) => warnings.push(text);
   const watch = new DiskWatch(tmpdir(), () => 0, new Stats(), warn);
-  for (const ms of [300, 300, 300, 300, 1, 300, 300, 300, 300]) watch.onWrite(ms);
+  let now = 0;
+  performance.now = () => now;
+  const write = (ms: number) =>
+    watch.timeWrite(0, () => {
+      now += ms;
+    });
+  for (const ms of [300, 300, 300, 300, 1, 300, 300, 300, 300]) write(ms);
   t.is(warnings.length, 0);
-  for (const ms of [300, 400]) watch.onWrite(ms);
+  for (const ms of [300, 400]) write(ms);
   t.is(warnings.length, 1);
   t.regex(warnings[0]!, /^each write to .* blocks this node for about 300 ms/);
+});
+
+test.serial('an idle node notices that its disk has recovered, and leaves no file behind', (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'halod-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  let now = 0;
+  performance.now = () => now;
+  const watch = new DiskWatch(directory, () => 0, new Stats(), t.fail);
+  for (let i = 0; i < 2; i++)
+    watch.timeWrite(0, () => {
+      now += 60_000;
+    });
+  now += 120_000;
+  t.is(watch.writes.pace, 'slow');
+  watch.check();
+  t.is(watch.writes.pace, 'quick');
+  t.deepEqual(readdirSync(directory), []);
 });

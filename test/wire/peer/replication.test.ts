@@ -23,6 +23,9 @@ const MESSAGES: readonly [ReplicationMessage, string][] = [
   [{ type: 'offer', held }, '921693cd012ca84162436445663031ff'],
   [{ type: 'ask', request: 1, slots: [300], held }, '94170191cd012c93cd012ca84162436445663031ff'],
   [{ type: 'inventory', request: 1, slots: [300], held }, '94180191cd012c93cd012ca84162436445663031ff'],
+  [{ type: 'cover-ask' }, '9119'],
+  [{ type: 'cover-ask', withdrawnIn: 0 }, '921900'],
+  [{ type: 'cover-grant' }, '911a'],
 ];
 
 for (const [message, hex] of MESSAGES) {

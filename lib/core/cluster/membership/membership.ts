@@ -242,6 +242,17 @@ export class Membership {
     this.#endInput();
   }
 
+  /** The peer has given up its lease, so its slots need not wait for a suspicion to run out. A later incarnation has returned. */
+  onWithdrawn(peer: NodeId, incarnation: number, now: number): void {
+    const entry = this.#otherMember(peer);
+    if (this.#isStopped || !entry?.live || entry.record.incarnation !== incarnation) return;
+    // a node that drains still needs its links, which a verdict would close
+    if (entry.record.state !== 'alive') return;
+    this.#beginInput(now);
+    this.#suspicions.declareFailed(entry, entry.record, this.#self.id, now, 'its disk is too slow');
+    this.#endInput();
+  }
+
   #sendRecordToAll(): void {
     for (const peer of this.#links.peers) this.#send(peer, { type: 'news', records: [this.#self.record], claims: [] });
   }

@@ -30,9 +30,15 @@ interface LeasePorts {
   /** The requests that wait on this node are too old to be applied. */
   onLost(): void;
   onRegained(now: number): void;
-  /** This node has withdrawn because it keeps stalling, or has returned. */
+  /** This node has withdrawn, or has returned. */
   onWithdrawalChange(isWithdrawn: boolean, now: number): void;
   readonly timers: Timers;
+  /** See slow-disk.ts. */
+  readonly slowDisk: {
+    readonly isWithdrawn: boolean;
+    update(isWithdrawnForStalls: boolean): void;
+    askIfDue(now: number): void;
+  };
   readonly idleMs: (() => number) | undefined;
 }
 
@@ -85,9 +91,13 @@ export class Lease {
     return this.#state === 'held';
   }
 
-  /** Whether this node keeps stalling, and leaves its slots to the others. Invariant: it has no lease meanwhile. */
+  /** Whether this node keeps stalling or has a slow disk, and leaves its slots to the others. Invariant: it has no lease meanwhile. */
   get isWithdrawn(): boolean {
-    return this.#stalls.isWithdrawn;
+    return this.#stalls.isWithdrawn || this.isWithdrawnForDisk;
+  }
+
+  get isWithdrawnForDisk(): boolean {
+    return this.#ports.slowDisk.isWithdrawn;
   }
 
   onSuspectedBy(reporters: readonly NodeId[]): void {
@@ -98,7 +108,9 @@ export class Lease {
   checkStalls(now: number): void {
     const wasWithdrawn = this.isWithdrawn;
     this.#stalls.onRunning(now, this.isValid(now));
+    this.#ports.slowDisk.update(this.#stalls.isWithdrawn);
     if (this.isWithdrawn === wasWithdrawn) return;
+    if (this.isWithdrawnForDisk && this.isHeld) this.#lapse(now);
     this.#renewal.setAtLatest(now);
     this.#ports.onWithdrawalChange(this.isWithdrawn, now);
   }
@@ -141,11 +153,7 @@ export class Lease {
   update(now: number): void {
     this.checkStalls(now);
     const wasHeld = this.isHeld;
-    if (wasHeld && !this.isValid(now)) {
-      this.#state = 'lapsed';
-      this.#renewal.setAtLatest(now);
-      this.#ports.onLapsed();
-    }
+    if (wasHeld && !this.isValid(now)) this.#lapse(now);
     if (this.isHeld) return;
     const isNewlyLost = this.#isNewlyLost(now);
     // this runs at least once per renewal interval, so any longer pause was a stall and does not count
@@ -160,6 +168,13 @@ export class Lease {
     this.#ports.onLost();
   }
 
+  #lapse(now: number): void {
+    this.#state = 'lapsed';
+    this.#lapsedAt = now;
+    this.#renewal.setAtLatest(now);
+    this.#ports.onLapsed();
+  }
+
   /** Starts the first lease period. From now on, a long pause such as reading the journal counts as a stall. */
   begin(now: number): void {
     this.#confirmedAt ??= now;
@@ -168,11 +183,12 @@ export class Lease {
   #renew(now: number): void {
     this.begin(now);
     this.checkStalls(now);
+    this.#ports.slowDisk.askIfDue(now);
+    const intervalMs = this.#leaseMs / RENEWALS_PER_LEASE;
     if (this.isWithdrawn) {
       this.#askedAt.clear();
-      return void this.#renewal.setAt(this.#stalls.steadyAt);
+      return void this.#renewal.setAt(this.#stalls.isWithdrawn ? this.#stalls.steadyAt : now + intervalMs);
     }
-    const intervalMs = this.#leaseMs / RENEWALS_PER_LEASE;
     this.#renewal.setAt(now + intervalMs);
     const needed = this.#copies.witnessesNeeded;
     if (needed === 0) return this.#confirm(now, now);
