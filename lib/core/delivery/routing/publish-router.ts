@@ -185,15 +185,19 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   /** Ends one attempt, after which the publish is retried or finished. */
   done(result: AppendResult): void {
     if (this.#isAnswered) return;
-    // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it rejected
-    const mayBeStored = !result.ok && result.code === 'overloaded' && this.attempts > 1;
-    const isRetryable = mayBeStored || (!result.ok && isFromNonOwner(result.code));
-    const isByOwner = !isRetryable;
+    // an owner's refusal is never retried here, because it may last, and the channel's later publishes would wait too
+    const isByOwner = result.ok || !isFromNonOwner(result.code);
     this.#router.onAttemptEnded(this, isByOwner);
-    if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
-    // these codes promise that the message was not stored, which is uncertain if an earlier answer was lost
-    const deniesStoring = !result.ok && (result.code === 'copies' || result.code === 'order');
-    this.finish(this.hasLostAnswer && deniesStoring ? TIMED_OUT : result);
+    if (!isByOwner && this.isFromHere) return this.#router.retryLater(this);
+    this.finish(this.#resultOfAllAttempts(result));
+  }
+
+  /** Some codes promise that the message was not stored. They become `timeout` if an earlier attempt may have stored it. */
+  #resultOfAllAttempts(last: AppendResult): AppendResult {
+    if (last.ok) return last;
+    if (last.code === 'overloaded' && this.attempts > 1)
+      return refusal('timeout', `an earlier attempt may be stored, so retry with the same id; ${last.message}`);
+    return this.hasLostAnswer && (last.code === 'copies' || last.code === 'order') ? TIMED_OUT : last;
   }
 
   /** Gives the final result to the publisher, or to the node that forwarded the publish. */

@@ -396,22 +396,36 @@ test('a publish over a new link to the owner does not overtake one that another 
   t.deepEqual(sent(), ['first to b', 'second to c', 'third to b']);
 });
 
-test('a publish that an earlier attempt may have stored is sent again if the owner is overloaded', (t) => {
-  const overloaded = { ok: false, code: 'overloaded', message: 'too many' } as const;
-  const harness = new RouterHarness();
-  const stored = harness.publish('stored');
-  harness.router.onPeerReset(B);
-  for (const now of [0, retryMs]) harness.tick(now);
-  harness.router.onAnswers(B, encodeAnswer(harness.forwarded[1]!.req, overloaded, false));
-  t.deepEqual(stored.results, []);
-  for (const now of [2 * retryMs, 3 * retryMs]) harness.tick(now);
-  t.is(harness.forwarded.length, 3);
+const FIRST_ATTEMPT_ENDS: Record<string, (harness: RouterHarness) => void> = {
+  'a broken link': (harness) => harness.router.onPeerReset(B),
+  'the answer moved': (harness) => harness.answer(B, MOVED),
+};
 
-  const fresh = new RouterHarness();
-  const refused = fresh.publish('new');
-  fresh.answer(B, overloaded);
-  t.like(refused.results, [{ code: 'overloaded' }]);
-});
+for (const [cause, endAttempt] of Object.entries(FIRST_ATTEMPT_ENDS))
+  for (const owner of [C, ME])
+    test(`after ${cause}, a retry that overloads its owner (${owner}) ends as uncertain and frees its channel`, (t) => {
+      const overloaded = { ok: false, code: 'overloaded', message: 'the group is full' } as const;
+      const harness = new RouterHarness();
+      const refuse = (id: string): void => {
+        if (owner === ME) return harness.appended.find(({ entry }) => entry.id === id)!.done(overloaded);
+        const { req } = harness.forwarded.findLast((sent) => sent.id === id)!;
+        harness.router.onAnswers(owner, encodeAnswer(req, overloaded, false));
+      };
+      const retried = harness.publish('retried');
+      const later = harness.publish('later');
+      harness.owner = owner;
+      endAttempt(harness);
+      harness.tick(retryMs);
+
+      refuse('retried');
+      t.like(retried.results, [{ code: 'timeout' }]);
+      t.regex(JSON.stringify(retried.results), /may be stored.*the group is full/);
+
+      harness.tick(retryMs);
+      refuse('later');
+      t.deepEqual(later.results, [overloaded]);
+      t.is(harness.router.inFlight, 0);
+    });
 
 test('a refused publish stays ahead of one that arrived in the same moment', (t) => {
   const harness = new RouterHarness();
