@@ -28,6 +28,8 @@ export class WorkRelease {
   readonly #ports: Ports;
   readonly #pass: (budget: number) => void;
   #nextPassAt = 0;
+  /** By the monotonic clock. Stamps cannot measure the wait, because they jump or slow down when a clock is set. */
+  #expectsLateUntil = 0;
   #failed: readonly NodeId[] = [];
   readonly #lastWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly lost: number }>();
 
@@ -50,8 +52,9 @@ export class WorkRelease {
   /** Another node has failed, or this one is cut off or has restarted. */
   expectLateEntries(now: number): void {
     const store = this.#store;
-    const [from, until] = [store.stampAt(now - FAILURE.beforeMs), store.stampAt(now + FAILURE.afterMs)];
-    for (const backlog of store.holds.backlogs) backlog.delayTrimming(from, until, store.addedBytes);
+    const from = store.stampAt(now - FAILURE.beforeMs);
+    this.#expectsLateUntil = now + FAILURE.afterMs;
+    for (const backlog of store.holds.backlogs) backlog.delayTrimming(from, Number.POSITIVE_INFINITY, store.addedBytes);
   }
 
   /** Does a whole pass at once, while the journal is restored. */
@@ -75,7 +78,9 @@ export class WorkRelease {
     }
     const shareBytes = store.options.historyBytesPerNode * FAILURE.share;
     const hasRoom = store.bytes + shareBytes <= store.options.historyBytesPerNode;
+    const nextStamp = Math.max(store.stampAt(slices.now), store.closed.floor, store.closed.highestStored) + 1;
     for (const backlog of store.holds.backlogs) {
+      if (slices.now >= this.#expectsLateUntil) backlog.limitDelay(nextStamp);
       backlog.expireDelay(hasRoom ? 0 : store.addedBytes - shareBytes);
       backlog.countLossesOfGainedSlots();
       this.#warnOfLoss(backlog, slices.now);

@@ -67,6 +67,13 @@ class WorkCluster extends PatternCluster {
     if (this.live.length > 0) this.runUntil(() => this.agreed(this.live.length), 60_000);
   }
 
+  restartWithClock(skewMs: number, nodes = this.live): void {
+    for (const node of nodes) this.kill(node);
+    this.clockSkewMs = skewMs;
+    for (const node of nodes) this.restart(node);
+    this.run(15_000);
+  }
+
   skip(ms: number): void {
     this.now += ms;
     this.run(20_000);
@@ -187,9 +194,11 @@ test('jobs that a cut-off owner could not commit reach the worker late, although
 });
 
 /** The owner of the channel is cut off with the job `late`, and the group has done 20 later jobs. */
-function withStrandedJob(): { cluster: WorkCluster; channel: string } {
-  const cluster = new WorkCluster(3, { ...SMALL, history: { messages: 10, bytes: MEMORY, ageMs: HOUR } });
+function withStrandedJob(prepare?: (cluster: WorkCluster) => void): { cluster: WorkCluster; channel: string } {
+  const options = { ...SMALL, history: { messages: 10, bytes: MEMORY, ageMs: HOUR } };
+  const cluster = new WorkCluster(3, options, { hasDisks: true });
   cluster.put('work', 'job:*');
+  prepare?.(cluster);
   const channel = upTo(20)
     .map((i) => `job:${i}`)
     .find((name) => cluster.ownerOf(name) === cluster.live[2])!;
@@ -205,6 +214,29 @@ test('a late job reaches the worker after any amount of traffic that leaves memo
   const { cluster } = withStrandedJob();
   for (const _ of upTo(20)) cluster.burst('chat', Array(5).fill(PADDING.repeat(20)));
   cluster.run(2_000);
+  cluster.rejoin();
+  t.deepEqual(cluster.workOff(), ['late']);
+});
+
+for (const skewMs of [-HOUR, HOUR]) {
+  test(`a late job reaches the worker after the cluster's clock has moved by ${skewMs} ms`, (t) => {
+    const { cluster, channel } = withStrandedJob((each) => each.restartWithClock(skewMs));
+    cluster.run(2_000);
+    cluster.rejoin();
+    t.deepEqual(cluster.workOff(), ['late']);
+    for (const _ of upTo(15)) {
+      cluster.run(5_000);
+      cluster.burst(channel, ['next']);
+      cluster.workOff();
+    }
+    t.deepEqual(cluster.lengths(channel), [10, 10, 10]);
+  });
+}
+
+test('a late job causes no gap if its node restarts with a clock that is behind', (t) => {
+  const { cluster } = withStrandedJob();
+  cluster.run(2_000);
+  cluster.restartWithClock(-HOUR, [cluster.live[2]!]);
   cluster.rejoin();
   t.deepEqual(cluster.workOff(), ['late']);
 });

@@ -97,6 +97,11 @@ export class GroupBacklog {
     this.#delay = { ...earlier, from: Math.min(from, earlier.from), until: Math.max(until, earlier.until) };
   }
 
+  /** Sets the end of a delay that began with an infinite `until`. */
+  limitDelay(until: number): void {
+    if (this.#delay?.until === Number.POSITIVE_INFINITY) this.#delay = { ...this.#delay, until };
+  }
+
   /** Ends the delay if the group has passed its `until`, or if the delay began when the store's counter was below `addedBytes`. */
   expireDelay(addedBytes: number): void {
     if (this.#delay !== null && (this.oldestStamp > this.#delay.until || this.#delay.addedBytes < addedBytes))
