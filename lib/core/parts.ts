@@ -203,6 +203,7 @@ export class Parts implements DeliveryParts {
       presenceOf: (...args) => this.presence.presenceOf(...args),
       hadFaultSince: (time) => this.network.hadFaultSince(time),
       mayHaveOldFrames: (peer, now) => this.network.mayHaveOldFrames(peer, now),
+      members: () => this.membership.members(),
       isRefusing: (peer) => this.network.isRefusing(peer),
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
       unreachableMembers: () => this.unreachableMembers.ids,

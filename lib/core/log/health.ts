@@ -188,10 +188,11 @@ export class ClusterHealth {
     return this.#options.copies === 1 && this.hasLostHolders(slot);
   }
 
-  /** The next table (the one after pending joins and drains) also lists the members that are coming back. */
+  /** The next table (the one after pending joins and drains) also lists the members that are coming back, as long as they answer. */
   #presentAndNextMembers(): Set<NodeId> {
-    const { table, nextTable } = this.#copies;
-    return new Set([...(table?.members ?? []), ...(nextTable?.members ?? [])].map(({ id }) => id));
+    const { table, nextTable, absentJoiners } = this.#copies;
+    const listed = [...(table?.members ?? []), ...(nextTable?.members ?? [])].map(({ id }) => id);
+    return new Set([...listed, ...absentJoiners]);
   }
 
   // may the other side of a partition be committing?
@@ -206,14 +207,14 @@ export class ClusterHealth {
     return this.#mayCommitAlone(this.#copies.failedMembers, this.#copies.requiredHolders);
   }
 
-  /** Like `mayBeSplit`, but suspected members count too, because the other side may already have declared this side failed. */
+  /** Like `mayBeSplit`, but suspected members and absent joiners count too, because the other side may already have declared this side failed. */
   get mayBeSplitting(): boolean {
     return this.#mayCommitAlone(this.#silentMembers(), Math.max(2, this.#options.acks));
   }
 
   #silentMembers(): NodeId[] {
     const silent = (this.#copies.table?.members ?? []).filter(({ id, live }) => !live || this.#peers.isSuspected(id));
-    return this.#withoutRetired(silent.map(({ id }) => id));
+    return this.#withoutRetired([...silent.map(({ id }) => id), ...this.#copies.absentJoiners]);
   }
 
   #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {

@@ -4,6 +4,7 @@ import type { Entry } from '../../wire/entry/entry.js';
 import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/peer/replication.js';
 import type { Position } from '../../wire/position/position.js';
+import type { Member } from '../cluster/membership/types.js';
 import type { PeerNetwork } from '../cluster/peer-network.js';
 import type { Random } from '../runtime/random.js';
 import type { Slices } from '../runtime/slices.js';
@@ -37,6 +38,8 @@ export interface RepairFacts {
 
 /** What membership and the links know about other nodes. */
 export interface PeerFacts {
+  /** All members that this node knows, including those that are in no table. */
+  members(): readonly Member[];
   /** The node's address refuses connections, so its process is not running. */
   isRefusing(peer: NodeId): boolean;
   /** The node does not answer, but is not declared failed yet. */

@@ -2,6 +2,7 @@ import type { PeerFacts } from '../../../lib/core/log/ports.js';
 
 export const HEALTHY_PEERS: PeerFacts = {
   isRefusing: () => false,
+  members: () => [],
   isSuspected: () => false,
   isReplaced: () => false,
   repairs: () => ({

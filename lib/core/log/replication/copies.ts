@@ -22,7 +22,7 @@ const ONE_ZONE_LEFT =
   'this node reaches no other zone, so it acknowledges messages that only its own zone holds; ' +
   'check the nodes in the other zones, and the network between the zones';
 
-type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'warn'>;
+type CopiesPorts = Pick<ChannelsPorts, 'members' | 'isRefusing' | 'isReplaced' | 'warn'>;
 
 export class Copies {
   readonly self: LivePeer;
@@ -225,6 +225,20 @@ export class Copies {
     return this.#members.filter(({ live }) => !live).map(({ id }) => id);
   }
 
+  /**
+   * Nodes that the table lacks because this node lost touch with them while they were joining. They may have finished their
+   * join on the other side of a partition. One that returns from there is included until a table has it.
+   */
+  get absentJoiners(): NodeId[] {
+    const listed = new Set(this.#members.map(({ id }) => id));
+    const absent = this.#ports.members().filter(({ id, state }) => {
+      if (listed.has(id) || id === this.self.id || state === 'joining' || state === 'left') return false;
+      if (state === 'suspect' || state === 'failed') return !this.#ports.isReplaced(id);
+      return !this.#nextTable?.members.some((member) => member.id === id);
+    });
+    return absent.map(({ id }) => id);
+  }
+
   /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
   get missingSince(): ReadonlyMap<NodeId, number> {
     return this.#missingSince;
@@ -239,7 +253,8 @@ export class Copies {
    * node may not know all members yet, so it needs at least one witness if any peer is running.
    */
   get witnessesNeeded(): number {
-    const running = this.#members.filter(({ id }) => id !== this.self.id && !this.#ports.isRefusing(id));
+    const known = this.#members.map(({ id }) => id).concat(this.isMember ? this.absentJoiners : []);
+    const running = known.filter((id) => id !== this.self.id && !this.#ports.isRefusing(id));
     const needed = running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
     return this.isMember || running.length === 0 ? needed : Math.max(1, needed);
   }
