@@ -36,6 +36,8 @@ export interface Write {
   toldWhyAt?: number;
   /** It was in an outbox when a page was closed, so it may have waited for its user to come back. */
   wasLeft?: boolean;
+  /** When its user, who had no page left, opened one while it was still in the outbox. */
+  resumedAt?: readonly number[];
   calledAt: number;
   returnedAt: number;
   /** `unknown`: it may or may not be stored. Any other text is the code of a refusal. */

@@ -27,3 +27,28 @@ test('an acknowledgement from before a rollback does not count again when the ot
   callbacks[0]!({ id: 'a' });
   t.is(write.outcome, 'unknown');
 });
+
+test('a waiting message is resumed only when its user had no page left', (t) => {
+  const history = new UserHistory();
+  let now = 1_000;
+  const users = new OutboxUsers(
+    {
+      now: () => now,
+      after: () => undefined,
+      channels: () => ['room'],
+      open: () => ({ write: () => undefined, close: () => undefined }),
+    },
+    history,
+    new SeededRandom(1, 1),
+  );
+  while (history.writes.length === 0) users.act();
+  const write = history.writes[0]!;
+  users.setItem('key', JSON.stringify({ message: write.text }));
+  users.end();
+
+  now = 30_000;
+  users.calmDown();
+  now = 40_000;
+  users.calmDown();
+  t.deepEqual(write.resumedAt, [30_000]);
+});

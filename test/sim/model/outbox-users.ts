@@ -38,7 +38,7 @@ export class OutboxUsers extends MemoryStorage {
   readonly #ports: BrowserPorts;
   readonly #history: UserHistory;
   readonly #random: SeededRandom;
-  readonly #pages: (Page | undefined)[] = [];
+  readonly #tabs: ({ readonly user: string; readonly page: Page } | undefined)[] = [];
   /** By their keys in the storage, in the order of writing. */
   readonly #writes = new Map<string, Write>();
   #user: string = LOGINS[0];
@@ -63,7 +63,7 @@ export class OutboxUsers extends MemoryStorage {
     } else if (choice < 0.3) this.#close(tab);
     else {
       const isNamed = this.getItem(LAST_USER_KEY) !== this.#user || random.chance(0.5);
-      this.#pages[tab] ??= this.#ports.open(tab, { user: this.#user, isNamed }, this);
+      this.#open(tab, { user: this.#user, isNamed });
       for (let left = random.pick([0, 1, 1, 3]); left > 0; left--) this.#write(tab);
     }
     this.#ports.after(random.pick(PAUSES_MS), () => this.act());
@@ -73,9 +73,9 @@ export class OutboxUsers extends MemoryStorage {
   calmDown(): void {
     this.#isCalm = true;
     this.#close(1);
-    this.#pages[0] ??= this.#ports.open(0, { user: this.#user, isNamed: true }, this);
+    this.#open(0, { user: this.#user, isNamed: true });
     const other = LOGINS.find((user) => user !== this.#user)!;
-    this.#pages[1] = this.#ports.open(1, { user: other, isNamed: true }, this);
+    this.#open(1, { user: other, isNamed: true });
   }
 
   end(): void {
@@ -113,7 +113,7 @@ export class OutboxUsers extends MemoryStorage {
 
   #write(tab: number): void {
     const random = this.#random;
-    const page = this.#pages[tab]!;
+    const { page } = this.#tabs[tab]!;
     const write: Write = {
       ...(random.chance(0.8) ? { kind: 'publish' } : { kind: 'set', key: 'key0' }),
       text: textOfNumber(NUMBERS_FROM + this.#count++),
@@ -129,13 +129,23 @@ export class OutboxUsers extends MemoryStorage {
     page.write(write, (result) => {
       // the outcome that another tab has saved is gone if this one has slept for too long
       const hasOverslept = this.#ports.now() > write.returnedAt + OUTCOME_KEPT_MS;
-      if (this.#pages[tab] === page && !hasOverslept) answer(write, result);
+      if (this.#tabs[tab]?.page === page && !hasOverslept) answer(write, result);
     });
   }
 
+  #open(tab: number, login: PageLogin): void {
+    if (this.#tabs[tab] !== undefined) return;
+    const { user } = login;
+    if (!this.#tabs.some((other) => other?.user === user)) {
+      const waiting = [...this.#writes.values()].filter((write) => write.user === user && write.returnedAt === NEVER);
+      for (const write of waiting) write.resumedAt = [...(write.resumedAt ?? []), this.#ports.now()];
+    }
+    this.#tabs[tab] = { user, page: this.#ports.open(tab, login, this) };
+  }
+
   #close(tab: number): void {
-    const page = this.#pages[tab];
-    this.#pages[tab] = undefined;
+    const page = this.#tabs[tab]?.page;
+    this.#tabs[tab] = undefined;
     page?.close();
     for (const write of this.#writes.values()) if (write.returnedAt === NEVER) write.wasLeft = true;
   }

@@ -81,10 +81,19 @@ export class ProgressRules {
       const gap = events.find(({ type, at }) => type === 'gap' && at >= write.calledAt);
       const servedAt = Math.min(own?.at ?? NEVER, gap?.at ?? NEVER);
       if (servedAt === NEVER || servedAt <= write.returnedAt + DELIVERY_MS) continue;
-      const time = dueAfter(write.calledAt);
+      const time = dueAfter(this.#sentAt(write));
       if (servedAt > time && !channel.mayBeDeleted(write, servedAt))
         return yield late(time, `had not got ${describeWrite(write)}, but waited until ${seconds(servedAt)}`);
     }
+  }
+
+  /** docs/reference/faults.md: a message in an outbox waits until its user is back. Once a reader has it, it no longer waits. */
+  #sentAt({ text, calledAt, resumedAt = [] }: Write): number {
+    const wasReadBefore = (at: number): boolean =>
+      this.#history.readings.some(({ events }) =>
+        events.some((e) => e.type === 'message' && e.text === text && e.at < at),
+      );
+    return Math.max(calledAt, ...resumedAt.filter((at) => !wasReadBefore(at)));
   }
 
   /** A client that is told why it waits gets the same time again to find a better node, but only once. */

@@ -186,6 +186,13 @@ const servedAt = (at: number) =>
     .away(0, 60, 'a')
     .reader(100, 'x')
     .gets({ at: at * 1_000 });
+/** The author of a message in an outbox is back at second 30, during a partition that ends at second 40. */
+const resumedAndServedAt = (at: number) =>
+  story()
+    .write(1, 'publish', 'x', { wasLeft: true, resumedAt: [30_000], returnedAt: 30_010 })
+    .away(25, 40, 'ab')
+    .reader(100, 'x')
+    .gets({ at: at * 1_000 });
 const backlog = (bytes: number, got: string) =>
   story().write(1, 'publish', 'x', { bytes }).reader(100, got).by('group');
 const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
@@ -243,6 +250,17 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'a reader gets errors for good, although other nodes could serve it',
     'served-soon',
     servedAt(22).isToldWhy(5, 10, 15, 20),
+  ],
+  [
+    'a message from an outbox is late although its user is back',
+    'served-soon',
+    resumedAndServedAt(51),
+    resumedAndServedAt(41),
+  ],
+  [
+    'a reader waits for the user of an outbox, although another reader has the message',
+    'served-soon',
+    resumedAndServedAt(41).reader(100, 'x'),
   ],
   ['a subscription does not become active', 'served-soon', one().reader(100).reads({ subscribedAt: NEVER })],
   [
