@@ -550,6 +550,42 @@ test('a message with `keep: false` is sent even if a callback publishes it durin
   t.like(takeFrames(s), [{ messages: [{ data: '2' }] }]);
 });
 
+for (const [story, refusalsMs, expected] of [
+  ['is not reported if the new owner refuses only once', [100], []],
+  ['is reported once if it follows a failover', [3_000], ['order']],
+  ['is reported again if another failover restarts it', [3_000, 3_000], ['order', 'order']],
+] as const) {
+  test(`the wait for missing earlier messages ${story}`, (t) => {
+    const { s, connection } = connected();
+    const answerFor = (durationMs: number, outcome: (item: PublishItem) => PublishOutcome): void => {
+      let frames = takeFrames(s);
+      for (let ms = 0; frames.length === 0 && ms < 1_000; ms += 100) {
+        s.advance(100);
+        frames = takeFrames(s);
+      }
+      for (let ms = 0; ms < durationMs; ms += 100) {
+        for (const frame of ms === 0 ? frames : takeFrames(s)) answer(s, connection, frame, outcome);
+        s.advance(100);
+      }
+    };
+    s.publish('a', 'acknowledged');
+    answerFor(100, stored);
+
+    const delayed = s.publish('a', 'delayed');
+    for (const refusalMs of refusalsMs) {
+      answerFor(6_000, () => refused('timeout'));
+      answerFor(refusalMs, () => refused('order'));
+    }
+    t.deepEqual(
+      s.problems.map(({ code }) => code),
+      [...expected],
+    );
+
+    answerFor(100, stored);
+    t.like(delayed.outcome, { copies: 2 });
+  });
+}
+
 test('the application learns once why a publish with its own id keeps waiting', (t) => {
   const s = new ScriptedClient({ urls: ['http://a'] }).start();
   const connection = s.accept();

@@ -31,7 +31,7 @@ export class PendingPublish {
   stuckSince = NEVER;
   /** True once `onProblem` has reported why this publish is delayed. */
   isReported = false;
-  lastError: ErrorBody | undefined = undefined;
+  lastError: ErrorBody | undefined;
 
   constructor(item: PublishItem, done: PublishDone, deadlineAt: number, ownId: string | undefined) {
     this.item = item;
@@ -165,7 +165,7 @@ export class PublishQueue {
     for (const publish of this.window) {
       publish.state = 'queued';
       // keep the first id, so that readers recognise the duplicate in case a node did store it
-      if (publish.firstSentAt !== 0) publish.id ??= `${this.publisher}.${publish.seq}`;
+      if (publish.firstSentAt) publish.id ??= `${this.publisher}.${publish.seq}`;
       publish.seq = 0;
       publish.firstSentAt = 0;
       publish.stuckSince = NEVER;

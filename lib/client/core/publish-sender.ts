@@ -272,15 +272,18 @@ export class PublishSender {
     }
     const { error } = outcome;
     publish.lastError = error;
-    // While many nodes are unreachable, an otherwise healthy node may keep refusing a reused id. Report this once, so
-    // that the application knows why the publish is delayed.
-    if (error.code === 'copies' && publish.hasExplicitId && !publish.isReported) {
-      const calledAt = publish.deadlineAt - (this.#deadlineMs ?? TIMEOUTS.publishDeadlineMs);
-      publish.isReported = now - calledAt >= TIMEOUTS.commitMs;
-      if (publish.isReported) this.#ports.onProblem?.(error);
-    }
     const isStuck = error.code === 'order' && publish === queue.window[0];
     publish.stuckSince = isStuck ? Math.min(publish.stuckSince, now) : NEVER;
+    // While many nodes are unreachable, an otherwise healthy node may keep refusing a reused id, or lack the earlier
+    // messages. That wait comes on top of the failover, so it is reported once. The first `order` only begins a wait.
+    if (publish.stuckSince === now) publish.isReported = false;
+    else if (!publish.isReported && (isStuck || (error.code === 'copies' && publish.hasExplicitId))) {
+      const calledAt = publish.deadlineAt - (this.#deadlineMs ?? TIMEOUTS.publishDeadlineMs);
+      if (now - calledAt >= TIMEOUTS.commitMs) {
+        publish.isReported = true;
+        this.#ports.onProblem?.(error);
+      }
+    }
     if (error.code === 'publisher-unknown' || now - publish.stuckSince >= TIMEOUTS.missingEarlierMs) {
       publish.state = 'waiting';
       // while the session's first message is unanswered, a later one may only have overtaken it
@@ -346,8 +349,7 @@ export class PublishSender {
       publish.end({ error: refused!.lastError! });
     }
     // each refusal ends a publish, but other causes could break one session after another forever, so back off if they repeat
-    if (!refused) queue.tries++;
-    if (!refused && queue.tries > 1) this.#backOff(queue, now);
+    if (!refused && ++queue.tries > 1) this.#backOff(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }
 
@@ -399,7 +401,7 @@ export class PublishSender {
       const refusal = error?.code === 'overloaded' ? error : undefined;
       for (const publish of queue.takeOverdue(now)) {
         this.#queuedCount--;
-        const cause = this.connectionProblem === undefined ? '' : `: ${this.connectionProblem}`;
+        const cause = this.connectionProblem ? `: ${this.connectionProblem}` : '';
         publish.end(failureOf(publish, `it was not sent in time${cause}`, refusal));
       }
       for (const publish of [...queue.window]) {
