@@ -146,7 +146,8 @@ export class Core {
   restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage): Restored {
     this.slices.setTime(now);
     this.#parts.clock.followWallClock(now);
-    const restored = this.channels.restore(records, now, damage);
+    const hadPeers = (this.#ports.savedMembership?.read()?.members.length ?? 0) > 0;
+    const restored = this.channels.restore(records, now, damage, hadPeers);
     // history from disk shows that the cluster began before this process, at an unknown time (0)
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
     this.#parts.patterns.onRestored();

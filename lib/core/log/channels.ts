@@ -152,8 +152,9 @@ export class Channels {
   }
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
-  restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage): Restored {
+  restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage, hadPeers = false): Restored {
     this.lease.begin(now);
+    this.#workRelease.beginRestore(hadPeers);
     let damaged = 0;
     for (const record of records) {
       try {
@@ -162,11 +163,12 @@ export class Channels {
         damaged++;
       }
       this.#retention.trim(now);
+      this.#workRelease.onRecordRestored();
       this.limitChanges.lowerGuessIfFull(/* budget */ Number.POSITIVE_INFINITY);
       if (this.#eviction.isAbove(RESTORE_MEMORY_FACTOR)) this.#workRelease.releaseAll();
       this.#eviction.evictAbove(RESTORE_MEMORY_FACTOR);
     }
-    this.#workRelease.releaseAll();
+    this.#workRelease.endRestore();
     this.#eviction.evictAbove(/* factor */ 1);
     this.limitChanges.onRestored(now);
     if (this.store.mayHoldExpired(now)) this.#retention.sweepAll();

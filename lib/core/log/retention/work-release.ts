@@ -30,6 +30,8 @@ export class WorkRelease {
   #nextPassAt = 0;
   /** By the monotonic clock. Stamps cannot measure the wait, because they jump or slow down when a clock is set. */
   #expectsLateUntil = 0;
+  /** The journal is being read, and each group in it begins with a delay. */
+  #delaysRestored = false;
   #failed: readonly NodeId[] = [];
   readonly #lastWarnings = new WeakMap<GroupBacklog, { readonly at: number; readonly lost: number }>();
 
@@ -42,6 +44,9 @@ export class WorkRelease {
       if (isNeeded() && now >= this.#nextPassAt) this.#pass(COST_PER_SHARE);
     };
     ports.timers.every(INTERVAL_MS, check, isNeeded);
+    store.holds.setOnAdded((backlog) => {
+      if (this.#delaysRestored) this.#delay(backlog, ports.slices.now);
+    });
   }
 
   onTable(failed: readonly NodeId[], now: number): void {
@@ -51,10 +56,36 @@ export class WorkRelease {
 
   /** Another node has failed, or this one is cut off or has restarted. */
   expectLateEntries(now: number): void {
+    for (const backlog of this.#store.holds.backlogs) this.#delay(backlog, now);
+  }
+
+  #delay(backlog: GroupBacklog, now: number): void {
     const store = this.#store;
     const from = store.stampAt(now - FAILURE.beforeMs);
     this.#expectsLateUntil = now + FAILURE.afterMs;
-    for (const backlog of store.holds.backlogs) backlog.delayTrimming(from, Number.POSITIVE_INFINITY, store.addedBytes);
+    backlog.delayTrimming(from, Number.POSITIVE_INFINITY, store.addedBytes);
+  }
+
+  /** The journal does not say whether the previous process expected late entries, so a node that had peers assumes it. */
+  beginRestore(hadPeers: boolean): void {
+    this.#delaysRestored = hadPeers;
+  }
+
+  /** Ends the delays before finished messages from the journal can push out other history. */
+  onRecordRestored(): void {
+    if (!this.#delaysRestored || this.#hasRoom) return;
+    this.#delaysRestored = false;
+    for (const backlog of this.#store.holds.backlogs) backlog.expireDelay(Number.POSITIVE_INFINITY);
+    this.releaseAll();
+  }
+
+  endRestore(): void {
+    this.#delaysRestored = false;
+    this.releaseAll();
+  }
+
+  get #hasRoom(): boolean {
+    return this.#store.bytes <= this.#store.options.historyBytesPerNode * (1 - FAILURE.share);
   }
 
   /** Does a whole pass at once, while the journal is restored. */
@@ -77,11 +108,10 @@ export class WorkRelease {
       store.updateOverLimit(channel);
     }
     const shareBytes = store.options.historyBytesPerNode * FAILURE.share;
-    const hasRoom = store.bytes + shareBytes <= store.options.historyBytesPerNode;
     const nextStamp = Math.max(store.stampAt(slices.now), store.closed.floor, store.closed.highestStored) + 1;
     for (const backlog of store.holds.backlogs) {
       if (slices.now >= this.#expectsLateUntil) backlog.limitDelay(nextStamp);
-      backlog.expireDelay(hasRoom ? 0 : store.addedBytes - shareBytes);
+      backlog.expireDelay(this.#hasRoom ? 0 : store.addedBytes - shareBytes);
       backlog.countLossesOfGainedSlots();
       this.#warnOfLoss(backlog, slices.now);
     }

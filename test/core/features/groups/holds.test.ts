@@ -241,6 +241,51 @@ test('a late job causes no gap if its node restarts with a clock that is behind'
   t.deepEqual(cluster.workOff(), ['late']);
 });
 
+const CHANGES: Record<string, (cluster: WorkCluster) => void> = {
+  'another node restarts': (cluster) => cluster.restartWithClock(0, cluster.live.slice(0, 1)),
+  'both other nodes restart': (cluster) => cluster.restartWithClock(0, cluster.live.slice(0, 2)),
+  'new nodes join': (cluster) => {
+    for (const _ of upTo(3)) {
+      cluster.start({ seeds: [0], channels: cluster.channels, slots: 16 });
+      cluster.isolate(cluster.nodes[2]!);
+      cluster.run(8_000);
+    }
+  },
+};
+
+for (const [name, change] of Object.entries(CHANGES)) {
+  test(`a late job reaches the worker if ${name} before it arrives`, (t) => {
+    const { cluster, channel } = withStrandedJob();
+    cluster.run(2_000);
+    change(cluster);
+    t.false(cluster.lengths(channel).includes(10), 'no node has trimmed the channel');
+    cluster.rejoin();
+    t.deepEqual(cluster.workOff(), ['late']);
+    for (const _ of upTo(5)) cluster.next(1, 25_000);
+    t.is(Math.max(...cluster.lengths(channel)), 10);
+  });
+}
+
+for (const bursts of [30, 60]) {
+  test(`${bursts} bursts of finished jobs in the journal push out no other history at a restart`, (t) => {
+    const options = { ...SMALL, history: { messages: 10, bytes: MEMORY, ageMs: HOUR } };
+    const cluster = new WorkCluster(3, { ...options, historyBytesPerNode: 100 * MEMORY }, { hasDisks: true });
+    cluster.put('work', 'job:*');
+    cluster.burst('chat', upTo(10));
+    for (const _ of upTo(bursts)) {
+      cluster.burst('job:a', Array(4).fill(PADDING.repeat(10)));
+      cluster.ack(cluster.next(4));
+      cluster.run(250);
+    }
+    const node = cluster.live[0]!;
+    cluster.kill(node);
+    const records = new MemoryJournal(cluster.filesOf(node)).records();
+    cluster.start({ seeds: [1], channels: options, slots: 16, records }, node.index);
+    t.deepEqual(cluster.lengths('chat'), [10, 10, 10]);
+    t.true(cluster.live[0]!.core.channels.store.bytes < MEMORY / 2);
+  });
+}
+
 test('finished jobs that are kept for the sake of a late job push out no other history', (t) => {
   const { cluster, channel } = withStrandedJob();
   cluster.burst('chat', upTo(10));

@@ -31,6 +31,7 @@ export class Holds {
   /** Channels with the same groups share one object. */
   readonly #shared = new Map<string, ChannelGroups>();
   #epoch = 0;
+  #onAdded: ((backlog: GroupBacklog) => void) | null = null;
   #newlyHeldFrom = Number.POSITIVE_INFINITY;
 
   constructor(slotOf: (channel: string) => Slot) {
@@ -40,6 +41,11 @@ export class Holds {
   /** Call it before the first hold arrives. */
   setIndex(index: BacklogIndex): void {
     this.#index = index;
+  }
+
+  /** The listener gets each new backlog before retention applies its hold. */
+  setOnAdded(listener: (backlog: GroupBacklog) => void): void {
+    this.#onAdded = listener;
   }
 
   get hasGroups(): boolean {
@@ -84,6 +90,7 @@ export class Holds {
     const backlog = new GroupBacklog(hold);
     this.#backlogs.set(hold.group, backlog);
     this.#index?.add(backlog);
+    this.#onAdded?.(backlog);
     return backlog;
   }
 
