@@ -224,8 +224,8 @@ export class Delivery {
     const { entries, deletions } = this.#store;
     const isDelivered = (address: number): boolean => entries.isDelivered(channel, address);
     const hasReaders = this.#ports.hasReaders(channel.name);
-    const hasRemovedExpired = this.#retention.removeLongExpired(channel, now);
-    if (hasRemovedExpired && !channel.isBeingTakenOver) this.addGap(channel, now);
+    const hasRemovedUndelivered = this.#retention.removeLongExpired(channel, now);
+    if (hasRemovedUndelivered && !channel.isBeingTakenOver) this.addGap(channel, now);
     if (channel.length > SHORT_CHANNEL_ENTRIES && (!hasReaders || channel.isBeingTakenOver))
       this.#skipUnread(channel, hasReaders, now);
     let isBehind = false;

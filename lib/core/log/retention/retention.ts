@@ -115,13 +115,16 @@ export class Retention {
 
   /**
    * Removes the entries that expired so long ago that their ids may be in use again, even if they are not delivered. A journal or
-   * a node that was unreachable may bring such entries. Returns whether there were any.
+   * a node that was unreachable may bring such entries. Returns whether any of them was not delivered. Delivered
+   * entries can be this old too, if a group has held them back or the process was suspended.
    */
   removeLongExpired(channel: Channel, now: number): boolean {
-    const { length, limits } = channel;
-    while (this.#isFirstOlderThan(limits.keptMs + this.#store.options.idTtlMs, channel, now))
+    let hadUndelivered = false;
+    while (this.#isFirstOlderThan(channel.limits.keptMs + this.#store.options.idTtlMs, channel, now)) {
+      hadUndelivered ||= !this.#store.mayRemoveFirst(channel);
       this.#store.removeFirst(channel, 'age', now, /* freesId */ true);
-    return channel.length < length;
+    }
+    return hadUndelivered;
   }
 
   /** A message does not expire while it is *work*, which means that a group of workers may still need it. */

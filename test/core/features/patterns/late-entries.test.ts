@@ -235,3 +235,24 @@ for (const [what, id, before, after] of [
     t.false(shown(cluster.readAll('order:*', 'start', forwarder).items).includes('late'));
   });
 }
+
+test('a returning owner gives no gap for an expired job that it has delivered', (t) => {
+  const cluster = new PatternCluster(3, { history: { messages: 100, bytes: 100_000, ageMs: 2_000 }, idTtlMs: 2_000 });
+  const owner = cluster.ownerOf('order:1');
+  const other = cluster.live.find((node) => node !== owner)!;
+  cluster.putGroup('order:*', 300_000);
+  cluster.send('old', { channel: 'order:1' });
+  const batch = cluster.next();
+  // jobs from just before a failure are kept for longer
+  cluster.run(100_000);
+  cluster.isolate(owner);
+  cluster.run(8_000);
+  // the owner does not learn that the job is done, and so keeps it past its age limit
+  cluster.ack(batch, {}, other);
+  cluster.run(20_000);
+  const { position } = cluster.read('order:*', 'now', other);
+  cluster.send('new', { channel: 'order:1' }, other);
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.readAll('order:*', position).items), ['new']);
+  t.deepEqual(shown(cluster.next().items), ['new']);
+});
