@@ -247,6 +247,41 @@ test('nor does a slow attempt bring back a cleared message that has left the his
   t.is(historyIds(cluster, node).at(-1), 'a');
 });
 
+for (const messages of [100, 1])
+  test(`a new owner tells a late retry from a reused id after a clearing, with a history of ${messages}`, (t) => {
+    const cluster = new TestCluster();
+    cluster.startAll(3, withHistory(messages));
+    const owner = ownerOf(cluster);
+    const node = cluster.nodes.find((other) => other !== owner)!;
+    const retry = { explicitId: 'a', firstTriedAt: cluster.now };
+    publish(t, cluster, node, 'a', 'b');
+    cluster.run(2_000);
+    const reuse = { explicitId: 'b', firstTriedAt: cluster.now };
+    remove(t, cluster, node, null);
+    cluster.kill(owner);
+    cluster.run(5_000);
+    t.is(outcomeOf(cluster, node, retry), 'stored');
+    t.deepEqual(historyIds(cluster, node), []);
+    t.is(outcomeOf(cluster, node, reuse), 'stored');
+    t.deepEqual(historyIds(cluster, node), ['b']);
+  });
+
+test('a new owner stores a reused id that has waited behind a slow clearing', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  const owner = ownerOf(cluster);
+  const node = cluster.nodes.find((other) => other !== owner)!;
+  publish(t, cluster, node, 'a');
+  cluster.run(2_000);
+  const firstTriedAt = cluster.now;
+  cluster.run(2_000);
+  outcomeOf(cluster, node, { explicitId: 'clearing', data: 'null', kind: 'deletion', firstTriedAt });
+  cluster.kill(owner);
+  cluster.run(5_000);
+  t.is(outcomeOf(cluster, node, { explicitId: 'a', firstTriedAt }), 'stored');
+  t.deepEqual(historyIds(cluster, node), ['a']);
+});
+
 test('a publish that a deletion of its id overtakes is not taken for a message from before the last clearing', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3);

@@ -24,7 +24,7 @@ import type { ChannelGroups } from './work/backlog.js';
 /** What a channel counts for in `ChannelStore.bytes`. */
 export const CHANNEL_BYTES = 420;
 
-/** The `askedAt` of a deletion that another process has stored, whose clock may differ. No publish counts as tried before such a deletion. */
+/** The `askedAt` of a deletion that another process has stored. Its entry does not say when the app asked for it. */
 export const ASKED_ELSEWHERE = Number.NEGATIVE_INFINITY;
 
 /** The `id` of a clearing, which is the deletion of a channel's whole history. */

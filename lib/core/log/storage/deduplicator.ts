@@ -22,6 +22,7 @@ import { ALL_MESSAGES, ASKED_ELSEWHERE, type Channel, type Deletion } from './ch
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
 import type { SlotLog } from './log.js';
 import { isDuplicateOfRemoved, PRODUCER_BYTES, type Producer, recordRemoved } from './producers.js';
+import { CLOCKS_DIFFER_MS } from './stamp-clock.js';
 
 /** Another entry with the same message: its address, or `removed` if retention has removed it. */
 export type OtherEntry = number | 'removed';
@@ -54,6 +55,7 @@ interface Clearing {
 export class Deduplicator {
   readonly #entries: Entries;
   readonly #entryAt: EntryAt;
+  readonly #stampAt: (now: number) => number;
   readonly #idTtlMs: number;
   /** The journal is restored one shard of slots after the other, and the table of one shard fits into the processor's cache. */
   readonly #ids = new KnownIds(SHARDS);
@@ -79,7 +81,15 @@ export class Deduplicator {
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
   readonly #freeing = new Map<Channel, Set<number>>();
 
-  constructor(entries: Entries, idTtlMs: number, slices: Slices, entryAt: EntryAt, userOverhead: UserBytes) {
+  constructor(
+    entries: Entries,
+    idTtlMs: number,
+    slices: Slices,
+    entryAt: EntryAt,
+    userOverhead: UserBytes,
+    stampAt: (now: number) => number,
+  ) {
+    this.#stampAt = stampAt;
     this.#userOverhead = userOverhead;
     this.#entryAt = entryAt;
     this.#slices = slices;
@@ -337,12 +347,13 @@ export class Deduplicator {
     const hasKnownId = entry.explicitId !== '' && this.#has(channel, hashOf(channel, entry));
     // a retry of a message that was stored and then deleted gets the answer that its first attempt has missed
     const wasCleared = channel.clearedStamp > 0 && this.#wasRemovedAndCleared(channel, request);
-    const precedesClearing = wasCleared || wasTriedBefore(channel.deletionNaming(ALL_MESSAGES), request);
+    const idsAfter = wasCleared ? 0 : this.#idsAfter(channel, request);
+    const precedesClearing = idsAfter < channel.clearedStamp;
     const precedesDeletion =
       precedesClearing || (channel.hasDeletions && wasTriedBefore(channel.deletionOf(entry.id), request));
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
-    const address = this.#entries.find(channel, entry, precedesClearing ? 0 : channel.clearedStamp);
+    const address = this.#entries.find(channel, entry, idsAfter);
     // if the channel was cleared and then forgotten, a remembered id may be one that the clearing has freed
     const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#has(channel, hashOfForgotten(channel)));
     const wasRemoved = hasRemovedId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
@@ -355,13 +366,34 @@ export class Deduplicator {
     return address ?? 'removed';
   }
 
+  /** The stamp after which an entry with the id of this publish counts as its earlier attempt. */
+  #idsAfter(channel: Channel, request: EntryRequest): number {
+    if (channel.clearedStamp === 0 || wasTriedBefore(channel.deletionNaming(ALL_MESSAGES), request)) return 0;
+    const clearing = this.#lastClearings.get(channel)?.find((each) => this.#beganBefore(each, request));
+    if (clearing === undefined) return channel.clearedStamp;
+    // the clearing may have been requested long before its stamp, so a message from before this publish does not count
+    const beganStamp = this.#stampAt(request.firstTriedAt - CLOCKS_DIFFER_MS);
+    return Math.min(channel.clearedStamp, Math.max(clearing.before, beganStamp));
+  }
+
+  /**
+   * Whether the publish began before the clearing. If another process has stored the clearing, only its stamp tells when.
+   * In doubt the answer is false, because storing a retry twice is better than losing a message that reuses an id.
+   */
+  #beganBefore(clearing: Clearing, request: EntryRequest): boolean {
+    const { askedAt, stamp, storedAt } = clearing;
+    if (askedAt !== ASKED_ELSEWHERE) return wasTriedBefore(clearing, request);
+    const isFromWrongClock = stamp > this.#stampAt(storedAt + CLOCKS_DIFFER_MS);
+    return !isFromWrongClock && this.#stampAt(request.firstTriedAt + CLOCKS_DIFFER_MS) < stamp;
+  }
+
   /** Whether an earlier attempt was stored and removed by retention, and a clearing has freed its id since the publish began. */
   #wasRemovedAndCleared(channel: Channel, request: EntryRequest): boolean {
     const { entry } = request;
     const hasFreedId = ({ before, stamp }: Clearing): boolean =>
       this.#has(channel, hashOf(channel, entry, before)) || this.#has(channel, hashOfCleared(channel, entry, stamp));
     const clearings = entry.explicitId === '' ? [] : (this.#lastClearings.get(channel) ?? []);
-    return clearings.some((clearing) => wasTriedBefore(clearing, request) && hasFreedId(clearing));
+    return clearings.some((clearing) => this.#beganBefore(clearing, request) && hasFreedId(clearing));
   }
 
   /** Whether the publish began after a clearing was requested, but before it was stored. It then counts as new, although the clearing may have deleted an earlier attempt. */

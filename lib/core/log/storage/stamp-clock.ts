@@ -12,7 +12,7 @@ import type { ClosedStamps } from './closed-stamps.js';
 import type { SlotState } from './slot.js';
 
 /** Clocks of nodes differ by up to this much (cluster/clock.ts). A stamp that is further ahead comes from a wrong clock. */
-const CLOCKS_DIFFER_MS = 1_000;
+export const CLOCKS_DIFFER_MS = 1_000;
 /** Stamps in the future advance at this fraction of real time, so that the cluster's clock catches up with them. */
 const SLOW_RATE = 1 / 8;
 

@@ -118,7 +118,15 @@ export class ChannelStore {
     this.userOverhead = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
     const entryAt = this.entryAt.bind(this);
-    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, entryAt, this.userOverhead);
+    const stampAt = (now: number): number => this.stampAt(now);
+    this.deduplicator = new Deduplicator(
+      this.entries,
+      options.idTtlMs,
+      ports.slices,
+      entryAt,
+      this.userOverhead,
+      stampAt,
+    );
     this.keys = new KeyStore(options, {
       slices: ports.slices,
       userBytes: this.userBytes,
