@@ -44,6 +44,15 @@ export function refusal(code: ErrorCode, message: string = ERROR_MEANINGS[code])
   return { ok: false, code, message };
 }
 
+/** This text is part of the protocol between nodes. */
+const IN_DOUBT = 'the slot is moving to another node; the message may be stored';
+
+export function isMovedInDoubt(result: AppendResult): boolean {
+  return !result.ok && result.code === 'moved' && result.message === IN_DOUBT;
+}
+
 export const SLOT_MOVED = refusal('moved');
+/** The attempt may be stored. Nodes tell it from `SLOT_MOVED` by its message, so that earlier releases still retry it. */
+export const MOVED_IN_DOUBT = refusal('moved', IN_DOUBT);
 export const TIMED_OUT = refusal('timeout');
 export const OVERLOADED = refusal('overloaded', 'too many publishes are under way on this node');

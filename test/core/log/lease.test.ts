@@ -269,3 +269,15 @@ test('a node that was cut off while the cluster grew serves again only with the 
   cluster.runUntil(() => owner.core.channels.lease.isHeld, 60_000);
   t.is(owner.core.placement.table.members.length, 4);
 });
+
+test('a publish that was appended before the lease lapsed is not reported as rejected if its retry is', (t) => {
+  const { cluster, owner } = withOwner();
+  cluster.isolate(owner);
+  const publish = cluster.publish(owner, 'room', 'appended', undefined, undefined, { key: 'key' });
+  owner.core.channels.append = (retry) => retry.done({ ok: false, code: 'copies', message: '' });
+  cluster.run(15_000);
+  cluster.rejoin();
+  cluster.run(20_000);
+  t.deepEqual(readWithin(cluster, owner), ['appended']);
+  t.is(codeOf(publish.result!), 'timeout');
+});

@@ -27,6 +27,8 @@ import {
   type AckDelegate,
   type AppendRequest,
   type EntryRequest,
+  isMovedInDoubt,
+  MOVED_IN_DOUBT,
   OVERLOADED,
   refusal,
   SLOT_MOVED,
@@ -117,8 +119,6 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   charge: PublishCharge | null = null;
   /** Whether the link to `sentTo` was open when this publish was last sent. */
   wasLinked = false;
-  /** An attempt may have reached an owner whose answer was lost. */
-  hasLostAnswer = false;
   /** It was sent to a node that may not own the slot. Later publishes to its channel wait for its answer. */
   isOwnerUncertain = false;
   readonly #router: PublishRouter;
@@ -126,6 +126,8 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   /** Null once forwarded, so that the garbage collector need not copy the entries of thousands of publishes in flight. */
   #entry: Entry | null;
   #isAnswered = false;
+  /** An owner has appended an attempt without committing it, or the answer to an attempt was lost. */
+  #mayBeStored = false;
   /** The acknowledgement is delegated: the forwarding node answers the publisher once it has stored its own copy of the entry. */
   #isDelegated = false;
   /** A successful result that is sent only if the delegation is revoked. */
@@ -185,6 +187,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   /** Ends one attempt, after which the publish is retried or finished. */
   done(result: AppendResult): void {
     if (this.#isAnswered) return;
+    this.#mayBeStored ||= isMovedInDoubt(result);
     // an owner's refusal is never retried here, because it may last, and the channel's later publishes would wait too
     const isByOwner = result.ok || !isFromNonOwner(result.code);
     this.#router.onAttemptEnded(this, isByOwner);
@@ -197,7 +200,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     if (last.ok) return last;
     if (last.code === 'overloaded' && this.attempts > 1)
       return refusal('timeout', `an earlier attempt may be stored, so retry with the same id; ${last.message}`);
-    return this.hasLostAnswer && (last.code === 'copies' || last.code === 'order') ? TIMED_OUT : last;
+    return this.#mayBeStored && (last.code === 'copies' || last.code === 'order') ? TIMED_OUT : last;
   }
 
   /** Gives the final result to the publisher, or to the node that forwarded the publish. */
@@ -397,8 +400,7 @@ export class PublishRouter {
       if (publish.sentTo === peer) {
         this.#forwarded.delete(req);
         // the publish may have arrived if the link was open, or has just opened and so sends its queued frames
-        publish.hasLostAnswer ||= publish.wasLinked || hasLinkOpened;
-        publish.done(SLOT_MOVED);
+        publish.done(publish.wasLinked || hasLinkOpened ? MOVED_IN_DOUBT : SLOT_MOVED);
       } else if (publish.owner === peer) {
         // this one is being relayed, and later ones could overtake it by going straight to the owner
         this.#markUncertain(publish);

@@ -10,7 +10,7 @@ import { assert } from '../../runtime/errors.js';
 import { appended } from '../../runtime/memory/appended.js';
 import { Deque } from '../../runtime/memory/deque.js';
 import { NumberedList } from '../../runtime/memory/numbered-list.js';
-import { type Gap, SLOT_MOVED, TIMED_OUT } from '../append.js';
+import { type Gap, MOVED_IN_DOUBT, TIMED_OUT } from '../append.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Retention } from '../retention/retention.js';
 import type { Channel } from '../storage/channel.js';
@@ -371,7 +371,7 @@ export class Delivery {
   onLeaseLapsed(): void {
     for (const [, pending] of this.#uncommitted)
       for (let i = pending.first; i < pending.end; i++) this.#leaveToNextOwner(pending.at(i)!);
-    this.#answerWaiting(() => true, SLOT_MOVED);
+    this.#answerWaiting(() => true, MOVED_IN_DOUBT);
   }
 
   /**
@@ -387,7 +387,7 @@ export class Delivery {
       while (pending.length > 0) this.#leaveToNextOwner(pending.shift()!);
       this.#deleteQueue(log);
     }
-    this.#answerWaiting(({ channel }) => isLost(channel.slot), SLOT_MOVED);
+    this.#answerWaiting(({ channel }) => isLost(channel.slot), MOVED_IN_DOUBT);
   }
 
   /**
@@ -396,7 +396,7 @@ export class Delivery {
    */
   #leaveToNextOwner(publish: WaitingPublish): void {
     this.#passToWatcher(publish);
-    this.#answer(publish, SLOT_MOVED);
+    this.#answer(publish, MOVED_IN_DOUBT);
   }
 
   #answerWaiting(isDue: (publish: WaitingPublish) => boolean, result: AppendResult): void {

@@ -492,3 +492,24 @@ test('`copies` becomes `timeout` if an earlier attempt may have reached its owne
   });
   t.deepEqual(codes, ['timeout', 'timeout', 'copies']);
 });
+
+for (const code of ['copies', 'order'] as const)
+  test(`\`${code}\` becomes \`timeout\` if a relay may have passed an earlier attempt to its owner`, (t) => {
+    const codes = [true, false].map((wasLinked) => {
+      const relay = new RouterHarness();
+      if (wasLinked) relay.linked.add(B);
+      const publish = { hops: 0, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
+      relay.router.onForwards(C, forwardOf(publish, 1), 0);
+      relay.router.onPeerReset(B);
+
+      const origin = new RouterHarness();
+      origin.nextHop = C;
+      const { results } = origin.publish();
+      origin.answer(C, relay.answered[0]!.result);
+      origin.owner = ME;
+      origin.tick(retryMs);
+      origin.appended[0]!.done({ ok: false, code, message: '' });
+      return results[0]!.ok || results[0]!.code;
+    });
+    t.deepEqual(codes, ['timeout', code]);
+  });
