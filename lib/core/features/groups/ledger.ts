@@ -249,7 +249,7 @@ export class GroupLedger {
     const records = this.#toFind;
     const index = records.findIndex((record) => comparePlaces(record, item) >= 0);
     if (index >= 0 && comparePlaces(records[index]!, item) === 0) return records.splice(index, 1)[0];
-    if (item.gap === undefined) return undefined;
+    if (!isGapOnReread(item)) return undefined;
     // a gap only matters if a message that it stands for is open
     const isMissing = (record: PatternPlace): boolean =>
       record.stamp <= item.stamp && (item.channel === ALL_CHANNELS || slotOfPlace(record) === slotOfPlace(item));
@@ -344,8 +344,8 @@ export class GroupLedger {
     const isSkipped = (place: PatternPlace): boolean => comparePlaces(place, this.#readUpTo) <= 0;
     const taken = items.filter(isSkipped).slice(0, this.refillSizeOf(channel));
     for (const item of taken) {
-      if (item.gap !== undefined) this.#addTask({ ...item, channel }, UNTRIED);
-      else if (this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
+      if (isGapOnReread(item)) this.#addTask({ ...item, channel }, UNTRIED);
+      else if (item.gap === undefined && this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
     }
     this.#tasks.sort(byPlace);
     for (const deletion of deletions) this.#dropDeleted(deletion);
@@ -498,6 +498,14 @@ export class GroupLedger {
     this.#deadLetters++;
     this.#remove([task]);
   }
+}
+
+/**
+ * Whether an item at a place that the group has already passed may report a new loss. The gap of a rollback does not,
+ * because the group got or skipped it when it first passed, and no longer has the horizon that would hide it.
+ */
+function isGapOnReread({ gap, rank }: PatternItem): boolean {
+  return gap !== undefined && rank !== RANKS.rollback;
 }
 
 /** Copies only the place, because the argument may be a whole item. */

@@ -1,9 +1,11 @@
-/** The cluster loses the write that recorded a lease, while the worker still runs the job. */
+/** All nodes restart while a group has unfinished jobs. */
 import test from 'ava';
+import { OPEN_TASKS_MAX } from '../../../../lib/core/features/groups/ledger.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { importOf } from '../../../sim/memory-journal.js';
-import { PatternCluster } from '../patterns/cluster.js';
+import { PatternCluster, shown } from '../patterns/cluster.js';
 
+/** The cluster loses the write that recorded a lease, while the worker still runs the job. */
 function afterRollback(cause: 'a restore' | 'a power failure') {
   const cluster = new PatternCluster(3, {}, { hasDisks: true });
   cluster.putGroup('order:*');
@@ -58,3 +60,43 @@ for (const cause of ['a restore', 'a power failure'] as const) {
     cluster.runUntil(() => channels.includes('order:b'), 1_000);
   });
 }
+
+/** The restart loses nothing. The jobs of `order:a` stay open, while the group finishes a job from after the restart. */
+function pastRestart(jobs: number) {
+  const cluster = new PatternCluster(3, {}, { hasDisks: true });
+  cluster.putGroup('order:*', 60_000);
+  cluster.run(500);
+  for (let n = 0; n < jobs; n++) cluster.send(n, { channel: 'order:a', explicitId: `m${n}` });
+  cluster.run(1_500);
+  for (const node of cluster.live) cluster.kill(node);
+  for (const node of [...cluster.nodes]) cluster.restart(node, cluster.filesOf(node));
+  cluster.runUntil(() => cluster.agreed(3), 60_000);
+  const held = cluster.next(1);
+  cluster.send('later', { channel: 'order:b' });
+  cluster.ack(cluster.next(1));
+  cluster.ack(held, { done: [] });
+  return cluster;
+}
+
+test("a group's next owner does not blame an earlier restart for a deleted job", (t) => {
+  const cluster = pastRestart(2);
+  const owner = cluster.ownerOf(`${GROUP_PREFIX}work`);
+  cluster.send('m0', { channel: 'order:a', kind: 'deletion' });
+  cluster.kill(owner);
+  t.deepEqual(shown(cluster.next().items), [1]);
+});
+
+test('a channel that the next owner defers gets no gap for an earlier restart', (t) => {
+  const cluster = pastRestart(250);
+  for (let n = 0; n < OPEN_TASKS_MAX; n++) cluster.publish(cluster.live[0]!, 'order:a', 250 + n);
+  cluster.run(1_000);
+  cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+  const got: unknown[] = [];
+  for (let i = 0; i < 6; i++) {
+    const batch = cluster.next(50);
+    got.push(...shown(batch.items));
+    cluster.run(1_000);
+    cluster.ack(batch);
+  }
+  t.deepEqual(got, [...Array(300).keys()]);
+});
