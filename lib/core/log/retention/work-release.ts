@@ -28,8 +28,8 @@ export class WorkRelease {
   readonly #ports: Ports;
   readonly #pass: (budget: number) => void;
   #nextPassAt = 0;
-  /** By the monotonic clock. Stamps cannot measure the wait, because they jump or slow down when a clock is set. */
-  #expectsLateUntil = 0;
+  /** The highest stamp in use at the last pass. It may be far ahead of a clock that was set back. */
+  #highestStamp = 0;
   /** The journal is being read, and each group in it begins with a delay. */
   #delaysRestored = false;
   #failed: readonly NodeId[] = [];
@@ -62,8 +62,7 @@ export class WorkRelease {
   #delay(backlog: GroupBacklog, now: number): void {
     const store = this.#store;
     const from = store.stampAt(now - FAILURE.beforeMs);
-    this.#expectsLateUntil = now + FAILURE.afterMs;
-    backlog.delayTrimming(from, Number.POSITIVE_INFINITY, store.addedBytes);
+    backlog.awaitLateEntries(from, now + FAILURE.afterMs, store.addedBytes);
   }
 
   /** The journal does not say whether the previous process expected late entries, so a node that had peers assumes it. */
@@ -75,7 +74,7 @@ export class WorkRelease {
   onRecordRestored(): void {
     if (!this.#delaysRestored || this.#hasRoom) return;
     this.#delaysRestored = false;
-    for (const backlog of this.#store.holds.backlogs) backlog.expireDelay(Number.POSITIVE_INFINITY);
+    for (const backlog of this.#store.holds.backlogs) backlog.expireDelays(Number.POSITIVE_INFINITY);
     this.releaseAll();
   }
 
@@ -108,13 +107,15 @@ export class WorkRelease {
       store.updateOverLimit(channel);
     }
     const shareBytes = store.options.historyBytesPerNode * FAILURE.share;
-    const nextStamp = Math.max(store.stampAt(slices.now), store.closed.floor, store.closed.highestStored) + 1;
+    // a wait may have ended long before this pass, if the process was suspended
+    const stampAfter = (time: number): number => Math.max(store.stampAt(time), this.#highestStamp) + 1;
     for (const backlog of store.holds.backlogs) {
-      if (slices.now >= this.#expectsLateUntil) backlog.limitDelay(nextStamp);
-      backlog.expireDelay(this.#hasRoom ? 0 : store.addedBytes - shareBytes);
+      backlog.limitDelays(slices.now, stampAfter);
+      backlog.expireDelays(this.#hasRoom ? 0 : store.addedBytes - shareBytes);
       backlog.countLossesOfGainedSlots();
       this.#warnOfLoss(backlog, slices.now);
     }
+    this.#highestStamp = Math.max(store.closed.floor, store.closed.highestStored);
     this.#nextPassAt = slices.now + store.work.channelCount / CHANNELS_PER_MS;
   }
 

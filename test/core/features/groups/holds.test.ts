@@ -286,6 +286,34 @@ for (const bursts of [30, 60]) {
   });
 }
 
+test('finished jobs are trimmed although a node fails in every minute', (t) => {
+  const cluster = new WorkCluster(3, SHORT, { hasDisks: true });
+  cluster.put('work', 'job:*');
+  cluster.burst('job:old', upTo(20));
+  for (const _ of upTo(8)) {
+    const node = cluster.live[2]!;
+    cluster.stop(node);
+    cluster.restart(node);
+    cluster.run(25_000);
+    cluster.burst('job:new', ['next']);
+    cluster.workOff();
+  }
+  t.deepEqual(cluster.lengths('job:old').slice(0, 2), [0, 0]);
+});
+
+test('finished jobs expire if the cluster is suspended after a failure, and the workers then stop', (t) => {
+  const cluster = new WorkCluster(4, SHORT);
+  cluster.put('work', 'job:*');
+  cluster.burst('job:old', upTo(20));
+  cluster.stop(cluster.live[3]!);
+  cluster.workOff();
+  cluster.skip(2 * HOUR);
+  cluster.stop(cluster.live[2]!);
+  cluster.workOff();
+  cluster.run(90_000);
+  t.deepEqual(cluster.lengths('job:old'), [0, 0]);
+});
+
 test('finished jobs that are kept for the sake of a late job push out no other history', (t) => {
   const { cluster, channel } = withStrandedJob();
   cluster.burst('chat', upTo(10));

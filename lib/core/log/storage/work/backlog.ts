@@ -35,13 +35,32 @@ export class ByteTally {
   }
 }
 
+/**
+ * Keeps entries from the stamp `from` on until the group has passed `until`, without counting them as work. This
+ * protects late entries, which the group still needs although its hold has passed their stamps.
+ */
+interface Delay {
+  readonly from: number;
+  readonly until: number;
+  /** `ChannelStore.addedBytes` when the delay began. */
+  readonly addedBytes: number;
+  /**
+   * After a failure, `until` is infinite up to this time of the monotonic clock. Stamps cannot measure the wait, because
+   * they jump or slow down when a clock is set. Null for late entries that have arrived, which share one delay.
+   */
+  readonly waitEndsAt: number | null;
+}
+
+/** Beyond this number, a failure extends the newest delay. The older ones still end, and make room. */
+const DELAYS_MAX = 32;
+
 export class GroupBacklog {
   readonly tally = new ByteTally();
   #hold: Hold;
   /** Invariant: the same as `#hold.earlier`. */
   #earlier: ReadonlyMap<Slot, number>;
-  /** See `delayTrimming`. */
-  #delay: { readonly from: number; readonly until: number; readonly addedBytes: number } | null = null;
+  /** Each ends on its own, or a series of failures would keep everything since the first. */
+  #delays: Delay[] = [];
   #lost = 0;
   /**
    * The needed messages that this node has removed from slots for which it is a copy. The owner may still have them, so
@@ -81,31 +100,45 @@ export class GroupBacklog {
     return this.#earlier.get(slot) ?? this.#hold.from;
   }
 
-  /** The stamp from which entries are exempt from their channel's limits. It equals `from`, except after `delayTrimming`. */
+  /** The stamp from which entries are exempt from their channel's limits. It equals `from`, except during a `Delay`. */
   untrimmedFrom(slot: Slot): number {
     const from = this.from(slot);
-    return this.#delay === null || from > this.#delay.until ? from : Math.min(from, this.#delay.from);
+    let untrimmed = from;
+    for (const delay of this.#delays) if (from <= delay.until) untrimmed = Math.min(untrimmed, delay.from);
+    return untrimmed;
   }
 
-  /**
-   * Keeps entries from the stamp `from` on until the group has passed `until`, without counting them as work. This
-   * protects late entries, which the group still needs although its hold has passed their stamps. `addedBytes` is the
-   * current `ChannelStore.addedBytes`.
-   */
+  /** Begins a `Delay` for a late entry that has arrived. */
   delayTrimming(from: number, until: number, addedBytes: number): void {
-    const earlier = this.#delay ?? { from, until, addedBytes };
-    this.#delay = { ...earlier, from: Math.min(from, earlier.from), until: Math.max(until, earlier.until) };
+    const index = this.#delays.findIndex(({ waitEndsAt }) => waitEndsAt === null);
+    this.#addDelay({ from, until, addedBytes, waitEndsAt: null }, index);
   }
 
-  /** Sets the end of a delay that began with an infinite `until`. */
-  limitDelay(until: number): void {
-    if (this.#delay?.until === Number.POSITIVE_INFINITY) this.#delay = { ...this.#delay, until };
+  /** Begins a `Delay` for the late entries that may follow a failure. */
+  awaitLateEntries(from: number, waitEndsAt: number, addedBytes: number): void {
+    const index = this.#delays.length < DELAYS_MAX ? -1 : this.#delays.length - 1;
+    this.#addDelay({ from, until: Number.POSITIVE_INFINITY, addedBytes, waitEndsAt }, index);
   }
 
-  /** Ends the delay if the group has passed its `until`, or if the delay began when the store's counter was below `addedBytes`. */
-  expireDelay(addedBytes: number): void {
-    if (this.#delay !== null && (this.oldestStamp > this.#delay.until || this.#delay.addedBytes < addedBytes))
-      this.#delay = null;
+  /** Merges it with the delay at `index`, unless that is -1. */
+  #addDelay(delay: Delay, index: number): void {
+    if (index === -1) return void this.#delays.push(delay);
+    const earlier = this.#delays[index]!;
+    const [from, until] = [Math.min(earlier.from, delay.from), Math.max(earlier.until, delay.until)];
+    this.#delays[index] = { ...delay, from, until, addedBytes: earlier.addedBytes };
+  }
+
+  /** Sets `until` for the delays whose wait is over. */
+  limitDelays(now: number, stampAfter: (time: number) => number): void {
+    for (const [i, delay] of this.#delays.entries())
+      if (delay.until === Number.POSITIVE_INFINITY && delay.waitEndsAt !== null && now >= delay.waitEndsAt)
+        this.#delays[i] = { ...delay, until: stampAfter(delay.waitEndsAt) };
+  }
+
+  /** Ends the delays that the group has passed. Ends all if another began when the store's counter was below `addedBytes`. */
+  expireDelays(addedBytes: number): void {
+    const left = this.#delays.filter(({ until }) => this.oldestStamp <= until);
+    this.#delays = left.some((delay) => delay.addedBytes < addedBytes) ? [] : left;
   }
 
   /** The needed messages that this process has removed from slots that it serves. */
