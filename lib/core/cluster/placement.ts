@@ -118,6 +118,11 @@ export class Placement {
     return finish(this.#build({ hasJoined: (m) => m.id === this.#parts.self }));
   }
 
+  /** The table as if this node were not a member. */
+  tableWithoutSelf(): Table {
+    return finish(this.#build({ hasLeft: (m) => m.id === this.#parts.self }));
+  }
+
   *#cacheTable(): Steps<void> {
     yield* this.#build();
   }

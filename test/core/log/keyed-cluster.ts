@@ -1,4 +1,5 @@
 /** A cluster with a short history, and calls that wait for their answers. */
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { HistoryResult } from '../../../lib/core/delivery/history/history-answer.js';
 import type { ChannelsOptions } from '../../../lib/core/log/options.js';
 import type { AppendResult } from '../../../lib/wire/entry/entry.js';
@@ -14,11 +15,15 @@ const SHORT: Partial<ChannelsOptions> = {
 export class KeyedCluster extends TestCluster {
   readonly channels: Partial<ChannelsOptions>;
 
-  constructor(count: number, channels: Partial<ChannelsOptions> = {}, { hasDisks = false } = {}) {
+  constructor(
+    count: number,
+    channels: Partial<ChannelsOptions> = {},
+    { hasDisks = false, timing = TIMINGS.local } = {},
+  ) {
     super();
     this.hasDisks = hasDisks;
     this.channels = { ...SHORT, ...channels };
-    this.startAll(count, { channels: this.channels, slots: 16 });
+    this.startAll(count, { channels: this.channels, slots: 16, timing });
     this.run(1_000);
   }
 

@@ -11,6 +11,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { hashText } from '../../cluster/membership/hash.js';
 import type { Member } from '../../cluster/membership/types.js';
+import type { Table } from '../../cluster/table/table.js';
 import type { NoteParts, PatternNotes } from './notes.js';
 import { AWAY, absenceNote, type Repairs } from './repairs.js';
 import { FORGOT } from './rollbacks.js';
@@ -20,6 +21,13 @@ import { FORGOT } from './rollbacks.js';
  * includes their generations.
  */
 const FAILED = 'failed';
+/**
+ * `forgotten <node> <hash of the table and the witnesses' processes>` takes the place of new `failed` notes once the
+ * node is no longer a member. It is written only while a `failed` note is kept, so it ends for a node that never returns.
+ */
+const FORGOTTEN = 'forgotten';
+/** Each table adds a note per forgotten node, so only this many of the latest get one. */
+const FORGOTTEN_MAX = 4;
 /** `passed <node>`: a reader has advanced while the node was absent. */
 const PASSED = 'passed';
 /** Earlier releases write this note instead of `passed`. It means that patterns may have been read up to its stamp. */
@@ -136,6 +144,21 @@ export class Absences {
     for (const { id } of this.#unpassed)
       for (const names of [owners, owners.map((owner) => notes.processOf(owner))])
         notes.raise(`${FAILED} ${id} ${hashOf(names)}`, stamp);
+    for (const id of this.#forgottenNodes()) notes.raise(this.#forgottenNote(id, this.#parts.placement.table), stamp);
+  }
+
+  /** The latest failed nodes that are no longer members. One that is rejoining may already have sent its entries. */
+  #forgottenNodes(): NodeId[] {
+    const { membership } = this.#parts;
+    const failures = this.#failures()
+      .filter(({ id, stamp }) => membership.get(id) === undefined && stamp > this.#notes.stampOf(`${BACK} ${id}`))
+      .sort((a, b) => b.stamp - a.stamp);
+    return [...new Set(failures.map(({ id }) => id))].slice(0, FORGOTTEN_MAX);
+  }
+
+  #forgottenNote(node: NodeId, { iteration, members }: Table): string {
+    const witnesses = members.filter(({ live }) => live).map(({ id }) => this.#notes.processOf(id));
+    return `${FORGOTTEN} ${node} ${hashOf([iteration, ...witnesses])}`;
   }
 
   /** Joining nodes are in no table, but if enough of them are unreachable together, they may have begun to serve on their own. */
@@ -188,7 +211,21 @@ export class Absences {
     const remember = haveJournals || isNamedBy(witnesses.map((id) => notes.processOf(id)));
     // the returning nodes may push a witness out of the holders of a slot
     const areHolders = owners.length - witnesses.length < Math.max(2, channels.store.options.copies);
-    if (!remember || !areHolders) notes.addGap();
+    if ((!remember || !areHolders) && !this.#hasWitnessesAsForgotten(failedAt)) notes.addGap();
+  }
+
+  /** Whether the last table without this node differs only by this node, and its owners will receive this node's entries. */
+  #hasWitnessesAsForgotten(failedAt: number): boolean {
+    const { self, placement, channels } = this.#parts;
+    const ownNotes = this.#notes.ofKind(FORGOTTEN).filter(([name]) => name.startsWith(`${self} `));
+    const latest = Math.max(0, ...ownNotes.map(([, stamp]) => stamp));
+    if (latest <= failedAt) return false;
+    const before = placement.tableWithoutSelf();
+    if (this.#notes.stampOf(this.#forgottenNote(self, before)) !== latest) return false;
+    // this return changes the layout, so a slot's last owner does not always become a copy
+    return channels.store.slots.every(
+      ({ number, logs }) => logs.length === 0 || placement.table.holdersOf(number).includes(before.ownerOf(number)!),
+    );
   }
 
   /** The nodes that were down when the latest `failed` notes were written, and have not returned. */

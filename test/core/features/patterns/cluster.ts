@@ -1,6 +1,7 @@
 /** A cluster under virtual time, with calls about patterns and groups that wait for their answers. */
 
 import { HalodError } from '../../../../lib/base/errors.js';
+import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../../lib/core/core.js';
 import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
 import { entryOf } from '../../../../lib/core/features/patterns/items.js';
@@ -18,7 +19,11 @@ export const shown = (items: readonly PatternItem[]): unknown[] =>
   items.map((item) => (item.gap ? `gap in ${item.channel}` : JSON.parse(entryOf(item)!.data as string)));
 
 export class PatternCluster extends KeyedCluster {
-  constructor(count: number, channels: Partial<ChannelsOptions> = {}, { hasDisks = false } = {}) {
+  constructor(
+    count: number,
+    channels: Partial<ChannelsOptions> = {},
+    { hasDisks = false, timing = TIMINGS.local } = {},
+  ) {
     super(
       count,
       {
@@ -26,7 +31,7 @@ export class PatternCluster extends KeyedCluster {
         formerHolderMs: 300_000,
         ...channels,
       },
-      { hasDisks },
+      { hasDisks, timing },
     );
   }
 

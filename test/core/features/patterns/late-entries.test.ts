@@ -1,6 +1,7 @@
 /** A message that turns up behind a reader's position reaches the reader, or a gap does, whichever nodes are left by then. */
 
 import test from 'ava';
+import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
 import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
 import { formatPlace, parsePlace } from '../../../../lib/wire/position/pattern-position.js';
 import { PatternCluster, shown } from './cluster.js';
@@ -67,6 +68,39 @@ test('a node that has taken the slot over while no pattern was read still recogn
   cluster.run(5_000);
   cluster.rejoin();
   t.deepEqual(shown(cluster.readAll('order:*', during.position).items), ['late']);
+});
+
+/** As `passLateEntry`, but the cluster then forgets the owner, and the next owner leaves. */
+function changeAfterForgetting() {
+  const cluster = new PatternCluster(5, {}, { timing: { ...TIMINGS.local, forgetAfterMs: 20_000 } });
+  const owner = cluster.ownerOf('order:1');
+  const findHeir = () => cluster.live.find((node) => node !== owner && node.core.channels.isReadable('order:1'))!;
+  const { position: start } = cluster.read('order:*', 'now');
+  cluster.isolate(owner);
+  cluster.publish(owner, 'order:1', 'late', 'id');
+  cluster.run(8_000);
+  const heir = findHeir();
+  const { position } = cluster.readAll('order:*', start, heir);
+  cluster.runUntil(() => heir.core.placement.table.members.length === 4, 60_000);
+  heir.core.drain(cluster.now);
+  cluster.runUntil(() => heir.core.state === 'left', 30_000);
+  cluster.kill(heir);
+  cluster.run(5_000);
+  return { cluster, position, witness: findHeir() };
+}
+
+test('the entry of a forgotten node is delivered without a gap, although the owners have changed since', (t) => {
+  const { cluster, position } = changeAfterForgetting();
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.readAll('order:*', position).items), ['late']);
+});
+
+test('if its witness dies as a forgotten node returns, the reader gets the entry once, or a gap', (t) => {
+  const { cluster, position, witness } = changeAfterForgetting();
+  cluster.kill(witness);
+  cluster.rejoin();
+  const got = shown(cluster.readAll('order:*', position).items);
+  t.true(got.includes(GAP_OF_ALL) || got.join() === 'late', got.join());
 });
 
 test('after a partition in which the other side had all copies of a channel, a reader gets one gap', (t) => {
