@@ -176,5 +176,5 @@ export interface LivePeer {
 /** `left`: the user's node reported the leave while the cluster was healthy. `missing`: a fault may be the cause. */
 export type UserPresence = 'present' | 'left' | 'missing' | 'unknown';
 
-/** `blocking`: writes take most of the node's time. `slow`: the last write was slow, or the disk has yet to recover from blocking. */
+/** `blocking`: writes or awaited fsyncs take most of the time. `slow`: the last one was slow, or the disk has yet to recover from blocking. */
 export type DiskPace = 'quick' | 'slow' | 'blocking';

@@ -12,6 +12,12 @@ const REPEAT_WARNING_AFTER_MS = { space: 10 * 60_000, sync: 60_000, write: 60_00
 
 export type DiskStats = Pick<Stats, 'diskBytes' | 'diskWritten' | 'diskSyncMs' | 'diskFreeBytes'>;
 
+interface RunningSync {
+  readonly since: number;
+  readonly snapshotBytes?: number;
+  readonly report?: ReturnType<WritePace['beginSync']>;
+}
+
 export class DiskWatch {
   readonly writes = new WritePace();
   readonly #directory: string;
@@ -21,7 +27,9 @@ export class DiskWatch {
   /** The free bytes and the history files together, at the last measurement. Infinity if the file system does not say. */
   #usableBytes = Number.POSITIVE_INFINITY;
   /** The running fsyncs, the oldest first. They are objects because two may begin at the same time. */
-  readonly #syncs = new Set<{ readonly since: number }>();
+  readonly #syncs = new Set<RunningSync>();
+  #writtenAtLastSync = 0;
+  #isTesting = false;
   readonly #mayWarnAt = { space: 0, sync: 0, write: 0 };
 
   /** `neededBytes` returns how much more room the history may need. */
@@ -46,10 +54,14 @@ export class DiskWatch {
       this.#warnIfSlow(ms, 'has not finished after');
     }
     this.measureSpace();
-    if (this.writes.needsTestWrite) this.writes.measure(TEST_RECORD_BYTES, () => this.#writeTestFile());
+    for (const { report } of this.#syncs) report?.('running');
+    if (this.writes.needsTestWrite && !this.#isTesting)
+      this.writes.measure(TEST_RECORD_BYTES, () => void this.#writeTestFile());
   }
 
-  #writeTestFile(): void {
+  /** Only the fsync runs in the background. */
+  async #writeTestFile(): Promise<void> {
+    this.#isTesting = true;
     // no history file has the number 0, and after a crash the next start removes the file as an unfinished one
     const path = `${journalFile(this.#directory, 0).path}.new`;
     let file: OpenFile | undefined;
@@ -57,7 +69,9 @@ export class DiskWatch {
       try {
         file = new OpenFile(path);
         file.write(new Uint8Array(TEST_RECORD_BYTES));
+        if (this.writes.needsTestSync) await this.timeLogSync(file.sync(), () => false);
       } finally {
+        this.#isTesting = false;
         file?.close();
         rmSync(path, { force: true });
       }
@@ -75,13 +89,22 @@ export class DiskWatch {
     );
   }
 
-  async timeSync(sync: Promise<void>): Promise<void> {
-    const running = { since: performance.now() };
+  timeLogSync(sync: Promise<void>, isAwaited: () => boolean): Promise<void> {
+    // the fsync shares the disk with all that was written since the last one, and with a snapshot that is being saved
+    let bytes = this.#stats.diskWritten - this.#writtenAtLastSync;
+    for (const { snapshotBytes = 0 } of this.#syncs) bytes += snapshotBytes;
+    this.#writtenAtLastSync = this.#stats.diskWritten;
+    return this.timeSync(sync, { report: this.writes.beginSync(bytes, isAwaited) });
+  }
+
+  async timeSync(sync: Promise<void>, details: Omit<RunningSync, 'since'> = {}): Promise<void> {
+    const running = { since: performance.now(), ...details };
     this.#syncs.add(running);
     try {
       await sync;
     } finally {
       this.#syncs.delete(running);
+      running.report?.('ended');
     }
     this.#stats.diskSyncMs = performance.now() - running.since;
     this.#warnIfSlow(this.#stats.diskSyncMs, 'has taken');

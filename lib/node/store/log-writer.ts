@@ -108,8 +108,9 @@ export class LogWriter {
   syncIfIdle(): void {
     if (this.#syncing !== null || !this.#maySync || this.#synced === this.#appended) return;
     const covered = this.#appended;
-    this.#syncing = this.#watch.timeSync(this.#syncFiles()).then(() => {
-      const wasRequested = this.#syncRequested > this.#synced;
+    const isRequested = (): boolean => this.#syncRequested > this.#synced;
+    this.#syncing = this.#watch.timeLogSync(this.#syncFiles(), isRequested).then(() => {
+      const wasRequested = isRequested();
       this.#synced = covered;
       this.#syncing = null;
       if (this.#syncRequested > covered) this.syncIfIdle();

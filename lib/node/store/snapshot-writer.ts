@@ -52,7 +52,7 @@ export class SnapshotWriter {
   async save(): Promise<void> {
     const snapshot = this.#current!;
     try {
-      await this.#watch.timeSync(snapshot.save(this.#files.directory));
+      await this.#watch.timeSync(snapshot.save(this.#files.directory), { snapshotBytes: snapshot.bytes });
     } catch (error) {
       if (snapshot === this.#current) this.fail(error);
     }

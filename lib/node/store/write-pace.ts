@@ -1,4 +1,4 @@
-/** The one detector of slow writes. The scheduler, the operator's warning and the core (slow-disk.ts) all act on its findings. */
+/** The one detector of slow writes and fsyncs. The scheduler, the operator's warning and the core (slow-disk.ts) all act on its findings. */
 import { readFileSync } from 'node:fs';
 import { MiB } from '../../config/kinds.js';
 import type { DiskPace } from '../../core/log/ports.js';
@@ -19,6 +19,9 @@ export class WritePace {
   readonly #now: () => number;
   readonly #processorMs: () => number;
   #last = { tookMs: 0, diskMs: 0, endedAt: 0 };
+  #totalWriteMs = 0;
+  /** The disk's share of the last fsync, or of the running one if that is more. Null while fsyncs do not matter. */
+  #syncMs: number | null = null;
   readonly #inARow = { pause: 0, warning: 0 };
   #streak = { writes: 0, totalMs: 0, endsAt: 0 };
   /** Null unless the disk has blocked the node, and has not recovered yet. */
@@ -32,7 +35,7 @@ export class WritePace {
   }
 
   get pace(): DiskPace {
-    if (this.#recoversAt === null) return this.#last.diskMs < QUICK_MS ? 'quick' : 'slow';
+    if (this.#recoversAt === null) return this.#diskMs < QUICK_MS ? 'quick' : 'slow';
     return this.#isBlocking ? 'blocking' : 'slow';
   }
 
@@ -51,6 +54,20 @@ export class WritePace {
     return this.#recoversAt !== null && this.#now() - endedAt >= Math.max(BLOCKING.ms, 2 * tookMs);
   }
 
+  /** Whether commits were waiting for fsyncs when the disk blocked, so that fsyncs must recover too. */
+  get needsTestSync(): boolean {
+    return this.#recoversAt !== null && this.#syncMs !== null;
+  }
+
+  get #diskMs(): number {
+    return Math.max(this.#last.diskMs, this.#syncMs ?? 0);
+  }
+
+  /** Reading the processor's time costs more than a quick write, so it begins after the first slow one. */
+  #isSuspect(now: number): boolean {
+    return now < this.#streak.endsAt || this.pace !== 'quick';
+  }
+
   get #isBlocking(): boolean {
     const { writes, totalMs, endsAt } = this.#streak;
     return writes >= BLOCKING.writes && totalMs >= BLOCKING.totalMs && this.#now() < endsAt;
@@ -58,8 +75,7 @@ export class WritePace {
 
   measure(bytes: number, write: () => void): void {
     const beganAt = this.#now();
-    // reading the processor's time costs more than a quick write, so it begins after the first slow one
-    const isSuspect = beganAt < this.#streak.endsAt || this.pace !== 'quick';
+    const isSuspect = this.#isSuspect(beganAt);
     const processorBefore = isSuspect ? this.#processorMs() : 0;
     write();
     const endedAt = this.#now();
@@ -67,13 +83,48 @@ export class WritePace {
     const processorMs = isSuspect ? this.#processorMs() - processorBefore : 0;
     const diskMs = tookMs - (processorMs || 0) - bytes * MS_PER_BYTE;
     this.#last = { tookMs, diskMs, endedAt };
+    this.#totalWriteMs += tookMs;
     this.#inARow.pause = tookMs < PAUSE.ms ? 0 : this.#inARow.pause + 1;
     this.#inARow.warning = tookMs < WARNING.ms ? 0 : this.#inARow.warning + 1;
-    if (diskMs >= BLOCKING.ms) {
-      const { writes, totalMs } = beganAt < this.#streak.endsAt ? this.#streak : { writes: 0, totalMs: 0 };
-      this.#streak = { writes: writes + 1, totalMs: totalMs + diskMs, endsAt: endedAt + diskMs };
-    }
-    this.#trackRecovery(diskMs, endedAt);
+    if (diskMs >= BLOCKING.ms) this.#extendStreak(beganAt, diskMs);
+    this.#trackRecovery(this.#diskMs, endedAt);
+  }
+
+  /**
+   * An fsync that commits wait for counts as one write. Also call the returned function while the fsync runs, because
+   * clients cannot wait for two long ones to end.
+   */
+  beginSync(bytes: number, isAwaited: () => boolean): (state: 'running' | 'ended') => void {
+    const [beganAt, writeMsBefore] = [this.#now(), this.#totalWriteMs];
+    const isSuspect = this.#isSuspect(beganAt);
+    const processorBefore = isSuspect ? this.#processorMs() : 0;
+    let countedMs = 0;
+    return (state) => {
+      if (!isAwaited() && !this.needsTestSync) {
+        this.#syncMs = null;
+        return;
+      }
+      // a thread that computes or writes notices the end of an fsync late
+      const processorMs = isSuspect ? this.#processorMs() - processorBefore : 0;
+      const busyMs = (processorMs || 0) + this.#totalWriteMs - writeMsBefore;
+      const diskMs = this.#now() - beganAt - busyMs - bytes * MS_PER_BYTE;
+      this.#syncMs = state === 'ended' ? diskMs : Math.max(diskMs, this.#syncMs ?? 0);
+      if (isAwaited() && diskMs >= BLOCKING.ms) {
+        this.#extendStreak(beganAt, diskMs, countedMs);
+        countedMs = diskMs;
+      }
+      this.#trackRecovery(this.#diskMs, this.#now());
+    };
+  }
+
+  /** `countedMs` is the part of a running fsync that the streak already includes. */
+  #extendStreak(beganAt: number, diskMs: number, countedMs = 0): void {
+    const { writes, totalMs } = beganAt < this.#streak.endsAt ? this.#streak : { writes: 0, totalMs: 0 };
+    this.#streak = {
+      writes: countedMs > 0 ? writes : writes + 1,
+      totalMs: totalMs + diskMs - countedMs,
+      endsAt: this.#now() + diskMs,
+    };
   }
 
   #trackRecovery(diskMs: number, now: number): void {

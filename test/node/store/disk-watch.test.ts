@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { Stats } from '../../../lib/node/stats.js';
 import { DiskWatch } from '../../../lib/node/store/disk-watch.js';
+import { until } from '../running.js';
 
 test.serial('a running fsync counts in the metric, and is warned about once after two seconds', async (t) => {
   let now = 0;
@@ -66,4 +67,32 @@ test.serial('an idle node notices that its disk has recovered, and leaves no fil
   watch.check();
   t.is(watch.writes.pace, 'quick');
   t.deepEqual(readdirSync(directory), []);
+});
+
+test.serial('a node that was blocked by fsyncs recovers only when those of its test file are quick', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'halod-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  let now = 0;
+  performance.now = () => now;
+  const watch = new DiskWatch(
+    directory,
+    () => 0,
+    new Stats(),
+    () => undefined,
+  );
+  for (let i = 0; i < 2; i++) {
+    const syncing = watch.timeLogSync(Promise.resolve(), () => true);
+    now += 60_000;
+    await syncing;
+  }
+  t.is(watch.writes.pace, 'blocking');
+  const paces = [];
+  for (const syncMs of [60_000, 60_000, 0, 0]) {
+    now += 11_000;
+    watch.check();
+    now += syncMs;
+    await until(() => readdirSync(directory).length === 0, 'the test file to be removed');
+    paces.push(watch.writes.pace);
+  }
+  t.deepEqual(paces, ['slow', 'slow', 'slow', 'quick']);
 });

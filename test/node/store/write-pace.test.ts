@@ -23,7 +23,18 @@ function disk() {
     for (; writes.pace !== 'quick' && seconds < 1_000; seconds++) write([0], { gapMs: 1_000 });
     return seconds;
   };
-  return { write, secondsToRecover };
+  /** Returns the pace after each second of these fsyncs. Every second includes two writes. */
+  const sync = (seconds: number[], { isAwaited = true, bytes = 100, processorShare = 0, writeMs = 0 } = {}) =>
+    seconds.flatMap((length) => {
+      const report = writes.beginSync(bytes, () => isAwaited);
+      return Array.from({ length }, (_, i) => {
+        write([writeMs, writeMs], { gapMs: 500 - writeMs });
+        processorMs += 1_000 * processorShare;
+        report(i === length - 1 ? 'ended' : 'running');
+        return writes.pace;
+      });
+    });
+  return { write, sync, secondsToRecover };
 }
 
 const many = (ms: number): number[] => new Array(50).fill(ms);
@@ -67,3 +78,19 @@ test('each relapse doubles the time to recover, until the disk has been well for
   write(many(800));
   t.is(secondsToRecover(), 10);
 });
+
+test('fsyncs that commits wait for block a node before the second one has ended', (t) => {
+  t.deepEqual(disk().sync([3, 2]), ['slow', 'slow', 'slow', 'blocking', 'blocking']);
+});
+
+for (const [name, seconds, options] of [
+  ['one fsync that hangs', [40], {}],
+  ['fsyncs that no commit waits for', many(6), { isAwaited: false }],
+  ['fsyncs of much data', many(6), { bytes: 60_000_000 }],
+  ['fsyncs that end while it computes', many(6), { processorShare: 0.99 }],
+  ['fsyncs that end while it writes', many(1), { writeMs: 400 }],
+] as const)
+  test(`a node is not blocked by ${name}`, (t) => {
+    const paces = disk().sync([...seconds], options);
+    t.false(paces.includes('blocking'));
+  });
