@@ -2,6 +2,7 @@
 
 import test from 'ava';
 import { TIMINGS } from '../../../../lib/core/cluster/membership/options.js';
+import { entryOf } from '../../../../lib/core/features/patterns/items.js';
 import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
 import { formatPlace, parsePlace } from '../../../../lib/wire/position/pattern-position.js';
 import { PatternCluster, shown } from './cluster.js';
@@ -101,6 +102,27 @@ test('if its witness dies as a forgotten node returns, the reader gets the entry
   cluster.rejoin();
   const got = shown(cluster.readAll('order:*', position).items);
   t.true(got.includes(GAP_OF_ALL) || got.join() === 'late', got.join());
+});
+
+test('an entry that two former owners have placed is not missed, and its duplicates can be recognised', (t) => {
+  const cluster = new PatternCluster(5, {}, { timing: { ...TIMINGS.local, forgetAfterMs: 20_000 } });
+  // this channel moves when its owner fails, and again when the owner is forgotten
+  const channel = 'order:14';
+  const owner = cluster.ownerOf(channel);
+  const findHeir = () => cluster.live.find((node) => node !== owner && node.core.channels.isReadable(channel))!;
+  const { position: start } = cluster.read('order:*', 'now');
+  cluster.isolate(owner);
+  cluster.publish(owner, channel, 'late', 'id');
+  cluster.run(8_000);
+  const firstHeir = findHeir();
+  cluster.run(40_000);
+  t.not(findHeir().index, firstHeir.index);
+  const { position } = cluster.readAll('order:*', start, firstHeir);
+  cluster.rejoin();
+  const { items } = cluster.readAll('order:*', position);
+  t.deepEqual([...new Set(shown(items))], ['late']);
+  t.is(new Set(items.map(entryOf).map((entry) => `${entry!.id} ${entry!.time}`)).size, 1);
+  t.deepEqual(shown(cluster.readAll('order:*', start).items), ['late']);
 });
 
 test('after a partition in which the other side had all copies of a channel, a reader gets one gap', (t) => {
