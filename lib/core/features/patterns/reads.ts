@@ -423,8 +423,7 @@ export class PatternReads {
     const places = [...reads].flatMap(({ after }) => after ?? []);
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
     if (!needsRound && !stream.hasNews) return;
-    const hasReadOfNow = places.length < reads.size;
-    const wantsItems = hasReadOfNow || places.some((place) => !window?.hasAfter(place));
+    const wantsItems = [...reads].some((read) => needsItems(read, stream));
     const isUrgent = stream.isOpening || (wantsItems && stream.isCatchingUp);
     if (!isUrgent && this.#throttle(served)) return;
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
@@ -530,6 +529,16 @@ function canServe(stream: PatternStream, { after: place, lastStreamId }: Read): 
   if (place === null) return !isCatchingUp;
   const isAtPresent = !isCatchingUp && roundsDone > 0;
   return stream.reaches(place) && (place.stamp <= window.upTo + 1 || isAtPresent);
+}
+
+/**
+ * Whether the next round must fetch items for this read, and not just deletions. A group also needs them if its page
+ * will exhaust the window, because only such a round shows that it has caught up. Otherwise, a group that takes turns
+ * with another reader of the stream could get every round without items, and would never hand out a message.
+ */
+function needsItems({ after, limit, isSoleReader }: Read, { window }: PatternStream): boolean {
+  if (after === null || window === null) return true;
+  return !window.hasAfter(isSoleReader ? window.page(after, limit, (item) => item).end : after);
 }
 
 /** Null stands for `now`, which is later than any place. */

@@ -3,7 +3,7 @@ import test from 'ava';
 import { itemsForWorker, type WorkBatch, type WorkerTerms } from '../../../../lib/core/features/groups/calls.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import type { TestNode } from '../../cluster.js';
-import { PatternCluster, shown } from '../patterns/cluster.js';
+import { matching, PatternCluster, shown } from '../patterns/cluster.js';
 
 const LEASE_MS = 8_000;
 
@@ -190,5 +190,29 @@ for (const [delayMs, trouble] of [
     cluster.send('a1', { channel: 'order:a' });
     cluster.delayMs = delayMs;
     t.deepEqual(shown(cluster.take({ id: 'x' }, node).items), ['a1']);
+  });
+}
+
+for (const delayMs of [100, 300]) {
+  test(`a group that takes turns with a reader of its pattern hands out jobs, but no deleted one (links of ${delayMs} ms)`, (t) => {
+    const cluster = new WorkCluster('a1', 'b1');
+    const { owner } = cluster;
+    cluster.ack(cluster.take(), { done: [] });
+    cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
+    const positions = [cluster.read('order:*', 'now', owner).position];
+    const batches: unknown[] = [];
+    cluster.delayMs = delayMs;
+    for (let step = 0; step < 300 && batches.length === 0; step++) {
+      cluster.publish(owner, `order:${step % 8}`, 'later');
+      // like a real reader, this one asks again only after the next round has begun
+      for (const after of positions.splice(0)) {
+        const query = { choice: matching('order:*'), after, limit: 1_000, waitMs: 25_000 };
+        owner.core.readPattern(query, (page) => positions.push(page.ok ? page.value.position : after), cluster.now);
+      }
+      cluster.run(50);
+      if (step === 60)
+        owner.core.nextBatch('work', 1, 0, (batch) => batches.push(batch.ok && shown(batch.value.items)), cluster.now);
+    }
+    t.deepEqual(batches, [['b1']]);
   });
 }
