@@ -387,9 +387,11 @@ class _GroupLink:
                 self._silences[action] = 0
                 return _parse(answer.read())
         except _BROKEN as error:
+            reason = f"no node answers at {url}: {error}"
             if _is_timeout(error):
                 self._silences[action] = silences + 1
-            failure = HalodError("unreachable", f"no node answers at {url}: {error}", retry=True)
+                reason = f"timeout at {url}: that node, or another that the group needs, is slow or unreachable"
+            failure = HalodError("unreachable", reason, retry=True)
         except HalodError as error:
             self._silences[action], failure = 0, error
         if action == "/next" and str(failure).startswith('unknown field "id"'):

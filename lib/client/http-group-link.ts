@@ -115,10 +115,12 @@ export class HttpGroupLink implements GroupLink {
     } catch (thrown) {
       const { message, code } = thrown as NodeJS.ErrnoException;
       if (message === SILENT) this.#silences.set(action, silences + 1);
-      const error =
-        thrown instanceof HalodError
-          ? thrown
-          : new HalodError('unavailable', `no node answers at ${url}: ${message || code}`);
+      // a healthy node is silent too while it waits for another one, because the first timeouts are below `groupCallMs`
+      const reason =
+        message === SILENT
+          ? `timeout at ${url}: that node, or another that the group needs, is slow or unreachable`
+          : `no node answers at ${url}: ${message || code}`;
+      const error = thrown instanceof HalodError ? thrown : new HalodError('unavailable', reason);
       if (error.retry) this.#failedAt.set(url, performance.now());
       throw error;
     }

@@ -95,6 +95,15 @@ for (const action of ['next', 'renew', 'ack']) {
   });
 }
 
+test('a worker whose call times out does not blame only the node that it has called', async (t) => {
+  const server = createServer(() => {}).listen(0, '127.0.0.1');
+  t.teardown(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const link = new HttpGroupLink('g', [url], () => undefined, {});
+  await t.throwsAsync(link.ack({}), { code: 'unavailable', message: /^timeout at .*another that the group needs/ });
+});
+
 test('a publisher opens a second socket beside one that hangs', async (t) => {
   const { url, seen } = await startBalancer(t, /v1\/ws/);
   const app = publisher(url);
