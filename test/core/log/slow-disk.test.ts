@@ -48,6 +48,13 @@ for (const [name, rounds] of [
     publishEverywhere();
   });
 
+test('a node refuses publishes as soon as it has withdrawn, so that their senders move on', (t) => {
+  const { cluster, slow } = withdrawn();
+  const publish = cluster.publish(slow, 'room', 1);
+  cluster.run(10);
+  t.like(publish.result, { ok: false, code: 'copies' });
+});
+
 test('a node that has withdrawn for its stalls does not return if they turn out to be slow writes', (t) => {
   const { cluster, journals, slow, health } = started(3);
   for (let i = 0; i < 3; i++) {

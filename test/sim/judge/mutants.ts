@@ -51,11 +51,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'requests that waited through a stall are applied',
-    edit: inLog(
-      'replication/lease',
-      'now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now)',
-      'false',
-    ),
+    edit: inLog('replication/lease', 'now < this.#refusalsEndAt(now) || this.#isGivenUp(now)', 'false'),
     seeds: [91, 143],
   },
   {

@@ -46,7 +46,7 @@ export class Lease {
   readonly #copies: Copies;
   readonly #leaseMs: number;
   readonly #ports: LeasePorts;
-  /** `lapsed`: unconfirmed for one lease period, so requests wait. `lost`: for `LOST_FACTOR` periods, so they fail. */
+  /** `lapsed`: unconfirmed for one lease period, so requests wait. `lost`: for `LOST_FACTOR` periods, or given up, so they fail. */
   #state: 'held' | 'lapsed' | 'lost' = 'held';
   /** When the last request was sent that enough peers have answered. Null until `begin`; then it only rises. */
   #confirmedAt: number | null = null;
@@ -121,7 +121,7 @@ export class Lease {
 
   /** Whether waiting requests are so old that their callers may have retried elsewhere, and written newer data. */
   isLost(now: number): boolean {
-    return now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+    return now < this.#refusalsEndAt(now) || this.#isGivenUp(now);
   }
 
   /** Whether a request read at `readAt` has waited, here or in its socket, through the loss of the lease. */
@@ -142,7 +142,12 @@ export class Lease {
   /** Whether `update` has yet to handle a loss. A lost lease is lost again if a new stall kept `update` from running for a period. */
   #isNewlyLost(now: number): boolean {
     const isLossKnown = this.#state === 'lost' && now - this.#lapsedAt < this.#leaseMs;
-    return !isLossKnown && this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+    return !isLossKnown && this.#isGivenUp(now);
+  }
+
+  /** A disk takes longer to recover than requests may wait, so a withdrawal for it refuses them at once. */
+  #isGivenUp(now: number): boolean {
+    return this.isWithdrawnForDisk || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }
 
   #isSilentFor(ms: number, now: number): boolean {
