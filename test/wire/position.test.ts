@@ -9,14 +9,12 @@ import {
   coversPosition,
   EMPTY_POSITION,
   formatPosition,
-  intersectPositions,
-  mergePositions,
   NEWEST_LOGS,
   type Position,
   parsePosition,
   readUpTo,
-  shortened,
 } from '../../lib/wire/position/position.js';
+import { intersectPositions, mergePositions, shortened } from '../../lib/wire/position/shorten.js';
 import {
   formatStreamPosition,
   formatStreamVectors,

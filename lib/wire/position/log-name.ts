@@ -10,6 +10,13 @@ const TIME_DIGITS = 3;
 const TIME_STEP_MS = 600_000;
 /** After this many steps, which is five years, the numbers wrap around. */
 const STEPS = BASE ** TIME_DIGITS;
+/**
+ * A position must name all logs of one step, and up to 15 newer ones (position.ts). With this many, it still has room
+ * for some lost logs.
+ */
+const LOGS_PER_STEP = 40;
+/** A name that is further ahead is a random one. */
+const AHEAD_DAYS_MAX = 1;
 
 /** `time`: ms since 1970 by the cluster's clock. `random`: at least five random characters. */
 export function newLogName(time: number, random: string): LogId {
@@ -20,6 +27,15 @@ export function newLogName(time: number, random: string): LogId {
     step = Math.floor(step / BASE);
   }
   return name as LogId;
+}
+
+/** The name of a slot's next log. It is no older than the slot's `logs`, and moves on to the next step if one is full. */
+export function nextLogName(time: number, random: string, logs: readonly LogId[]): LogId {
+  for (let at = time; ; at += TIME_STEP_MS) {
+    const name = newLogName(at, random);
+    const isBehind = logs.some((log) => isNewerLog(log, name) && daysNewer(log, name) <= AHEAD_DAYS_MAX);
+    if (!isBehind && logs.filter((log) => stepOf(log) === stepOf(name)).length < LOGS_PER_STEP) return name;
+  }
 }
 
 export function isNewerLog(log: LogId, than: LogId): boolean {

@@ -19,7 +19,7 @@ export const NEWEST_LOGS = 16;
 const HISTORY_DAYS_MAX = 365;
 const NEWEST_LOGS_SPAN_DAYS = 90;
 
-const WHOLE_LOG = Number.POSITIVE_INFINITY;
+export const WHOLE_LOG = Number.POSITIVE_INFINITY;
 
 /** `1!` begins the position of several channels (stream-position.ts). */
 const GRAMMAR = /^1[~!][A-Za-z0-9_.~!-]*$/;
@@ -57,28 +57,13 @@ export function readUpTo(position: Position, log: LogId): number {
  * newer than any given log, but their apparent times are spread over years. So the newer logs must lie close together:
  * either all within `HISTORY_DAYS_MAX`, or at least `NEWEST_LOGS` of them within `NEWEST_LOGS_SPAN_DAYS`.
  */
-function countsAsRead(position: Position, log: LogId): boolean {
+export function countsAsRead(position: Position, log: LogId): boolean {
   if (position.size < NEWEST_LOGS) return false;
   const newerByDays = Array.from(position.keys(), (id) => daysNewer(id, log)).filter((days) => days > 0);
   if (newerByDays.length < NEWEST_LOGS) return false;
   newerByDays.sort((a, b) => a - b);
   if (newerByDays[newerByDays.length - 1]! - newerByDays[0]! <= HISTORY_DAYS_MAX) return true;
   return newerByDays.slice(NEWEST_LOGS - 1).some((days, i) => days - newerByDays[i]! <= NEWEST_LOGS_SPAN_DAYS);
-}
-
-/** Leaves out logs that need not be named. The first one stays, because in a message's position it is the message's log. */
-export function shortened(position: Position): Position {
-  if (position.size <= NEWEST_LOGS) return position;
-  const named = [...position].filter(([log], i) => i === 0 || !countsAsRead(position, log));
-  // logs begun within the same ten minutes are not newer than each other, so more than `NEWEST_LOGS` may remain
-  return new Map(named.slice(0, PUBLIC_LIMITS.positionLogsMax));
-}
-
-/** The text of a position without this log: `~<log>.<s>…`, or '' if it names no others. */
-export function othersIn(position: Position, log: LogId): string {
-  let text = '';
-  for (const [id, s] of shortened(position)) if (id !== log && s > 0) text += `~${id}.${s.toString(36)}`;
-  return text;
 }
 
 /** The name of a log before it was lost. */
@@ -114,18 +99,6 @@ function parseItem(text: string): { readonly log: LogId; readonly s: number } {
   return { log: match[1] as LogId, s: Number.parseInt(match[2]!, 36) };
 }
 
-/** The lowest position that covers both. */
-export function mergePositions(a: Position, b: Position): Position {
-  if (a.size === 0) return b;
-  const merged = new Map(a);
-  for (const [log, s] of b) if ((merged.get(log) ?? 0) < s) merged.set(log, s);
-  if (merged.size < NEWEST_LOGS) return merged;
-  // leave out old logs that one position names, and the other counts as read
-  const isRead = (log: LogId): boolean => readUpTo(a, log) === WHOLE_LOG || readUpTo(b, log) === WHOLE_LOG;
-  for (const log of [...merged.keys()]) if (isRead(log)) merged.delete(log);
-  return shortened(merged);
-}
-
 /** Leaves out the logs that `afterGap`, the position of a gap, names as lost. */
 export function withoutLost(position: Position, afterGap: Position): Position {
   return new Map([...position].filter(([log]) => !afterGap.has(lostName(log))));
@@ -135,16 +108,6 @@ export function withoutLost(position: Position, afterGap: Position): Position {
 export function coversPosition(a: Position, b: Position): boolean {
   for (const [log, s] of b) if (readUpTo(a, log) < s) return false;
   return true;
-}
-
-/** The highest position that both cover. */
-export function intersectPositions(a: Position, b: Position): Position {
-  const common = new Map<LogId, number>();
-  for (const log of [...a.keys(), ...b.keys()]) {
-    const s = Math.min(readUpTo(a, log), readUpTo(b, log));
-    if (s > 0) common.set(log, s);
-  }
-  return common;
 }
 
 export function checkGrammar(text: string): void {

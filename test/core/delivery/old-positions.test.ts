@@ -1,6 +1,7 @@
 /** A client's position names the logs of earlier owners, even after the nodes have forgotten those logs. */
 import test from 'ava';
-import { formatPosition, mergePositions, parsePosition } from '../../../lib/wire/position/position.js';
+import { formatPosition, parsePosition } from '../../../lib/wire/position/position.js';
+import { mergePositions } from '../../../lib/wire/position/shorten.js';
 import { KeyedCluster } from '../log/keyed-cluster.js';
 
 /** Three owners write two messages each, and the first two logs are forgotten. `positions` has the one after each message. */

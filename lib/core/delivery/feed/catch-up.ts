@@ -4,12 +4,12 @@ import { LIMITS } from '../../../base/limits.js';
 import type { NodeId } from '../../../wire/ids.js';
 import {
   coversPosition,
-  intersectPositions,
   isLostName,
   lastEntryOf,
   originalName,
   type Position,
 } from '../../../wire/position/position.js';
+import { intersectPositions } from '../../../wire/position/shorten.js';
 import { assert } from '../../runtime/errors.js';
 import { COST, type Work } from '../../runtime/slices.js';
 import { visitInSteps } from '../../runtime/visit-in-steps.js';

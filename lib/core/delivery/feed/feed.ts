@@ -9,13 +9,8 @@ import { copyOf, type Entry, ephemeralEntry, idToDelete, positionAfter } from '.
 import { lengthOf } from '../../../wire/entry/entry-head.js';
 import type { LogId, NodeId, Slot } from '../../../wire/ids.js';
 import { isEnd } from '../../../wire/message-kind.js';
-import {
-  mergePositions,
-  type Position,
-  parsePosition,
-  shortened,
-  withoutLost,
-} from '../../../wire/position/position.js';
+import { type Position, parsePosition, withoutLost } from '../../../wire/position/position.js';
+import { mergePositions, shortened } from '../../../wire/position/shorten.js';
 import type { OwnershipEpoch } from '../../cluster/ownership-epochs.js';
 import type { Gap } from '../../log/append.js';
 import { hashOfId } from '../../runtime/memory/known-ids.js';

@@ -12,13 +12,13 @@ import {
   formatPosition,
   lastEntryOf,
   lostName,
-  mergePositions,
   originalName,
   type Position,
   parsePosition,
   readUpTo,
   withoutLost,
 } from '../../../wire/position/position.js';
+import { mergePositions, othersIn } from '../../../wire/position/shorten.js';
 import type { Gap } from '../../log/append.js';
 import type { ReadResult } from '../history/read-result.js';
 
@@ -168,10 +168,8 @@ export abstract class FeedReader {
    */
   #onEntryAfter(had: Position, entry: Entry): void {
     if (had.size === 0 || (had.size === 1 && had.has(entry.logId))) return this.onEntry(entry);
-    const position = new Map(mergePositions(parsePosition(positionAfter(entry)), had));
-    position.delete(entry.logId);
-    // `others` is the text of the entry's position in the other logs, without the version `1` of the format
-    this.onEntry({ ...entry, others: `~${formatPosition(position).slice('1~'.length)}` });
+    const position = mergePositions(parsePosition(positionAfter(entry)), had);
+    this.onEntry({ ...entry, others: othersIn(position, entry.logId) });
   }
 
   goLive(ownPosition: Position, feedPosition: Position): void {

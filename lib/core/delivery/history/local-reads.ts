@@ -20,11 +20,10 @@ import {
   lastEntryOf,
   lostName,
   NEWEST_LOGS,
-  othersIn,
   type Position,
   readUpTo,
-  shortened,
 } from '../../../wire/position/position.js';
+import { othersIn, shortened, withinLimit } from '../../../wire/position/shorten.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { Gap } from '../../log/append.js';
 import type { Channels } from '../../log/channels.js';
@@ -120,7 +119,7 @@ export class LocalReads {
     const from = channel && this.#positionBefore(channel, start);
     const wasDamaged = this.#skipDamage(name, position, from);
     const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted, wasDamaged });
-    return { gap, entries, position, complete: true, notYet: null };
+    return { gap, entries, position: withinLimit(position), complete: true, notYet: null };
   }
 
   state(name: string, afterVersion: string): ReadResult {
@@ -128,7 +127,8 @@ export class LocalReads {
     if (page === null) return UNREADABLE;
     const position = new Map(this.#store.channel(name)?.head());
     const wasDamaged = this.#skipDamage(name, position, EMPTY_POSITION);
-    return { ...page, gap: this.#gapAt(name, position, { wantsBeginning: true, wasDamaged }), position, notYet: null };
+    const gap = this.#gapAt(name, position, { wantsBeginning: true, wasDamaged });
+    return { ...page, gap, position: withinLimit(position), notYet: null };
   }
 
   /** Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. */
@@ -168,13 +168,13 @@ export class LocalReads {
     if (after === 'now') {
       // marks the position, so that a reader from `now` gets no gap for earlier damage to the journal
       this.#skipDamage(name, position);
-      return { gap: null, entries: [], position, complete: true, notYet: null };
+      return { gap: null, entries: [], position: withinLimit(position), complete: true, notYet: null };
     }
     const wantsBeginning = position.size === 0;
     const wasEvicted = (channel?.messages ?? 0) < countOfLast(after) && this.#wasEvicted(name);
     if (wasEvicted) this.#skipEvicted(channel, this.#slotOf(name), position);
     const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted });
-    return { gap, entries: [], position, complete: false, notYet: null };
+    return { gap, entries: [], position: withinLimit(position), complete: false, notYet: null };
   }
 
   // what is missing

@@ -9,7 +9,7 @@ import type { AppendResult, Entry } from '../../../wire/entry/entry.js';
 import { S_MAX, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
 import type { LogId, Slot } from '../../../wire/ids.js';
 import { isEnd } from '../../../wire/message-kind.js';
-import { newLogName } from '../../../wire/position/log-name.js';
+import { nextLogName } from '../../../wire/position/log-name.js';
 import { formatPosition } from '../../../wire/position/position.js';
 import { QueueShares } from '../../runtime/memory/fair-shares.js';
 import type { Random } from '../../runtime/random.js';
@@ -281,8 +281,9 @@ export class Owner {
   #beginLog(slot: SlotState, now: number): SlotLog {
     const { id, generation } = this.#copies.self;
     const time = this.#store.stamps.next(slot, now) / STAMPS_PER_MS;
+    const names = slot.logs.map((log) => log.id);
     let name: LogId;
-    do name = newLogName(time, this.#ports.random.name(4));
+    do name = nextLogName(time, this.#ports.random.name(4), names);
     while (slot.findLog(name) !== undefined);
     const log = this.#store.addLog(name, slot, { node: id, generation }, now, /* isOwn */ true);
     this.#journal?.onLogBegun(log);
