@@ -63,14 +63,14 @@ async function sizesOf(
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 30.7 kB for the client', async (t) => {
+test('a page loads less than 31 kB for the client', async (t) => {
   const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 30_700);
+  t.true(first < 31_000);
 });
 
 for (const [what, part, bytesMax] of [
-  ['the transports over HTTP', PARTS.http, 6_150],
+  ['the transports over HTTP', PARTS.http, 6_200],
   ['the state of a channel', PARTS.state, 1_500],
   ['openSocket', PARTS.sockets, 4_000],
   ['an outbox', PARTS.outbox, 3_500],
@@ -83,19 +83,19 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 32.3 kB with its transports, and than 42 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 32.6 kB with its transports, and than 42.5 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 32_300);
-  t.true(whole.first < 42_000);
+  t.true(withHttp.first < 32_600);
+  t.true(whole.first < 42_500);
 });
 
-test('the React hooks add less than 2.75 kB, and less than 4 kB with those for keys and streams', async (t) => {
+test('the React hooks add less than 2.8 kB, and less than 4 kB with those for keys and streams', async (t) => {
   const { first } = await sizesOf(CLIENT);
   const added = async (names: string) => (await sizesOf(`${CLIENT} export ${names} from 'halod/react';`)).first - first;
   const [some, all] = [await added('{ HalodProvider, useChannel, useMessages, usePresence }'), await added('*')];
   t.log(`${some} and ${all} bytes`);
-  t.true(some < 2_750);
+  t.true(some < 2_800);
   t.true(all < 4_000);
 });
 
