@@ -54,9 +54,10 @@ export function* messagesOf(
   for (const { channel, reason } of gaps) {
     // The gap comes before this answer's messages, so it has the position from before the request. If entries of a log are lost,
     // it goes back to the node's position, or the next connection would get the same gap again.
+    const start = positionAt(starts.get(channel) ?? 'now');
     const remaining = new Map<LogId, number>();
     for (const [log, s] of positions.get(channel)!) {
-      const had = isLostName(log) ? s : positionAt(starts.get(channel) ?? 'now').get(log);
+      const had = isLostName(log) ? s : start.get(log);
       if (had !== undefined) remaining.set(log, Math.min(s, had));
     }
     yield { type: 'gap', channel, reason, position: formatPosition(remaining) };
