@@ -118,7 +118,7 @@ export class ConnectionManager {
     const wasReady = c.phase === 'ready';
     if (c.relay) return this.#closeAsLost(c, 'the node did not relay', now);
     const isDeadEnd = c.redirects >= CLIENT_LIMITS.redirectsMax || this.#nodeSelector.avoids(url, now);
-    if (isDeadEnd && c === this.next) return this.#closeAsLost(c, 'redirected', now);
+    if (isDeadEnd && c === this.next) return this.#closeAsLost(c, 'redirected to a dead node', now);
     this.#core.disconnect(c, CLOSE.normal, 'redirected');
     this.#previous = c;
     if (c === this.main && this.next) return this.#promoteNext(now);
