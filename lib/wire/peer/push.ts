@@ -11,7 +11,8 @@
  *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*  removedStamp  clearedStamp
  *             Facts about entries that retention has removed: the channel's last such entry in each log, and for each producer
  *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
- *             and disk format 4, nodes neither write nor read the last two numbers.
+ *             and disk format 4, nodes neither write nor read the last two numbers. A channel with many producers has
+ *             several such parts, which differ only in their producers.
  *
  * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
  *
@@ -43,8 +44,9 @@ const HAS_WRITER = 4;
 const FACTS = { removed: 0, survivors: 4, summary: 8, ids: 12, notes: 16, hold: 20 } as const;
 const FACTS_MASK = 28;
 export const NOTE_NAME_BYTES_MAX = 96;
-/** This keeps a part below its maximum size of 1 MiB. */
+/** These keep a part below its maximum size of 1 MiB. */
 export const SURVIVORS_PER_PART = 50_000;
+export const PRODUCERS_PER_PART = 3_000;
 /** Room for the numbers and the log of a run, and the id of its writer. */
 const RUN_BYTES_MAX = 128;
 /** Room for the names and numbers of a channel, or of one producer. */

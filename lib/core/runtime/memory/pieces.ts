@@ -7,6 +7,7 @@ import type { Slot } from '../../../wire/ids.js';
 import type { Hold } from '../../../wire/peer/holds.js';
 import {
   PartWriter,
+  PRODUCERS_PER_PART,
   type Removed,
   type Run,
   SURVIVORS_PER_PART,
@@ -39,7 +40,10 @@ export class Pieces {
 
   /** Adds what must be known about entries that retention has removed (push.ts). */
   addRemoved(removed: Removed): void {
-    this.#addPart((parts) => parts.removed(removed));
+    for (let i = 0; i === 0 || i < removed.producers.length; i += PRODUCERS_PER_PART) {
+      const producers = removed.producers.slice(i, i + PRODUCERS_PER_PART);
+      this.#addPart((parts) => parts.removed({ ...removed, producers }));
+    }
   }
 
   addSummary(summary: SummaryPart, survivors: readonly Survivor[]): void {
