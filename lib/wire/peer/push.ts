@@ -33,9 +33,9 @@
  */
 
 import { LIMITS } from '../../base/limits.js';
-import { ByteReader, ByteWriter, malformed, UINT_BYTES_MAX } from '../bytes.js';
+import { ByteReader, ByteWriter, bufferOver, malformed, UINT_BYTES_MAX } from '../bytes.js';
 import { BACK_AT } from '../entry/entry-bytes.js';
-import { HEAD_BYTES, PART, partAt } from '../entry/entry-head.js';
+import { HEAD_BYTES, lengthAt, PART, partAt } from '../entry/entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from '../ids.js';
 import { HOLD, type Hold } from './holds.js';
 
@@ -328,4 +328,23 @@ export function readRun(bytes: Buffer, start: number, length: number): Run {
 
 export function readFacts(bytes: Buffer, start: number, length: number): Facts {
   return new PartReader(bytes.subarray(start + HEAD_BYTES, start + length)).facts(bytes[start]! & FACTS_MASK);
+}
+
+/**
+ * Splits a push or a record that might not fit into a frame, and leaves any other whole. It cuts only after `removed`
+ * parts, of which a slot can have any number. So a run stays with its entries, and a summary with its survivors.
+ */
+export function splitIfOversized(push: Uint8Array): Uint8Array[] {
+  if (push.length <= LIMITS.peerFrameBytesMax / 2) return [push];
+  const bytes = bufferOver(push);
+  const pushes: Uint8Array[] = [];
+  for (let at = 0, start = 0; at < bytes.length; ) {
+    const mayCut = partAt(bytes, at) === PART.removed && (bytes[at]! & FACTS_MASK) === FACTS.removed;
+    at += lengthAt(bytes, at);
+    if (at >= bytes.length || (mayCut && at - start >= LIMITS.pushBytes)) {
+      pushes.push(bytes.subarray(start, at));
+      start = at;
+    }
+  }
+  return pushes;
 }

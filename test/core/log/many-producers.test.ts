@@ -1,12 +1,15 @@
-/** A channel can remember more producers than fit into one part of a push or of the journal. */
+/** A channel can remember more producers than fit into one part of a push or of the journal, or into one frame. */
 import test from 'ava';
 import { LIMITS } from '../../../lib/base/limits.js';
 import { CHANNELS_DEFAULTS } from '../../../lib/core/log/options.js';
 import { copyStore } from '../../../lib/core/log/replication/slot-copy.js';
 import { TestCluster, type TestNode } from '../cluster.js';
 
-/** With the longest names, these take more than 1 MiB. */
-const PRODUCERS = 4_500;
+// exceeding the real limit would take 72,000 producers
+Object.assign(LIMITS, { peerFrameBytesMax: 2 * 1024 * 1024 });
+
+/** With the longest names, these take more than 2 MiB. */
+const PRODUCERS = 9_500;
 const OPTIONS = { channels: { history: { ...CHANNELS_DEFAULTS.history, messages: 10 } } };
 
 function clusterWithProducers(): TestCluster {
@@ -29,10 +32,14 @@ test('a joining node learns all producers of a channel', (t) => {
   const joined = cluster.start({ ...OPTIONS, seeds: [0] });
   cluster.runUntil(() => cluster.agreed(2) && producersOf(joined) > 0, 20_000);
   t.is(producersOf(joined), PRODUCERS);
+  const publish = cluster.publish(joined, 'room', 'next');
+  cluster.runUntil(() => publish.result?.ok === true, 5_000);
+  t.like(publish.result, { copies: 2 });
 });
 
-test('a snapshot has all producers of a channel', (t) => {
+test('a snapshot has all producers of a channel, in records of limited size', (t) => {
   const { store } = clusterWithProducers().nodes[0]!.core.channels;
   const records = Array.from(copyStore(store), (record) => Buffer.from(record));
+  t.true(records.every(({ length }) => length <= LIMITS.peerFrameBytesMax));
   t.is(producersOf(new TestCluster().start({ ...OPTIONS, records })), PRODUCERS);
 });

@@ -36,6 +36,8 @@ const OVERDUE_MS = 2;
 export interface LastEntry {
   readonly progress: ReplicaProgress;
   readonly s: number;
+  /** The length of the push once the entry's slot was added. If the push is split, this says which batch has the entry. */
+  readonly offset: number;
 }
 
 /** A push (one frame with entries) that the peer has not confirmed yet. */

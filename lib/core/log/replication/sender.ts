@@ -7,6 +7,7 @@
 
 import { LIMITS } from '../../../base/limits.js';
 import { WIRE_WITH_SLACK } from '../../../wire/peer/handshake.js';
+import { splitIfOversized } from '../../../wire/peer/push.js';
 import type { ReplicationMessage } from '../../../wire/peer/replication.js';
 import { assert } from '../../runtime/errors.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
@@ -79,13 +80,21 @@ export class Sender {
     const urgentBytes = this.#pieces.length;
     if (peer.backlogAt <= now) this.#addBacklog(peer, lastEntries, now);
     if (this.#pieces.length === 0) return;
-    const bytes = this.#pieces.take();
+    const pushes = splitIfOversized(this.#pieces.take());
     const delegated = peer.takeDelegated();
-    const number = ++this.#lastBatch;
-    const backlogBytes = bytes.length - urgentBytes;
-    const slackMs = backlogBytes === 0 && this.#mayConfirmLate(peer, lastEntries) ? LIMITS.confirmSlackMs : 0;
-    peer.onSent({ number, bytes: bytes.length, backlogBytes, sentAt: now, slackMs, lastEntries, delegated });
-    this.#transmit(peer, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
+    let start = 0;
+    for (const bytes of pushes) {
+      const end = start + bytes.length;
+      // the peer may refuse one batch and accept the next, so a confirmation must cover only the batch's own entries
+      const own =
+        pushes.length === 1 ? lastEntries : lastEntries.filter(({ offset }) => offset > start && offset <= end);
+      const number = ++this.#lastBatch;
+      const backlogBytes = Math.max(0, end - Math.max(start, urgentBytes));
+      const slackMs = backlogBytes === 0 && this.#mayConfirmLate(peer, lastEntries) ? LIMITS.confirmSlackMs : 0;
+      peer.onSent({ number, bytes: bytes.length, backlogBytes, sentAt: now, slackMs, lastEntries: own, delegated });
+      this.#transmit(peer, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
+      start = end;
+    }
     for (let i = 0; i < delegated.length; i++) this.#delegate(peer, delegated[i]!);
   }
 
@@ -141,7 +150,7 @@ export class Sender {
     }
     if (s > next) {
       progress.onSentUpTo(s - 1);
-      lastEntries.push({ progress, s: s - 1 });
+      lastEntries.push({ progress, s: s - 1, offset: this.#pieces.length });
     }
     return s > log.end;
   }
@@ -155,7 +164,7 @@ export class Sender {
     // the peer's answer will queue the slot again
     if (logsToAskAbout.length > 0) return true;
     const written = copySlot(this.#store, slot, peer, bytesMax - this.#pieces.length, this.#pieces);
-    for (const progress of written) lastEntries.push({ progress, s: progress.next - 1 });
+    for (const progress of written) lastEntries.push({ progress, s: progress.next - 1, offset: this.#pieces.length });
     if (slot.logsToSend(peer).length === 0) return true;
     // tells the peer that its copy is incomplete, in case the rest never arrives
     peer.queueMessage({ type: 'inventory', request: NO_REQUEST, slots: [], held: this.#store.heldOf([slot.number]) });

@@ -8,6 +8,7 @@ import type { EntryReader } from '../../../wire/entry/entry-reader.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { WIRE_WITH_SUMMARY } from '../../../wire/peer/handshake.js';
 import type { Hold } from '../../../wire/peer/holds.js';
+import { splitIfOversized } from '../../../wire/peer/push.js';
 import { Pieces } from '../../runtime/memory/pieces.js';
 import type { Channel } from '../storage/channel.js';
 import type { ReplicaProgress } from '../storage/log.js';
@@ -99,7 +100,7 @@ function* copyWholeSlot(
     }
     while (includes(slot) && slot.logsToSend(copy).length > 0) {
       copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces, ids);
-      if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
+      if (pieces.length >= COPY_STEP_BYTES) yield* splitIfOversized(pieces.take());
     }
   } finally {
     const gone = new Set([copy]);
@@ -107,7 +108,10 @@ function* copyWholeSlot(
   }
 }
 
-/** Writes what the peer lacks of the slot, but only about `budget` bytes. Returns its progress in the logs that were written. */
+/**
+ * Writes what the peer lacks of the slot, but only about `budget` bytes of entries. The facts about removed entries are
+ * written whole, so the caller needs `splitIfOversized`. Returns the peer's progress in the logs that were written.
+ */
 export function copySlot(
   store: ChannelStore,
   slot: SlotState,
