@@ -326,12 +326,26 @@ export class ChannelStore {
   }
 
   #onLate(channel: Channel, address: number, now: number): void {
+    if (this.#mayPrecedeForgotten(channel, address, now)) return this.#ports.onLate?.(channel, undefined);
     this.#ports.onLate?.(channel, address);
     if (!this.holds.hasGroups) return;
     const afterNewPlace = this.stamps.next(this.slot(channel.slot.number), now);
     for (const backlog of this.holds.of(channel))
       backlog.delayTrimming(this.entries.stampOf(address), afterNewPlace, this.#addedBytes);
     this.work.include(channel);
+  }
+
+  /**
+   * Whether the entry has long expired, and this node may have forgotten its channel since, along with a retry or a
+   * deletion of the message. Such an entry gets no later place and is not kept for groups, so readers get a gap.
+   */
+  #mayPrecedeForgotten(channel: Channel, address: number, now: number): boolean {
+    const { emptyChannelTtlMs, idTtlMs } = this.options;
+    const stamp = this.entries.stampOf(address);
+    if (stamp >= this.stampAt(now - Math.max(emptyChannelTtlMs, channel.limits.keptMs + idTtlMs))) return false;
+    if (stamp >= this.holds.untrimmedFrom(channel) || channel.otherEntriesOf(address).length > 0) return false;
+    const { logs, forgottenLogs } = this.slot(channel.slot.number);
+    return forgottenLogs.size > 0 || logs.some(({ purgedUpTo }) => purgedUpTo > 0);
   }
 
   /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */

@@ -312,3 +312,25 @@ test('a returning owner gives no gap for an expired job that it has delivered', 
   t.deepEqual(shown(cluster.readAll('order:*', position).items), ['new']);
   t.deepEqual(shown(cluster.next().items), ['new']);
 });
+
+test('a finished job does not return with its first attempt after its channel was forgotten', (t) => {
+  const history = { messages: 100, bytes: 100_000, ageMs: 2_000 };
+  const cluster = new PatternCluster(3, { history, idTtlMs: 2_000, publisherTtlMs: 2_000, emptyChannelTtlMs: 60_000 });
+  const owner = cluster.ownerOf('order:1');
+  const other = cluster.live.find((node) => node !== owner)!;
+  cluster.putGroup('order:*');
+  cluster.isolate(owner);
+  cluster.publish(owner, 'order:1', 'job', 'id');
+  cluster.run(8_000);
+  cluster.send('job', { channel: 'order:1', explicitId: 'id' }, other);
+  for (let round = 0; round < 10; round++) {
+    cluster.ack(cluster.next(10, 0, other), {}, other);
+    cluster.run(15_000);
+    cluster.send('next', { channel: 'order:2' }, other);
+  }
+  t.true(other.core.channels.store.channel('order:1') === undefined);
+  const { position } = cluster.read('order:*', 'now', other);
+  cluster.rejoin();
+  t.deepEqual([...new Set(shown(cluster.readAll('order:*', position).items))], ['gap in order:1']);
+  t.false(shown(cluster.next().items).includes('job'));
+});
