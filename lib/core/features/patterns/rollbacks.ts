@@ -26,8 +26,13 @@ export const FORGOT = 'forgot';
 const ROLLBACK = 'rollback';
 /** A node has read a backup at this stamp. That loses nothing if the other nodes of its cluster have kept running. */
 const RESTORED = 'restored';
-/** At this note's stamp, nodes have started without knowing of any earlier closed stamp. */
+/**
+ * `began <stamp>`: nodes have started without knowing of any earlier closed stamp. Each such start has a name of its own,
+ * because a later one has a lower stamp if the clock has gone back.
+ */
 const BEGAN = 'began';
+/** `foreign <node>`: the node's backup lacks a `began` note of its peers, so they have started empty since it was made. */
+const FOREIGN = 'foreign';
 /** After a restart of all nodes, patterns wait this long for the last ones, which may have closed the latest stamps. */
 const RETURN_WAIT_MS = 5_000;
 const CLOCKS_DIFFER = 1_000 * STAMPS_PER_MS;
@@ -39,6 +44,7 @@ export class Rollbacks {
   readonly #parts: NoteParts;
   readonly #notes: PatternNotes;
   readonly #ownNote: string;
+  readonly #foreignNote: string;
   /**
    * How far the closed stamp in the journal may lag behind. It is 0 except with `--fsync always`, where writes are
    * expensive and journals lose no records.
@@ -48,8 +54,8 @@ export class Rollbacks {
   readonly #isImported: boolean;
   /** A backup follows the node's own files, and this process has not closed a stamp yet. */
   #isMerging: boolean;
-  /** The last closed stamp in the backup that this process has read, until it closes one itself. */
-  #closedInBackup: number | null = null;
+  /** This process has started from a backup, and has not closed a stamp yet. */
+  #isRestoring = false;
   /** The highest stamp, closed or of an entry, in the journal or backup that this process has read. */
   #lastOnDisk = 0;
   #writtenUpTo = 0;
@@ -61,6 +67,7 @@ export class Rollbacks {
     this.#notes = notes;
     this.epochs = new PositionEpochs(parts, notes);
     this.#ownNote = `${CLOSED} ${parts.self}`;
+    this.#foreignNote = `${FOREIGN} ${parts.self}`;
     this.#slack = parts.channels.store.options.fsync === 'always' ? CLOCKS_DIFFER : 0;
     const files = parts.ports.journal?.files ?? [];
     this.#isImported = files[0]?.kind === 'import';
@@ -83,12 +90,13 @@ export class Rollbacks {
   onRestored(): number {
     this.#writtenUpTo = this.#notes.stampOf(this.#ownNote);
     for (const [, stamp] of this.#notes.ofKind(CLOSED)) this.#raiseFloor(stamp + this.#slack);
+    this.#raiseFloor(this.#notes.stampOf(this.#foreignNote));
     this.#lastOnDisk = Math.max(this.#lastClosed, this.#parts.channels.store.closed.highestStored);
     // Tell a backup from the data directory of an earlier release. Such a directory has a saved list of members, and no
     // stamp that this node itself has closed.
     const isNewDirectory = this.#parts.ports.savedMembership?.read() === null;
     if (this.#isImported && (isNewDirectory || this.#writtenUpTo > 0)) {
-      this.#closedInBackup = this.#lastClosed;
+      this.#isRestoring = true;
       this.#notes.raise(RESTORED, this.#notes.takeStamp());
     }
     if (this.#isMerging && this.#lastClosed > 0) this.#notes.raise(RESTORED, this.#notes.takeStamp());
@@ -106,6 +114,9 @@ export class Rollbacks {
       if (name === this.#ownNote && stamp > this.#writtenUpTo + this.#slack)
         this.#notes.raise(`${FORGOT} ${this.#parts.self}`, this.#notes.takeStamp());
     }
+    // this is journaled with the peers' notes, which a later process could not tell from those of the backup
+    if (this.#isRestoring && notes.some(([name]) => name.startsWith(BEGAN)))
+      this.#notes.raise(this.#foreignNote, this.#notes.takeStamp());
   }
 
   #raiseFloor(stamp: number): void {
@@ -121,7 +132,7 @@ export class Rollbacks {
     const restoredAt = this.#notes.stampOf(RESTORED);
     this.#skipLostStamps(Math.max(lastClosed, restoredAt, this.#lastOnDisk));
     if (restoredAt > lastClosed) this.#noteRestore(owners);
-    else if (lastClosed === 0) this.#notes.raise(BEGAN, this.#notes.takeStamp());
+    else if (lastClosed === 0) this.#noteBeginning();
     if (this.#slack > 0 || lastClosed === 0 || restoredAt > lastClosed) return;
     this.epochs.begin(owners);
     // all readers get a gap anyway, so it is enough to move that gap past the lost positions
@@ -130,6 +141,13 @@ export class Rollbacks {
     // an entry is lost only if all its copies are, so the rollback begins where the journals of `copies` owners have ended
     const lowest = ofLastOwners.sort((a, b) => a - b).slice(0, this.#parts.channels.store.options.copies);
     this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? lastClosed}`, this.#notes.takeStamp());
+  }
+
+  #noteBeginning(): void {
+    const stamp = this.#notes.takeStamp();
+    this.#notes.raise(`${BEGAN} ${stamp}`, stamp);
+    // a name of one word is kept even if there are too many notes
+    this.#notes.raise(BEGAN, stamp);
   }
 
   /**
@@ -181,13 +199,15 @@ export class Rollbacks {
   /** This node has closed its first stamp under a table with these owners. */
   onNewOwners(owners: readonly NodeId[], stamp: number): void {
     // empty nodes may have served readers before this one joined them
-    if (this.#closedInBackup !== null && this.#notes.stampOf(BEGAN) > this.#closedInBackup) {
+    if (this.#notes.stampOf(this.#foreignNote) > this.#notes.stampOf(this.#ownNote)) {
       this.#skipLostStamps(this.#lastOnDisk);
       this.#noteRestore(owners);
+      // the other owners must skip the lost stamps too, or a reader could catch up without reaching the gap
+      this.#notes.raise(this.#ownNote, this.#notes.takeStamp());
     }
     if (this.#mayMissMergedEntries()) this.#notes.addGap();
     this.#isMerging = false;
-    this.#closedInBackup = null;
+    this.#isRestoring = false;
     this.#notes.raise(this.#ownNote, stamp);
     for (const { id } of this.#parts.membership.members())
       if (!owners.includes(id) && this.#closedBy(id) > 0) this.#notes.raise(`${WITHOUT} ${id}`, stamp + CLOCKS_DIFFER);

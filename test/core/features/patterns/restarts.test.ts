@@ -333,6 +333,46 @@ test('a node that is restored beside running ones causes a gap only if those hav
   }
 });
 
+for (const [backMs, isKilled] of [
+  [300_000, false],
+  [20_000, false],
+  [300_000, true],
+  [0, true],
+] as const)
+  test(`a restore beside empty nodes causes one gap with clocks ${backMs} ms back${isKilled ? ', although the node is killed as it joins' : ''}`, (t) => {
+    const { cluster, position } = afterFirstMessage(3);
+    cluster.run(30_000);
+    cluster.read('order:*', 'now');
+    const [last, ...others] = cluster.nodes.toReversed();
+    const backup = importOf(cluster.backupOf(last!));
+    cluster.send('lost', ORDER);
+    const ahead = cluster.readAll('order:*', position).position;
+    for (const node of cluster.live) cluster.kill(node);
+    cluster.run(1_000);
+    cluster.clockSkewMs = -backMs;
+    for (const node of others) cluster.restart(node, []);
+    cluster.rejoin();
+    cluster.read('order:*', 'now');
+    const notesOfEmptyNodes = [...cluster.live[0]!.core.channels.store.closed.notes];
+
+    cluster.delayMs = 20;
+    const restored = cluster.restart(last!, backup);
+    if (isKilled) {
+      const { notes } = restored.core.channels.store.closed;
+      cluster.runUntil(() => notesOfEmptyNodes.every(([name, stamp]) => (notes.get(name) ?? 0) >= stamp), 5_000);
+      cluster.run(20);
+      t.is(restored.core.state, 'joining');
+      cluster.kill(restored);
+      cluster.restart(restored);
+    }
+    cluster.rejoin();
+    cluster.run(2_000);
+    const page = cluster.readAll('order:*', ahead);
+    t.true(shown(page.items).includes(GAP_OF_ALL));
+    cluster.add();
+    t.deepEqual(shown(cluster.readAll('order:*', page.position).items), []);
+  });
+
 test('readers and groups get the messages of a merged backup, or else a gap', (t) => {
   const lost = new PatternCluster(1);
   const channels = Array.from({ length: 24 }, (_, i) => `order:${i}`).sort();
