@@ -25,6 +25,7 @@ import { Entries, INDEXED_FROM } from './entries.js';
 import { claimedValueOf, isBeatenClaim } from './keys/claims.js';
 import { KeyStore } from './keys/key-store.js';
 import { keptNameOf } from './keys/keys.js';
+import { LateArrivals } from './late-arrivals.js';
 import { SlotLog, type Writer } from './log.js';
 import { type KeptLimits, LongestLimits } from './longest-limits.js';
 import { PRODUCER_BYTES } from './producers.js';
@@ -83,6 +84,7 @@ export class ChannelStore {
   /** When a slot summary last removed values of a channel. Other nodes may have forgotten that channel, including entries that this node never received. */
   readonly valuesGoneAt = new WeakMap<Channel, number>();
   readonly #ports: StorePorts;
+  readonly #lateArrivals: LateArrivals;
   /** In the order of their creation. */
   readonly #slots: SlotState[] = [];
   readonly #slotsByNumber: (SlotState | undefined)[];
@@ -140,6 +142,7 @@ export class ChannelStore {
       memoryBytes: options.historyBytesPerNode,
       fixedBytes: () => this.keys.bytes,
     });
+    this.#lateArrivals = new LateArrivals(this, ports);
   }
 
   // what is held
@@ -311,7 +314,7 @@ export class ChannelStore {
         this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, ASKED_ELSEWHERE);
-      if (this.#isLate(channel, address, entry.stamp)) this.#onLate(channel, address, now);
+      this.#lateArrivals.onReceived(channel, address, entry.stamp, now);
       return channel;
     }
     log.skipTo(entry.s);
@@ -325,39 +328,9 @@ export class ChannelStore {
     return null;
   }
 
-  #onLate(channel: Channel, address: number, now: number): void {
-    if (this.#mayPrecedeForgotten(channel, address, now)) return this.#ports.onLate?.(channel, undefined);
-    this.#ports.onLate?.(channel, address);
-    if (!this.holds.hasGroups) return;
-    const afterNewPlace = this.stamps.next(this.slot(channel.slot.number), now);
-    for (const backlog of this.holds.of(channel))
-      backlog.delayTrimming(this.entries.stampOf(address), afterNewPlace, this.#addedBytes);
-    this.work.include(channel);
-  }
-
-  /**
-   * Whether the entry has long expired, and this node may have forgotten its channel since, along with a retry or a
-   * deletion of the message. Such an entry gets no later place and is not kept for groups, so readers get a gap.
-   */
-  #mayPrecedeForgotten(channel: Channel, address: number, now: number): boolean {
-    const { emptyChannelTtlMs, idTtlMs } = this.options;
-    const stamp = this.entries.stampOf(address);
-    if (stamp >= this.stampAt(now - Math.max(emptyChannelTtlMs, channel.limits.keptMs + idTtlMs))) return false;
-    if (stamp >= this.holds.untrimmedFrom(channel) || channel.otherEntriesOf(address).length > 0) return false;
-    const { logs, forgottenLogs } = this.slot(channel.slot.number);
-    return forgottenLogs.size > 0 || logs.some(({ purgedUpTo }) => purgedUpTo > 0);
-  }
-
-  /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
-  #isLate(channel: Channel, address: number, stamp: number): boolean {
-    const closed = this.closed.of(channel.slot.number);
-    return stamp <= closed || (closed > 0 && channel.slot.isServed && channel.otherEntriesOf(address).length > 0);
-  }
-
-  /** Entries up to this stamp were removed before they came here. Readers of patterns who are past them must learn of it. */
+  /** See `LateArrivals.onMissed`. */
   reportMissedIfLate(channel: Channel, stamp: number): void {
-    const closed = this.closed.of(channel.slot.number);
-    if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
+    this.#lateArrivals.onMissed(channel, stamp);
   }
 
   /**

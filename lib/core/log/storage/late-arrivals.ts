@@ -1,0 +1,77 @@
+/**
+ * Decides which entries from peers or the journal are late, which means that readers of patterns may already be past them.
+ * Those readers get such an entry at a later place (features/patterns/late-entries.ts), or else a gap.
+ */
+
+import type { Slot } from '../../../wire/ids.js';
+import type { ChannelsOptions } from '../options.js';
+import type { ChannelsPorts } from '../ports.js';
+import type { Channel } from './channel.js';
+import type { ClosedStamps } from './closed-stamps.js';
+import type { Entries } from './entries.js';
+import type { SlotState } from './slot.js';
+import type { StampClock } from './stamp-clock.js';
+import type { Holds } from './work/holds.js';
+import type { WaitingWork } from './work/waiting-work.js';
+
+/** What these rules need of `ChannelStore`. */
+interface Store {
+  readonly options: ChannelsOptions;
+  readonly entries: Entries;
+  readonly closed: ClosedStamps;
+  readonly stamps: StampClock;
+  readonly holds: Holds;
+  readonly work: WaitingWork;
+  readonly addedBytes: number;
+  slot(number: Slot): SlotState;
+  stampAt(now: number): number;
+}
+
+export class LateArrivals {
+  readonly #store: Store;
+  readonly #ports: Pick<ChannelsPorts, 'onLate'>;
+
+  constructor(store: Store, ports: Pick<ChannelsPorts, 'onLate'>) {
+    this.#store = store;
+    this.#ports = ports;
+  }
+
+  /** Call it after a received entry has been added to its channel. A late entry is reported, and kept for groups. */
+  onReceived(channel: Channel, address: number, stamp: number, now: number): void {
+    if (!this.#isLate(channel, address, stamp)) return;
+    if (this.#mayPrecedeForgotten(channel, address, now)) return this.#ports.onLate?.(channel, undefined);
+    this.#ports.onLate?.(channel, address);
+    const store = this.#store;
+    if (!store.holds.hasGroups) return;
+    const afterNewPlace = store.stamps.next(store.slot(channel.slot.number), now);
+    for (const backlog of store.holds.of(channel))
+      backlog.delayTrimming(store.entries.stampOf(address), afterNewPlace, store.addedBytes);
+    store.work.include(channel);
+  }
+
+  /** Entries up to this stamp were removed before they came here. Readers of patterns who are past them must learn of it. */
+  onMissed(channel: Channel, stamp: number): void {
+    const closed = this.#store.closed.of(channel.slot.number);
+    if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
+  }
+
+  /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
+  #isLate(channel: Channel, address: number, stamp: number): boolean {
+    const closed = this.#store.closed.of(channel.slot.number);
+    return stamp <= closed || (closed > 0 && channel.slot.isServed && channel.otherEntriesOf(address).length > 0);
+  }
+
+  /**
+   * Whether the entry has long expired, and this node may have forgotten its channel since, along with a retry or a
+   * deletion of the message. Such an entry gets no later place and is not kept for groups, so readers get a gap.
+   */
+  #mayPrecedeForgotten(channel: Channel, address: number, now: number): boolean {
+    const store = this.#store;
+    const { emptyChannelTtlMs, idTtlMs } = store.options;
+    const stamp = store.entries.stampOf(address);
+    if (stamp >= store.stampAt(now - Math.max(emptyChannelTtlMs, channel.limits.keptMs + idTtlMs))) return false;
+    if (stamp >= store.holds.untrimmedFrom(channel) || channel.otherEntriesOf(address).length > 0) return false;
+    const { logs, forgottenLogs } = store.slot(channel.slot.number);
+    return forgottenLogs.size > 0 || logs.some(({ purgedUpTo }) => purgedUpTo > 0);
+  }
+}
