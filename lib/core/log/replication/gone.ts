@@ -41,7 +41,10 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   const channel = slot.findChannel(removed.channel) ?? store.addChannel(removed.channel, slot, now);
   let hasMissed = false;
   for (const [id, s] of removed.logs) {
-    const part = channel.partOf(slot.findLog(id) ?? store.addLog(id, slot, null, now));
+    const log = slot.findLog(id) ?? store.addLog(id, slot, null, now);
+    const wasForgotten = channel.findPart(log) === undefined && s <= Math.min(log.forgottenUpTo, log.end);
+    if (wasForgotten) addForgottenParts(store, channel, slot, now);
+    const part = channel.partOf(log);
     if (s <= part.last) continue;
     hasMissed = true;
     store.skipUnseen(channel, part, s, now);
@@ -55,6 +58,17 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   // pack idle channels at once, because the sender may have more of them than would fit in memory unpacked
   const isIdle = Math.max(channel.lastStamp, channel.removedStamp) < store.stampAt(now - store.options.idTtlMs);
   if (isIdle && !slot.isServed) store.tryToPack(channel);
+}
+
+/**
+ * A peer has reported entries of a channel that this node may have forgotten, along with later entries that the peer
+ * has missed. The channel would look complete to the peer's readers. So it gets a part in each log that may have had
+ * such entries, which gives those readers a gap. The newest forgotten log stands for all forgotten logs.
+ */
+function addForgottenParts(store: ChannelStore, channel: Channel, slot: SlotState, now: number): void {
+  const newest = [...slot.forgottenLogs.keys()].at(-1);
+  if (newest !== undefined && slot.findLog(newest) === undefined) store.addLog(newest, slot, null, now);
+  for (const log of slot.logs) if (log.forgottenUpTo > 0) channel.partOf(log);
 }
 
 /** Writes a summary of the slot (slot-summary.ts). `followsAllValues`: the peer has been sent all kept values of the slot. */
