@@ -30,10 +30,11 @@ export interface RepairFacts {
    */
   isOutlived(failed: NodeId): boolean;
   /**
-   * A power failure of one zone explains the damage, so no loss is to be noted now. `damaged` has the stamp of each node's
-   * damage. `lacking` has those nodes, and the failed ones that may share entries with them.
+   * Decides whether a power failure of one zone explains the damage, and may write notes that send the decision to other
+   * nodes. If it returns false, the caller must note a loss. `damaged` has the stamp of each node's damage. `lacking` has
+   * those nodes, and the failed ones that may share entries with them.
    */
-  isZoneOutage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean;
+  tryToExcuseDamage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean;
 }
 
 /** What membership and the links know about other nodes. */

@@ -9,7 +9,7 @@ export const HEALTHY_PEERS: PeerFacts = {
     wasRepairedWith: () => false,
     isRetired: () => false,
     isOutlived: () => false,
-    isZoneOutage: () => false,
+    tryToExcuseDamage: () => false,
   }),
   unreachableMembers: () => new Set(),
   mayHaveOldFrames: () => false,

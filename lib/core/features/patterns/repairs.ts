@@ -63,8 +63,8 @@ export class Repairs implements RepairFacts {
     return this.#stampOf(OUTLIVED, id) > 0;
   }
 
-  isZoneOutage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean {
-    return this.#zoneOutages.explains(damaged, lacking);
+  tryToExcuseDamage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean {
+    return this.#zoneOutages.tryToExcuseDamage(damaged, lacking);
   }
 
   #stampOf(kind: string, id: NodeId): number {

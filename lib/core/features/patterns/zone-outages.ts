@@ -78,8 +78,8 @@ export class ZoneOutages {
     return absent.every(({ record }) => record.zone === this.#own.record.zone);
   }
 
-  /** See `RepairFacts.isZoneOutage`. */
-  explains(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean {
+  /** See `RepairFacts.tryToExcuseDamage`. */
+  tryToExcuseDamage(damaged: ReadonlyMap<NodeId, number>, lacking: ReadonlySet<NodeId>): boolean {
     const { membership } = this.#parts;
     const torn: TornNode[] = [];
     for (const [id, stamp] of damaged) {

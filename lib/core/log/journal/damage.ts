@@ -47,7 +47,8 @@ export function noteLossIfUnrepairable(store: ChannelStore, copies: Copies, repa
   const lacking = new Set([...damaged.keys(), ...copies.failedMembers.filter((id) => !isCopied(id))]);
   const isAlone = !copies.hasOtherMembers && ![...copies.peers].some(({ isUp }) => isUp);
   const holdersMin = isAlone || store.options.copies === 1 ? 1 : Math.max(2, store.options.acks);
-  if (lacking.size < holdersMin || repairs.isZoneOutage(damaged, lacking)) return;
+  if (lacking.size < holdersMin) return;
+  if (repairs.tryToExcuseDamage(damaged, lacking)) return;
   store.closed.mergeNotes([[LOST, Math.max(...damaged.values())]]);
 }
 
