@@ -63,9 +63,15 @@ export class WritePace {
     return Math.max(this.#last.diskMs, this.#syncMs ?? 0);
   }
 
-  /** Reading the processor's time costs more than a quick write, so it begins after the first slow one. */
-  #isSuspect(now: number): boolean {
-    return now < this.#streak.endsAt || this.pace !== 'quick';
+  /**
+   * Returns a function that gives the processor time since this call, or 0 if that is unknown. Reading the processor's
+   * time costs more than a quick write, so it begins after the first slow one.
+   */
+  #startProcessorTimer(now: number): () => number {
+    const isSuspect = now < this.#streak.endsAt || this.pace !== 'quick';
+    if (!isSuspect) return () => 0;
+    const before = this.#processorMs();
+    return () => this.#processorMs() - before || 0;
   }
 
   get #isBlocking(): boolean {
@@ -75,13 +81,11 @@ export class WritePace {
 
   measure(bytes: number, write: () => void): void {
     const beganAt = this.#now();
-    const isSuspect = this.#isSuspect(beganAt);
-    const processorBefore = isSuspect ? this.#processorMs() : 0;
+    const elapsedProcessorMs = this.#startProcessorTimer(beganAt);
     write();
     const endedAt = this.#now();
     const tookMs = endedAt - beganAt;
-    const processorMs = isSuspect ? this.#processorMs() - processorBefore : 0;
-    const diskMs = tookMs - (processorMs || 0) - bytes * MS_PER_BYTE;
+    const diskMs = tookMs - elapsedProcessorMs() - bytes * MS_PER_BYTE;
     this.#last = { tookMs, diskMs, endedAt };
     this.#totalWriteMs += tookMs;
     this.#inARow.pause = tookMs < PAUSE.ms ? 0 : this.#inARow.pause + 1;
@@ -96,8 +100,7 @@ export class WritePace {
    */
   beginSync(bytes: number, isAwaited: () => boolean): (state: 'running' | 'ended') => void {
     const [beganAt, writeMsBefore] = [this.#now(), this.#totalWriteMs];
-    const isSuspect = this.#isSuspect(beganAt);
-    const processorBefore = isSuspect ? this.#processorMs() : 0;
+    const elapsedProcessorMs = this.#startProcessorTimer(beganAt);
     let countedMs = 0;
     return (state) => {
       if (!isAwaited() && !this.needsTestSync) {
@@ -105,8 +108,7 @@ export class WritePace {
         return;
       }
       // a thread that computes or writes notices the end of an fsync late
-      const processorMs = isSuspect ? this.#processorMs() - processorBefore : 0;
-      const busyMs = (processorMs || 0) + this.#totalWriteMs - writeMsBefore;
+      const busyMs = elapsedProcessorMs() + this.#totalWriteMs - writeMsBefore;
       const diskMs = this.#now() - beganAt - busyMs - bytes * MS_PER_BYTE;
       this.#syncMs = state === 'ended' ? diskMs : Math.max(diskMs, this.#syncMs ?? 0);
       if (isAwaited() && diskMs >= BLOCKING.ms) {
