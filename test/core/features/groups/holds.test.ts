@@ -36,6 +36,18 @@ class WorkCluster extends PatternCluster {
     return results;
   }
 
+  /** Cuts off an owner with the job `late`, and publishes 20 later jobs on the other nodes. Returns their channel. */
+  strandJob(): string {
+    const channel = upTo(20)
+      .map((i) => `job:${i}`)
+      .find((name) => this.ownerOf(name) === this.live[2])!;
+    this.isolate(this.live[2]!);
+    this.publish(this.live[2]!, channel, 'late');
+    this.run(8_000);
+    this.burst(channel, upTo(20));
+    return channel;
+  }
+
   /** Everything that the group `work` hands out, with its gaps. */
   workOff(): unknown[] {
     const done: unknown[] = [];
@@ -178,13 +190,7 @@ test('a long job holds back only its own slot, and causes no gap at the next own
 test('jobs that a cut-off owner could not commit reach the worker late, although later ones are done', (t) => {
   const cluster = new WorkCluster(3, { history: { ...SHORT.history, ageMs: HOUR } });
   cluster.put('work', 'job:*');
-  const channel = upTo(20)
-    .map((i) => `job:${i}`)
-    .find((name) => cluster.ownerOf(name) === cluster.live[2])!;
-  cluster.isolate(cluster.live[2]!);
-  cluster.publish(cluster.live[2]!, channel, 'late');
-  cluster.run(8_000);
-  cluster.burst(channel, upTo(20));
+  const channel = cluster.strandJob();
   t.deepEqual(cluster.workOff(), upTo(20));
   cluster.run(2_000);
   cluster.rejoin();
@@ -199,13 +205,7 @@ function withStrandedJob(prepare?: (cluster: WorkCluster) => void): { cluster: W
   const cluster = new WorkCluster(3, options, { hasDisks: true });
   cluster.put('work', 'job:*');
   prepare?.(cluster);
-  const channel = upTo(20)
-    .map((i) => `job:${i}`)
-    .find((name) => cluster.ownerOf(name) === cluster.live[2])!;
-  cluster.isolate(cluster.live[2]!);
-  cluster.publish(cluster.live[2]!, channel, 'late');
-  cluster.run(8_000);
-  cluster.burst(channel, upTo(20));
+  const channel = cluster.strandJob();
   cluster.workOff();
   return { cluster, channel };
 }
