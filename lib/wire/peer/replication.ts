@@ -41,8 +41,9 @@ const MESSAGES = {
    */
   inventory: [24, { request: uint, slots, held: heldLogs }],
   /**
-   * The sender is blocked by its disk, and asks whether the receiver can serve without it. There is no negative answer.
-   * Once it has withdrawn, it names its incarnation, in which it will never hold a lease again.
+   * The sender's disk is too slow, so it asks whether the receiver can serve without it. The receiver answers with
+   * `cover-grant` if it can, and otherwise stays silent. Once the sender has given up its lease, `withdrawnIn` is its SWIM
+   * incarnation number. It will not serve again under that number, so the receiver may declare it failed at once.
    */
   'cover-ask': [25, { withdrawnIn: optional(uint) }],
   'cover-grant': [26, {}],

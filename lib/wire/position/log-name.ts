@@ -29,7 +29,11 @@ export function newLogName(time: number, random: string): LogId {
   return name as LogId;
 }
 
-/** The name of a slot's next log. It is no older than the slot's `logs`, and moves on to the next step if one is full. */
+/**
+ * Names a new log of a slot that already has `logs`. The name normally encodes the ten-minute step that contains `time`.
+ * A later step is used if `LOGS_PER_STEP` logs already share that step, or if the new log would look older than an
+ * existing one.
+ */
 export function nextLogName(time: number, random: string, logs: readonly LogId[]): LogId {
   for (let at = time; ; at += TIME_STEP_MS) {
     const name = newLogName(at, random);

@@ -22,11 +22,13 @@ import { FORGOT } from './rollbacks.js';
  */
 const FAILED = 'failed';
 /**
- * `forgotten <node> <hash of the table and the witnesses' processes>` takes the place of new `failed` notes once the
- * node is no longer a member. It is written only while a `failed` note is kept, so it ends for a node that never returns.
+ * `forgotten <node> <hash of the table and the witnesses' processes>`: a failed node is eventually removed from the list
+ * of members, and then gets no more `failed` notes. Owners write this note for each new table instead, so that the node
+ * can check on its return whether its witnesses are still there. If it never returns, they stop writing the note when
+ * its last `failed` note is dropped.
  */
 const FORGOTTEN = 'forgotten';
-/** Each table adds a note per forgotten node, so only this many of the latest get one. */
+/** Each new table adds a note for each forgotten node, so only this many nodes get one: those that failed last. */
 const FORGOTTEN_MAX = 4;
 /** `passed <node>`: a reader has advanced while the node was absent. */
 const PASSED = 'passed';
