@@ -262,6 +262,19 @@ export class GroupLedger {
     const isDeleted = ({ item }: Task): boolean =>
       item.gap === undefined && compareItems(item, deletion) <= 0 && (id === null || id === fieldsOf(item)!.deletedAs);
     this.#drop(this.#queues.get(deletion.channel)?.tasks.filter(isDeleted) ?? []);
+    this.#dropClearedGaps(deletion);
+  }
+
+  /**
+   * Retention removes cleared messages despite a hold, which leaves a gap before the clearing although no work is lost.
+   * The clearing's own stamp counts, because a late clearing has a later place.
+   */
+  #dropClearedGaps(deletion: PatternItem): void {
+    const entry = fieldsOf(deletion)!;
+    if (idToDelete(entry) !== null) return;
+    const isCleared = ({ item: { gap, stamp }, lease }: Task): boolean =>
+      (gap === 'size' || gap === 'age' || gap === 'reset') && stamp < entry.stamp && lease === null;
+    this.#remove(this.#queues.get(deletion.channel)?.tasks.filter(isCleared) ?? []);
   }
 
   #drop(tasks: readonly Task[]): void {
@@ -348,6 +361,7 @@ export class GroupLedger {
       else if (item.gap === undefined && this.#isForWorkers(item)) this.#addTask(item, UNTRIED);
     }
     this.#tasks.sort(byPlace);
+    for (const item of items) if (fieldsOf(item)?.isDeletion) this.#dropClearedGaps(item);
     for (const deletion of deletions) this.#dropDeleted(deletion);
     const [next, end] = [items[taken.length], parsePlace(position)];
     // a gap has the place of its last missing message, so even a gap after `#readUpTo` may cover skipped messages

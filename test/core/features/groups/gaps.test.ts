@@ -2,6 +2,7 @@
 import test from 'ava';
 import { LIMITS } from '../../../../lib/base/limits.js';
 import { itemsForWorker, type WorkBatch } from '../../../../lib/core/features/groups/calls.js';
+import { OPEN_TASKS_MAX } from '../../../../lib/core/features/groups/ledger.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { acknowledgementFrom, receiptOf } from '../../../../lib/node/groups/fields.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
@@ -113,4 +114,46 @@ test('a batch whose jobs were all deleted during a failover does not block their
   t.deepEqual(itemsForWorker(batch), []);
   cluster.send('b', { channel });
   t.deepEqual(shown(cluster.next().items), ['b']);
+});
+
+const SHORT = { history: { messages: 2, bytes: 10_000, ageMs: 60_000 } };
+
+/** The jobs that follow the clearings make retention remove the cleared entries. */
+function clearAndRefill(cluster: PatternCluster, clearings = 1): void {
+  for (let i = 0; i < clearings; i++) cluster.send(null, { channel: 'job:a', kind: 'deletion' });
+  for (const job of ['b', 'c', 'd']) cluster.send(job, { channel: 'job:a' });
+  cluster.run(3_000);
+}
+
+for (const clearings of [1, 2]) {
+  test(`a leased job that is cleared is not a gap for the group's next owner (clearings: ${clearings})`, (t) => {
+    const cluster = new PatternCluster(3, SHORT);
+    cluster.putGroup('job:*', LEASE_MS);
+    cluster.send('a', { channel: 'job:a' });
+    const batch = cluster.next();
+    clearAndRefill(cluster, clearings);
+    cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+    cluster.ack(batch);
+    t.deepEqual(shown(cluster.next().items), ['b', 'c', 'd']);
+  });
+}
+
+test('a job that is cleared before the group has read it is not a gap', (t) => {
+  const cluster = new PatternCluster(3, SHORT);
+  cluster.putGroup('job:*', LEASE_MS);
+  cluster.send('a', { channel: 'job:a' });
+  clearAndRefill(cluster);
+  t.deepEqual(shown(cluster.next().items), ['b', 'c', 'd']);
+});
+
+test('the cleared backlog of a deferred channel is not a gap', (t) => {
+  const cluster = new PatternCluster(3, SHORT);
+  cluster.putGroup('job:*', LEASE_MS);
+  for (let i = 0; i < OPEN_TASKS_MAX + 100; i++) cluster.send(i, { channel: 'job:a' });
+  const batch = cluster.next(1);
+  cluster.send('other', { channel: 'job:other' });
+  cluster.ack(cluster.next(1, 5_000));
+  clearAndRefill(cluster);
+  cluster.ack(batch);
+  t.deepEqual(shown(cluster.next(100, 5_000).items), ['b', 'c', 'd']);
 });
