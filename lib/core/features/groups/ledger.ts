@@ -256,11 +256,17 @@ export class GroupLedger {
     return records.some(isMissing) ? UNTRIED : undefined;
   }
 
-  /** A deletion with the id null deletes all messages of its channel. */
+  /**
+   * A deletion with the id null deletes all earlier messages of its channel. The entries' own stamps decide, as in the
+   * store, because the place of a late deletion is after newer messages.
+   */
   #dropDeleted(deletion: PatternItem): void {
+    const { stamp } = fieldsOf(deletion)!;
     const id = idToDelete(fieldsOf(deletion)!);
-    const isDeleted = ({ item }: Task): boolean =>
-      item.gap === undefined && compareItems(item, deletion) <= 0 && (id === null || id === fieldsOf(item)!.deletedAs);
+    const isDeleted = ({ item }: Task): boolean => {
+      const entry = fieldsOf(item);
+      return entry !== undefined && entry.valueStamp < stamp && (id === null || id === entry.deletedAs);
+    };
     this.#drop(this.#queues.get(deletion.channel)?.tasks.filter(isDeleted) ?? []);
     this.#dropClearedGaps(deletion);
   }
