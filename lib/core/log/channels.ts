@@ -154,6 +154,8 @@ export class Channels {
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
   restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage, hadPeers = false): Restored {
     this.lease.begin(now);
+    // restored ids must age from now on, because the process may be suspended before its first timer
+    this.store.deduplicator.sweep(now);
     this.#workRelease.beginRestore(hadPeers);
     let damaged = 0;
     for (const record of records) {

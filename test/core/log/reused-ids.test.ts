@@ -134,3 +134,62 @@ test('a node that starts from an old journal does not take the ids of its long e
   cluster.run(100);
   t.deepEqual(listed(cluster, restarted), ['second']);
 });
+
+for (const source of ['journal', 'backup']) {
+  for (const isSuspended of [true, false]) {
+    test(`the removed ids of a ${source} ${isSuspended ? 'expire during a suspension right after' : 'stay taken after'} the start`, (t) => {
+      const cluster = new TestCluster();
+      const journal: Uint8Array[] = [];
+      cluster.onWriting = (index, record) => void (index === 0 && journal.push(Uint8Array.from(record)));
+      const channels = { history: LIMITS.count };
+      cluster.startAll(1, { channels });
+      const first = cluster.nodes[0]!;
+      cluster.publish(first, 'room', 'first', 'id');
+      cluster.publish(first, 'room', 'other');
+      cluster.run(100);
+      const backup = Array.from(first.core.channels.backup(), (record) => Uint8Array.from(record));
+      cluster.kill(first);
+      const restarted = cluster.start({ channels, records: source === 'journal' ? journal : backup });
+      if (isSuspended) cluster.now += 600_000;
+      cluster.run(100);
+      cluster.publish(restarted, 'room', 'second', 'id');
+      cluster.run(100);
+      t.deepEqual(listed(cluster, restarted), [isSuspended ? 'second' : 'other']);
+    });
+  }
+}
+
+for (const count of [1, 3]) {
+  test(`a cluster of ${count} frees the id of a message that expired long before its restart`, (t) => {
+    const cluster = new TestCluster();
+    const channels = { history: LIMITS.age };
+    cluster.startAll(count, { channels });
+    cluster.publish(cluster.nodes[0]!, 'room', 'first', 'id');
+    cluster.run(1_000);
+    const records = Array.from(cluster.nodes[0]!.core.channels.backup(), (record) => Uint8Array.from(record));
+    for (const node of cluster.nodes) cluster.kill(node);
+    cluster.now += 600_000;
+    const node = cluster.start({ channels, records });
+    for (let i = 1; i < count; i++) cluster.start({ channels, records, seeds: [node.index] });
+    cluster.run(5_000);
+    cluster.publish(node, 'room', 'second', 'id');
+    cluster.run(100);
+    t.deepEqual(listed(cluster, node), ['second']);
+  });
+}
+
+test('a suspended node frees the ids of long expired messages in more channels than one sweep checks', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1, { channels: { history: LIMITS.age } });
+  const node = cluster.nodes[0]!;
+  const publishToAll = (): void => {
+    for (let i = 0; i < 1_500; i++) cluster.publish(node, `room${i}`, 'text', 'id');
+    cluster.run(100);
+  };
+  publishToAll();
+  cluster.now += 600_000;
+  cluster.run(5_000);
+  t.is(node.core.channels.store.sizes.entries, 0);
+  publishToAll();
+  t.is(node.core.channels.store.sizes.entries, 1_500);
+});

@@ -541,7 +541,7 @@ export class ChannelStore {
     return first !== undefined && (!channel.slot.isServed || this.entries.isDelivered(channel, first));
   }
 
-  /** Removes the oldest entry of the channel. Unless `freesId`, its id stays taken for a while. Any cause but age has the reason `size`. */
+  /** Removes the oldest entry of the channel. Unless `freesId`, its id normally stays taken for a while. Any cause but age has the reason `size`. */
   removeFirst(channel: Channel, reason: GapReason, now: number, freesId = false): void {
     const address = channel.at(0)!;
     if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
@@ -549,7 +549,7 @@ export class ChannelStore {
     const isIdFree = freesId || isBeatenClaim(this.entries, this.keys, channel, address);
     const entry = this.entries.at(address);
     const idIfTaken = reason === 'size' ? 'pass on' : 'remember';
-    const idFate = isIdFree ? 'free' : idIfTaken;
+    const idFate = isIdFree || this.#hasIdExpired(channel, entry, now) ? 'free' : idIfTaken;
     this.deduplicator.onEntryRemoved(channel, entry, idFate, now);
     // only an owner that has all earlier entries knows that no other `ifAbsent` has beaten this one (keys/claims.ts)
     const hasWon = entry.tagged?.ifAbsent && !isIdFree && this.#ports.isReadable(channel.name);
@@ -565,6 +565,16 @@ export class ChannelStore {
     assert(this.#entryCount > 0, 'the store holds the entry that is removed from it');
     this.#entryCount--;
     this.#removedCount++;
+  }
+
+  /**
+   * Whether the id could already be free if the entry had been removed on time. A node that was stopped or suspended
+   * removes entries late. A group may keep them beyond their age limit, so their age then proves nothing.
+   */
+  #hasIdExpired(channel: Channel, entry: EntryReader, now: number): boolean {
+    if (!entry.hasExplicitId) return false;
+    const isOld = entry.stamp < this.stampAt(now - this.options.idTtlMs) - channel.limits.keptMs * STAMPS_PER_MS;
+    return isOld && this.holds.untrimmedFrom(channel) === Number.POSITIVE_INFINITY;
   }
 
   /** Removes all entries up to this stamp, because entries that this node has missed may have deleted them. */
