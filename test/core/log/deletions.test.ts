@@ -2,6 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { AppendRequest } from '../../../lib/core/log/append.js';
 import { TestCluster, type TestNode } from '../cluster.js';
+import { KeyedCluster } from './keyed-cluster.js';
 
 const ROOM = 'room';
 
@@ -339,4 +340,42 @@ test('a node that was away while a channel was cleared and filled again hides no
   t.deepEqual(historyIds(cluster, away), ['y', 'z', 'a']);
   publish(t, cluster, other, 'b');
   t.deepEqual(historyIds(cluster, away), ['z', 'a', 'b']);
+});
+
+for (const key of [undefined, 'key'])
+  test(`a ${key ? 'value' : 'message'} that is stored again across a partition after its deletion leaves all backups`, (t) => {
+    const cluster = new KeyedCluster(4, withHistory(100).channels);
+    const [left, right] = [cluster.nodes[0]!, cluster.nodes[2]!];
+    const fields = { explicitId: 'a', ...(key && { key }) };
+    cluster.isolate(left, cluster.nodes[1]!);
+    cluster.run(15_000);
+    t.true(cluster.send('secret', fields, left).ok);
+    remove(t, cluster, left, 'a');
+    cluster.run(100);
+    t.true(cluster.send('secret', fields, right).ok);
+    cluster.rejoin();
+    cluster.run(2_000);
+    for (const node of cluster.nodes) t.false(Buffer.concat(cluster.backupOf(node)).includes('secret'));
+    t.deepEqual(cluster.state(), {});
+  });
+
+test('a message with a deleted id keeps its data while unreachable nodes have the clearing that freed the id', (t) => {
+  const cluster = new KeyedCluster(6, withHistory(100).channels);
+  const [deleting, clearing, reusing] = [0, 2, 4].map((i) => cluster.nodes.slice(i, i + 2));
+  cluster.isolate(...deleting!);
+  cluster.isolate(...clearing!);
+  cluster.run(20_000);
+  publish(t, cluster, deleting![0]!, 'a');
+  remove(t, cluster, deleting![0]!, 'a');
+  cluster.run(100);
+  remove(t, cluster, clearing![0]!, null);
+  cluster.run(100);
+  publish(t, cluster, reusing![0]!, 'a');
+  cluster.heal();
+  cluster.isolate(...clearing!);
+  cluster.run(20_000);
+  t.deepEqual(historyIds(cluster, reusing![0]!), []);
+  cluster.rejoin();
+  cluster.run(2_000);
+  t.deepEqual(historyIds(cluster, reusing![0]!), ['a']);
 });

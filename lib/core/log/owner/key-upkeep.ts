@@ -1,7 +1,8 @@
 /**
  * Periodic work on keys. The owner removes expired keys, and hides or removes bound keys (`while: 'connected'`) whose
  * user is absent. It also settles disputes: values on which readers may disagree, because two owners stored them. Every
- * node expires old tombstones, and warns before keys are refused. See docs/design/keys.md.
+ * node erases duplicates of deleted messages, expires old tombstones, and warns before keys are refused.
+ * See docs/design/keys.md.
  */
 
 import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
@@ -13,6 +14,7 @@ import { COST } from '../../runtime/slices.js';
 import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Copies } from '../replication/copies.js';
+import type { Channel } from '../storage/channel.js';
 import { newestEdit } from '../storage/edits.js';
 import { claimedValueOf } from '../storage/keys/claims.js';
 import type { Dispute } from '../storage/keys/key-store.js';
@@ -71,7 +73,7 @@ export class KeyUpkeep {
   /** Call it about once a second. */
   sweep(now: number): void {
     const { wasUsed, oldestTombstone } = this.#store.keys;
-    if (!wasUsed && oldestTombstone === undefined) return;
+    if (!wasUsed && oldestTombstone === undefined && !this.#store.deletions.hasUncheckedIds) return;
     this.#run();
     this.#warnIfNearlyFull(now);
     const hasEvictedTombstones = this.#store.keys.takeTombstonesEvicted();
@@ -86,6 +88,7 @@ export class KeyUpkeep {
     const { keys } = this.#store;
     yield* this.#settleDisputes();
     yield* this.#settleEarlyErasures();
+    yield* this.#store.deletions.eraseDuplicates((channel) => this.#mayLackEntriesOf(channel));
     for (const ofChannel of keys.withBound) {
       for (const value of [...ofChannel.bound]) {
         if (!this.#ports.isReadable(ofChannel.channel)) break;
@@ -98,6 +101,15 @@ export class KeyUpkeep {
     if (!this.#ports.isTimeKnown()) return;
     for (const ofChannel of keys.withExpiringKeys) yield* this.#removeExpired(ofChannel);
     yield* this.#expireTombstones();
+  }
+
+  /** Even one failed node counts, because erasing cannot be undone. */
+  #mayLackEntriesOf({ slot }: Channel): boolean {
+    const { health } = this.#ports;
+    if (!this.#copies.table || !health.lease.isValid(this.#now)) return true;
+    if (health.awaitedMembers.length > 0 || health.mayLackEntries) return true;
+    const { longerLog } = this.#store.slot(slot.number);
+    return this.#copies.livePeers().some(({ isUp }) => !isUp) || (longerLog !== null && this.#store.lacks(longerLog));
   }
 
   *#settleDisputes(): Generator<number, void> {

@@ -11,6 +11,9 @@ import { type Entries, editOf, hasSameNumber } from './entries.js';
 import { EarlyErasures } from './keys/early-erasures.js';
 import type { KeyStore } from './keys/key-store.js';
 
+/** A duplicate of a deleted message is erased once the node has lacked no entries for this long. */
+const CLEARING_WAIT_MS = 1_000;
+
 export class Deletions {
   /** Channels that may begin with cleared entries, which a full node removes first. Invariant: none of them is empty. */
   readonly cleared = new Set<Channel>();
@@ -19,6 +22,8 @@ export class Deletions {
   readonly #deduplicator: Deduplicator;
   readonly #keys: KeyStore;
   readonly #slices: Slices;
+  /** The deleted ids that `eraseDuplicates` has to check, each with the time at which its wait began, or null. */
+  readonly #uncheckedIds = new Map<Channel, Map<string, number | null>>();
   /** Invariant: it never falls, because compaction compares it with an earlier value. */
   #staleMarks = 0;
   /** Invariant: the sum of `deletedIds` over all channels. */
@@ -48,7 +53,10 @@ export class Deletions {
   /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
   onEntry(channel: Channel, address: number, askedAt: number, now: number): void {
     const entry = this.#entries.at(address);
-    if (!entry.isDeletion) return this.#eraseIfDeleted(channel, address);
+    if (!entry.isDeletion) {
+      if (channel.hasDuplicates) this.#checkLater(channel, entry.deletedAs);
+      return this.#eraseIfDeleted(channel, address);
+    }
     const { stamp } = entry;
     const id = idToDelete(entry);
     if (id === undefined) return;
@@ -60,6 +68,49 @@ export class Deletions {
     this.earlyErasures.onDeletion(channel.name, id, stamp);
     this.#keys.onDeletion(channel.name, id, stamp);
     this.eraseNamed(channel, id);
+    if (channel.hasDuplicates) this.#checkLater(channel, id);
+  }
+
+  #checkLater(channel: Channel, id: string): void {
+    if (channel.deletionNaming(id) === undefined) return;
+    this.#uncheckedIds.set(channel, (this.#uncheckedIds.get(channel) ?? new Map()).set(id, null));
+  }
+
+  get hasUncheckedIds(): boolean {
+    return this.#uncheckedIds.size > 0;
+  }
+
+  /**
+   * Erases the duplicates that another owner stored after their message was deleted. This has to wait while entries may
+   * be missing, because a clearing among them would turn such a duplicate into a new message.
+   */
+  *eraseDuplicates(mayLackEntries: (channel: Channel) => boolean): Generator<number, void> {
+    for (const [channel, ids] of this.#uncheckedIds) {
+      for (const [id, since] of ids) {
+        const { now } = this.#slices;
+        const stamp = channel.deletionNaming(id)?.stamp ?? 0;
+        if (stamp <= channel.clearedStamp) ids.delete(id);
+        else if (mayLackEntries(channel)) ids.set(id, null);
+        else if (since === null) ids.set(id, now);
+        else if (now - since >= CLEARING_WAIT_MS) {
+          ids.delete(id);
+          for (const address of this.#entries.candidates(channel, [id, editOf(id)]))
+            if (this.#repeatsDeleted(channel, address, id, stamp)) this.#erase(channel, address);
+        }
+        yield COST.update;
+      }
+      if (ids.size === 0) this.#uncheckedIds.delete(channel);
+    }
+  }
+
+  /** Whether the entry still has the data of a message to which the held deletion with this id and stamp applies. */
+  #repeatsDeleted(channel: Channel, address: number, id: string, stamp: number): boolean {
+    const entry = this.#entries.at(address);
+    if (!entry.isDuplicate || entry.isErased || entry.isDeletion || entry.deletedAs !== id) return false;
+    const others = channel.otherEntriesOf(address);
+    // an original that retention has removed is older than any held deletion
+    if (others.length === 0) return true;
+    return others.some((other) => this.#entries.stampOf(other) < stamp && this.#entries.at(other).deletedAs === id);
   }
 
   /** Erases the entries in the channel to which a deletion of this id applies. */
@@ -142,21 +193,24 @@ export class Deletions {
   #eraseIfDeleted(channel: Channel, address: number): void {
     const entry = this.#entries.at(address);
     if (entry.isErased || entry.isDeletion) return;
-    const isCleared = channel.isCleared(entry);
-    const isDeleted = isCleared || this.isDeletedById(channel, entry);
+    const isDeleted = channel.isCleared(entry) || this.isDeletedById(channel, entry);
     const retries = this.#retriesOf(channel, address);
     if (!isDeleted && !retries.some((other) => this.#entries.at(other).isErased)) return;
-    // `entry` is no longer valid, because `at` always returns the same object
+    this.#erase(channel, address);
+    for (const other of retries) this.#eraseIfDeleted(channel, other);
+  }
+
+  #erase(channel: Channel, address: number): void {
+    const isCleared = channel.isCleared(this.#entries.at(address));
     channel.onErasing(this.#entries.at(address));
     this.#entries.at(address).erase();
     if (!isCleared) this.#keys.onErased(this.#entries.at(address));
     this.markJournalStale();
-    for (const other of retries) this.#eraseIfDeleted(channel, other);
   }
 
   /**
    * The other entries of a message that its publisher sent again to other owners; deleting one deletes all. An entry that only has
-   * the same id stays hidden but whole, because a clearing that is still on its way may have freed the id for it.
+   * the same id is left to `eraseDuplicates`, because a clearing that is still on its way may have freed the id for it.
    */
   #retriesOf(channel: Channel, address: number): readonly number[] {
     const others = channel.otherEntriesOf(address);
