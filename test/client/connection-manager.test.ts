@@ -107,6 +107,28 @@ test('a client that is redirected to a dead node asks to be relayed', (t) => {
   t.like(s.takeSent(s.newestConnection, 'connect')[0], { relay: true });
 });
 
+for (const [transport, nodeIds, relay] of [
+  ['SSE', ['', 'a'], true],
+  ['long polling', [''], true],
+  ['WebSocket', ['a'], undefined],
+] as const) {
+  for (const outcome of ['times out', 'fails']) {
+    test(`over ${transport}, a client whose ping ${outcome} reconnects ${relay ? 'with' : 'without'} \`relay\``, (t) => {
+      const s = new ScriptedClient().start();
+      const first = s.newestConnection;
+      const connected = { type: 'connected', url: first.url, user: '', iteration: 'i', pingMs: 25_000 } as const;
+      s.core.onOpen(first.id, s.now);
+      for (const node of nodeIds) s.receive(first, { ...connected, node, next: FALLBACKS, spreadMs: 0 });
+      s.advance(TIMEOUTS.silenceMs);
+      if (outcome === 'fails') s.lose(first);
+      s.advance(TIMEOUTS.suspectGraceMs + RECONNECT_MS);
+      const second = s.accept();
+      t.is(second.url, 'http://b');
+      t.like(s.takeSent(second, 'connect'), [{ relay }]);
+    });
+  }
+}
+
 for (const [where, next] of [
   ['', FALLBACKS],
   [', even if it named no fallbacks', []],

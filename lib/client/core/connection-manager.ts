@@ -174,6 +174,8 @@ export class ConnectionManager {
     if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent) {
       // over HTTP, the node that served the client may not be the one that the client asked
       for (const url of [c.url, c.nodeUrl]) this.#nodeSelector.avoid(url, now);
+      // if its peers still reach the silent node, `fetch` would follow their redirect to it and hang
+      if (c.isOverHttp && c.isPingPending) this.#relayUntil = now + TIMEOUTS.avoidNodeMs;
     }
     const reaction = reactionToClose(code);
     if (c === this.next) {

@@ -58,6 +58,8 @@ export class Connection {
   user = '';
   /** The node's id; '' until the node has stated it. */
   node = '';
+  /** SSE or long-poll, whose first `connected` has no node id. The client cannot decline their redirects. */
+  isOverHttp = false;
   /** The URL that the node states as its own. `url` is the one that was opened. */
   nodeUrl = '';
   /** The reader of the user's own channel, if its position was sent in `connect`. */
@@ -103,6 +105,7 @@ export class Connection {
   /** Over HTTP a second `connected` follows, because requests may be redirected, and only the stream names the node. */
   onConnected(m: ServerMessageOf<'connected'>, now: number): void {
     this.node = m.node;
+    this.isOverHttp ||= !m.node;
     this.user = m.user;
     this.nodeUrl = m.url || this.url;
     this.knowsKeys = m.keys === true;
