@@ -129,6 +129,27 @@ for (const [transport, nodeIds, relay] of [
   }
 }
 
+for (const [situation, node, isAnswered, moves] of [
+  ['is unanswered over HTTP', '', false, true],
+  ['is answered over HTTP', '', true, false],
+  ['is unanswered over WebSocket', 'a', false, false],
+] as const) {
+  test(`a client whose first subscription ${situation} ${moves ? 'moves to a relayed connection' : 'stays'}`, (t) => {
+    const s = new ScriptedClient().start();
+    const first = s.newestConnection;
+    const connected = { type: 'connected', url: first.url, user: 'ann', iteration: 'i', pingMs: 25_000 } as const;
+    s.core.onOpen(first.id, s.now);
+    s.receive(first, { ...connected, node, next: FALLBACKS, spreadMs: 0 });
+    if (isAnswered) s.receive(first, { type: 'subscribed', channel: '@ann', position: '1~', recovered: true });
+    s.advance(TIMEOUTS.silenceMs);
+    s.receive(first, { type: 'pong' });
+    s.advance(TIMEOUTS.suspectGraceMs);
+    t.is(s.core.manager.main?.id, first.id);
+    if (moves) t.like(s.core.manager.next, { url: first.url, relay: true });
+    else t.is(s.core.manager.next, null);
+  });
+}
+
 for (const [where, next] of [
   ['', FALLBACKS],
   [', even if it named no fallbacks', []],

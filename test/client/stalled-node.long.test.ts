@@ -44,12 +44,17 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
   });
 }
 
-for (const transport of ['sse', 'poll'] as const) {
-  test(`over ${transport}, a reader that cannot reach the target of a redirect is relayed`, async (t) => {
+for (const [transport, fault] of [
+  ['sse', 'hangs up'],
+  ['poll', 'hangs up'],
+  ['sse', 'is silent'],
+  ['poll', 'is silent'],
+] as const) {
+  test(`over ${transport}, a reader is relayed if the target of its redirect ${fault}`, async (t) => {
     const node = await startNode(t);
     const unreachable = await listen(
       t,
-      createHttpServer(({ socket }) => socket.destroy()),
+      createHttpServer(({ socket }) => fault === 'is silent' || socket.destroy()),
     );
     const redirecting = createHttpServer((incoming, response) => {
       const { url, method, headers } = incoming;

@@ -251,7 +251,7 @@ export class ConnectionManager {
     if (this.next) return this.#plannedMove?.deadlineAt ?? NEVER;
     const main = this.readyMain;
     return main
-      ? Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main))
+      ? Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main), main.firstReadDueAt ?? NEVER)
       : Math.min(this.#connectAt, this.#reportSilenceAt);
   }
 
@@ -283,6 +283,13 @@ export class ConnectionManager {
     if (now >= this.#replaceAt(main)) {
       if (main.heardAt > main.suspectedAt!) main.suspectedAt = undefined;
       else this.#planReplacement(main, now);
+    }
+    if (now >= (main.firstReadDueAt ?? NEVER)) {
+      main.firstReadDueAt = undefined;
+      // a move keeps this connection meanwhile, so it does no harm if the node is merely slow
+      const deadlineAt = now + TIMEOUTS.connectMs;
+      if (!main.isFullySubscribed)
+        this.#plannedMove ??= { reason: UNANSWERED, url: main.url, relay: true, at: now, deadlineAt };
     }
     if (!this.#plannedMove || now < this.#plannedMove.at) return;
     const { reason, url, relay } = this.#plannedMove;

@@ -3,7 +3,7 @@
 import { CLOSE, ERRORS, type ErrorBody, type ErrorCode } from '../../base/errors.js';
 import { TIMEOUTS } from '../../base/timeouts.js';
 import type { ClientMessage, ServerMessageOf } from '../../wire/messages.js';
-import { CLIENT_LIMITS } from './limits.js';
+import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionPorts } from './ports.js';
 import type { ChannelReader } from './reader.js';
 
@@ -60,6 +60,11 @@ export class Connection {
   node = '';
   /** SSE or long-poll, whose first `connected` has no node id. The client cannot decline their redirects. */
   isOverHttp = false;
+  /**
+   * If no subscription is active by this time, `fetch` may have followed a redirect to a silent node. It is undefined
+   * before the first subscription over HTTP, and NEVER once one is active.
+   */
+  firstReadDueAt: number | undefined;
   /** The URL that the node states as its own. `url` is the one that was opened. */
   nodeUrl = '';
   /** The reader of the user's own channel, if its position was sent in `connect`. */
@@ -164,6 +169,7 @@ export class Connection {
   expectAnswer(channel: string, reader: ChannelReader | null): void {
     const unanswered = this.channels.get(channel)?.unanswered ?? 0;
     this.channels.set(channel, { reader, unanswered: unanswered + 1 });
+    if (this.isOverHttp && !this.relay) this.firstReadDueAt ??= this.heardAt + TIMEOUTS.silenceMs + this.#graceMs;
   }
 
   /** Counts an answer. Returns the reader, or null while more answers are expected. */
@@ -172,7 +178,8 @@ export class Connection {
     if (!subscription || subscription.unanswered === 0) return null;
     subscription.unanswered--;
     if (subscription.unanswered > 0) return null;
-    if (!subscription.reader) this.channels.delete(channel);
+    if (subscription.reader) this.firstReadDueAt = NEVER;
+    else this.channels.delete(channel);
     return subscription.reader;
   }
 
