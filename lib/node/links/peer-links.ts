@@ -1,6 +1,6 @@
 /**
  * All links to peers. A link is opened when there is something to send. Shortly after a failed dial, frames are dropped instead.
- * Two nodes keep only one link. A dialer drops a new one if it still has the old one. A listener takes the new one, because the
+ * Two nodes keep only one link. A dialer drops a new one if the old one still works. A listener takes the new one, because the
  * dialer must have lost the old one. If both dialled at the same time, the link that the node with the smaller id dialled stays.
  */
 
@@ -77,6 +77,8 @@ const MISSED_KEEP_ALIVES_MAX = 3;
 /** A peer that has not answered for this long is reported to the core, which probes it. */
 const PROBE_AFTER_SILENCE_MS = 400;
 const CLOSE_AFTER_SILENCE_MS = 600;
+/** After an outage, TCP may wait as long again before it retransmits, whereas a new connection works at once. */
+const REDIAL_AFTER_SILENCE_MS = LIMITS.handshakeMs;
 /** How long a failed dial is remembered after its backoff is over. */
 const BACKOFF_MEMORY_MS = 60_000;
 /**
@@ -333,12 +335,13 @@ export class PeerLinks implements LinkOwner {
       const text = `a later process of this node (generation ${existing.generation}) is connected`;
       return { code: 'superseded', text };
     }
-    return link.role === 'dialer' ? DUPLICATE_REFUSAL : null;
+    if (link.role === 'listener') return null;
+    // if either node was only stalled, the old link has delivered something during the handshake
+    return this.#up.get(peer.id)!.silentMs(performance.now()) >= REDIAL_AFTER_SILENCE_MS ? null : DUPLICATE_REFUSAL;
   }
 
   #connect(peer: NodeId, waiting: WaitingFrames): void {
-    const address = { url: peerUrlOf(waiting.url), ip: undefined, label: waiting.url };
-    waiting.link = this.#open({ address, secretIndex: 0, wanted: peer });
+    waiting.link = this.#openTo(peer, waiting.url);
     if (waiting.link === null) {
       // later, because `#giveUp` calls the core, which may still be in `sendFrame`
       setImmediate(() => this.#giveUp(peer, waiting, localEnd('timeout', 'no URL to dial')));
@@ -377,6 +380,10 @@ export class PeerLinks implements LinkOwner {
     this.#seeds.replace(link, newLink);
     for (const waiting of this.#waitingFrames.values()) if (waiting.link === link) waiting.link = newLink;
     return true;
+  }
+
+  #openTo(wanted: NodeId, url: string): PeerLink | null {
+    return this.#open({ address: { url: peerUrlOf(url), ip: undefined, label: url }, secretIndex: 0, wanted });
   }
 
   #open(dialled: Dialled): PeerLink | null {
@@ -431,8 +438,16 @@ export class PeerLinks implements LinkOwner {
     const now = performance.now();
     for (const [peer, link] of this.#up) {
       if (link.awaitsAnswer) this.onAwaitingAnswer();
-      if (link.silentMs(now) >= PROBE_AFTER_SILENCE_MS) this.#ports.onQuiet(peer);
+      const silentMs = link.silentMs(now);
+      if (silentMs >= REDIAL_AFTER_SILENCE_MS) this.#redial(link.peer!);
+      if (silentMs >= PROBE_AFTER_SILENCE_MS) this.#ports.onQuiet(peer);
     }
+  }
+
+  /** Opens a second link beside a silent one. The core does not learn of a failure, because the old link may still recover. */
+  #redial({ id, url }: LinkPeer): void {
+    if (this.#stopped || [...this.#dialled.values()].some(({ wanted }) => wanted === id)) return;
+    this.#openTo(id, url);
   }
 
   #checkKeepAlives(): void {
