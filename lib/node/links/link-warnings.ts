@@ -74,7 +74,7 @@ export class LinkWarnings {
 
   onUnreachable(peer: NodeId, url: string): void {
     this.#warn(
-      `node ${peer} is alive, but this node cannot reach it at ${url}, nor does it connect to this node at ${this.#self.url}; readers here get no messages of its channels. Check the network, and --advertise on both nodes`,
+      `node ${peer} is alive, but this node cannot reach it at ${url}, nor does it connect to this node at ${this.#self.url}; readers here get no messages of its channels. Check the network, including its MTU and bandwidth, and --advertise on both nodes`,
     );
   }
 

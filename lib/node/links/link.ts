@@ -7,6 +7,7 @@ import type { RawData, WebSocket } from 'ws';
 import { escapeControls } from '../../base/control-characters.js';
 import { CLOSE } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
+import type { NodeId } from '../../wire/ids.js';
 import {
   ANNOUNCEMENT_MARK,
   type Announcement,
@@ -27,6 +28,7 @@ import { binaryHead } from '../transports/frames.js';
 import { bypassesWs, limitPayload, readWholeMessages, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';
 import type { LinkCipher } from './link-cipher.js';
+import { isOfTrial, LinkMeter, startTrial } from './link-meter.js';
 
 /**
  * Why a link ended. `refused`: no node listens at the address. `rejected`: one of the nodes ended it for the reason in `code`, in
@@ -66,6 +68,10 @@ export function isGone({ kind, code }: LinkEnd): boolean {
 export interface LinkOwner {
   /** The other node has proved its identity. Return a refusal to reject it. */
   onIdentified(link: PeerLink, peer: LinkPeer): Refusal | null;
+  /** Whether the handshake must end with a trial, which shows that the link carries more than small messages. */
+  needsTrial(peer: NodeId): boolean;
+  /** One of the two nodes has put the link on trial. */
+  onDoubt(peer: NodeId): void;
   /** The handshake is complete. Return a refusal to reject the link. */
   onReady(link: PeerLink, peer: LinkPeer): Refusal | null;
   onFrame(link: PeerLink, bytes: Uint8Array): void;
@@ -90,11 +96,18 @@ const CLOSE_CODES: Readonly<Partial<Record<RefusalCode, number>>> = {
 const JOINED_BYTES_MAX = 4_000;
 
 const CONGESTED_BYTES = 2 * 1024 * 1024;
+/** A link that delivers this much during its trial has passed it. */
+const EARLY_BYTES_MAX = 1024 * 1024;
 
 export class PeerLink {
   readonly role: Role;
   /** The address of the other node, for the log. */
   readonly remote: string;
+  readonly meter = new LinkMeter({
+    ping: () => this.#ping(),
+    bytesRead: () => socketOf(this.#socket)?.bytesRead ?? 0,
+    now: () => performance.now(),
+  });
   /** When the handshake was complete, in monotonic ms; null before. */
   upAt: number | null = null;
   /** Number of keep-alive checks since anything was received. */
@@ -110,6 +123,8 @@ export class PeerLink {
   #handshake: Handshake | null;
   #cipher: LinkCipher | null = null;
   #peer: LinkPeer | null = null;
+  /** During a trial: the frames of a peer that already uses the link. */
+  #early: { readonly frames: Buffer[]; bytes: number } | null = null;
   #closeTimer: NodeJS.Timeout;
   /** Only the first cause is kept, because a socket that is being closed reports more errors. */
   #end: LinkEnd | null = null;
@@ -127,8 +142,12 @@ export class PeerLink {
     this.#closeTimer = setTimeout(() => this.#timeOut(), LIMITS.handshakeMs);
     socket.on('message', (data: RawData, isBinary: boolean) => this.#onMessage(data as Buffer, isBinary));
     socket.on('upgrade', (response) => rememberSocket(socket, response.socket));
-    socket.on('pong', () => {
+    socket.on('ping', (payload) => {
+      if (this.isUp && isOfTrial(payload)) owner.onDoubt(this.#peer!.id);
+    });
+    socket.on('pong', (payload) => {
       this.missedKeepAlives = 0;
+      if (!isOfTrial(payload)) this.meter.onPong();
     });
     socket.on('unexpected-response', (_request, response) => this.#onHttpAnswer(response));
     socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -149,7 +168,7 @@ export class PeerLink {
   }
 
   get isUp(): boolean {
-    return this.#handshake === null && !this.#hasReportedEnd;
+    return this.upAt !== null && !this.#hasReportedEnd;
   }
 
   /** Frames are sent faster than the network or the peer takes them. */
@@ -180,6 +199,7 @@ export class PeerLink {
     }
     const wasCongested = this.isCongested;
     this.#write(this.#isEncrypted ? this.#cipher!.seal(frame) : frame);
+    this.meter.onSent(frame.length);
     if (!wasCongested && this.isCongested) this.#owner.onCongested(this);
     if (this.#socket.bufferedAmount > LIMITS.peerQueueBytesMax) {
       this.#end ??= localEnd('closed', `it reads too slowly: ${this.#socket.bufferedAmount} bytes are queued`);
@@ -196,7 +216,7 @@ export class PeerLink {
     else this.#write(joinBytes(mark, this.#cipher!.seal(bytes)));
   }
 
-  ping(): void {
+  #ping(): void {
     if (this.#socket.readyState === this.#socket.OPEN) this.#socket.ping();
   }
 
@@ -269,10 +289,10 @@ export class PeerLink {
         const refusal = this.#identify(step.peer);
         if (refusal !== null) return this.reject(refusal);
         this.#write(this.#handshake!.accept());
-        return this.#goUp(step.peer);
+        return this.#finishHandshake(step.peer);
       }
       case 'complete':
-        return this.#goUp(step.peer);
+        return this.#finishHandshake(step.peer);
       default:
         step satisfies never;
     }
@@ -283,13 +303,28 @@ export class PeerLink {
     return this.#owner.onIdentified(this, peer);
   }
 
-  #goUp(peer: LinkPeer): void {
-    clearTimeout(this.#closeTimer);
+  #finishHandshake(peer: LinkPeer): void {
     this.#cipher = this.#handshake!.cipher;
     // until now, only messages as small as those of the handshake were allowed
     limitPayload(this.#socket, LIMITS.peerFrameBytesMax);
     readWholeMessages(this.#socket, this.role === 'listener', (payload) => this.#onMessage(payload, true));
     this.#handshake = null;
+    if (!this.#owner.needsTrial(peer.id)) return this.#goUp(peer);
+    this.#owner.onDoubt(peer.id);
+    this.#early = { frames: [], bytes: 0 };
+    startTrial(this.#socket, () => this.#passTrial());
+  }
+
+  #passTrial(): void {
+    if (this.#early === null || this.#end !== null) return;
+    const { frames } = this.#early;
+    this.#early = null;
+    this.#goUp(this.#peer!);
+    for (const frame of frames) this.#onMessage(frame, true);
+  }
+
+  #goUp(peer: LinkPeer): void {
+    clearTimeout(this.#closeTimer);
     this.upAt = performance.now();
     const refusal = this.#owner.onReady(this, peer);
     if (refusal !== null) this.reject(refusal);
@@ -297,6 +332,12 @@ export class PeerLink {
 
   #onFrame(data: Buffer, isBinary: boolean): void {
     if (!isBinary) return this.reject({ code: 'protocol', text: 'messages between nodes must be binary' });
+    if (this.#early !== null) {
+      this.#early.frames.push(data);
+      this.#early.bytes += data.length;
+      if (this.#early.bytes > EARLY_BYTES_MAX) this.#passTrial();
+      return;
+    }
     const opened = this.#isEncrypted ? this.#cipher!.open(data) : data;
     if (opened === null) return this.reject({ code: 'protocol', text: 'could not decrypt a frame' });
     if (opened[0] === ANNOUNCEMENT_MARK) return this.#onAnnouncement(opened.subarray(1));
@@ -315,7 +356,11 @@ export class PeerLink {
   }
 
   #timeOut(): void {
-    this.#end ??= { ...localEnd('timeout', `no handshake within ${LIMITS.handshakeMs} ms`), code: 'timeout' };
+    const text =
+      this.#early === null
+        ? `no handshake within ${LIMITS.handshakeMs} ms`
+        : 'the link carries only small messages; check its MTU and its bandwidth';
+    this.#end ??= { ...localEnd('timeout', text), code: 'timeout' };
     if (this.#socket.readyState === this.#socket.OPEN) this.#socket.close(CLOSE.timeout, 'timeout: no handshake');
     // the close frame needs a moment to be sent
     setTimeout(() => this.#socket.terminate(), 100).unref();

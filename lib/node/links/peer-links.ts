@@ -79,6 +79,8 @@ const PROBE_AFTER_SILENCE_MS = 400;
 const CLOSE_AFTER_SILENCE_MS = 600;
 /** After an outage, TCP may wait as long again before it retransmits, whereas a new connection works at once. */
 const REDIAL_AFTER_SILENCE_MS = LIMITS.handshakeMs;
+/** Long enough for a trial and a handshake to time out, and for the next dial. */
+const DOUBT_MS = 3 * LIMITS.handshakeMs;
 /** How long a failed dial is remembered after its backoff is over. */
 const BACKOFF_MEMORY_MS = 60_000;
 /**
@@ -107,6 +109,8 @@ export class PeerLinks implements LinkOwner {
   /** Links that the core has closed. `onDown` must wait until the core has returned, but precede the next `onUp`. */
   readonly #unreportedCloses = new Map<NodeId, 'closed' | 'idle'>();
   readonly #backoff = new Map<NodeId, { failures: number; retryAt: number }>();
+  /** Until when a new link with each peer must pass a trial. A handshake proves little, because its messages are small. */
+  readonly #doubtedUntil = new Map<NodeId, number>();
   readonly #congestedSince = new Map<PeerLink, number>();
   readonly #violations = new ProtocolViolations();
   readonly #seeds: SeedDials;
@@ -195,10 +199,24 @@ export class PeerLinks implements LinkOwner {
     link.reject({ code: why === 'misbehaved' ? 'protocol' : 'unneeded', text: reason });
   }
 
-  /** Closes the link if it is silent, so that a new one is opened. Called when other nodes still reach the peer. */
+  /** Closes the link if it is silent or hardly moves, so that a new one is opened. Called when only other nodes reach the peer. */
   closeIfSilent(peer: NodeId): void {
     const link = this.#up.get(peer);
-    if (link !== undefined && link.silentMs(performance.now()) >= CLOSE_AFTER_SILENCE_MS) link.terminate();
+    if (link === undefined) return;
+    // even if the link stays, because the peer may be the first to close it
+    this.onDoubt(peer);
+    if (link.silentMs(performance.now()) >= CLOSE_AFTER_SILENCE_MS || link.meter.checkIsTooSlow()) link.terminate();
+  }
+
+  onDoubt(peer: NodeId): void {
+    this.#doubtedUntil.set(peer, performance.now() + DOUBT_MS);
+  }
+
+  needsTrial(peer: NodeId): boolean {
+    const now = performance.now();
+    if ((this.#doubtedUntil.get(peer) ?? 0) <= now) return false;
+    // without a way round it, a poor link is better than none
+    return [...this.#up].some(([id, link]) => id !== peer && link.silentMs(now) < REDIAL_AFTER_SILENCE_MS);
   }
 
   /** Starts a timer that checks for missing answers. It is started again while a link still waits for one. */
@@ -255,6 +273,7 @@ export class PeerLinks implements LinkOwner {
     this.#removeFromHandshakes(link);
     this.#up.set(peer.id, link);
     this.#backoff.delete(peer.id);
+    this.#doubtedUntil.delete(peer.id);
     this.#log('links', `up: ${peer.id} at ${peer.url}, ${link.role === 'dialer' ? 'dialled' : 'accepted'}`);
     const seed = this.#seeds.seedOf(link);
     this.#seeds.settle(link, 'up');
@@ -454,9 +473,10 @@ export class PeerLinks implements LinkOwner {
     for (const link of this.#up.values()) {
       link.missedKeepAlives++;
       if (link.missedKeepAlives > MISSED_KEEP_ALIVES_MAX) link.terminate();
-      else link.ping();
+      else link.meter.ping();
     }
     const now = performance.now();
+    for (const [peer, until] of this.#doubtedUntil) if (until <= now) this.#doubtedUntil.delete(peer);
     for (const [peer, backoff] of this.#backoff) {
       if (backoff.retryAt + BACKOFF_MEMORY_MS < now) this.#backoff.delete(peer);
     }

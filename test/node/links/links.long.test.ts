@@ -191,18 +191,113 @@ test('a peer whose process is gone is reported immediately', async (t) => {
   t.deepEqual(a.down[1], [b.identity.id, 'refused']);
 });
 
-test('a silent link is reported, and `closeIfSilent` closes only such a link', async (t) => {
-  const [a, b] = [await startPeer(t), await startPeer(t)];
+/** A proxy in front of `peer`. A connection hangs once it exceeds `bytesMax`, as it does after a packet that is too large. */
+async function startPath(t: ExecutionContext, peer: Peer) {
   const sockets: Socket[] = [];
   const proxy = createNetServer((near) => {
-    const far = connect(Number(new URL(b.url).port), '127.0.0.1');
-    for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
-    near.pipe(far).pipe(near);
+    const far = connect(Number(new URL(peer.url).port), '127.0.0.1');
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      sockets.push(from.on('error', () => {}).on('close', () => to.end()));
+      from.on('data', (chunk: Buffer) => {
+        const room = path.bytesMax - (from.bytesRead - chunk.length);
+        if (room > 0) to.write(chunk.subarray(0, room));
+      });
+    }
   });
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
   t.teardown(() => proxy.close());
   t.teardown(() => sockets.forEach((socket) => void socket.destroy()));
-  a.links.dial(`127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+  const path = {
+    url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    bytesMax: Number.POSITIVE_INFINITY,
+    freeze: () => sockets.forEach((socket) => void socket.pause()),
+  };
+  return path;
+}
+
+test('a link that stays silent is replaced as soon as a new connection works', async (t) => {
+  const [a, b] = [await startPeer(t), await startPeer(t)];
+  const path = await startPath(t, b);
+  a.links.dial(path.url);
+  await until(() => a.up.length === 1 && b.up.length === 1);
+  path.freeze();
+  a.links.sendFrame(b.identity.id, b.url, bytesOf('lost'));
+  await until(() => a.up.length === 2);
+  a.links.sendFrame(b.identity.id, b.url, bytesOf('next'));
+  await until(() => b.frames.includes('next'));
+  t.deepEqual(a.down, [[b.identity.id, 'idle']]);
+});
+
+test('a silent link stays if its peer was only stalled', async (t) => {
+  const [a, b] = [await startPeer(t), await startPeer(t)];
+  a.links.sendFrame(b.identity.id, b.url, bytesOf('question'));
+  await until(() => b.frames.length === 1);
+  let hasRedialEnded = false;
+  b.server.on('connection', (socket) => {
+    b.links.sendFrame(a.identity.id, a.url, bytesOf('late answer'));
+    socket.on('close', () => {
+      hasRedialEnded = true;
+    });
+  });
+  await until(() => hasRedialEnded);
+  t.deepEqual([a.down, b.down], [[], []]);
+});
+
+/** Three nodes, of which `a` has closed its link with `b` because a large frame got no answer. */
+async function startWithPoorPath(t: ExecutionContext) {
+  const start = () => startPeer(t, { secret: 's' });
+  const [a, b, c] = [await start(), await start(), await start()];
+  const path = await startPath(t, b);
+  path.bytesMax = 4_000;
+  for (const { links } of [a, b]) links.dial(c.url);
+  const send = (text: string): void => a.links.sendFrame(b.identity.id, path.url, bytesOf(text));
+  send('x'.repeat(5_000));
+  await until(() => a.up.length === 2 && b.up.length === 2);
+  await until(() => {
+    a.links.closeIfSilent(b.identity.id);
+    return a.down.length === 1 && b.down.length === 1;
+  });
+  return { a, b, c, path, send };
+}
+
+test('a link that carries only small messages stays down until it is repaired', async (t) => {
+  const { a, b, path, send } = await startWithPoorPath(t);
+  send('small');
+  await until(() => a.down.length === 2);
+  t.deepEqual(a.down[1], [b.identity.id, 'timeout']);
+  t.deepEqual(b.frames, []);
+  t.true(b.links.needsTrial(a.identity.id), 'the other end has learnt of the doubt');
+  path.bytesMax = Number.POSITIVE_INFINITY;
+  await until(() => {
+    send('repaired');
+    return b.frames.includes('repaired');
+  });
+  t.false(a.links.needsTrial(b.identity.id));
+});
+
+test('frames that arrive during a trial are delivered after it, in order', async (t) => {
+  const { a, b } = await startWithPoorPath(t);
+  for (const text of ['1', '2', '3']) b.links.sendFrame(a.identity.id, a.url, bytesOf(text));
+  await until(() => a.frames.length === 3);
+  t.deepEqual(a.frames, ['1', '2', '3']);
+});
+
+test('a node uses a poor link if it has no other', async (t) => {
+  const { a, b, c, send } = await startWithPoorPath(t);
+  c.links.stop();
+  await until(() => a.links.count === 0);
+  send('small');
+  await until(() => b.frames.length === 1);
+  t.deepEqual(b.frames, ['small']);
+});
+
+test('a silent link is reported, and `closeIfSilent` closes only such a link', async (t) => {
+  const [a, b] = [await startPeer(t), await startPeer(t)];
+  const path = await startPath(t, b);
+  a.links.dial(path.url);
   await until(() => a.up.length === 1 && b.up.length === 1);
   a.links.sendFrame(b.identity.id, b.url, bytesOf('x'));
   await until(() => b.frames.length === 1);
@@ -210,7 +305,7 @@ test('a silent link is reported, and `closeIfSilent` closes only such a link', a
   await until(() => a.frames.length === 1);
   a.links.closeIfSilent(b.identity.id);
   t.is(a.links.count, 1);
-  for (const socket of sockets) socket.unpipe().pause();
+  path.freeze();
   a.links.sendFrame(b.identity.id, b.url, bytesOf('z'));
   await until(() => a.quiet.length > 1);
   t.deepEqual(a.down, []);
@@ -264,6 +359,8 @@ test('a member cannot stop a node by falsely claiming that a later process of th
     onAnnouncement: () => undefined,
     onEnd: () => undefined,
     onAwaitingAnswer: () => undefined,
+    needsTrial: () => false,
+    onDoubt: () => undefined,
     onCongested: () => undefined,
   };
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0, maxPayload: LIMITS.handshakeBytesMax });
