@@ -373,6 +373,22 @@ for (const [backMs, isKilled] of [
     t.deepEqual(shown(cluster.readAll('order:*', page.position).items), []);
   });
 
+test('after a restore on every node, new messages follow the restored ones although the clocks are behind and a node is late', (t) => {
+  const { cluster } = afterFirstMessage(3);
+  const [late, ...others] = cluster.nodes.toReversed();
+  const backup = cluster.backupOf(late!);
+  const restoredUpTo = late!.core.channels.store.channel(ORDER.channel)!.lastStamp;
+  for (const node of cluster.live) cluster.kill(node);
+  cluster.run(1_000);
+  cluster.clockSkewMs = -300_000;
+  for (const node of others) cluster.restart(node, importOf(backup));
+  cluster.rejoin();
+  cluster.send('early', ORDER);
+  cluster.restart(late!, importOf(backup));
+  cluster.rejoin();
+  for (const { core } of cluster.live) t.true(core.channels.store.channel(ORDER.channel)!.lastStamp > restoredUpTo);
+});
+
 test('readers and groups get the messages of a merged backup, or else a gap', (t) => {
   const lost = new PatternCluster(1);
   const channels = Array.from({ length: 24 }, (_, i) => `order:${i}`).sort();
