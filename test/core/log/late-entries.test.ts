@@ -134,3 +134,26 @@ test('a value that a peer has erased causes an immediate gap only if retention h
     t.is(gaps, isRemoved ? 1 : 0);
   }
 });
+
+for (const [what, isSeen, hasValue, expected] of [
+  ['no gap if it has expired here', true, false, 0],
+  ['a gap if it has expired here, but removes a value that arrived since', true, true, 1],
+  ['a gap if this node has missed the removal', false, false, 1],
+] as const) {
+  test(`a tombstone from a peer causes ${what}`, (t) => {
+    const removal = entryIn('removal1', 2_000, { key: 'colour', data: 'null' });
+    let gaps = 0;
+    const owner = storeAt(5_000, () => void gaps++);
+    const receiveKept = ({ bytes }: LogEntry) => owner.addKept(new EntryReader().read(bytes, 0), 0);
+    if (isSeen) {
+      owner.removeFirst(receive(owner, removal)!, 'size', 0);
+      owner.keys.forget(owner.keys.oldestTombstone!);
+    }
+    if (hasValue) receiveKept(entryIn('value123', 1_000, { key: 'colour' }));
+    const gapsBefore = gaps;
+    receiveKept(removal);
+    t.is(gaps - gapsBefore, expected);
+    t.is(owner.keys.count, 0);
+    t.is(owner.keys.oldestTombstone?.key, 'colour');
+  });
+}

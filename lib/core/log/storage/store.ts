@@ -363,13 +363,16 @@ export class ChannelStore {
     if (channel.isCleared(entry)) return false;
     const valuesBefore = this.keys.count;
     const isDeleted = this.deletions.isDeletedById(channel, entry);
-    const isSameVersion = this.keys.of(channel.name)?.newestOf(keptNameOf(entry)!)?.version === entry.version;
+    const previous = this.keys.of(channel.name)?.newestOf(keptNameOf(entry)!);
+    const isSameVersion = previous?.version === entry.version;
+    // a peer may still have a tombstone that has expired here
+    const repeatsRemoval = entry.isNull && !previous?.length && entry.s <= (slot.seenUpTo(entry.log) ?? 0);
     const isNewValue = this.keys.addKeptEntry(entry, isDeleted, now);
     if (entry.isDeletion) this.deletions.eraseNamed(channel, idToDelete(entry)!);
     const { earlyErasures } = this.deletions;
     const isMissedDeletion =
       entry.isDeletion && earlyErasures.onDeletion(channel.name, idToDelete(entry)!, entry.stamp);
-    const hasChanged = isNewValue || isMissedDeletion || this.keys.count < valuesBefore;
+    const hasChanged = (isNewValue && !repeatsRemoval) || isMissedDeletion || this.keys.count < valuesBefore;
     const precedesDeletion = isNewValue && isSameVersion && !isDeleted;
     if (precedesDeletion) earlyErasures.add(entry, channel.slot.isServed, now);
     else if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
