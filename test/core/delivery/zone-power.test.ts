@@ -107,6 +107,26 @@ for (const others of [['west'], ['west', 'west'], ['west', 'west', 'east']]) {
   });
 }
 
+test('a starting node that hears of damage before it knows the damaged member objects only if it lacks records', (t) => {
+  for (const [damage, gaps] of [
+    [WHOLE, 0],
+    [TORN, 0],
+    [CORRUPT, ROOMS.length],
+    [undefined, ROOMS.length],
+  ] as const) {
+    const cluster = new Zones();
+    cluster.fill();
+    cluster.powerOff([0, 1]);
+    cluster.powerOn(0, TORN);
+    cluster.run(100);
+    // the second node reaches the other zone first
+    cluster.cut(cluster.nodes[0]!, cluster.nodes[1]!);
+    cluster.powerOn(1, damage);
+    cluster.run(100);
+    t.deepEqual(cluster.outcome(), { lost: 0, gaps });
+  }
+});
+
 test('what a zone has acknowledged alone survives its power failure', (t) => {
   for (const damage of [TORN, WHOLE]) {
     const cluster = new Zones();

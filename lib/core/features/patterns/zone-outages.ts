@@ -65,8 +65,7 @@ export class ZoneOutages {
     if (trustedUpTo === 0) return;
     for (const [id, damagedAt] of openDamage(channels.store, slices.now)) {
       const hasKeptRunning = (this.#firstGenerations.get(id) ?? Infinity) < (this.#finderOf(id, damagedAt) ?? 0);
-      // a node that is just starting may not know the member yet, and then has no saved members either
-      const isInZone = this.#parts.membership.get(id)?.record.zone === this.#own.record.zone;
+      const isInZone = this.#zoneOf(id) === this.#own.record.zone;
       const isComplete = hasKeptRunning || (isInZone && this.#hasOneZoneCommits);
       if (damagedAt <= trustedUpTo && !isComplete) this.#notes.raise(LOST, trustedUpTo);
     }
@@ -126,6 +125,13 @@ export class ZoneOutages {
   #finderOf(id: NodeId, damagedAt: number): Generation | undefined {
     const note = this.#notes.ofKind(`${TORN} ${id}`).find(([, stamp]) => stamp === damagedAt);
     return note && Number(note[0]);
+  }
+
+  /** A node that is just starting may get a peer's notes before the records of the members. */
+  #zoneOf(id: NodeId): string | undefined {
+    const { membership, ports } = this.#parts;
+    const record = membership.get(id)?.record ?? ports.savedMembership?.read()?.members.find((m) => m.id === id);
+    return record?.zone;
   }
 
   get #own(): Member {
