@@ -122,7 +122,7 @@ function showMessages(messages: readonly ShownMessage[], whenEmpty: string): voi
 function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal): void {
   let client: Client | undefined;
   signal.addEventListener('abort', () => void client?.close());
-  live.addEventListener('change', async () => {
+  const onChange = async (): Promise<void> => {
     const { Client }: typeof import('../client/client.js') = await import(`${CLIENT_MODULES}/client.js`);
     const { WEB }: typeof import('../client/platform.js') = await import(`${CLIENT_MODULES}/platform.js`);
     void client?.close();
@@ -155,7 +155,11 @@ function bindLive(live: HTMLInputElement, channel: string, signal: AbortSignal):
       add({ time: Date.now(), data: 'messages are missing here', id: `gap: ${reason}` }),
     );
     subscription.on('error', ({ message }) => show('messages', element('p.bad', message)));
-  });
+  };
+  // a browser may not retry a failed import until the page is reloaded
+  const onFailure = ({ message }: Error): void =>
+    show('notice', `The live view could not start. Reload the page. (${message})`);
+  live.addEventListener('change', () => onChange().catch(onFailure));
 }
 
 function bindActions(channel: string): void {

@@ -166,6 +166,17 @@ testWithChromium("below an app's path, the console shows all digits, marks bytes
   t.deepEqual(errors, []);
 });
 
+testWithChromium('the live view says so if its code cannot be loaded', async (t) => {
+  const node = await startNode(t, { console: true });
+  const { page } = await open(t, `${node.url}/console#/channel?name=room`);
+  await page.route('**/client/client.js', (route) => route.abort());
+  await page.check('#live');
+  t.regex(
+    (await page.locator('#notice', { hasText: 'live view' }).textContent())!,
+    /could not start\. Reload the page/,
+  );
+});
+
 testWithChromium(
   "the console works behind a proxy with a prefix and a password, and names the proxy's refusal",
   async (t) => {
@@ -181,7 +192,13 @@ testWithChromium(
       );
       request.pipe(onward.on('error', () => response.destroy()));
     });
-    const { page } = await open(t, `http://ann:secret@${await listen(t, proxy)}/ops/console#/channel?name=room`);
+    const { page, errors } = await open(
+      t,
+      `http://ann:secret@${await listen(t, proxy)}/ops/console#/channel?name=room`,
+    );
+    t.teardown(() => {
+      if (!t.passed) t.log(errors);
+    });
     await page.getByText('This cluster needs its API key').waitFor();
     await page.keyboard.type('open sesame\n');
     await page.check('#live');
