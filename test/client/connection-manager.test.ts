@@ -92,6 +92,18 @@ test('a relayed client later looks for its home again, and keeps the relayed con
   t.is(s.core.state.state, 'connected');
 });
 
+test('a relayed client leaves a silent node although a second connection to it awaits its greeting', (t) => {
+  const s = new ScriptedClient().start();
+  redirectInCircle(s);
+  const relayed = s.accept();
+  for (let i = 0; i < 300 && s.newestConnection === relayed; i++) s.advanceWithHeartbeats(relayed, 100);
+  const second = s.newestConnection;
+  t.is(second.url, relayed.url);
+  s.core.onOpen(second.id, s.now);
+  s.advance(TIMEOUTS.silenceMs + TIMEOUTS.suspectGraceMs + RECONNECT_MS);
+  t.not(s.newestConnection.url, relayed.url);
+});
+
 test('a client that is redirected to a dead node asks to be relayed', (t) => {
   const s = new ScriptedClient({ user: 'alice' }).start();
   const first = s.accept({ user: 'alice', next: FALLBACKS });

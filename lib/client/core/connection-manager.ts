@@ -187,6 +187,11 @@ export class ConnectionManager {
       return this.#onMainReady(main, now, `the new connection was lost (${code})`);
     }
     this.main = null;
+    // a relayed client looks for the owner by connecting to the same node again, which would be just as silent
+    if (isSilent && c.relay && this.next?.url === c.url && !this.next.relay && this.next.phase !== 'ready') {
+      this.#core.disconnect(this.next, CLOSE.normal, reason);
+      this.next = null;
+    }
     if (this.next) return this.#promoteNext(now);
     if (this.#core.handleRefusal(code, reason, now))
       return this.#setState({ state: 'connecting', reason: 'the token was refused' });
