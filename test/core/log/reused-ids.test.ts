@@ -116,16 +116,22 @@ test('a node that is suspended soon after its start frees the ids of removed mes
   t.deepEqual(listed(cluster, node), ['second']);
 });
 
-test('a node that starts from an old journal does not take the ids of its long expired messages for recent ones', (t) => {
+/** A single node whose retention has removed the message with the id `id`. */
+function startWithRemovedId() {
   const cluster = new TestCluster();
-  const records: Uint8Array[] = [];
-  cluster.onWriting = (index, record) => void (index === 0 && records.push(Uint8Array.from(record)));
+  const journal: Uint8Array[] = [];
+  cluster.onWriting = (index, record) => void (index === 0 && journal.push(Uint8Array.from(record)));
   const channels = { history: LIMITS.count };
   cluster.startAll(1, { channels });
   const first = cluster.nodes[0]!;
   cluster.publish(first, 'room', 'first', 'id');
   cluster.publish(first, 'room', 'other');
   cluster.run(100);
+  return { cluster, journal, channels, first };
+}
+
+test('a node that starts from an old journal does not take the ids of its long expired messages for recent ones', (t) => {
+  const { cluster, journal: records, channels, first } = startWithRemovedId();
   cluster.kill(first);
   cluster.now += 2 * LIMITS.count.ageMs;
   const restarted = cluster.start({ channels, records });
@@ -138,15 +144,7 @@ test('a node that starts from an old journal does not take the ids of its long e
 for (const source of ['journal', 'backup']) {
   for (const isSuspended of [true, false]) {
     test(`the removed ids of a ${source} ${isSuspended ? 'expire during a suspension right after' : 'stay taken after'} the start`, (t) => {
-      const cluster = new TestCluster();
-      const journal: Uint8Array[] = [];
-      cluster.onWriting = (index, record) => void (index === 0 && journal.push(Uint8Array.from(record)));
-      const channels = { history: LIMITS.count };
-      cluster.startAll(1, { channels });
-      const first = cluster.nodes[0]!;
-      cluster.publish(first, 'room', 'first', 'id');
-      cluster.publish(first, 'room', 'other');
-      cluster.run(100);
+      const { cluster, journal, channels, first } = startWithRemovedId();
       const backup = Array.from(first.core.channels.backup(), (record) => Uint8Array.from(record));
       cluster.kill(first);
       const restarted = cluster.start({ channels, records: source === 'journal' ? journal : backup });
