@@ -155,7 +155,7 @@ export class Delivery {
     const lacksEntries = this.#lackingEntries.delete(channel);
     // a clear among the missed entries may have become known only after the gap
     this.#ports.gapFound(channel.name, channel.removalReason === 'reset' ? { ...gap, reason: 'reset' } : gap, now);
-    if (lacksEntries) this.#store.reportMissedIfLate(channel, channel.removedStamp || channel.lastStamp);
+    if (lacksEntries) this.#store.lateArrivals.onMissed(channel, channel.removedStamp || channel.lastStamp);
   }
 
   /** Commits what enough nodes hold by now, and delivers it. */

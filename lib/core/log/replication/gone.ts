@@ -52,7 +52,7 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   store.deletions.onRemovedClearing(channel, removed.clearedStamp, now);
   if (hasMissed) {
     store.removeUpTo(channel, removed.removedStamp, now);
-    store.reportMissedIfLate(channel, removed.removedStamp);
+    store.lateArrivals.onMissed(channel, removed.removedStamp);
   }
   store.deduplicator.learnRemoved(channel, removed.producers, now);
   // pack idle channels at once, because the sender may have more of them than would fit in memory unpacked

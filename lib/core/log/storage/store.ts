@@ -83,8 +83,8 @@ export class ChannelStore {
   readonly withUnknownLogs = new Map<SlotState, number>();
   /** When a slot summary last removed values of a channel. Other nodes may have forgotten that channel, including entries that this node never received. */
   readonly valuesGoneAt = new WeakMap<Channel, number>();
+  readonly lateArrivals: LateArrivals;
   readonly #ports: StorePorts;
-  readonly #lateArrivals: LateArrivals;
   /** In the order of their creation. */
   readonly #slots: SlotState[] = [];
   readonly #slotsByNumber: (SlotState | undefined)[];
@@ -142,7 +142,7 @@ export class ChannelStore {
       memoryBytes: options.historyBytesPerNode,
       fixedBytes: () => this.keys.bytes,
     });
-    this.#lateArrivals = new LateArrivals(this, ports);
+    this.lateArrivals = new LateArrivals(this, ports);
   }
 
   // what is held
@@ -314,23 +314,18 @@ export class ChannelStore {
         this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, ASKED_ELSEWHERE);
-      this.#lateArrivals.onReceived(channel, address, entry.stamp, now);
+      this.lateArrivals.onReceived(channel, address, entry.stamp, now);
       return channel;
     }
     log.skipTo(entry.s);
     this.skipUnseen(channel, part, entry.s, now);
-    this.reportMissedIfLate(channel, entry.stamp);
+    this.lateArrivals.onMissed(channel, entry.stamp);
     this.deletions.markJournalStale();
     this.deduplicator.onEntryLate(channel, entry, now);
     const isClearing = entry.isDeletion && idToDelete(entry) === ALL_MESSAGES;
     if (isClearing) this.deletions.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
-  }
-
-  /** See `LateArrivals.onMissed`. */
-  reportMissedIfLate(channel: Channel, stamp: number): void {
-    this.#lateArrivals.onMissed(channel, stamp);
   }
 
   /**
