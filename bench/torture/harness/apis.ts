@@ -44,10 +44,13 @@ export class LibraryApi implements ClientApi {
   readonly #subscriptions = new Map<string, Subscription>();
   readonly #readings: ReaderRecord[] = [];
 
-  constructor(urls: readonly string[], { user, transport, outbox }: Login, { errors }: UserHistory) {
+  constructor(urls: readonly string[], { user, transport, outbox }: Login, { errors, clientStates }: UserHistory) {
     this.client = connect(urls, { user, transports: [transport], outbox });
     this.client.on('error', (error) => errors.push({ user, at: performance.now(), code: (error as HalodError).code }));
-    this.client.on('state', () => {
+    this.client.on('state', (state) => {
+      // a user has a client for each round, which only its channels tell apart
+      const [channel] = this.#subscriptions.keys();
+      clientStates.push({ user, at: performance.now(), state: JSON.stringify({ ...state, transport, channel }) });
       for (const reading of this.#readings) reading.movedAt?.push(performance.now());
     });
   }

@@ -173,6 +173,8 @@ export class UserHistory {
   readonly outages: Outage[] = [];
   readonly rollbacks: Rollback[] = [];
   readonly errors: ClientError[] = [];
+  /** No rule reads these. They show why a client has waited, in a run that cannot be replayed. */
+  readonly clientStates: { readonly user: string; readonly at: number; readonly state: string }[] = [];
   readonly memory: MemorySample[] = [];
   /** When the app was first told that the message with this text has reached nobody; undefined if no app listens. */
   unreached: ReadonlyMap<string, number> | undefined;
@@ -212,12 +214,13 @@ export function describeReading({ user, channel, calledAt }: ReaderRecord): stri
 }
 
 /** Everything in the order of time, one line each. */
-export function describeHistory({ writes, reads, readings, outages, errors }: UserHistory): string[] {
+export function describeHistory({ writes, reads, readings, outages, errors, clientStates }: UserHistory): string[] {
   const lines: (readonly [number, string])[] = [
     ...writes.map((write) => [write.calledAt, `${write.channel} ${describeWrite(write)}`] as const),
     ...reads.map((read) => [read.calledAt, `${describeRead(read)} has [${read.texts.join(' ')}]`] as const),
     ...outages.map(({ kind, nodes, from, to }) => [from, `${kind}: ${nodes} until ${seconds(to)}`] as const),
     ...errors.map(({ user, at, code }) => [at, `${user} gets the error ${code}`] as const),
+    ...clientStates.map(({ user, at, state }) => [at, `${user} has the state ${state}`] as const),
     ...readings.flatMap(({ user, channel, subscribedAt, endedAt, events }) => [
       [subscribedAt, `${user} reads ${channel} until ${seconds(endedAt)}`] as const,
       ...events.map(
