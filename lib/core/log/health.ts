@@ -145,6 +145,13 @@ export class ClusterHealth {
     return this.#withoutRetired([...down]).length >= Math.max(2, this.#options.acks);
   }
 
+  /** Whether this node has its lease, awaits no failed member, and has a link to each live one. */
+  isLinkedToAll(now: number): boolean {
+    if (this.#copies.table === null || !this.lease.isValid(now)) return false;
+    if (this.awaitedMembers.length > 0 || this.mayLackEntries) return false;
+    return this.#copies.livePeers().every(({ isUp }) => isUp);
+  }
+
   /** Whether each committed entry should be on one of these nodes, because the others are too few to commit. */
   includesHolder(nodes: readonly NodeId[]): boolean {
     const { acks, whenShort } = this.#options;

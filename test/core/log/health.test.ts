@@ -9,6 +9,7 @@ const SETTLED_MS = 20_000;
 
 const QUESTIONS = {
   hasLease: (health, { now }) => health.lease.isValid(now),
+  isLinkedToAll: (health, { now }) => health.isLinkedToAll(now),
   hasAllEntries: (health, { now }) => health.hasAllEntries(now),
   isWhole: (health, { now }) => health.isWholeFor(5_000, now),
   expectsNoReturn: (health) => health.expectsNoReturn,
@@ -54,8 +55,8 @@ const stall: Fault = (cluster) => {
 };
 
 const SITUATIONS: [string, Fault, string, Partial<ChannelsOptions>?][] = [
-  ['all is well', () => {}, 'hasLease hasAllEntries isWhole expectsNoReturn'],
-  ['a node has just joined', join, 'hasLease expectsNoReturn'],
+  ['all is well', () => {}, 'hasLease isLinkedToAll hasAllEntries isWhole expectsNoReturn'],
+  ['a node has just joined', join, 'hasLease isLinkedToAll expectsNoReturn'],
   ['one node was killed', kill(1), 'hasLease hasAllEntries mayBeOutdatedFromLast'],
   ['two nodes were killed', kill(2), 'hasLease mayLackEntries mayBeOutdatedFromLast'],
   ['three nodes were killed', kill(3), 'hasLease mayLackEntries hasLostHolders mayBeOutdatedFromLast'],
@@ -66,7 +67,11 @@ const SITUATIONS: [string, Fault, string, Partial<ChannelsOptions>?][] = [
     { copies: 1, acks: 1 },
   ],
   ['one node is silent and has failed', silence(1, 'failed'), 'hasLease hasAllEntries hadFault mayBeOutdatedFromLast'],
-  ['two nodes are suspected', silence(2, 'suspect'), 'hasLease hasAllEntries isWhole hadFault mayBeSplitting'],
+  [
+    'two nodes are suspected',
+    silence(2, 'suspect'),
+    'hasLease isLinkedToAll hasAllEntries isWhole hadFault mayBeSplitting',
+  ],
   [
     'two nodes are silent and have failed',
     silence(2, 'failed'),

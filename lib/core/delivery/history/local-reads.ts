@@ -204,10 +204,9 @@ export class LocalReads {
   }
 
   #mayHaveLostHistory(slot: Slot): boolean {
-    const { logs = [], longerLog = null } = this.#store.findSlot(slot) ?? {};
-    // if a peer has more of a log than this node, this copy is incomplete, and does not prove that the slot's history has survived
-    const isIncomplete = longerLog !== null && this.#store.lacks(longerLog);
-    return this.#channels.health.hasLostHolders(slot, isIncomplete ? [] : logs);
+    const { logs = [], isBehindPeer = false } = this.#store.findSlot(slot) ?? {};
+    // an incomplete copy does not prove that the slot's history has survived
+    return this.#channels.health.hasLostHolders(slot, isBehindPeer ? [] : logs);
   }
 
   /** Whether a node that was short of memory may have evicted the channel, and with it its first messages. */

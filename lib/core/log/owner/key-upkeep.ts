@@ -105,11 +105,7 @@ export class KeyUpkeep {
 
   /** Even one failed node counts, because erasing cannot be undone. */
   #mayLackEntriesOf({ slot }: Channel): boolean {
-    const { health } = this.#ports;
-    if (!this.#copies.table || !health.lease.isValid(this.#now)) return true;
-    if (health.awaitedMembers.length > 0 || health.mayLackEntries) return true;
-    const { longerLog } = this.#store.slot(slot.number);
-    return this.#copies.livePeers().some(({ isUp }) => !isUp) || (longerLog !== null && this.#store.lacks(longerLog));
+    return !this.#ports.health.isLinkedToAll(this.#now) || this.#store.slot(slot.number).isBehindPeer;
   }
 
   *#settleDisputes(): Generator<number, void> {

@@ -150,9 +150,9 @@ export class SlotState implements ParentSlot {
     return withEntries.filter(({ next, log }) => next <= log.end);
   }
 
-  /** The latest report of a peer that held more of a log than this node did. */
-  get longerLog(): HeldLog | null {
-    return this.#longerLog;
+  /** Whether this node still lacks entries of the last log of which a peer has reported more. */
+  get isBehindPeer(): boolean {
+    return this.#longerLog !== null && this.#longerLog.heldUpTo > (this.seenUpTo(this.#longerLog.logId) ?? 0);
   }
 
   onLongerLog(held: HeldLog): void {
