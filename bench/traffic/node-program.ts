@@ -109,7 +109,7 @@ export class TurnProgram implements Program {
         if (why === 'misbehaved') throw new Error(`a node refused a frame: ${reason}`);
         close(peer);
       },
-      closeSilentLink: close,
+      closeStuckLink: close,
       flushSoon: () => {
         this.#flushWanted = true;
       },

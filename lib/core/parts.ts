@@ -164,7 +164,7 @@ export class Parts implements DeliveryParts {
       send: (to, url, message) => this.network.sendToAnyNode(to, url, encodeMembership(message)),
       dial: (url) => ports.dial(url),
       close: (peer) => ports.closeLink(peer, 'unneeded', 'no longer needed'),
-      closeIfSilent: (peer) => ports.closeSilentLink(peer),
+      closeIfStuck: (peer) => ports.closeStuckLink(peer),
       ban: (peer, why) => ports.closeLink(peer, 'misbehaved', why),
       sign: (bytes) => ports.sign(bytes),
       verify: (key, bytes, signature) => ports.verify(key, bytes, signature),

@@ -390,7 +390,7 @@ export class Node extends AppCalls {
         if (cause !== undefined) this.#boundary.handleError(cause);
         this.#links.close(peer, why, reason);
       },
-      closeSilentLink: (peer) => this.#links.closeIfSilent(peer),
+      closeStuckLink: (peer) => this.#links.closeIfStuck(peer),
       onUnreachable: (peer, url) => this.#linkWarnings.onUnreachable(peer, url),
       dial: (url) => this.#links.dial(url),
       flushSoon: () => this.#scheduler.requestFlush(),

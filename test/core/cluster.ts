@@ -415,7 +415,7 @@ export class TestCluster {
         }
         if (other !== undefined) this.breakLink(self(), other);
       },
-      closeSilentLink: (peer) => this.breakLink(self(), this.nodes.find((n) => n.core.id === peer)!),
+      closeStuckLink: (peer) => this.breakLink(self(), this.nodes.find((n) => n.core.id === peer)!),
       dial: open,
       flushSoon: () => {
         self().needsFlush = true;

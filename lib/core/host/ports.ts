@@ -51,8 +51,8 @@ export interface NodePorts {
    * `cause`: an unexpected error that was thrown while its frame was handled.
    */
   closeLink(peer: NodeId, why: 'unneeded' | 'misbehaved', reason: string, cause?: unknown): void;
-  /** Other nodes reach the peer. If this node's link with the peer is silent, closes that link, so that a new one is opened. */
-  closeSilentLink(peer: NodeId): void;
+  /** Other nodes reach the peer. Closes this node's link with it if that is silent or hardly moves, so that a new one is opened. */
+  closeStuckLink(peer: NodeId): void;
   /** Other nodes reach this member, but this node has had no link with it for seconds. Repeated while that lasts. */
   onUnreachable?(peer: NodeId, url: string): void;
   /** Opens links to the nodes behind this seed URL. */

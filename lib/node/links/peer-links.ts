@@ -200,7 +200,7 @@ export class PeerLinks implements LinkOwner {
   }
 
   /** Closes the link if it is silent or hardly moves, so that a new one is opened. Called when only other nodes reach the peer. */
-  closeIfSilent(peer: NodeId): void {
+  closeIfStuck(peer: NodeId): void {
     const link = this.#up.get(peer);
     if (link === undefined) return;
     // even if the link stays, because the peer may be the first to close it

@@ -257,7 +257,7 @@ async function startWithPoorPath(t: ExecutionContext) {
   send('x'.repeat(5_000));
   await until(() => a.up.length === 2 && b.up.length === 2);
   await until(() => {
-    a.links.closeIfSilent(b.identity.id);
+    a.links.closeIfStuck(b.identity.id);
     return a.down.length === 1 && b.down.length === 1;
   });
   return { a, b, c, path, send };
@@ -294,7 +294,7 @@ test('a node uses a poor link if it has no other', async (t) => {
   t.deepEqual(b.frames, ['small']);
 });
 
-test('a silent link is reported, and `closeIfSilent` closes only such a link', async (t) => {
+test('a silent link is reported, and `closeIfStuck` closes only such a link', async (t) => {
   const [a, b] = [await startPeer(t), await startPeer(t)];
   const path = await startPath(t, b);
   a.links.dial(path.url);
@@ -303,14 +303,14 @@ test('a silent link is reported, and `closeIfSilent` closes only such a link', a
   await until(() => b.frames.length === 1);
   b.links.sendFrame(a.identity.id, a.url, bytesOf('y'));
   await until(() => a.frames.length === 1);
-  a.links.closeIfSilent(b.identity.id);
+  a.links.closeIfStuck(b.identity.id);
   t.is(a.links.count, 1);
   path.freeze();
   a.links.sendFrame(b.identity.id, b.url, bytesOf('z'));
   await until(() => a.quiet.length > 1);
   t.deepEqual(a.down, []);
   await until(() => {
-    a.links.closeIfSilent(b.identity.id);
+    a.links.closeIfStuck(b.identity.id);
     return a.down.length === 1;
   });
   t.deepEqual(a.down, [[b.identity.id, 'closed']]);

@@ -358,7 +358,7 @@ export class DeliveryNodeProgram implements Program {
         if (why === 'misbehaved') options.log(ports.host, 'misbehaved', reason);
         ports.close(peer);
       },
-      closeSilentLink: (peer) => {
+      closeStuckLink: (peer) => {
         this.#cutLinks.add(peer);
         ports.close(peer);
       },

@@ -165,7 +165,7 @@ export class NodeProgram implements Program {
         if (why === 'misbehaved') listener.onMisbehaved(this, reason);
         ports.close(peer);
       },
-      closeSilentLink: (peer) => {
+      closeStuckLink: (peer) => {
         this.#cutLinks.add(peer);
         ports.close(peer);
       },

@@ -104,8 +104,8 @@ export class Membership {
     });
     this.#unmet = new UnmetMembers(this.#view, this.#self, options.meetsAll ?? false, {
       probe: (entry, now) => this.#prober.probeNow(entry, now),
-      closeIfSilent: (entry) => {
-        if (this.#links.has(entry.id)) ports.closeIfSilent?.(entry.id);
+      closeIfStuck: (entry) => {
+        if (this.#links.has(entry.id)) ports.closeIfStuck?.(entry.id);
       },
     });
     this.#reaper = new Reaper(options.timing, this.#view, this.#self, this.#gossip, this.#unmet);

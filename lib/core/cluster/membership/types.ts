@@ -49,8 +49,8 @@ export interface MembershipPorts {
   dial(url: string): void;
   /** Closes the link to a peer that was declared failed or has restarted. */
   close(peer: NodeId): void;
-  /** Closes the link with a peer that other nodes reach, if the link has been silent for a while. */
-  closeIfSilent?(peer: NodeId): void;
+  /** Closes the link with a peer that other nodes reach, if the link is silent or hardly moves. */
+  closeIfStuck?(peer: NodeId): void;
   /** Closes the link with a peer that sent a forged record. If this happens repeatedly, the peer is refused for a while. */
   ban(peer: NodeId, why: string): void;
   sign(bytes: Uint8Array): Uint8Array;

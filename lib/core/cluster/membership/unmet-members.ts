@@ -23,8 +23,8 @@ const ANSWER_WAIT_MS = 2_000;
 export interface UnmetMembersPorts {
   /** Probes a member, directly and through others. */
   probe(entry: MemberEntry, now: number): void;
-  /** Closes the link with a member that only other nodes reach, if it is silent. */
-  closeIfSilent(entry: MemberEntry): void;
+  /** Closes the link with a member that only other nodes reach, if it is silent or hardly moves. */
+  closeIfStuck(entry: MemberEntry): void;
 }
 
 interface Unmet {
@@ -122,7 +122,7 @@ export class UnmetMembers {
     entry.indirectAnswers += 1;
     if (entry.indirectAnswers < INDIRECT_ANSWERS_MAX) return this.#ports.probe(entry, now);
     entry.indirectAnswers = 0;
-    this.#ports.closeIfSilent(entry);
+    this.#ports.closeIfStuck(entry);
   }
 
   get #isJoining(): boolean {
