@@ -27,6 +27,8 @@ export interface AppendRequest extends NewMessage {
 /** A publish that has reached the owner of its channel. */
 export interface EntryRequest extends Pick<AppendRequest, 'firstTriedAt' | 'done'> {
   readonly entry: Entry;
+  /** A node has read it right after a stall, so it may have waited in a socket before `firstTriedAt`. */
+  readonly followsStall?: boolean;
   /** Set if another node forwarded the publish. */
   readonly ackDelegate?: AckDelegate | undefined;
 }

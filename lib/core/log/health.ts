@@ -36,7 +36,15 @@ export class ClusterHealth {
   /** Says whether this node itself is in touch with the cluster. */
   readonly lease: Pick<
     Lease,
-    'isValid' | 'isLost' | 'isStale' | 'lapsedAt' | 'unconfirmedMs' | 'isWithdrawn' | 'isWithdrawnForDisk'
+    | 'isValid'
+    | 'isLost'
+    | 'isStale'
+    | 'followsStall'
+    | 'unnoticedWaitMsMax'
+    | 'lapsedAt'
+    | 'unconfirmedMs'
+    | 'isWithdrawn'
+    | 'isWithdrawnForDisk'
   >;
   readonly #options: ChannelsOptions;
   /** Knows the tables and the peers. The configured number of copies is `#options.copies`. */

@@ -3,12 +3,17 @@
  * packed together (bytes.ts):
  *
  *   (req−previous(zigzag)  hops  ageMs  toNode  entry)*
+ *
+ * `hops` also carries the bit `FOLLOWS_STALL`.
  */
 
 import { ByteReader, ByteWriter, NAME_LENGTH_BYTES_MAX, UINT_BYTES_MAX } from '../bytes.js';
 import { type EntryBytes, lengthOf } from '../entry/entry-head.js';
 import type { NodeId } from '../ids.js';
 
+/** Nodes of this version or a later one read `followsStall`. Earlier ones would count it as hops, and not relay the publish. */
+export const WIRE_WITH_STALL_FLAG = 4;
+const FOLLOWS_STALL = 0x40;
 const NODE_ID_BYTES_MAX = 64;
 /** The maximum size of the fields before the entry. */
 const FIELDS_BYTES_MAX = 3 * UINT_BYTES_MAX + NAME_LENGTH_BYTES_MAX + NODE_ID_BYTES_MAX;
@@ -20,6 +25,8 @@ export interface Forward {
   readonly hops: number;
   /** The time since the first attempt to publish it. */
   readonly ageMs: number;
+  /** A node has read it right after a stall, so it may be older than `ageMs`. */
+  readonly followsStall?: boolean;
   /** Set for an ephemeral message that goes only to the readers on that node, whichever node owns the channel. */
   readonly toNode: NodeId | null;
   /** The entry, which has no log, number or stamp yet (../entry/entry-bytes.ts). */
@@ -34,12 +41,12 @@ export class ForwardsWriter extends ByteWriter {
     this.#lastReq = 0;
   }
 
-  add({ req, hops, ageMs, toNode, entry }: Forward): void {
+  add({ req, hops, ageMs, followsStall, toNode, entry }: Forward): void {
     const length = lengthOf(entry);
     this.reserve(FIELDS_BYTES_MAX + length);
     this.zigzag(req - this.#lastReq);
     this.#lastReq = req;
-    this.uint(hops);
+    this.uint(followsStall ? hops + FOLLOWS_STALL : hops);
     this.uint(ageMs);
     this.text(toNode ?? '');
     this.at += entry.buffer.copy(this.buffer, this.at, entry.start, entry.start + length);
@@ -58,6 +65,7 @@ export class ForwardsReader extends ByteReader {
     const toNode = (this.text(NODE_ID_BYTES_MAX) as NodeId) || null;
     const entry = { buffer: this.buffer, start: this.readOffset };
     this.skip(lengthOf(entry));
-    return { req: this.#lastReq, hops, ageMs, toNode, entry };
+    const forward = { req: this.#lastReq, hops, ageMs, toNode, entry };
+    return hops & FOLLOWS_STALL ? { ...forward, hops: hops - FOLLOWS_STALL, followsStall: true } : forward;
   }
 }

@@ -1,5 +1,5 @@
 /** A cluster with a short history, and calls that wait for their answers. */
-import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
+import { type MembershipTiming, TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { HistoryResult } from '../../../lib/core/delivery/history/history-answer.js';
 import type { ChannelsOptions } from '../../../lib/core/log/options.js';
 import type { AppendResult } from '../../../lib/wire/entry/entry.js';
@@ -18,7 +18,7 @@ export class KeyedCluster extends TestCluster {
   constructor(
     count: number,
     channels: Partial<ChannelsOptions> = {},
-    { hasDisks = false, timing = TIMINGS.local } = {},
+    { hasDisks = false, timing = TIMINGS.local as MembershipTiming } = {},
   ) {
     super();
     this.hasDisks = hasDisks;

@@ -22,6 +22,13 @@ test('forwards are encoded to the expected bytes, and decoded again', (t) => {
   );
 });
 
+test('a forward that follows a stall has a flag in its hops', (t) => {
+  const forward = { ...FORWARDS[0]!, followsStall: true };
+  const bytes = encodeForwards(forward);
+  t.is(Buffer.from(bytes).toString('hex'), `d804410900${bytesOf(MESSAGE).toString('hex')}`);
+  t.deepEqual(read(bytes), [{ ...forward, entry: '12' }]);
+});
+
 test('a forward that is cut off anywhere is refused', (t) => {
   const bytes = encodeForwards(FORWARDS[0]!);
   for (let length = 1; length < bytes.length; length++)

@@ -17,7 +17,7 @@ import { type EntryBytes, lengthOf } from '../../../wire/entry/entry-head.js';
 import { readAgain, readForwarded } from '../../../wire/entry/entry-reader.js';
 import type { NodeId, Slot } from '../../../wire/ids.js';
 import { AnswersReader } from '../../../wire/peer/answers.js';
-import { type Forward, ForwardsReader } from '../../../wire/peer/forwards.js';
+import { type Forward, ForwardsReader, WIRE_WITH_STALL_FLAG } from '../../../wire/peer/forwards.js';
 import { entryOfPosition } from '../../../wire/position/position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
 import type { PeerNetwork } from '../../cluster/peer-network.js';
@@ -70,10 +70,12 @@ const INVALID_DATA = refusal(
 export interface RouterParts extends Pick<BaseParts, 'self' | 'slices' | 'timers'> {
   readonly ports: Pick<BaseParts['ports'], 'onPublishAnswered'>;
   readonly clock: Pick<ClusterClock, 'at'>;
-  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'linked'>;
+  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'linked' | 'wireOf'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
   readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'>;
-  readonly health: Pick<ClusterHealth, 'mayBeOutdatedFrom'> & { readonly lease: Pick<Lease, 'isLost'> };
+  readonly health: Pick<ClusterHealth, 'mayBeOutdatedFrom'> & {
+    readonly lease: Pick<Lease, 'isLost' | 'followsStall'>;
+  };
   readonly feeds: Pick<Feeds, 'onEphemeral'>;
   readonly patterns: {
     readonly scans: { onEntries(channel: { readonly name: string }, entries: readonly Entry[]): void };
@@ -116,6 +118,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   /** The owner of its slot when it was last sent. Differs from `sentTo` if another node relays it. */
   owner: NodeId | null = null;
   attempts = 0;
+  followsStall = false;
   charge: PublishCharge | null = null;
   /** Whether the link to `sentTo` was open when this publish was last sent. */
   wasLinked = false;
@@ -272,6 +275,7 @@ export class PublishRouter {
     if (!this.#userShares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
     const slot = this.#parts.placement.slotOf(request.channel);
     const publish = new RoutedPublish(this, newEntry(request), request.done, slot, request.firstTriedAt, now);
+    publish.followsStall = this.#parts.health.lease.followsStall(now);
     const { user } = request;
     const bytes = lengthOf(publish);
     if (!this.#byteShares.admits(user, bytes)) return request.done(OVERLOADED);
@@ -332,7 +336,9 @@ export class PublishRouter {
     if (entry.kind === 'ephemeral') return this.#routeEphemeral(entry, toNode, hops, now);
     const origin = { from, req, hops, linkNumber: this.#linkNumberOf(from) };
     const slot = this.#parts.placement.slotOf(entry.channel);
-    this.#route(new RoutedPublish(this, entry, origin, slot, now - ageMs, now), now);
+    const publish = new RoutedPublish(this, entry, origin, slot, now - ageMs, now);
+    publish.followsStall = forward.followsStall || this.#parts.health.lease.followsStall(now);
+    this.#route(publish, now);
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */
@@ -498,6 +504,8 @@ export class PublishRouter {
     const req = this.#forwarded.add(publish);
     // the age comes from the publisher and may be any number, but the peer closes the link unless it is a safe integer
     const ageMs = Math.min(Math.max(0, Math.round(now - publish.firstTriedAt)), Number.MAX_SAFE_INTEGER);
-    this.#parts.network.forward(to, { req, hops, ageMs, toNode: null, entry: publish });
+    const followsStall =
+      publish.followsStall && (this.#parts.network.wireOf(to) ?? WIRE_WITH_STALL_FLAG) >= WIRE_WITH_STALL_FLAG;
+    this.#parts.network.forward(to, { req, hops, ageMs, followsStall, toNode: null, entry: publish });
   }
 }

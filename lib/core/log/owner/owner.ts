@@ -38,6 +38,10 @@ const MAY_BE_CLEARED = refusal(
   'copies',
   'this id was used before, and nodes that are down may know that the channel was cleared since; try later, or use another id',
 );
+const MAY_BE_ABANDONED = refusal(
+  'copies',
+  'a node was stalled, so this may be an old attempt of a message that was cleared since; send it again if it is new',
+);
 const REFUSED_CLAIMS_MAX = 4_096;
 const NONE_BOUND: readonly Entry[] = [];
 
@@ -140,6 +144,7 @@ export class Owner {
       if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
       if (verdict !== 'store') return request.done(verdict);
     }
+    if (known === null && this.#mayBeAbandonedAttempt(request, channel)) return request.done(MAY_BE_ABANDONED);
     const mayFollowEnd = kind === 'deletion' || isFromUpkeep(entry);
     // checked before `seq`, or the messages that follow a refused one would get `order` instead of `ended`
     if (channel?.hasEnded && !mayFollowEnd) return this.#refuse(request, channel, CHANNEL_ENDED);
@@ -156,6 +161,18 @@ export class Owner {
     if (!this.#inFlightShares.tryAdd(entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
     channel ??= this.#store.addChannel(entry.channel, this.#store.slot(slot), now);
     this.#appendToLog(request, channel, now);
+  }
+
+  /**
+   * Whether a publish that seems new would be a duplicate if it had waited through a stall. It is then either an old
+   * attempt of a cleared message, which must not be stored, or a new message with the freed id, which must not be
+   * acknowledged as a duplicate. A refusal suits both, because only the caller of a new message is still there to retry.
+   */
+  #mayBeAbandonedAttempt(request: EntryRequest, channel: Channel | undefined): boolean {
+    if (!request.followsStall || channel === undefined) return false;
+    const firstTriedAt = request.firstTriedAt - this.#ports.health.lease.unnoticedWaitMsMax;
+    const backdated = { entry: request.entry, firstTriedAt, done: () => undefined };
+    return request.entry.seq === 0 && this.#store.deduplicator.findPublished(channel, backdated, undefined) !== null;
   }
 
   /** A refusal promises that no attempt was stored. If an earlier one may have been, the answer is `unknown`. */

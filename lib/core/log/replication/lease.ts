@@ -5,6 +5,7 @@
  * the request, because the answer may have waited in a socket during a stall or a partition.
  */
 
+import { TIMEOUTS } from '../../../base/timeouts.js';
 import type { NodeId } from '../../../wire/ids.js';
 import { WAITING_REQUESTS_MS } from '../../cluster/peer-network.js';
 import type { Timer } from '../../runtime/timer-queue.js';
@@ -23,6 +24,8 @@ const SPARE_PEERS = 8;
 export const LOST_FACTOR = 1.5;
 /** After a stall, requests are refused until the process has been idle, but for no longer than this. */
 const WAITING_REQUESTS_MS_MAX = 10_000;
+/** For this long after a stall, a publish may be one that has waited through it. */
+const AFTER_STALL_MS = 1_000;
 
 interface LeasePorts {
   /** Another node may own this one's slots soon. */
@@ -53,6 +56,9 @@ export class Lease {
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #unconfirmedMs = 0;
   #refusesUntil = 0;
+  #ranAt = Number.POSITIVE_INFINITY;
+  /** The end of the last stall that was long enough for callers to try another node. */
+  #wokeAt = Number.NEGATIVE_INFINITY;
   /**
    * Set when the lease is lost, because old requests may still wait in sockets. `until` is the latest time up to which
    * they are refused. `idleMs` is the process's total idle time at the loss: once that has grown, the sockets have been
@@ -106,6 +112,7 @@ export class Lease {
 
   /** Brings `isWithdrawn` up to date. After a stall, frames may be read before any timer has called `update`. */
   checkStalls(now: number): void {
+    this.#recordRun(now);
     const wasWithdrawn = this.isWithdrawn;
     this.#stalls.onRunning(now, this.isValid(now));
     this.#ports.slowDisk.update(this.#stalls.isWithdrawn);
@@ -113,6 +120,22 @@ export class Lease {
     if (this.isWithdrawnForDisk && this.isHeld) this.#lapse(now);
     this.#renewal.setAtLatest(now);
     this.#ports.onWithdrawalChange(this.isWithdrawn, now);
+  }
+
+  #recordRun(now: number): void {
+    if (now - this.#ranAt >= TIMEOUTS.suspectMs) this.#wokeAt = now;
+    this.#ranAt = now;
+  }
+
+  /** Whether a request may have waited until its caller tried another node, which takes less time than losing the lease. */
+  followsStall(now: number): boolean {
+    this.#recordRun(now);
+    return now - this.#wokeAt < AFTER_STALL_MS;
+  }
+
+  /** How long such a request may have waited. A longer stall loses the lease, and the request is refused anyway. */
+  get unnoticedWaitMsMax(): number {
+    return this.#leaseMs * LOST_FACTOR + AFTER_STALL_MS;
   }
 
   isValid(now: number): boolean {

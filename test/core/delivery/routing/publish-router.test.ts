@@ -53,6 +53,7 @@ class RouterHarness {
     clock: { at: (now) => now },
     earlyInterests: { onPublish: () => {} },
     network: {
+      wireOf: () => undefined,
       linked: this.linked,
       nextHopTo: (owner) => this.nextHop ?? owner,
       forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),
@@ -68,7 +69,10 @@ class RouterHarness {
       owns: () => this.owner === ME,
       append: (request) => void this.appended.push(request),
     },
-    health: { lease: { isLost: () => this.isOutOfTouch }, mayBeOutdatedFrom: () => this.isOutOfTouch },
+    health: {
+      lease: { isLost: () => this.isOutOfTouch, followsStall: () => false },
+      mayBeOutdatedFrom: () => this.isOutOfTouch,
+    },
     patterns: { scans: { onEntries: () => undefined } },
     feeds: {
       onEphemeral: ({ explicitId }, isHereOnly) => {
