@@ -69,7 +69,7 @@ export function nameOf({ data }: Pick<Entry, 'data'>): readonly [publisher: stri
 }
 
 /** How long a node takes to read its journal. */
-const JOURNAL_READ_MS = 300;
+export const JOURNAL_READ_MS = 300;
 
 const isClient = (id: string): boolean => id.startsWith('client-');
 

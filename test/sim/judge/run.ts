@@ -4,7 +4,7 @@ import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { Core } from '../../../lib/core/core.js';
 import { ruleOf } from '../../../lib/core/log/options.js';
 import { journalFilesOn } from '../delivery/disk.js';
-import { DeliveryNodeProgram } from '../delivery/node-program.js';
+import { DeliveryNodeProgram, JOURNAL_READ_MS } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
 import { importOf } from '../memory-journal.js';
 import { Callers } from '../model/callers.js';
@@ -266,7 +266,9 @@ class JudgeRun {
     // what the nodes do from now on will not have happened
     const outage = this.#begin('down', this.#members);
     const goBack = (): void => {
-      for (const host of this.#members) this.#stop(host, 'kill', 200);
+      // as docs/backups.md says to do: without the restored node, the empty ones cannot know that their clocks are behind
+      const headStartMs = to === 'backup' && world.hosts.some(({ skewMs }) => skewMs < 0) ? JOURNAL_READ_MS : 0;
+      for (const host of this.#members) this.#stop(host, 'kill', host === 0 ? 200 : 200 + headStartMs);
       for (const host of this.#members) world.hosts[host]!.disk.set('journal', journals[host]);
       outage.to = this.#time;
       // answers may still be on their way
