@@ -28,6 +28,7 @@ import { Lease } from './replication/lease.js';
 import { NO_REQUEST } from './replication/peer.js';
 import { Receiver } from './replication/receiver.js';
 import { Sender } from './replication/sender.js';
+import { SlotChecks } from './replication/slot-checks.js';
 import { copyStore } from './replication/slot-copy.js';
 import { SlowDisk } from './replication/slow-disk.js';
 import { Succession } from './replication/succession.js';
@@ -81,6 +82,7 @@ export class Channels {
   readonly #retention: Retention;
   readonly #eviction: Eviction;
   readonly #workRelease: WorkRelease;
+  readonly #slotChecks: SlotChecks;
   readonly #keyUpkeep: KeyUpkeep;
   readonly #formerSlots: FormerSlots;
   readonly #journal: Journal | null;
@@ -144,7 +146,9 @@ export class Channels {
     this.#commitReplay = new CommitReplay(this.store, this.copies, { ...ports, health });
     this.#eviction = new Eviction(this.store, new Succession(this.copies), ports);
     this.#workRelease = new WorkRelease(this.store, ports);
-    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, health, isReadable });
+    const slotChecks = new SlotChecks(this.store, this.copies);
+    this.#slotChecks = slotChecks;
+    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, health, isReadable, slotChecks });
     this.#formerSlots = new FormerSlots(this.store, this.copies, health, ports.slices, () =>
       this.#journal?.compaction.eraseSoon(),
     );
@@ -277,6 +281,7 @@ export class Channels {
       case 'inventory':
         this.#receiver.onHeld(peer, m.held, now);
         this.lease.onAnswer(peer, m.request, hasSameTable, now);
+        this.#slotChecks.onInventory(peer, m.request, m.slots, m.held);
         return this.#takeover.onInventory(peer, m.request, m.held, now);
       case 'cover-ask':
         return this.#slowDisk.onAsk(from);

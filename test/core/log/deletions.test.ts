@@ -359,9 +359,10 @@ for (const key of [undefined, 'key'])
     t.deepEqual(cluster.state(), {});
   });
 
-test('a message with a deleted id keeps its data while unreachable nodes have the clearing that freed the id', (t) => {
-  const cluster = new KeyedCluster(6, withHistory(100).channels);
-  const [deleting, clearing, reusing] = [0, 2, 4].map((i) => cluster.nodes.slice(i, i + 2));
+/** Three sides of a partition delete `a`, clear the channel and reuse the id. Only the side with the clearing stays cut off. */
+function reuseDeletedId(t: ExecutionContext, firstNodes: readonly number[]) {
+  const cluster = new KeyedCluster(6, { ...withHistory(100).channels, formerHolderMs: 300_000 });
+  const [deleting, clearing, reusing] = firstNodes.map((i) => cluster.nodes.slice(i, i + 2));
   cluster.isolate(...deleting!);
   cluster.isolate(...clearing!);
   cluster.run(20_000);
@@ -375,7 +376,46 @@ test('a message with a deleted id keeps its data while unreachable nodes have th
   cluster.isolate(...clearing!);
   cluster.run(20_000);
   t.deepEqual(historyIds(cluster, reusing![0]!), []);
+  return { cluster, clearing: clearing! };
+}
+
+test('a message with a deleted id keeps its data while unreachable nodes have the clearing that freed the id', (t) => {
+  const { cluster } = reuseDeletedId(t, [0, 2, 4]);
   cluster.rejoin();
   cluster.run(2_000);
-  t.deepEqual(historyIds(cluster, reusing![0]!), ['a']);
+  t.deepEqual(historyIds(cluster, ownerOf(cluster)), ['a']);
+});
+
+test('a message with a deleted id keeps its data while connected nodes are slow to send the clearing', (t) => {
+  const { cluster, clearing } = reuseDeletedId(t, [2, 4, 0]);
+  const delayed: (() => void)[] = [];
+  let isSlow = true;
+  for (const { core } of cluster.nodes) {
+    const receive = core.channels.onMessage.bind(core.channels);
+    core.channels.onMessage = (from, message, hasSameTable) => {
+      const deliver = () => receive(from, message, hasSameTable, cluster.now);
+      if (isSlow && clearing.some((node) => node.core.id === from)) delayed.push(deliver);
+      else deliver();
+    };
+  }
+  cluster.rejoin();
+  cluster.run(3_000);
+  isSlow = false;
+  for (const deliver of delayed) deliver();
+  cluster.run(2_000);
+  t.deepEqual(historyIds(cluster, ownerOf(cluster)), ['a']);
+});
+
+test('a message with a deleted id keeps its data on a former holder, which is not sent the clearing', (t) => {
+  const { cluster } = reuseDeletedId(t, [2, 4, 0]);
+  const former = cluster.nodes[0]!;
+  cluster.rejoin();
+  cluster.run(3_000);
+  const { table } = former.core.placement;
+  t.false(table.holdersOf(table.slotOf(ROOM)).includes(former.core.id));
+  while (ownerOf(cluster) !== former) {
+    cluster.kill(ownerOf(cluster));
+    cluster.rejoin();
+  }
+  t.deepEqual(historyIds(cluster, former), ['a']);
 });

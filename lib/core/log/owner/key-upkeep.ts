@@ -14,7 +14,7 @@ import { COST } from '../../runtime/slices.js';
 import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Copies } from '../replication/copies.js';
-import type { Channel } from '../storage/channel.js';
+import type { SlotChecks } from '../replication/slot-checks.js';
 import { newestEdit } from '../storage/edits.js';
 import { claimedValueOf } from '../storage/keys/claims.js';
 import type { Dispute } from '../storage/keys/key-store.js';
@@ -48,6 +48,7 @@ interface UpkeepPorts
     'slices' | 'slotOf' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'log' | 'warn'
   > {
   readonly health: ClusterHealth;
+  readonly slotChecks: SlotChecks;
   isReadable(channel: string): boolean;
 }
 
@@ -88,7 +89,7 @@ export class KeyUpkeep {
     const { keys } = this.#store;
     yield* this.#settleDisputes();
     yield* this.#settleEarlyErasures();
-    yield* this.#store.deletions.eraseDuplicates((channel) => this.#mayLackEntriesOf(channel));
+    yield* this.#eraseDuplicates();
     for (const ofChannel of keys.withBound) {
       for (const value of [...ofChannel.bound]) {
         if (!this.#ports.isReadable(ofChannel.channel)) break;
@@ -104,8 +105,12 @@ export class KeyUpkeep {
   }
 
   /** Even one failed node counts, because erasing cannot be undone. */
-  #mayLackEntriesOf({ slot }: Channel): boolean {
-    return !this.#ports.health.isLinkedToAll(this.#now) || this.#store.slot(slot.number).isBehindPeer;
+  #eraseDuplicates(): Generator<number, void> {
+    const { health, slotChecks } = this.#ports;
+    return this.#store.deletions.eraseDuplicates(
+      () => health.isLinkedToAll(this.#now),
+      ({ slot }, at) => slotChecks.confirm(this.#store.slot(slot.number), at, this.#now),
+    );
   }
 
   *#settleDisputes(): Generator<number, void> {

@@ -11,9 +11,6 @@ import { type Entries, editOf, hasSameNumber } from './entries.js';
 import { EarlyErasures } from './keys/early-erasures.js';
 import type { KeyStore } from './keys/key-store.js';
 
-/** A duplicate of a deleted message is erased once the node has lacked no entries for this long. */
-const CLEARING_WAIT_MS = 1_000;
-
 export class Deletions {
   /** Channels that may begin with cleared entries, which a full node removes first. Invariant: none of them is empty. */
   readonly cleared = new Set<Channel>();
@@ -82,20 +79,28 @@ export class Deletions {
 
   /**
    * Erases the duplicates that another owner stored after their message was deleted. This has to wait while entries may
-   * be missing, because a clearing among them would turn such a duplicate into a new message.
+   * be missing, because a clearing among them would turn such a duplicate into a new message. `confirmComplete` asks the
+   * peers for what they held at the given time, and returns whether all of it has arrived.
    */
-  *eraseDuplicates(mayLackEntries: (channel: Channel) => boolean): Generator<number, void> {
+  *eraseDuplicates(
+    isLinkedToAll: () => boolean,
+    confirmComplete: (channel: Channel, at: number) => boolean,
+  ): Generator<number, void> {
     for (const [channel, ids] of this.#uncheckedIds) {
       for (const [id, since] of ids) {
         const { now } = this.#slices;
         const stamp = channel.deletionNaming(id)?.stamp ?? 0;
         if (stamp <= channel.clearedStamp) ids.delete(id);
-        else if (mayLackEntries(channel)) ids.set(id, null);
-        else if (since === null) ids.set(id, now);
-        else if (now - since >= CLEARING_WAIT_MS) {
-          ids.delete(id);
-          for (const address of this.#entries.candidates(channel, [id, editOf(id)]))
-            if (this.#repeatsDeleted(channel, address, id, stamp)) this.#erase(channel, address);
+        else if (!isLinkedToAll()) ids.set(id, null);
+        else {
+          const candidates = [...this.#entries.candidates(channel, [id, editOf(id)])];
+          const duplicates = candidates.filter((address) => this.#repeatsDeleted(channel, address, id, stamp));
+          const mayErase = duplicates.length === 0 || confirmComplete(channel, since ?? now);
+          if (since === null) ids.set(id, now);
+          else if (mayErase) {
+            ids.delete(id);
+            for (const address of duplicates) this.#erase(channel, address);
+          }
         }
         yield COST.update;
       }
