@@ -101,7 +101,7 @@ export class PeerInbox {
     this.#parts.handover.onPeerReset(peer);
     this.#parts.groups.onPeerReset(peer);
     this.#parts.groupHolds.spread.onPeerReset(peer);
-    this.#parts.patterns.onPeerReset(peer);
+    this.#parts.patterns.onPeerEvent(peer, event);
     this.#parts.balance.onReport(peer, undefined); // discards the peer's last report
     this.#parts.presence.onPeerReset(peer, now);
   }

@@ -5,6 +5,7 @@
 
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage } from '../../../wire/peer/patterns.js';
+import type { LinkEvent } from '../../runtime/peer-requests.js';
 import { answerQuestion } from './answers.js';
 import { StampCloser } from './closer.js';
 import type { NoteParts } from './notes.js';
@@ -104,10 +105,14 @@ export class Patterns {
     this.reads.onTable();
   }
 
-  /** Frames to and from the peer may be lost, or it has failed. */
-  onPeerReset(peer: NodeId): void {
+  /** Frames to and from the peer may be lost, or it has failed or left (`gone`). */
+  onPeerEvent(peer: NodeId, event: LinkEvent | 'gone'): void {
+    const { membership, network } = this.#parts;
     this.#closer.notes.sendAgain([peer]);
-    this.scans.onPeerReset(peer);
+    // A peer that still runs needs its scans, and would not notice that they were dropped. A node that has left serves
+    // its readers until its process ends, which closes the link.
+    const isRunning = event === 'link-up' || (membership.get(peer)?.state === 'left' && network.linked.has(peer));
+    if (!isRunning) this.scans.onPeerReset(peer);
     if (this.requests.owners().includes(peer)) this.reads.wakeAll();
   }
 }

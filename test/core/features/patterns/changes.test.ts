@@ -45,6 +45,43 @@ test('a reader gets all of busy channels with a short history while they move', 
   );
 });
 
+/** A channel without history, a node that is about to drain, and the channel's owner, which stays. */
+function beforeDrain() {
+  const cluster = new PatternCluster(4, keeping(0));
+  const channel = 'order:1';
+  const owner = cluster.ownerOf(channel);
+  const leaving = cluster.live.find((node) => node !== owner)!;
+  const drainUntilLingering = (): void => {
+    leaving.core.drain(cluster.now);
+    cluster.runUntil(() => cluster.live.every(({ core }) => core.placement.table.members.length === 3), 5_000);
+  };
+  return { cluster, channel, owner, leaving, drainUntilLingering };
+}
+
+test('a reader misses nothing while its own node leaves the table', (t) => {
+  const { cluster, channel, leaving, drainUntilLingering } = beforeDrain();
+  const { position } = cluster.read('order:*', 'now', leaving);
+  cluster.send('before', { channel });
+  drainUntilLingering();
+  cluster.send('after', { channel });
+  t.deepEqual(shown(cluster.readAll('order:*', position, leaving).items), ['before', 'after']);
+});
+
+test('a reader on a lingering node is still woken after an owner has dialled that node again', (t) => {
+  const { cluster, channel, owner, leaving, drainUntilLingering } = beforeDrain();
+  drainUntilLingering();
+  const reader = follow(cluster, leaving);
+  cluster.send('before', { channel });
+  cluster.runUntil(() => reader.got.length === 1, 5_000);
+  // lets the round of the next read end, so that only a wake can begin another
+  cluster.run(50);
+  // the nodes keep their link, so only the dialler is notified
+  owner.core.onLinkUp(leaving.core.id, leaving.core.generation, cluster.now);
+  cluster.send('after', { channel });
+  cluster.runUntil(() => reader.got.length === 2 || leaving.core.state === 'left', 5_000);
+  t.deepEqual(reader.got, ['before', 'after']);
+});
+
 test('a message that is deleted just after its channel has moved is not given out again', (t) => {
   const cluster = new PatternCluster(3);
   const { position } = cluster.read('order:*', 'now');

@@ -25,3 +25,15 @@ test('one pattern too many is refused, until others are no longer read', (t) => 
   cluster.run(30_000);
   t.notThrows(() => cluster.read('d:*', 'now'));
 });
+
+test('the patterns of a drained node stop counting when its process ends', (t) => {
+  const cluster = new PatternCluster(3);
+  const leaving = cluster.live[2]!;
+  for (const pattern of ['a:*', 'b:*', 'c:*']) cluster.read(pattern, 'now', leaving);
+  leaving.core.drain(cluster.now);
+  cluster.runUntil(() => leaving.core.state === 'left', 5_000);
+  cluster.kill(leaving);
+  // the other nodes learn that the links have closed
+  cluster.run(10);
+  t.notThrows(() => cluster.read('d:*', 'now'));
+});
