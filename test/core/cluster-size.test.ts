@@ -90,3 +90,37 @@ for (const count of [1, 2])
     for (let i = 0; i < 2; i++) crash(cluster, awaitJoining(cluster, cluster.start({ seeds: [0] })));
     t.is(publish(cluster), 1);
   });
+
+function drain(cluster: TestCluster, node: TestNode): void {
+  node.core.drain(cluster.now);
+  cluster.runUntil(() => node.core.state === 'left', 20_000);
+  cluster.kill(node);
+}
+
+function countWarnings(cluster: TestCluster): number {
+  return cluster.nodes.flatMap(({ warnings }) => warnings).filter((text) => text.includes('a single copy')).length;
+}
+
+for (const [first, second, warnings] of [
+  [drain, crash, 1],
+  [crash, drain, 1],
+  [drain, drain, 0],
+] as const)
+  test(`the last node ${warnings ? 'warns' : 'does not warn'} of single copies after a ${first.name} and a ${second.name}`, (t) => {
+    const cluster = clusterOf(3);
+    first(cluster, cluster.nodes[2]!);
+    t.is(countWarnings(cluster), 0);
+    second(cluster, cluster.nodes[1]!);
+    t.is(publish(cluster), 1);
+    t.is(countWarnings(cluster), warnings);
+  });
+
+test('the warning of single copies comes once for each failure', (t) => {
+  const cluster = clusterOf(2);
+  for (const count of [1, 2]) {
+    crash(cluster, cluster.nodes[1]!);
+    cluster.restart(cluster.nodes[1]!);
+    cluster.runUntil(() => cluster.agreed(2), 20_000);
+    t.is(countWarnings(cluster), count);
+  }
+});

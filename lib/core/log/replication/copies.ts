@@ -39,6 +39,7 @@ export class Copies {
   /** Number of nodes that must hold an entry before it is committed: `acks`, or fewer if `whenShort` allows it. */
   #requiredHolders = 1;
   #refusesPublishes = false;
+  #hasWarnedOfFewCopies = false;
   #lastRequest = 0;
   readonly #missingSince = new Map<NodeId, number>();
   readonly #ports: CopiesPorts;
@@ -141,10 +142,30 @@ export class Copies {
     const { acks, whenShort } = this.#options;
     const acceptsFewer = whenShort === 'accept' || (whenShort === 'auto' && machines <= 2);
     this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;
+    const wasRefusing = this.#refusesPublishes;
     this.#refusesPublishes = others.length + 1 < this.#requiredHolders;
+    this.#warnOfFewCopies(wasRefusing);
     this.otherZones.adopt(table, this.self.id);
     this.updateZones(now);
     return this.#assignRoles(table);
+  }
+
+  /** Warns once each time that failures make this node commit with fewer than `acks` copies. */
+  #warnOfFewCopies(wasRefusing: boolean): void {
+    const { acks } = this.#options;
+    if (this.#requiredHolders === acks) {
+      this.#hasWarnedOfFewCopies = false;
+      return;
+    }
+    // a node stops refusing publishes when it forgets the failed members, because its cluster then counts as small
+    const followsFailure = this.failedMembers.length > 0 || (wasRefusing && this.#missingSince.size > 0);
+    if (this.#hasWarnedOfFewCopies || !followsFailure || !this.isMember) return;
+    this.#hasWarnedOfFewCopies = true;
+    const copies = this.#requiredHolders === 1 ? 'a single copy' : `${this.#requiredHolders} copies`;
+    this.#ports.warn?.(
+      `too few nodes are up after a failure, so this node acknowledges messages with ${copies} instead of ${acks}, ` +
+        'as --when-short allows; start another node',
+    );
   }
 
   /** Call it before `#table` is replaced: a member that has failed in the old table is missing if the new table lacks it. */
