@@ -7,7 +7,7 @@
 
 import { HalodError, MalformedFrame } from '../base/errors.js';
 import { TIMEOUTS } from '../base/timeouts.js';
-import { newEntry } from '../wire/entry/entry-bytes.js';
+import { newEntry, STAMPS_PER_MS } from '../wire/entry/entry-bytes.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import { WIRE_VERSIONS } from '../wire/peer/handshake.js';
 import { encodeMembership } from '../wire/peer/membership.js';
@@ -15,6 +15,7 @@ import type { ChannelChoice } from '../wire/peer/patterns.js';
 import { decodeFrame } from '../wire/peer/peer-frame.js';
 import { ROUTING_FROM } from '../wire/peer/routing.js';
 import type { Question } from '../wire/peer/surveys.js';
+import { parsePlace } from '../wire/position/pattern-position.js';
 import type { RevocationRequest, Revocations } from './clients/access/revocations.js';
 import type { RevocationResult } from './clients/access/spread.js';
 import type { Session } from './clients/session/session.js';
@@ -115,6 +116,7 @@ export class Core {
         if (id === this.id) return;
         parts.memberMemory.onTransition(record, to, parts.lifecycle.state === 'draining');
         parts.network.onTransition(id, from, to);
+        parts.loneStart.onPeerTransition(from, to, parts.slices.now);
       },
       loadMessage: (now) => this.#loadMessage(now),
       newId: () => this.newId(),
@@ -159,6 +161,7 @@ export class Core {
     this.#startedAt = now;
     this.#parts.clock.followWallClock(now);
     this.#parts.clock.lowerBeganAt(this.#parts.clock.at(now));
+    this.#parts.loneStart.start(this.clock.beganAt, now);
     this.membership.start(now);
     this.#parts.lifecycle.start(now);
     this.#adoptTable(now);
@@ -187,7 +190,8 @@ export class Core {
   /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
   stop(): void {
     this.#isStopped = true;
-    const { channels, publishRouter, patterns, timers } = this.#parts;
+    const { channels, publishRouter, patterns, timers, loneStart } = this.#parts;
+    loneStart.stop();
     channels.expirePublishes();
     publishRouter.expireAll();
     patterns.reads.failAll();
@@ -356,7 +360,11 @@ export class Core {
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   readPattern(query: PatternQuery, answer: ResultCallback<PatternPage>, now: number): () => void {
-    return this.#runAppCall(now, () => this.#parts.patterns.reads.read(query, answer));
+    const { loneStart, patterns } = this.#parts;
+    const read = () => patterns.reads.read(query, answer);
+    const mayWait = loneStart.awaitsHistory(now) && query.after !== 'now' && query.after !== 'start';
+    const mustWait = mayWait && loneStart.isBeforeStart(parsePlace(query.after).stamp / STAMPS_PER_MS);
+    return this.#runAppCall(now, () => (mustWait ? loneStart.defer(read, now) : read()));
   }
 
   /** A page of the keys of all channels that match `choice`. `cursor` is '' for the first. @throws HalodError `bad-position` */

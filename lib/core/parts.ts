@@ -19,6 +19,7 @@ import { Sessions } from './clients/session/sessions.js';
 import { Surveys } from './clients/surveys.js';
 import { ClusterClock } from './cluster/clock.js';
 import { Directory } from './cluster/directory.js';
+import { LoneStart } from './cluster/lone-start.js';
 import { Membership } from './cluster/membership/membership.js';
 import { MemberMemory } from './cluster/membership/memory.js';
 import { leaseMsOf } from './cluster/membership/options.js';
@@ -93,6 +94,7 @@ export class Parts implements DeliveryParts {
   readonly groups: Groups;
   readonly groupHolds: GroupHolds;
   readonly groupCalls: GroupCalls;
+  readonly loneStart: LoneStart;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
 
@@ -109,6 +111,7 @@ export class Parts implements DeliveryParts {
     this.requests = new PeerRequests(this.timers, (peer) => this.directory.liveNodes().includes(peer));
     this.clock = new ClusterClock(() => ports.wallNow());
     this.timers.every(0, (now) => this.clock.followWallClock(now), NOT_URGENT);
+    this.loneStart = new LoneStart(isFirstNode, this.timers, (text) => ports.warn?.(text));
     this.network = new PeerNetwork(this, leaseMsOf(options.membership.timing));
     this.load = new ClusterLoad(this.self, options.scaling, options.channels.copies);
     this.memberMemory = new MemberMemory(this.self, options.channels.copies, savedMembership);
@@ -131,7 +134,7 @@ export class Parts implements DeliveryParts {
     );
     const { store, copies } = this.channels;
     this.health = this.channels.health;
-    this.lostLogs = new LostLogs(this.channels, isFirstNode, this.clock);
+    this.lostLogs = new LostLogs(this.channels, this.loneStart, this.clock);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
     this.queries = new HistoryQueries(this);
     this.handover = new Handover(store, copies, this.slices, (now) => this.clock.at(now));

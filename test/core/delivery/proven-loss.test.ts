@@ -14,7 +14,11 @@ for (const [answer, slots, logId, heldUpTo, expected] of [
 ] as const) {
   test(`after four seconds the search is ${expected} if the peers ${answer}`, (t) => {
     const { nodes, now } = new KeyedCluster(3);
-    const logs = new LostLogs(nodes[0]!.core.channels, false, { beganAt: 0 });
+    const logs = new LostLogs(
+      nodes[0]!.core.channels,
+      { isFirstNode: false, awaitsHistory: () => false },
+      { beganAt: 0 },
+    );
     const position = new Map([[WANTED, 5]]);
     logs.check('room', 0, position, now);
     for (const { core } of nodes.slice(1)) logs.onInventory(core.id, slots, [{ slot: 0, logId, heldUpTo }]);

@@ -182,7 +182,8 @@ export class ScriptedCluster {
     const ports = this.#portsOf(name, journal);
     const channels = new Channels(options, self, ports);
     const isFounder = false;
-    const reads = new LocalReads(channels, new LostLogs(channels, isFounder, { beganAt: 1 }), { at: (now) => now });
+    const start = { isFirstNode: isFounder, awaitsHistory: () => false };
+    const reads = new LocalReads(channels, new LostLogs(channels, start, { beganAt: 1 }), { at: (now) => now });
     this.#nodes.set(name, {
       channels,
       reads,

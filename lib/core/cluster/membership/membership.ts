@@ -21,6 +21,7 @@ import { Prober } from './prober.js';
 import { Reaper } from './reaper.js';
 import { Reconnector } from './reconnector.js';
 import { compareVersions, type RecordVersion } from './record.js';
+import { SeedWatch } from './seed-watch.js';
 import { hasSuccessor } from './successor.js';
 import { Suspicions } from './suspicions.js';
 import { TableSchedule } from './table-schedule.js';
@@ -48,6 +49,7 @@ export class Membership {
   readonly #suspicions: Suspicions;
   readonly #antiEntropy: AntiEntropy;
   readonly #reconnector: Reconnector;
+  readonly #seedWatch: SeedWatch;
   readonly #founding: Founding;
   readonly #unmet: UnmetMembers;
   readonly #tableSchedule: TableSchedule;
@@ -68,6 +70,8 @@ export class Membership {
     this.#view = new MembershipView({
       onTransition: (entry, from, to, because) => {
         this.#hasViewChanged = true;
+        if (entry.id !== options.id && from !== undefined && (to === 'failed' || to === 'left'))
+          this.#seedWatch.add(this.#reconnector.seedsOf(entry.record), this.#now);
         ports.onTransition?.(entry.id, from, to, entry.record, because);
       },
       onTableChange: (atOnce) => this.#tableSchedule.onChange(this.#now, atOnce),
@@ -124,6 +128,10 @@ export class Membership {
       random,
       dial: (url) => ports.dial(url),
       connect: (id, url) => ports.send(id, url, this.#suspicions.greeting(id)),
+    });
+    this.#seedWatch = new SeedWatch(options.id, this.#view, {
+      dial: (url) => ports.dial(url),
+      absentSeeds: () => this.#reconnector.absentSeeds,
     });
   }
 
@@ -265,6 +273,7 @@ export class Membership {
     if (now >= this.#suspicions.dueAt) this.#suspicions.tick(now);
     if (now >= this.#antiEntropy.dueAt) this.#antiEntropy.tick(now);
     if (now >= this.#reconnector.dueAt) this.#reconnector.tick(now);
+    if (now >= this.#seedWatch.dueAt) this.#seedWatch.tick(now);
     if (now >= this.#reaper.dueAt) this.#reaper.tick(now, this.#ports.isCutOff?.(now) ?? false);
     if (now >= this.#unmet.dueAt) this.#unmet.tick(now);
     if (now >= this.#gossip.dueAt) this.#gossip.flush(now);
@@ -321,6 +330,7 @@ export class Membership {
 
   onDialFailed(url: string, why: DialFailure): void {
     this.#founding.onDialFailed(url, why);
+    this.#seedWatch.onDialFailed(url, why);
     if (why === 'self') this.#reconnector.onSeedIsSelf(url);
   }
 
@@ -426,6 +436,7 @@ export class Membership {
           this.#gossip.dueAt,
           this.#antiEntropy.dueAt,
           this.#reconnector.dueAt,
+          this.#seedWatch.dueAt,
           this.#reaper.dueAt,
           this.#unmet.dueAt,
         );

@@ -65,6 +65,15 @@ export class Reconnector {
     return this.#formerMembers.some(({ id }) => id === peer);
   }
 
+  /** The seeds that have led to this member. */
+  seedsOf({ id, url }: MemberRecord): string[] {
+    return this.#seeds.filter((seed) => seed === url || this.#lastPeerBySeed.get(seed) === id);
+  }
+
+  get absentSeeds(): string[] {
+    return this.#classifySeeds().absent;
+  }
+
   start(now: number): void {
     this.#dialSeedsAndFormerMembers();
     this.dueAt = now + SEED_RETRY_MIN_MS * (1 + this.#ports.random.next());

@@ -11,6 +11,7 @@ import type { GapReason } from '../../../wire/messages.js';
 import type { HeldLog } from '../../../wire/peer/replication.js';
 import { isLostName, lostName, originalName, type Position, readUpTo } from '../../../wire/position/position.js';
 import type { ClusterClock } from '../../cluster/clock.js';
+import type { LoneStart } from '../../cluster/lone-start.js';
 import type { Channels } from '../../log/channels.js';
 import type { ClusterHealth } from '../../log/health.js';
 import type { Copies } from '../../log/replication/copies.js';
@@ -65,22 +66,23 @@ export interface PositionCheck {
   readonly search: 'over' | 'running' | 'blocking';
 }
 
+type Start = Pick<LoneStart, 'isFirstNode' | 'awaitsHistory'>;
+
 export class LostLogs {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #health: ClusterHealth;
   /** By log. A client can make up any number of logs, so beyond `logSearchesMax` the logs of a slot share one search. */
   readonly #searches = new Map<LogId | Slot, Search>();
-  /** This node has started the cluster, without seeds or stored members. */
-  readonly #isFirstNode: boolean;
+  readonly #start: Start;
   readonly #clock: Pick<ClusterClock, 'beganAt'>;
 
-  constructor({ store, copies, health }: Channels, isFirstNode: boolean, clock: Pick<ClusterClock, 'beganAt'>) {
+  constructor({ store, copies, health }: Channels, start: Start, clock: Pick<ClusterClock, 'beganAt'>) {
     this.#clock = clock;
     this.#store = store;
     this.#copies = copies;
     this.#health = health;
-    this.#isFirstNode = isFirstNode;
+    this.#start = start;
   }
 
   /** `from`: the reader's position. `s` is the number of its last entry in a log, and `part` what the channel has of that log. */
@@ -176,7 +178,7 @@ export class LostLogs {
   #isSearchOver(id: LogId, s: number, slot: Slot, now: number): boolean {
     const { lostLogSearchMs } = this.#store.options;
     const others = this.#copies.livePeers();
-    if (others.length === 0 && this.#wasAlwaysAlone()) return true;
+    if (others.length === 0 && this.#wasAlwaysAlone()) return !this.#start.awaitsHistory(now);
     const key = this.#keyOf(id, slot);
     let search = this.#searches.get(key);
     if (search === undefined || now - search.since > SEARCH_VALID_FACTOR * lostLogSearchMs) {
@@ -223,7 +225,7 @@ export class LostLogs {
   /** As far as this node can tell. If so, no other node can hold anything. */
   #wasAlwaysAlone(): boolean {
     const { self, table } = this.#copies;
-    if (!this.#isFirstNode || (table?.members.length ?? 0) > 1) return false;
+    if (!this.#start.isFirstNode || (table?.members.length ?? 0) > 1) return false;
     return [...this.#store.logs()].every(({ writer }) => writer?.node === self.id);
   }
 

@@ -3,6 +3,7 @@
 import { HalodError } from '../../../base/errors.js';
 import type { NodeId } from '../../../wire/ids.js';
 import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patterns.js';
+import type { LoneStart } from '../../cluster/lone-start.js';
 import type { PatternReads } from '../patterns/reads.js';
 import type { PatternReply } from '../patterns/requests.js';
 import { Group, type GroupParts, NO_STATUS } from './group.js';
@@ -17,6 +18,7 @@ const DEFAULT_LEASE_MS = 30_000;
 
 interface GroupsParts extends GroupParts {
   readonly groupHolds: GroupHolds;
+  readonly loneStart: Pick<LoneStart, 'awaitsHistory'>;
 }
 
 export class Groups {
@@ -41,6 +43,9 @@ export class Groups {
       return reply.refuse();
     if (request.type === 'group-put') return this.#put(request, storage, reply);
     const group = this.#load(name, storage);
+    const isFromWorker = request.type === 'group-next' || request.type === 'group-ack';
+    // a worker would create the group again, although it may be about to arrive
+    if (group === null && isFromWorker && parts.loneStart.awaitsHistory(parts.slices.now)) return reply.refuse();
     if (group === null) return reply.refuse(notFound(name));
     if (request.type !== 'group-delete') return group.onRequest(request, reply);
     const { settings } = storage.read()!;
