@@ -19,6 +19,7 @@ import type { ChannelsOptions } from './options.js';
 import { CommitReplay } from './owner/commit-replay.js';
 import { KeyUpkeep } from './owner/key-upkeep.js';
 import { Owner } from './owner/owner.js';
+import { Strangers } from './owner/strangers.js';
 import { Takeover } from './owner/takeover.js';
 import type { ChannelsPorts, JournalDamage, LivePeer, Restored } from './ports.js';
 import { Delivery } from './replication/commits.js';
@@ -78,6 +79,7 @@ export class Channels {
   readonly #receiver: Receiver;
   readonly #sender: Sender;
   readonly #takeover: Takeover;
+  readonly #strangers: Strangers;
   readonly #commitReplay: CommitReplay;
   readonly #retention: Retention;
   readonly #eviction: Eviction;
@@ -143,6 +145,7 @@ export class Channels {
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
     this.#sender = new Sender(this.store, this.copies, options.fsync === 'always' ? this.#barrier : null, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, { ...ports, health });
+    this.#strangers = new Strangers(this.copies, ports);
     this.#commitReplay = new CommitReplay(this.store, this.copies, { ...ports, health });
     this.#eviction = new Eviction(this.store, new Succession(this.copies), ports);
     this.#workRelease = new WorkRelease(this.store, ports);
@@ -184,6 +187,7 @@ export class Channels {
     if (damaged > 0 || damage?.hasLostRecords) noteDamage(this.store, this.copies, now);
     this.#journal?.compaction.onRestored(damaged + (damage?.damagedPlaces ?? 0) > 0, now);
     const { entries: messages, channels, bytes } = this.store.sizes;
+    if (hadPeers || this.store.slots.length + this.store.closed.notes.size > 0) this.store.lone.end();
     if (messages > 0) this.#ports.log('restored', `${messages} messages of ${channels} channels, ${damaged} damaged`);
     return { messages, channels, bytes, damaged };
   }
@@ -204,6 +208,7 @@ export class Channels {
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     this.store.stamps.onTable(table, this.copies.self.id);
+    this.#updateLonePeriod(now);
     // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
     if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
     noteLossIfUnrepairable(this.store, this.copies, this.#ports.repairs(), now);
@@ -211,9 +216,23 @@ export class Channels {
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
+    if (this.#strangers.update() && this.lease.isHeld) this.#takeover.pauseAndAskAgain(now);
     this.#commitReplay.onTable(table, live, now);
     this.#onHoldersChange({ isUrgent: !wasPlanned }, now);
     this.#receiver.answerWaitingAsks(() => true, now);
+  }
+
+  #updateLonePeriod(now: number): void {
+    const { lone, closed } = this.store;
+    if (this.copies.isAlone) lone.begin();
+    if (lone.isAlone && !this.copies.hasOtherMembers) {
+      const others = this.#ports.members().filter(({ id }) => id !== this.copies.self.id);
+      if (others.length > 0 && others.every(({ state }) => state === 'joining')) lone.end();
+    }
+    if (!this.copies.hasOtherMembers || !lone.onOtherMembers()) return;
+    // stamps that are closed from now on must differ from those of the lone period
+    closed.raiseFloor(closed.floor + 1);
+    this.lease.onMerge(now);
   }
 
   onSameTable(id: NodeId, now: number): void {
@@ -223,6 +242,8 @@ export class Channels {
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
     this.#formerSlots.finishDiscarding();
+    this.#updateLonePeriod(now);
+    this.#strangers.update();
     if (this.copies.setNextTable(next)) this.#onHoldersChange({ isUrgent: false }, now);
   }
 
@@ -361,7 +382,11 @@ export class Channels {
   /** Returns `stampToClose`, and promises that new entries get higher stamps (closed-stamps.ts). */
   closeStamps(stamp: number, now: number): number {
     const { store, copies } = this;
-    return store.closed.close(this.stampToClose(stamp, now), copies.table!.iteration, () => copies.servedSlots());
+    const closed = store.closed.close(this.stampToClose(stamp, now), copies.table!.iteration, () =>
+      copies.servedSlots(),
+    );
+    store.lone.onClosed(closed);
+    return closed;
   }
 
   /** Call it when the notes about late or lost entries (`store.closed.notes`) have changed. */

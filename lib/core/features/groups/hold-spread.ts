@@ -16,6 +16,10 @@ import type { StorageParts } from './storage.js';
 const ANSWER_MS = 1_000;
 /** The value of `req` when the sender needs no confirmation. */
 const NO_REQUEST = 0;
+/** Lower versions were counted by a lone node (holds.ts), whereas all others are stamps. */
+const STAMP_VERSION_MIN = 2 ** 32;
+/** How long a lone node keeps the work of its own hold for a merge. */
+const MERGE_MS = 60_000;
 
 export interface HoldParts extends StorageParts {
   readonly network: PeerNetwork;
@@ -90,6 +94,7 @@ export class HoldSpread {
     switch (m.type) {
       case 'hold': {
         const { epoch } = this.#store.holds;
+        if (this.#store.lone.isAlone) this.#onHoldWhileAlone(m.hold);
         const hold = this.#apply(m.hold);
         const isSame = hold.version === m.hold.version && hold.lostUpTo === m.hold.lostUpTo;
         if (isSame) this.#peersWith(hold).add(from);
@@ -104,6 +109,14 @@ export class HoldSpread {
       default:
         m satisfies never;
     }
+  }
+
+  #onHoldWhileAlone({ group, mode, version }: Hold): void {
+    const { lone, holds, addedBytes } = this.#store;
+    if (mode === 'deleted' || version < STAMP_VERSION_MIN || version === holds.byGroup.get(group)?.version) return;
+    lone.onGroupOfPeer(group);
+    const backlog = [...holds.backlogs].find(({ hold }) => hold.group === group);
+    backlog?.awaitLateEntries(backlog.oldestStamp, this.#parts.slices.now + MERGE_MS, addedBytes);
   }
 
   /** Returns the hold that applies now. */

@@ -10,6 +10,7 @@ import { comparePlaces, placeAfter } from '../../../wire/position/pattern-positi
 import { slotOf } from '../../../wire/slot.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
+import { NEVER } from '../../runtime/timers.js';
 import { slotOfPlace } from '../patterns/items.js';
 import { HoldIndex } from './hold-index.js';
 import { type HoldParts, HoldSpread } from './hold-spread.js';
@@ -56,6 +57,18 @@ export class GroupHolds {
       (now) => this.#checkAll(now),
       () => holds.hasGroups,
     );
+    // a lone node's ledgers must move before the first joining node takes them over
+    let hasHadJoiner = false;
+    const { copies } = parts.channels;
+    const hasFirstJoiner = (): boolean =>
+      !hasHadJoiner && holds.hasGroups && copies.nextTable !== null && copies.isAlone;
+    parts.timers.whenDue(
+      () => (hasFirstJoiner() ? parts.slices.now : NEVER),
+      (now) => {
+        hasHadJoiner = true;
+        this.#checkAll(now);
+      },
+    );
   }
 
   /** Call it when the group's creation or deletion is committed. `done` gets true once all nodes keep its messages. */
@@ -79,6 +92,7 @@ export class GroupHolds {
   }
 
   #check(group: string, now: number): void {
+    new GroupStorage(this.#parts, group).moveLoneLedger();
     const last = this.#checked.get(group);
     if (last?.version === null) return;
     const stamp = this.#stampOf(group);
@@ -95,8 +109,7 @@ export class GroupHolds {
   }
 
   #stampOf(group: string): number {
-    const keys = this.#store.keys.of(GROUP_PREFIX + group);
-    return Math.max(keys?.newestOf('settings')?.stamp ?? 0, keys?.newestOf('ledger')?.stamp ?? 0);
+    return new GroupStorage(this.#parts, group).stamp;
   }
 
   /** `done` gets null if there is nothing to publish, or this node no longer owns the group. */
@@ -136,10 +149,14 @@ export class GroupHolds {
     const isAbandoned = isOverdue || (known?.mode === 'abandoned' && stamp < known.version);
     // while the group had no active hold, its empty channels expired as usual, so older losses have left no trace
     const wasKept = known?.mode === 'drop' || known?.mode === 'refuse';
-    const lostUpTo = wasKept ? 0 : Math.max(0, stampNow - store.options.emptyChannelTtlMs * STAMPS_PER_MS);
+    // a lone node's new group needs nothing older, and must not report a loss to the same group in a running cluster
+    const isNewAlone = store.lone.isAlone && known?.mode !== 'abandoned';
+    const lostUpTo =
+      wasKept || isNewAlone ? 0 : Math.max(0, stampNow - store.options.emptyChannelTtlMs * STAMPS_PER_MS);
     return {
       group,
-      version,
+      // a lone node only counts its versions, so that its hold loses against that of a running cluster
+      version: store.lone.isAlone && !isAbandoned ? (known?.version ?? 0) + 1 : version,
       mode: isAbandoned ? 'abandoned' : whenFull,
       choice,
       ...neededBy(saved, this.#parts.options.table.slots),

@@ -29,6 +29,7 @@ export class StampCloser {
   /** The table or the notes have changed since the last `#check`. */
   #needsCheck = true;
   #hasClosedUnderTable = false;
+  #hasClosedSinceMerge = false;
   /** The nodes that were down when this node's previous process ended. */
   #failedBeforeRestart: readonly NodeId[] = [];
 
@@ -133,5 +134,8 @@ export class StampCloser {
     const stamp = channels.closeStamps(0, now);
     this.rollbacks.onNewOwners(owners, stamp);
     this.#absences.onNewOwners(owners, stamp);
+    if (!channels.store.lone.hasMerged || this.#hasClosedSinceMerge) return;
+    this.#hasClosedSinceMerge = true;
+    this.late.onMerged((id) => this.rollbacks.closedBy(id));
   }
 }

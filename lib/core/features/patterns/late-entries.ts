@@ -7,6 +7,7 @@
  * copy. A `placed` note (notes.ts) lets any later owner of the slot serve them too.
  */
 
+import type { NodeId } from '../../../wire/ids.js';
 import { gapItem, type PatternItem } from '../../../wire/peer/pattern-items.js';
 import { type LatePlace, WIRE_WITH_LATE_PLACES } from '../../../wire/peer/patterns.js';
 import type { PatternPlace } from '../../../wire/position/pattern-position.js';
@@ -70,8 +71,11 @@ export class LateEntries {
     this.#notes = notes;
   }
 
-  /** `address` is that of the late entry. It is undefined if retention had removed the late entries before they could arrive. */
-  add(channel: Channel, address: number | undefined): void {
+  /**
+   * `address` is that of the late entry. It is undefined if retention had removed the late entries before they could arrive.
+   * `isPassed` says that another node has closed its stamp.
+   */
+  add(channel: Channel, address: number | undefined, { isPassed = false } = {}): void {
     const { entries, closed } = this.#store;
     const rank = channel.slot.number;
     const own = address === undefined ? null : { stamp: entries.stampOf(address), rank };
@@ -82,7 +86,7 @@ export class LateEntries {
     // if the publisher has retried the message at this node, readers have already received it at the retry's place
     const others = address === undefined ? [] : channel.otherEntriesOf(address);
     const retry = others.find((other) => entries.stampOf(other) > own!.stamp);
-    const isInTime = own !== null && own.stamp > closed.of(rank);
+    const isInTime = !isPassed && own !== null && own.stamp > closed.of(rank);
     if (isInTime && retry === undefined) return;
     const knownAt = this.#notes.takeStamp();
     const place =
@@ -93,6 +97,29 @@ export class LateEntries {
     this.#noted.set(name, { ...record, origin: 'shared' });
     this.#sharedCount++;
     this.#notes.raise(`${PLACED} ${name}`, knownAt);
+  }
+
+  /**
+   * Call it when this node has closed its first stamp after a merge (log/storage/lone-period.ts). Each side places the
+   * other's entries as it receives them, so this handles the slots of which it receives none.
+   */
+  onMerged(closedBy: (id: NodeId) => number): void {
+    const { placement } = this.#parts;
+    const { lone, slots, entries, options } = this.#store;
+    if (lone.hasReaders && this.#requests.owners().length > options.copies) this.#notes.addGap();
+    const before = placement.tableWithoutSelf();
+    let count = 0;
+    for (const slot of slots) {
+      const formerOwner = before.ownerOf(slot.number);
+      if (formerOwner === undefined || placement.table.holdersOf(slot.number).includes(formerOwner)) continue;
+      const logs = slot.logs.filter(({ isOwn }) => isOwn);
+      for (const channel of logs.length === 0 ? [] : [...slot.channels])
+        for (const address of entries.between(channel, 0, closedBy(formerOwner))) {
+          if (!logs.some(({ id }) => entries.at(address).isOfLog(id))) continue;
+          if (++count >= RECORDS_MAX) return this.#notes.addGap();
+          this.add(channel, address, { isPassed: true });
+        }
+    }
   }
 
   #needsGap(channel: string): boolean {

@@ -411,6 +411,7 @@ export class PatternReads {
         this.#schedule(served.readers);
         continue;
       }
+      if (!read.isNow) this.#noteLoneRead(read, served.readers.selection);
       const page = this.#pageFor(read, stream);
       if (page === null) continue;
       reads.delete(read);
@@ -431,6 +432,13 @@ export class PatternReads {
     window?.trim(bytesMax, slowest);
     served.readers.pullingSince ??= this.#parts.slices.now;
     stream.pull(this.#parts.placement.table.iteration, wantsItems);
+  }
+
+  /** A reader from before the cluster's beginning gets a gap, and so is not owed the entries up to there. */
+  #noteLoneRead({ after, isSoleReader }: Read, selection: Selection): void {
+    const { channels, clock } = this.#parts;
+    if (!channels.store.lone.isAlone || isSoleReader) return;
+    channels.store.lone.onRead(selection, Math.max(stampBefore(after!), clock.beganAt * STAMPS_PER_MS));
   }
 
   /** Applies the rate limit. Returns true if the next round must wait, and then schedules it. Otherwise it counts the round. */

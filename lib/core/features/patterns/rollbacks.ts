@@ -137,7 +137,7 @@ export class Rollbacks {
     this.epochs.begin(owners);
     // all readers get a gap anyway, so it is enough to move that gap past the lost positions
     if (lastClosed < this.#notes.missedUpTo) return this.#notes.addGap();
-    const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.#closedBy(id));
+    const ofLastOwners = owners.filter((id) => this.#wasOwnerToTheEnd(id)).map((id) => this.closedBy(id));
     // an entry is lost only if all its copies are, so the rollback begins where the journals of `copies` owners have ended
     const lowest = ofLastOwners.sort((a, b) => a - b).slice(0, this.#parts.channels.store.options.copies);
     this.#notes.raise(`${ROLLBACK} ${lowest.at(-1) ?? lastClosed}`, this.#notes.takeStamp());
@@ -179,10 +179,10 @@ export class Rollbacks {
 
   /** The node has closed stamps, and the others have not gone on without it since. */
   #wasOwnerToTheEnd(id: NodeId): boolean {
-    return this.#closedBy(id) > this.#notes.stampOf(`${WITHOUT} ${id}`);
+    return this.closedBy(id) > this.#notes.stampOf(`${WITHOUT} ${id}`);
   }
 
-  #closedBy(id: NodeId): number {
+  closedBy(id: NodeId): number {
     return this.#notes.stampOf(`${CLOSED} ${id}`);
   }
 
@@ -210,7 +210,7 @@ export class Rollbacks {
     this.#isRestoring = false;
     this.#notes.raise(this.#ownNote, stamp);
     for (const { id } of this.#parts.membership.members())
-      if (!owners.includes(id) && this.#closedBy(id) > 0) this.#notes.raise(`${WITHOUT} ${id}`, stamp + CLOCKS_DIFFER);
+      if (!owners.includes(id) && this.closedBy(id) > 0) this.#notes.raise(`${WITHOUT} ${id}`, stamp + CLOCKS_DIFFER);
   }
 
   /** Call it before a reader learns of a closed stamp. Peers get the note only when a table or a link changes. */

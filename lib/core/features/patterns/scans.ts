@@ -82,7 +82,8 @@ export class PatternScans {
     for (const entry of entries) {
       const isStored = entry.kind !== 'ephemeral';
       const stamp = isStored ? stampOf(entry) : store.closed.take(stampOf(entry));
-      const isLate = stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn;
+      const isLate =
+        stamp <= store.lateArrivals.closedFor(channel.name, slot, stamp) && !store.log(slot, entry.logId)?.isOwn;
       const item = entryItem(stamp, isStored ? slot : slot + RANKS.notStored, channel.name, entry);
       for (const stream of streams) stream.scan.add(item, isLate);
     }

@@ -55,6 +55,8 @@ export class Lease {
   #confirmedAt: number | null = null;
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #unconfirmedMs = 0;
+  /** After `onMerge`, a peer must confirm the table even if commits need no peer. */
+  #isMerging = false;
   #refusesUntil = 0;
   #ranAt = Number.POSITIVE_INFINITY;
   /** The end of the last stall that was long enough for callers to try another node. */
@@ -196,6 +198,12 @@ export class Lease {
     this.#ports.onLost();
   }
 
+  /** This node has met a running cluster, in which other nodes have owned its slots all along. */
+  onMerge(now: number): void {
+    this.#isMerging = true;
+    this.#lapse(now);
+  }
+
   #lapse(now: number): void {
     this.#state = 'lapsed';
     this.#lapsedAt = now;
@@ -218,7 +226,8 @@ export class Lease {
       return void this.#renewal.setAt(this.#stalls.isWithdrawn ? this.#stalls.steadyAt : now + intervalMs);
     }
     this.#renewal.setAt(now + intervalMs);
-    const needed = this.#copies.witnessesNeeded;
+    const needsPeer = this.#isMerging && [...this.#copies.peers].some(({ isUp }) => isUp);
+    const needed = Math.max(this.#copies.witnessesNeeded, needsPeer ? 1 : 0);
     if (needed === 0) return this.#confirm(now, now);
     const request = this.#copies.nextRequest();
     this.#askedAt.set(request, now);
@@ -255,6 +264,7 @@ export class Lease {
     this.#confirmedAt = Math.max(this.#confirmedAt!, askedAt);
     if (this.isHeld || now - this.#confirmedAt >= this.#leaseMs) return;
     this.#state = 'held';
+    this.#isMerging = false;
     this.#unconfirmedMs = 0;
     this.#ports.onRegained(now);
   }

@@ -9,6 +9,7 @@ import type { ChannelsPorts } from '../ports.js';
 import type { Channel } from './channel.js';
 import type { ClosedStamps } from './closed-stamps.js';
 import type { Entries } from './entries.js';
+import type { LonePeriod } from './lone-period.js';
 import type { SlotState } from './slot.js';
 import type { StampClock } from './stamp-clock.js';
 import type { Holds } from './work/holds.js';
@@ -19,6 +20,7 @@ interface Store {
   readonly options: ChannelsOptions;
   readonly entries: Entries;
   readonly closed: ClosedStamps;
+  readonly lone: LonePeriod;
   readonly stamps: StampClock;
   readonly holds: Holds;
   readonly work: WaitingWork;
@@ -36,6 +38,13 @@ export class LateArrivals {
     this.#ports = ports;
   }
 
+  /** The closed stamp with which to compare an entry's stamp. It is 0 if no reader of that entry can rely on one. */
+  closedFor(channel: string, slot: Slot, stamp: number): number {
+    const { lone } = this.#store;
+    const closed = this.#store.closed.of(slot);
+    return stamp <= closed && lone.covers(closed) && !lone.isPassed(channel, stamp) ? 0 : closed;
+  }
+
   /** Call it after a received entry has been added to its channel. A late entry is reported, and kept for groups. */
   onReceived(channel: Channel, address: number, stamp: number, now: number): void {
     if (!this.#isLate(channel, address, stamp)) return;
@@ -51,13 +60,13 @@ export class LateArrivals {
 
   /** Entries up to this stamp were removed before they came here. Readers of patterns who are past them must learn of it. */
   onMissed(channel: Channel, stamp: number): void {
-    const closed = this.#store.closed.of(channel.slot.number);
+    const closed = this.closedFor(channel.name, channel.slot.number, stamp);
     if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
   }
 
   /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
   #isLate(channel: Channel, address: number, stamp: number): boolean {
-    const closed = this.#store.closed.of(channel.slot.number);
+    const closed = this.closedFor(channel.name, channel.slot.number, stamp);
     return stamp <= closed || (closed > 0 && channel.slot.isServed && channel.otherEntriesOf(address).length > 0);
   }
 

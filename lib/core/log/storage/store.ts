@@ -27,6 +27,7 @@ import { KeyStore } from './keys/key-store.js';
 import { keptNameOf } from './keys/keys.js';
 import { LateArrivals } from './late-arrivals.js';
 import { SlotLog, type Writer } from './log.js';
+import { LonePeriod } from './lone-period.js';
 import { type KeptLimits, LongestLimits } from './longest-limits.js';
 import { PRODUCER_BYTES } from './producers.js';
 import { type SlotPorts, SlotState } from './slot.js';
@@ -78,6 +79,7 @@ export class ChannelStore {
   readonly evictedNames: EvictedNames;
   /** For each slot, the stamp up to which readers of patterns were promised that no entry will follow. */
   readonly closed: ClosedStamps;
+  readonly lone = new LonePeriod();
   readonly stamps: StampClock;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();

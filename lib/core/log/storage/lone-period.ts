@@ -1,0 +1,134 @@
+/**
+ * The *lone period* of a node that starts a cluster with an empty history lasts until it has a peer. The node may be the
+ * restarted first node of a cluster that is still running, in which case the period ends with a merge. That cluster's
+ * entries are older than the stamps that this node has closed, but are late only for this node's own readers. See
+ * "A first node that restarts empty" in docs/design/patterns.md.
+ */
+
+import { LIMITS } from '../../../base/limits.js';
+import type { LogId, Slot } from '../../../wire/ids.js';
+import { isNewerLog, withRandomPart } from '../../../wire/position/log-name.js';
+import { hashText } from '../../cluster/membership/hash.js';
+
+interface Selection {
+  readonly key: string;
+  includes(channel: string): boolean;
+}
+
+/** Readers have passed the entries of these channels with stamps in (`after`, `upTo`]. */
+interface Passage {
+  readonly selection: Selection;
+  readonly after: number;
+  readonly upTo: number;
+}
+
+/** Stands for the selections that exceed the limit. */
+const EVERY_CHANNEL: Selection = { key: '', includes: () => true };
+
+export class LonePeriod {
+  /** `over` also covers nodes that never had such a period, because they joined a cluster or restored their history. */
+  #state: 'starting' | 'alone' | 'merged' | 'over' = 'starting';
+  #closedUpTo = 0;
+  /** By the key of the selection. */
+  readonly #reads = new Map<string, Passage>();
+  /** The groups that exist only here, by name. */
+  readonly #groups = new Map<string, Passage>();
+  readonly #groupsOfPeers = new Set<string>();
+  #logSeed = '';
+  readonly #lastLogs = new Map<Slot, LogId>();
+
+  get isAlone(): boolean {
+    return this.#state === 'alone';
+  }
+
+  get hasMerged(): boolean {
+    return this.#state === 'merged';
+  }
+
+  begin(): void {
+    if (this.#state === 'starting') this.#state = 'alone';
+  }
+
+  /** This node has restored its history, or is being joined. */
+  end(): void {
+    if (!this.hasMerged) this.#state = 'over';
+    this.#lastLogs.clear();
+  }
+
+  /** The table has other members. Returns whether that is a merge, because they have not joined this node. */
+  onOtherMembers(): boolean {
+    const isMerge = this.isAlone;
+    if (isMerge) this.#state = 'merged';
+    this.end();
+    return isMerge;
+  }
+
+  // who has passed an entry
+
+  onClosed(stamp: number): void {
+    if (this.isAlone) this.#closedUpTo = stamp;
+  }
+
+  /** A reader that is not a group has got a page. */
+  onRead(read: Selection, after: number): void {
+    const selection = this.#reads.has(read.key) || this.#reads.size < LIMITS.patternStreamsMax ? read : EVERY_CHANNEL;
+    const earlier = this.#reads.get(selection.key)?.after ?? after;
+    this.#reads.set(selection.key, { selection, after: Math.min(after, earlier), upTo: this.#closedUpTo });
+  }
+
+  onGroupCreated(group: string, selection: Selection, after: number): void {
+    this.#groups.set(group, { selection, after, upTo: Number.POSITIVE_INFINITY });
+  }
+
+  onGroupDeleted(group: string): void {
+    this.#groups.delete(group);
+  }
+
+  /** The running cluster has this group too, and the group will continue from its position there. */
+  onGroupOfPeer(group: string): void {
+    this.#groups.delete(group);
+    if (this.#groupsOfPeers.size < LIMITS.groupsMax) this.#groupsOfPeers.add(group);
+  }
+
+  isGroupOfPeer(group: string): boolean {
+    return this.isAlone && this.#groupsOfPeers.has(group);
+  }
+
+  /** Whether a position from this period may still be in use for the channel, and is past an entry with this stamp. */
+  isPassed(channel: string, stamp: number): boolean {
+    for (const passages of [this.#reads, this.#groups])
+      for (const { selection, after, upTo } of passages.values())
+        if (stamp > after && stamp <= upTo && selection.includes(channel)) return true;
+    return false;
+  }
+
+  get hasReaders(): boolean {
+    return this.#reads.size + this.#groups.size > 0;
+  }
+
+  /** Whether only this node's own readers rely on this closed stamp. */
+  covers(closed: number): boolean {
+    return closed <= this.#closedUpTo && this.#state !== 'over';
+  }
+
+  // which entries were stored in this period
+
+  /** See `isLoneLog`. It is '' until the first log is begun. */
+  get logSeed(): string {
+    return this.#logSeed;
+  }
+
+  /** Replaces the random part of a new log's name with one that `isLoneLog` recognises, unless that could repeat a name. */
+  nameLog(slot: Slot, name: LogId): LogId {
+    const last = this.#lastLogs.get(slot);
+    if (!this.isAlone || (last !== undefined && !isNewerLog(name, last))) return name;
+    this.#logSeed ||= name;
+    this.#lastLogs.set(slot, name);
+    return withRandomPart(name, hashText(this.#logSeed, slot));
+  }
+}
+
+/** Whether the log was begun in the lone period with this seed. */
+export function isLoneLog(log: LogId, slot: Slot, seed: string): boolean {
+  return log === withRandomPart(log, hashText(seed, slot));
+}

@@ -1,0 +1,119 @@
+/** The first node has no seed and no disk. After its restart it is a cluster of its own, until the others find it. */
+import test from 'ava';
+import type { ChannelsOptions } from '../../../../lib/core/log/options.js';
+import type { TestNode } from '../../cluster.js';
+import { PatternCluster, shown } from '../patterns/cluster.js';
+
+const CHANNELS = [...'abcdefghijklmnopqrst'].map((name) => `order:${name}`);
+
+function running(count: number, options: Partial<ChannelsOptions> = {}) {
+  const cluster = new PatternCluster(count, options);
+  const [first, other] = cluster.nodes as [TestNode, TestNode];
+  const send = (label: string, node: TestNode): string[] =>
+    CHANNELS.map((channel) => {
+      if (!cluster.send(`${label} ${channel}`, { channel }, node).ok) throw new Error(`${label} was refused`);
+      return `${label} ${channel}`;
+    });
+  const work = (node: TestNode): unknown[] => {
+    const done: unknown[] = [];
+    for (let batch = cluster.next(100, 0, node); batch.items.length > 0; batch = cluster.next(100, 0, node)) {
+      done.push(...shown(batch.items));
+      cluster.ack(batch, {}, node);
+    }
+    return done.sort();
+  };
+  const restartFirst = (): TestNode => {
+    cluster.kill(first);
+    cluster.runUntil(() => cluster.agreed(count - 1), 60_000);
+    const lone = cluster.start({ channels: cluster.channels, slots: 16, url: first.url });
+    for (const node of cluster.nodes) if (node !== lone) cluster.cut(lone, node);
+    cluster.run(2_000);
+    return lone;
+  };
+  return { cluster, other, send, work, restartFirst };
+}
+
+for (const [count, options] of [
+  [2, {}],
+  [3, {}],
+  [3, { acks: 1 }],
+  [3, { copies: 2 }],
+  [6, {}],
+  [6, { copies: 2 }],
+] as const) {
+  const name = `${count} nodes with ${JSON.stringify(options)}`;
+
+  test(`${name}: groups and readers get only what they lack after the merge`, (t) => {
+    const { cluster, other, send, work, restartFirst } = running(count, options);
+    cluster.putGroup('order:*');
+    send('old', other);
+    const lone = restartFirst();
+    const stored = send('lone', lone);
+    send('meanwhile', other);
+    work(other);
+    const { position } = cluster.readAll('order:*', 'start', other);
+    const expected = [...stored, ...send('waiting', other)].sort();
+    cluster.rejoin();
+    t.deepEqual(work(other), expected);
+    t.deepEqual(shown(cluster.readAll('order:*', position, other).items).sort(), expected);
+  });
+
+  for (const last of ['the lone node', 'the cluster'])
+    test(`${name}: a group that was created again runs each job once, if ${last} has saved it last`, (t) => {
+      const { cluster, other, send, work, restartFirst } = running(count, options);
+      cluster.putGroup('order:*');
+      const sent = send('old', other);
+      const done = work(other);
+      sent.push(...send('waiting', other));
+      const lone = restartFirst();
+      sent.push(...send('before the group', lone));
+      cluster.putGroup('order:*', 30_000, lone);
+      sent.push(...send('meanwhile', other), ...send('lone', lone));
+      cluster.run(count === 3 ? 120_000 : 1_000);
+      done.push(...work(lone));
+      sent.push(...send('unfinished', lone));
+      cluster.next(5, 0, lone);
+      if (last === 'the cluster') done.push(...work(other));
+      cluster.rejoin();
+      // with a single acknowledgement, the crash itself may have lost messages
+      if ('acks' in options) sent.push('gap in ');
+      t.deepEqual([...done, ...work(other)].sort(), sent.sort());
+    });
+}
+
+test('a group that only the lone node has gets each job since its creation once', (t) => {
+  const { cluster, other, send, work, restartFirst } = running(3);
+  send('old', other);
+  const lone = restartFirst();
+  cluster.putGroup('order:*', 30_000, lone);
+  cluster.run(10);
+  const missed = send('meanwhile', other);
+  t.deepEqual(send('lone', lone), work(lone));
+  cluster.readAll('order:*', 'start', other);
+  cluster.rejoin();
+  t.deepEqual(work(other), missed);
+});
+
+test('a reader that has moved to the lone node gets what the cluster stored meanwhile, but nothing older', (t) => {
+  const { cluster, other, send, restartFirst } = running(3);
+  send('old', other);
+  const before = cluster.readAll('order:*', 'start', other);
+  const lone = restartFirst();
+  const missed = send('meanwhile', other);
+  send('lone', lone);
+  const { position } = cluster.readAll('order:*', before.position, lone);
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.readAll('order:*', position, lone).items).sort(), missed);
+});
+
+test('a group that was created again does not release the jobs that wait beyond retention', (t) => {
+  const { cluster, other, send, work, restartFirst } = running(3, {
+    history: { messages: 1, bytes: 1e6, ageMs: 5_000 },
+  });
+  cluster.putGroup('order:*');
+  const waiting = [...send('1', other), ...send('2', other)];
+  cluster.run(120_000);
+  cluster.putGroup('order:*', 30_000, restartFirst());
+  cluster.rejoin();
+  t.deepEqual(work(other), waiting);
+});
