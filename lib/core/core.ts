@@ -37,6 +37,7 @@ import type { NodePorts, NodeState } from './host/ports.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './log/append.js';
 import { lostUpTo } from './log/journal/damage.js';
 import type { JournalDamage, Restored } from './log/ports.js';
+import { LONE_WITH_DISK_MS } from './log/storage/lone-period.js';
 import { Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
 import { Contradiction, InvariantBroken, JournalError } from './runtime/errors.js';
@@ -162,6 +163,7 @@ export class Core {
     this.#parts.clock.followWallClock(now);
     this.#parts.clock.lowerBeganAt(this.#parts.clock.at(now));
     this.#parts.loneStart.start(this.clock.beganAt, now);
+    if (this.#parts.ports.journal) this.#parts.timers.after(LONE_WITH_DISK_MS, () => this.channels.store.lone.end());
     this.membership.start(now);
     this.#parts.lifecycle.start(now);
     this.#adoptTable(now);

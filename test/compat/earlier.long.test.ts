@@ -10,7 +10,7 @@ import { run } from '../cli/running.js';
 import { call, startNode, until } from '../node/running.js';
 import { PATIENCE_MS } from '../process/started.js';
 import { testWithHistory } from './history.js';
-import { buildRelease, RELEASES, type Release } from './releases.js';
+import { buildRelease, LAST_RELEASE, RELEASES, type Release } from './releases.js';
 import { readChannel } from './stored.js';
 
 const CHANNELS = Array.from({ length: 16 }, (_, i) => `room:${i}`);
@@ -54,6 +54,26 @@ for (const release of RELEASES) {
     },
   );
 }
+
+testWithHistory(`a node of ${LAST_RELEASE.commit} takes over the group of today's single node`, async (t) => {
+  const { createNode } = await load<typeof currentEntry>(LAST_RELEASE, 'index.js');
+  const node = await startNode(t);
+  const done: unknown[] = [];
+  const worker = node.consume('work', { match: 'job:*' }, ({ data }) => void done.push(data));
+  await worker.ready();
+  await node.publish('job:1', 'finished');
+  await until(() => done.length > 0, 'the first job');
+  await worker.close();
+  await node.publish('job:1', 'waiting');
+  const old = await createNode({ port: 0, seeds: [node.url] });
+  t.teardown(() => old.close({ drain: false }));
+  await node.close();
+  const { body } = await call(old, '/v1/groups/work/next', { method: 'POST' });
+  t.deepEqual(
+    body.messages.map(({ data }: { data: unknown }) => data),
+    ['waiting'],
+  );
+});
 
 const WAY_TO_UPGRADE = 'upgrade all nodes to 1.0.0-rc.2 or 1.0.0-rc.3 first';
 

@@ -5,15 +5,17 @@ import { matching, PatternCluster, shown } from './features/patterns/cluster.js'
 
 const CHANNEL = 'room';
 
-/** A reader, a pattern and a group have yet to get `a2` when the first node is restarted. */
+/** A reader, a pattern and a group have got `a1`, but not `a2`, when the first node is restarted. */
 function restartFirst(count: number, how: 'drain' | 'crash', downMs = 1_000) {
   const cluster = new PatternCluster(count);
   const first = cluster.nodes[0]!;
   const reader = subscribe(cluster, first, 'start');
   cluster.send('a1', { channel: CHANNEL });
   cluster.runUntil(() => reader.entries.length > 0, 1_000);
-  const place = cluster.read('order:*', 'now').position;
   cluster.putGroup('order:*');
+  for (const name of 'abcdefghijklmnop') cluster.send('a1', { channel: `order:${name}` });
+  cluster.ack(cluster.next());
+  const place = cluster.read('order:*', 'now').position;
   for (const channel of [CHANNEL, 'order:a']) cluster.send('a2', { channel });
   if (how === 'drain') {
     first.core.drain(cluster.now);
@@ -39,19 +41,31 @@ for (const how of ['drain', 'crash'] as const)
       const { cluster, node, position } = restartFirst(3, how, downMs);
       const sink = subscribe(cluster, node, position);
       cluster.runUntil(() => sink.entries.length > 0, 3_000);
-      t.like(sink.entries, [{ data: 'a2' }]);
+      cluster.run(5_000);
+      t.deepEqual(
+        sink.entries.map(({ data }) => data),
+        ['a2'],
+      );
       t.notRegex(JSON.stringify(sink.sent), /"gap"/);
     });
 
     test(`a pattern resumes without a gap at a first node that returns ${when}`, (t) => {
       const { cluster, node, place } = restartFirst(3, how, downMs);
-      t.deepEqual(shown(cluster.read('order:*', place, node).items), ['a2']);
+      const { items, position } = cluster.read('order:*', place, node);
+      t.deepEqual(shown(items), ['a2']);
+      cluster.run(5_000);
+      t.deepEqual(shown(cluster.readAll('order:*', position, node).items), []);
     });
 
-    test(`a worker finds its group at a first node that returns ${when}`, (t) => {
-      const { cluster, node } = restartFirst(3, how, downMs);
-      t.deepEqual(shown(cluster.next(100, 3_000, node).items), ['a2']);
-    });
+    for (const action of ['finds', 'creates'])
+      test(`a worker that ${action} its group repeats no job at a first node that returns ${when}`, (t) => {
+        const { cluster, node } = restartFirst(3, how, downMs);
+        if (action === 'creates') cluster.putGroup('order:*', 30_000, node);
+        const batch = cluster.next(100, 3_000, node);
+        t.deepEqual(shown(batch.items), ['a2']);
+        cluster.ack(batch, {}, node);
+        t.deepEqual(shown(cluster.next(100, 5_000, node).items), []);
+      });
   }
 
 test('only the node that was found by a running cluster warns, and only once', (t) => {

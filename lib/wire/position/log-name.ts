@@ -42,13 +42,6 @@ export function nextLogName(time: number, random: string, logs: readonly LogId[]
   }
 }
 
-/** The name with its random characters replaced by the lowest 30 bits of `bits`. */
-export function withRandomPart(log: LogId, bits: number): LogId {
-  let name = log.slice(0, TIME_DIGITS);
-  for (let rest = bits; name.length < log.length; rest = Math.floor(rest / BASE)) name += DIGITS[rest % BASE];
-  return name as LogId;
-}
-
 export function isNewerLog(log: LogId, than: LogId): boolean {
   return daysNewer(log, than) > 0;
 }

@@ -109,12 +109,7 @@ export class Group {
     this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
     this.#settings = saved.settings;
-    this.#ledger = new GroupLedger(
-      saved.ledger,
-      saved.settings.leaseMs,
-      this.#deadLetterChannel,
-      storage.finishedAlone(),
-    );
+    this.#ledger = new GroupLedger(saved.ledger, saved.settings.leaseMs, this.#deadLetterChannel);
     this.#deepChannels = new DeepChannels(parts.patterns, this.#ledger, (result) =>
       result.ok ? this.#schedule() : this.#onReadFailed(result.error),
     );

@@ -6,9 +6,11 @@ import type { PatternMessage, PatternMessageOf } from '../../../wire/peer/patter
 import type { LoneStart } from '../../cluster/lone-start.js';
 import type { PatternReads } from '../patterns/reads.js';
 import type { PatternReply } from '../patterns/requests.js';
+import { Selection } from '../patterns/selection.js';
 import { Group, type GroupParts, NO_STATUS } from './group.js';
 import type { GroupHolds } from './holds.js';
 import { mismatchOf } from './names.js';
+import { emptyLedger } from './saved-ledger.js';
 import { GroupStorage } from './storage.js';
 
 /** Groups check this often for leases and waits that have ended. */
@@ -50,6 +52,7 @@ export class Groups {
     if (request.type !== 'group-delete') return group.onRequest(request, reply);
     const { settings } = storage.read()!;
     group.end(notFound(name).toBody());
+    parts.channels.store.lone.onGroupDeleted(name);
     storage.write({ settings: null, ledger: null }, ({ ok }) => {
       if (!ok) return reply.refuse();
       parts.groupHolds.announce(name);
@@ -65,7 +68,6 @@ export class Groups {
     const existing = storage.read();
     const mismatch = existing && mismatchOf(group, existing.settings.choice, choice);
     if (mismatch !== null) return reply.refuse(mismatch);
-    const emptyLedger = { upTo: after, open: '', leases: [], setAside: 0 };
     const old = existing?.settings ?? { choice, leaseMs: DEFAULT_LEASE_MS };
     const settings = { ...old, ...(leaseMs > 0 && { leaseMs }), ...(whenFull && { whenFull }) };
     const running = this.#groups.get(group);
@@ -73,10 +75,12 @@ export class Groups {
     const answer = (isHeld: boolean): void =>
       isHeld ? reply.send({ type: 'group-answer', ...settings, ...NO_STATUS, items: [] }) : reply.refuse();
     // equal settings are written again too, because the first write may not be committed yet
-    storage.write({ ...(existing === null && { ledger: emptyLedger }), settings }, (result) => {
+    storage.write({ ...(existing === null && { ledger: emptyLedger(after) }), settings }, (result) => {
       if (result.ok) this.#parts.groupHolds.announce(group, answer);
       else reply.refuse(result.code === 'keys-full' ? result : undefined);
     });
+    const isCreated = existing === null && storage.read() !== null;
+    if (isCreated) this.#parts.channels.store.lone.onGroupCreated(group, new Selection(choice), after.stamp);
     if (isRunning) running.onSettingsWritten();
   }
 

@@ -111,9 +111,14 @@ export class HoldSpread {
     }
   }
 
+  /**
+   * If the hold is that of a running cluster, it is about to replace this node's own. It may already be past the jobs
+   * that wait here, so they are kept until the cluster's group has got them as late entries.
+   */
   #onHoldWhileAlone({ group, mode, version }: Hold): void {
     const { lone, holds, addedBytes } = this.#store;
-    if (mode === 'deleted' || version < STAMP_VERSION_MIN || version === holds.byGroup.get(group)?.version) return;
+    const ownVersion = holds.byGroup.get(group)?.version ?? 0;
+    if (mode === 'deleted' || version < STAMP_VERSION_MIN || ownVersion >= STAMP_VERSION_MIN) return;
     lone.onGroupOfPeer(group);
     const backlog = [...holds.backlogs].find(({ hold }) => hold.group === group);
     backlog?.awaitLateEntries(backlog.oldestStamp, this.#parts.slices.now + MERGE_MS, addedBytes);

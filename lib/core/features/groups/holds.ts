@@ -10,7 +10,6 @@ import { comparePlaces, placeAfter } from '../../../wire/position/pattern-positi
 import { slotOf } from '../../../wire/slot.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 import { RETRY_MS } from '../../runtime/peer-requests.js';
-import { NEVER } from '../../runtime/timers.js';
 import { slotOfPlace } from '../patterns/items.js';
 import { HoldIndex } from './hold-index.js';
 import { type HoldParts, HoldSpread } from './hold-spread.js';
@@ -57,18 +56,6 @@ export class GroupHolds {
       (now) => this.#checkAll(now),
       () => holds.hasGroups,
     );
-    // a lone node's ledgers must move before the first joining node takes them over
-    let hasHadJoiner = false;
-    const { copies } = parts.channels;
-    const hasFirstJoiner = (): boolean =>
-      !hasHadJoiner && holds.hasGroups && copies.nextTable !== null && copies.isAlone;
-    parts.timers.whenDue(
-      () => (hasFirstJoiner() ? parts.slices.now : NEVER),
-      (now) => {
-        hasHadJoiner = true;
-        this.#checkAll(now);
-      },
-    );
   }
 
   /** Call it when the group's creation or deletion is committed. `done` gets true once all nodes keep its messages. */
@@ -92,7 +79,7 @@ export class GroupHolds {
   }
 
   #check(group: string, now: number): void {
-    new GroupStorage(this.#parts, group).moveLoneLedger();
+    new GroupStorage(this.#parts, group).confirmLedger();
     const last = this.#checked.get(group);
     if (last?.version === null) return;
     const stamp = this.#stampOf(group);
@@ -109,7 +96,8 @@ export class GroupHolds {
   }
 
   #stampOf(group: string): number {
-    return new GroupStorage(this.#parts, group).stamp;
+    const keys = this.#store.keys.of(GROUP_PREFIX + group);
+    return Math.max(keys?.newestOf('settings')?.stamp ?? 0, keys?.newestOf('ledger')?.stamp ?? 0);
   }
 
   /** `done` gets null if there is nothing to publish, or this node no longer owns the group. */

@@ -13,7 +13,6 @@ import { ALL_CHANNELS, bytesOfItem, fieldsOf, isWork, RANKS, slotOfPlace } from 
 import type { PatternPage } from '../patterns/reads.js';
 import { hasPassedThrough } from './dead-letters.js';
 import { GroupLease, type LeaseTerms } from './group-lease.js';
-import type { IsFinished } from './lone-ledger.js';
 import { RecordsWriter, readRecords } from './open-records.js';
 import { acknowledgedUpTo, type ChannelCursor, type SavedLedger, withSkipped } from './saved-ledger.js';
 
@@ -116,11 +115,8 @@ export class GroupLedger {
    */
   readonly #deferred: Map<string, PatternPlace>;
   readonly #deadLetterChannel: string;
-  /** See lone-ledger.ts. */
-  readonly #isFinished: IsFinished | undefined;
 
-  constructor(stored: SavedLedger, leaseMs: number, deadLetterChannel: string, isFinished?: IsFinished) {
-    this.#isFinished = isFinished;
+  constructor(stored: SavedLedger, leaseMs: number, deadLetterChannel: string) {
     const saved = stored.ahead ?? stored;
     const { upTo, open, leases, setAside } = saved;
     this.#deferred = new Map(stored.ahead?.skipped);
@@ -212,7 +208,6 @@ export class GroupLedger {
    * out, even inside those of other groups, because they could circulate forever.
    */
   #isForWorkers(item: PatternItem): boolean {
-    if (item.gap === undefined && this.#isFinished?.(fieldsOf(item)!, item.channel)) return false;
     return (item.gap !== undefined || isWork(fieldsOf(item)!)) && !hasPassedThrough(item, this.#deadLetterChannel);
   }
 

@@ -30,6 +30,10 @@ export interface SavedLedger {
 /** A deferred channel, and the place up to which the ledger has read it. */
 export type ChannelCursor = readonly [channel: string, after: PatternPlace];
 
+export function emptyLedger(upTo: PatternPlace): SavedLedger {
+  return { upTo, open: '', leases: [], setAside: 0 };
+}
+
 export function withSkipped(ledger: SavedLedger, skipped: readonly ChannelCursor[]): SavedLedger {
   if (skipped.length === 0) return ledger;
   const [upTo] = [acknowledgedUpTo(ledger), ...skipped.map(([, after]) => after)].sort(comparePlaces);

@@ -29,9 +29,6 @@ const NO_MESSAGE = refusal('not-found', 'the history of the channel has no messa
 const WAS_DELETED = refusal('deleted', 'the message to edit was deleted');
 const NOT_EDITABLE = refusal('bad-request', 'a message with a key is not edited; set the key again');
 
-/** A group exists once it has this many keys: its settings, and a ledger, which may later move to another key. */
-const GROUP_KEYS = 2;
-
 export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): AppendResult | null {
   const isFromApp = entry.user === '';
   if (entry.while !== undefined && (isFromApp || entry.user === ANONYMOUS)) return NEEDS_USER;
@@ -41,8 +38,7 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   if (entry.ifAbsent && hasValue && !isCurrentValue(store, entry)) return KEY_EXISTS;
   const isRemoval = entry.data === 'null';
   // groups of workers store their position in a key, and may always update it, because the workers may be freeing other keys
-  const isUpdate = hasValue || (channelKeys?.count ?? 0) >= GROUP_KEYS;
-  if (isRemoval || (isUpdate && entry.channel.startsWith(GROUP_PREFIX))) return null;
+  if (isRemoval || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
   const limit = keys.limitsOf(entry.channel).keys;
   if (!hasValue && (channelKeys?.count ?? 0) >= limit)
     return refusal(

@@ -300,7 +300,7 @@ export class Owner {
     const time = this.#store.stamps.next(slot, now) / STAMPS_PER_MS;
     const names = slot.logs.map((log) => log.id);
     let name: LogId;
-    do name = this.#store.lone.nameLog(slot.number, nextLogName(time, this.#ports.random.name(4), names));
+    do name = nextLogName(time, this.#ports.random.name(4), names);
     while (slot.findLog(name) !== undefined);
     const log = this.#store.addLog(name, slot, { node: id, generation }, now, /* isOwn */ true);
     this.#journal?.onLogBegun(log);

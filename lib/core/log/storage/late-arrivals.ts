@@ -42,7 +42,7 @@ export class LateArrivals {
   closedFor(channel: string, slot: Slot, stamp: number): number {
     const { lone } = this.#store;
     const closed = this.#store.closed.of(slot);
-    return stamp <= closed && lone.covers(closed) && !lone.isPassed(channel, stamp) ? 0 : closed;
+    return stamp <= closed && lone.wasClosedAlone(closed) && !lone.isPassed(channel, stamp) ? 0 : closed;
   }
 
   /** Call it after a received entry has been added to its channel. A late entry is reported, and kept for groups. */

@@ -2,13 +2,16 @@
  * The *lone period* of a node that starts a cluster with an empty history lasts until it has a peer. The node may be the
  * restarted first node of a cluster that is still running, in which case the period ends with a merge. That cluster's
  * entries are older than the stamps that this node has closed, but are late only for this node's own readers. See
- * "A first node that restarts empty" in docs/design/patterns.md.
+ * "A first node that restarts empty" in docs/design/patterns.md. The much shorter wait of clients is in cluster/lone-start.ts.
  */
 
 import { LIMITS } from '../../../base/limits.js';
-import type { LogId, Slot } from '../../../wire/ids.js';
-import { isNewerLog, withRandomPart } from '../../../wire/position/log-name.js';
-import { hashText } from '../../cluster/membership/hash.js';
+
+/**
+ * With a data directory, the period ends after this time. That is enough for a cluster to find a node whose disk was
+ * replaced. A true single node then stores usual ledgers, which an older backup cannot replace when it is merged in.
+ */
+export const LONE_WITH_DISK_MS = 60_000;
 
 interface Selection {
   readonly key: string;
@@ -34,8 +37,6 @@ export class LonePeriod {
   /** The groups that exist only here, by name. */
   readonly #groups = new Map<string, Passage>();
   readonly #groupsOfPeers = new Set<string>();
-  #logSeed = '';
-  readonly #lastLogs = new Map<Slot, LogId>();
 
   get isAlone(): boolean {
     return this.#state === 'alone';
@@ -49,10 +50,9 @@ export class LonePeriod {
     if (this.#state === 'starting') this.#state = 'alone';
   }
 
-  /** This node has restored its history, or is being joined. */
+  /** This node has restored its history, is being joined, or has reached `LONE_WITH_DISK_MS`. */
   end(): void {
     if (!this.hasMerged) this.#state = 'over';
-    this.#lastLogs.clear();
   }
 
   /** The table has other members. Returns whether that is a merge, because they have not joined this node. */
@@ -77,7 +77,7 @@ export class LonePeriod {
   }
 
   onGroupCreated(group: string, selection: Selection, after: number): void {
-    this.#groups.set(group, { selection, after, upTo: Number.POSITIVE_INFINITY });
+    if (this.isAlone) this.#groups.set(group, { selection, after, upTo: Number.POSITIVE_INFINITY });
   }
 
   onGroupDeleted(group: string): void {
@@ -107,28 +107,7 @@ export class LonePeriod {
   }
 
   /** Whether only this node's own readers rely on this closed stamp. */
-  covers(closed: number): boolean {
+  wasClosedAlone(closed: number): boolean {
     return closed <= this.#closedUpTo && this.#state !== 'over';
   }
-
-  // which entries were stored in this period
-
-  /** See `isLoneLog`. It is '' until the first log is begun. */
-  get logSeed(): string {
-    return this.#logSeed;
-  }
-
-  /** Replaces the random part of a new log's name with one that `isLoneLog` recognises, unless that could repeat a name. */
-  nameLog(slot: Slot, name: LogId): LogId {
-    const last = this.#lastLogs.get(slot);
-    if (!this.isAlone || (last !== undefined && !isNewerLog(name, last))) return name;
-    this.#logSeed ||= name;
-    this.#lastLogs.set(slot, name);
-    return withRandomPart(name, hashText(this.#logSeed, slot));
-  }
-}
-
-/** Whether the log was begun in the lone period with this seed. */
-export function isLoneLog(log: LogId, slot: Slot, seed: string): boolean {
-  return log === withRandomPart(log, hashText(seed, slot));
 }

@@ -59,7 +59,7 @@ for (const [count, options] of [
   });
 
   for (const last of ['the lone node', 'the cluster'])
-    test(`${name}: a group that was created again runs each job once, if ${last} has saved it last`, (t) => {
+    test(`${name}: a group that was created again skips no job and repeats none of the cluster's, if ${last} has saved it last`, (t) => {
       const { cluster, other, send, work, restartFirst } = running(count, options);
       cluster.putGroup('order:*');
       const sent = send('old', other);
@@ -68,9 +68,12 @@ for (const [count, options] of [
       const lone = restartFirst();
       sent.push(...send('before the group', lone));
       cluster.putGroup('order:*', 30_000, lone);
-      sent.push(...send('meanwhile', other), ...send('lone', lone));
+      sent.push(...send('meanwhile', other));
+      const finishedAlone = send('lone', lone);
       cluster.run(count === 3 ? 120_000 : 1_000);
-      done.push(...work(lone));
+      t.deepEqual(work(lone), finishedAlone);
+      // as after a partition, these run again
+      sent.push(...finishedAlone);
       sent.push(...send('unfinished', lone));
       cluster.next(5, 0, lone);
       if (last === 'the cluster') done.push(...work(other));
@@ -81,17 +84,21 @@ for (const [count, options] of [
     });
 }
 
-test('a group that only the lone node has gets each job since its creation once', (t) => {
+test('a group that only the lone node has gets each job since its creation', (t) => {
   const { cluster, other, send, work, restartFirst } = running(3);
   send('old', other);
   const lone = restartFirst();
   cluster.putGroup('order:*', 30_000, lone);
   cluster.run(10);
   const missed = send('meanwhile', other);
-  t.deepEqual(send('lone', lone), work(lone));
+  const finishedAlone = send('lone', lone);
+  t.deepEqual(work(lone), finishedAlone);
   cluster.readAll('order:*', 'start', other);
   cluster.rejoin();
-  t.deepEqual(work(other), missed);
+  t.deepEqual(
+    work(other).filter((job) => !finishedAlone.includes(job as string)),
+    missed,
+  );
 });
 
 test('a reader that has moved to the lone node gets what the cluster stored meanwhile, but nothing older', (t) => {
@@ -114,6 +121,64 @@ test('a group that was created again does not release the jobs that wait beyond 
   const waiting = [...send('1', other), ...send('2', other)];
   cluster.run(120_000);
   cluster.putGroup('order:*', 30_000, restartFirst());
+  cluster.rejoin();
+  t.deepEqual(work(other), waiting);
+});
+
+test('an unused group from before the cluster grew wins against the one that was created again', (t) => {
+  const cluster = new PatternCluster(1);
+  const first = cluster.nodes[0]!;
+  cluster.putGroup('order:*');
+  cluster.send('waiting', { channel: 'order:a' });
+  cluster.add();
+  cluster.add();
+  cluster.kill(first);
+  cluster.run(1_000);
+  cluster.putGroup('order:*', 30_000, cluster.start({ channels: cluster.channels, slots: 16, url: first.url }));
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.next().items), ['waiting']);
+});
+
+for (const where of ['in the cluster', 'at the lone node'])
+  test(`a group that was deleted ${where} and then created at the lone node gets the new jobs of both`, (t) => {
+    const { cluster, other, send, work, restartFirst } = running(3);
+    cluster.putGroup('order:*');
+    send('old', other);
+    const lone = restartFirst();
+    const node = where === 'in the cluster' ? other : lone;
+    cluster.putGroup('order:*', 30_000, node);
+    cluster.call((core, answer, now) => core.deleteGroup('work', answer, now), node);
+    cluster.run(10);
+    cluster.putGroup('order:*', 30_000, lone);
+    cluster.run(10);
+    const missed = send('meanwhile', other);
+    t.deepEqual(work(lone), []);
+    const stored = send('lone', lone);
+    cluster.rejoin();
+    t.deepEqual(work(other), [...stored, ...missed]);
+  });
+
+test("with one copy, a reader gets the lone node's messages although their former owners never receive them", (t) => {
+  const { cluster, other, send, restartFirst } = running(3, { copies: 1, acks: 1 });
+  const stored = send('lone', restartFirst());
+  cluster.run(1_000);
+  const { position } = cluster.readAll('order:*', 'start', other);
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.readAll('order:*', position, other).items).sort(), stored);
+});
+
+test("the cluster's hold does not release the lone node's jobs that wait beyond retention", (t) => {
+  const { cluster, other, send, work, restartFirst } = running(3, {
+    history: { messages: 1, bytes: 1e6, ageMs: 5_000 },
+  });
+  cluster.putGroup('order:*');
+  const lone = restartFirst();
+  cluster.putGroup('order:*', 30_000, lone);
+  const waiting = [...send('1', lone), ...send('2', lone)];
+  cluster.run(120_000);
+  send('meanwhile', other);
+  work(other);
+  cluster.run(1_000);
   cluster.rejoin();
   t.deepEqual(work(other), waiting);
 });
