@@ -79,6 +79,8 @@ export class Group {
   readonly #ledger: GroupLedger;
   readonly #deepChannels: DeepChannels;
   readonly #graceEndsAt: number;
+  /** For how long this node could have run the group before the first call came. */
+  readonly #unusedMs: number;
   #lastPageAt = 0;
   #hasBacklog = false;
   /** Calls that wait for messages or for the ledger to load. Invariant: a call is in only one of `#waiting`, `#unsaved` and `#saving`. */
@@ -103,8 +105,16 @@ export class Group {
   #isScheduled = false;
   #hasEnded = false;
 
-  constructor(parts: GroupParts, reads: PatternReads, name: string, storage: GroupStorage, saved: SavedGroup) {
+  constructor(
+    parts: GroupParts,
+    reads: PatternReads,
+    name: string,
+    storage: GroupStorage,
+    saved: SavedGroup,
+    unusedMs: number,
+  ) {
     this.#parts = parts;
+    this.#unusedMs = unusedMs;
     this.#reads = reads;
     this.#deadLetterChannel = deadLetterChannelOf(name);
     this.#storage = storage;
@@ -406,13 +416,19 @@ export class Group {
     this.#ledger.add(items, end);
     this.#deepChannels.onItems(items);
     this.#lastPageAt = this.#now;
-    if (!wasLoaded && this.#ledger.isLoaded) for (const lease of this.#ledger.leases) lease.onLoaded(this.#readClock());
+    if (!wasLoaded && this.#ledger.isLoaded) this.#restartLeases();
     const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
     // Save the position once it is past late entries that only one process knows of. The group's next owner starts at
     // the saved position, and might otherwise get a gap for entries that were not in the group's channels.
     const hasPassedLate = this.#parts.patterns.late.hasPrivateBetween(this.#savedStamp, end.stamp);
     if ((hasMoved || hasPassedLate) && this.#ledger.isEmpty) this.#needsSave = true;
     this.#schedule();
+  }
+
+  /** Lost writes bring back the leases of finished jobs. Their channels must not wait longer because the first call came late. */
+  #restartLeases(): void {
+    const passedMs = this.#parts.patterns.rollbacks.mayHaveLostWritesWithin(GRACE.afterLossMs) ? this.#unusedMs : 0;
+    for (const lease of this.#ledger.leases) lease.onLoaded(this.#readClock() - Math.floor(passedMs));
   }
 
   #publishDeadLetters(): void {

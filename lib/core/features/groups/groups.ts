@@ -27,6 +27,8 @@ export class Groups {
   readonly #parts: GroupsParts;
   readonly #reads: PatternReads;
   readonly #groups = new Map<string, Group>();
+  /** Since when this node could have loaded any group that it owns, and has dropped none; null if it cannot now. */
+  #readySince: number | null = null;
 
   constructor(parts: GroupsParts, reads: PatternReads) {
     this.#parts = parts;
@@ -90,9 +92,18 @@ export class Groups {
     known?.end();
     const saved = storage.read();
     if (saved === null) return null;
-    const group = new Group(this.#parts, this.#reads, name, storage, saved);
+    const group = new Group(this.#parts, this.#reads, name, storage, saved, known ? 0 : this.#measureReadyMs());
     this.#groups.set(name, group);
     return group;
+  }
+
+  /** Returns for how long this node has been ready. In that time, no node has renewed a lease of its unloaded groups. */
+  #measureReadyMs(): number {
+    const { channels, slices } = this.#parts;
+    const changedAt = Math.max(channels.copies.changedAt, channels.lease.lapsedAt);
+    if (!channels.areAllReadable(slices.now)) this.#readySince = null;
+    else if (this.#readySince === null || this.#readySince <= changedAt) this.#readySince = slices.now;
+    return slices.now - (this.#readySince ?? slices.now);
   }
 
   /** Drops the groups that are idle, or that another node may own by now. */
@@ -101,6 +112,7 @@ export class Groups {
       if (group.isCurrent && !group.isIdleFor(IDLE_MS)) continue;
       group.end();
       this.#groups.delete(name);
+      this.#readySince = null;
     }
   }
 
@@ -110,6 +122,7 @@ export class Groups {
 
   #check(): void {
     this.dropOutdated();
+    if (this.#parts.channels.store.holds.hasGroups) this.#measureReadyMs();
     for (const group of this.#groups.values()) group.onTick();
   }
 }

@@ -1,27 +1,58 @@
 /** All nodes restart while a group has unfinished jobs. */
 import test from 'ava';
+import type { WorkBatch } from '../../../../lib/core/features/groups/calls.js';
 import { OPEN_TASKS_MAX } from '../../../../lib/core/features/groups/ledger.js';
 import { GROUP_PREFIX } from '../../../../lib/core/features/groups/names.js';
 import { importOf } from '../../../sim/memory-journal.js';
 import { PatternCluster, shown } from '../patterns/cluster.js';
 
-/** The cluster loses the write that recorded a lease, while the worker still runs the job. */
-function afterRollback(cause: 'a restore' | 'a power failure') {
-  const cluster = new PatternCluster(3, {}, { hasDisks: true });
-  cluster.putGroup('order:*');
-  cluster.send('a1', { channel: 'order:a' });
-  cluster.send('b1', { channel: 'order:b' });
-  cluster.next(1);
+const LEASE_MS = 8_000;
+
+type Cause = 'a restore' | 'a power failure';
+
+/** Restarts all nodes without what `action` has written, and returns its result. */
+function loseWritesOf<T>(cluster: PatternCluster, cause: Cause, action: () => T): T {
   cluster.run(500);
   const files = cluster.nodes.map((node) =>
     cause === 'a restore' ? importOf(cluster.backupOf(node)) : structuredClone(cluster.filesOf(node)),
   );
-  const { receipt } = cluster.next(1);
+  const result = action();
   for (const node of cluster.live) cluster.kill(node);
   cluster.run(1_000);
   for (const node of [...cluster.nodes]) cluster.restart(node, files[node.index]);
   cluster.runUntil(() => cluster.agreed(3), 60_000);
   cluster.run(500);
+  return result;
+}
+
+/** The cluster loses an acknowledgement, so the ledger has a lease that no worker holds. */
+function withRevivedLease(cause: Cause) {
+  const cluster = new PatternCluster(3, {}, { hasDisks: true });
+  cluster.putGroup('order:*');
+  cluster.send('a1', { channel: 'order:a' });
+  const batch = cluster.call<WorkBatch>((core, answer, now) =>
+    core.nextBatch('work', 1, 0, answer, now, { leaseMs: LEASE_MS }),
+  );
+  loseWritesOf(cluster, cause, () => cluster.ack(batch));
+  const getsJobWithin = (ms: number): boolean => {
+    const endsAt = cluster.now + ms;
+    const first = cluster.next(100, ms);
+    if (shown(first.items).includes('a1')) return true;
+    // after a restore, the first batch has only the gap
+    cluster.ack(first);
+    return shown(cluster.next(100, Math.max(0, Math.ceil(endsAt - cluster.now))).items).includes('a1');
+  };
+  return { cluster, receipt: batch.receipt, getsJobWithin };
+}
+
+/** The cluster loses the write that recorded a lease, while the worker still runs the job. */
+function afterRollback(cause: Cause) {
+  const cluster = new PatternCluster(3, {}, { hasDisks: true });
+  cluster.putGroup('order:*');
+  cluster.send('a1', { channel: 'order:a' });
+  cluster.send('b1', { channel: 'order:b' });
+  cluster.next(1);
+  const { receipt } = loseWritesOf(cluster, cause, () => cluster.next(1));
   const owner = cluster.ownerOf(`${GROUP_PREFIX}work`);
   const renew = () =>
     cluster.call((core, answer, now) => core.renewLease('work', { receipt, keep: [0] }, answer, now), owner);
@@ -29,6 +60,24 @@ function afterRollback(cause: 'a restore' | 'a power failure') {
 }
 
 for (const cause of ['a restore', 'a power failure'] as const) {
+  test(`after ${cause}, an old lease counts from the restart, even if the first worker calls later`, (t) => {
+    const { cluster, getsJobWithin } = withRevivedLease(cause);
+    cluster.run(4_000);
+    t.false(getsJobWithin(3_000));
+    t.true(getsJobWithin(2_000));
+  });
+
+  test(`after ${cause}, a lease that has been renewed since lasts through a failover`, (t) => {
+    const { cluster, receipt, getsJobWithin } = withRevivedLease(cause);
+    for (let i = 0; i < 2; i++) {
+      cluster.run(3_000);
+      cluster.call((core, answer, now) => core.renewLease('work', { receipt, keep: [0] }, answer, now));
+    }
+    cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+    t.false(getsJobWithin(LEASE_MS - 100));
+    t.true(getsJobWithin(LEASE_MS));
+  });
+
   test(`after ${cause}, a worker learns that its lease is lost although the group cannot read yet`, (t) => {
     const { cluster, owner, receipt } = afterRollback(cause);
     const answers: unknown[] = [];
