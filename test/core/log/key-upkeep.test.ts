@@ -1,5 +1,6 @@
 /** Bound keys follow their users, keys expire, and the operator hears of it before keys are refused. */
 import test from 'ava';
+import { TIMINGS } from '../../../lib/core/cluster/membership/options.js';
 import type { TestNode } from '../cluster.js';
 import { codeOf, KeyedCluster } from './keyed-cluster.js';
 
@@ -347,5 +348,41 @@ for (const isPresent of [true, false]) {
     cluster.send('bound', { kind: 'deletion' });
     cluster.run(100);
     t.deepEqual(cluster.state(), {}, 'it is still deleted by the id of its first message');
+  });
+}
+
+for (const ownerSide of ['its', 'the other'] as const) {
+  test(`a dispute waits for a node that has written alone in a long partition, if the owner was on ${ownerSide} side`, (t) => {
+    const history = { messages: 100, bytes: 1_000_000, ageMs: 600_000 };
+    const cluster = new KeyedCluster(4, { history }, { timing: { ...TIMINGS.local, forgetAfterMs: 60_000 } });
+    const owner = cluster.ownerOf('room');
+    // the first node must not be the lone one, because the sides find each other again through their seed
+    const [second, third, lone] = cluster.live.filter((node) => node !== owner) as [TestNode, TestNode, TestNode];
+    const [partner, stranger] = ownerSide === 'its' ? [owner, second] : [second, owner];
+    // each side forgets the other, and becomes a cluster of two
+    cluster.isolate(stranger, third);
+    cluster.run(80_000);
+    // a short failure gives the lone node a newer record than the forgotten one, so it stays a member after the merge
+    cluster.isolate(lone);
+    cluster.run(5_000);
+    cluster.heal();
+    cluster.isolate(stranger, third);
+    cluster.dropsFramesSilently = false;
+    cluster.runUntil(() => partner.core.channels.health.isLinkedToAll(cluster.now), 45_000);
+    cluster.run(2_000);
+    t.is(codeOf(cluster.set('a', 'first', { explicitId: 'reused' }, partner)), 'ok');
+    cluster.isolate(lone);
+    cluster.run(5_000);
+    t.is(codeOf(cluster.set('b', 'alone', {}, lone)), 'ok');
+    cluster.run(1_000);
+    t.is(codeOf(cluster.set('b', 'duplicate', { explicitId: 'reused' }, stranger)), 'ok');
+
+    cluster.heal();
+    cluster.isolate(lone);
+    cluster.runUntil(() => owner.core.channels.store.keys.disputes.size > 0, 45_000);
+    cluster.run(5_000);
+    cluster.rejoin();
+    cluster.run(5_000);
+    t.deepEqual(cluster.state(), { a: 'first', b: 'alone' });
   });
 }

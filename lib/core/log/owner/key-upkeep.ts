@@ -116,9 +116,10 @@ export class KeyUpkeep {
   *#settleDisputes(): Generator<number, void> {
     const { disputes } = this.#store.keys;
     const { health } = this.#ports;
-    // A node that is down may have deleted a disputed value, and republishing it would undo that deletion.
+    // A node that is down may have deleted or replaced a disputed value, and settling would undo that.
     // Time without a lease does not count either, because no node may have been able to settle disputes then.
-    if (health.mayLackEntries || !health.lease.isValid(this.#now)) this.#disputesBlockedAt = this.#now;
+    if (health.mayLackEntries || health.awaitsLoneWriter || !health.lease.isValid(this.#now))
+      this.#disputesBlockedAt = this.#now;
     // this node may be taking the channel over, so it keeps the dispute for as long as takeover.ts waits for entries
     const disputeTtlMs = this.#store.options.extraCopyMs;
     for (const [name, dispute] of disputes) {
