@@ -179,6 +179,7 @@ test('a loss is reported once, however often the reader resumes', (t) => {
   for (let n = 1; n <= 3; n++) {
     const sink = subscribe(cluster, node, 'room', position);
     cluster.publish(node, 'room', n);
+    cluster.runUntil(() => sink.entries.length > 0, 1_500);
     cluster.run(100);
     got.push(...sink.ofType('gap').map(({ type }) => type), ...dataOf(sink));
     position = sink.entries.at(-1)!.position;
