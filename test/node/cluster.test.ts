@@ -113,7 +113,10 @@ test('presence is the same on every node', async (t) => {
 
 test('no message is lost when a node leaves', async (t) => {
   const nodes = await startCluster(t, 3);
-  for (let i = 0; i < 20; i++) await post(nodes[i % 3]!, '/v1/publish', { channel: `c${i}`, data: i });
+  for (let i = 0; i < 20; i++) {
+    const { status, body } = await post(nodes[i % 3]!, '/v1/publish', { channel: `c${i}`, data: i });
+    t.is(status, 200, JSON.stringify(body));
+  }
   await nodes[0]!.close();
   for (let i = 0; i < 20; i++) {
     const { body } = await call(nodes[1 + (i % 2)]!, `/v1/history/c${i}`);
