@@ -163,6 +163,8 @@ class FastConnection {
       context.stats.httpErrors++;
       setTimeout(this.answer, refusalDelayMs(error, context.now() - arrivedAt), error);
     };
+    // most requests of an overload end here, where they cost no rejected promise
+    if (!context.intake.mayWait(incoming.bytes)) return refuse(context.intake.refusal());
     context.intake.passOrRefuse(incoming.bytes).then(() => {
       if (mustRefuseAsStale(arrivedAt, context)) refuse(plainError('copies'));
       else this.#store(incoming, context, arrivedAt);

@@ -10,6 +10,7 @@ import { errorHeaders, errorJson, jsonHeaders } from './respond.js';
 /** Both limits are below those in http-listener.ts, so the fast path accepts nothing that `node:http` would refuse. */
 const HEAD_BYTES_MAX = 8_192;
 const HEADERS_MAX = 50;
+const END_OF_HEAD = Buffer.from('\r\n\r\n');
 const REQUEST_LINE = /^(?:POST (\/v1\/publish)|GET (\/[\w!$%&'()*+,./:=?@~-]*)) HTTP\/1\.1\r\n/;
 /** A header, or the empty line after the last one. */
 const HEADER_LINE = /(?:([A-Za-z][A-Za-z\d-]*): ([!-~](?:[ -~]*[!-~])?))?\r\n/y;
@@ -27,7 +28,9 @@ export interface SimpleHead {
 
 /** Null unless the bytes begin with the whole head of a simple request. */
 export function readSimpleHead(bytes: Buffer): SimpleHead | null {
-  const text = bytes.toString('latin1', 0, HEAD_BYTES_MAX);
+  const length = bytes.indexOf(END_OF_HEAD) + END_OF_HEAD.length;
+  if (length < END_OF_HEAD.length || length > HEAD_BYTES_MAX) return null;
+  const text = bytes.toString('latin1', 0, length);
   const requestLine = REQUEST_LINE.exec(text);
   if (requestLine === null) return null;
   const headers: IncomingHttpHeaders = {};
@@ -41,8 +44,7 @@ export function readSimpleHead(bytes: Buffer): SimpleHead | null {
     if (rawHeaders.length > 2 * HEADERS_MAX) return null;
   }
   // `lastIndex` is 0 after a line that does not match
-  const length = HEADER_LINE.lastIndex;
-  if (length === 0 || headers.host === undefined) return null;
+  if (HEADER_LINE.lastIndex === 0 || headers.host === undefined) return null;
   const { 1: publishUrl, 2: upgradeUrl } = requestLine;
   if (publishUrl !== undefined)
     return isPublish(headers) ? { kind: 'publish', url: publishUrl, headers, rawHeaders, length } : null;
@@ -77,13 +79,26 @@ export function upgradeRequestOf({ url, headers, rawHeaders }: SimpleHead, socke
 
 /** The same text as `node:http` would send. `idleMs` is how long the connection stays open, unless this answer closes it. */
 export function publishAnswer(answer: string | HalodError, idleMs: number | 'close'): string {
-  const isError = answer instanceof HalodError;
-  const [status, json] = isError ? [answer.status, errorJson(answer)] : [200, answer];
-  const headers = isError ? { ...errorHeaders(answer), ...jsonHeaders(json) } : jsonHeaders(json);
-  let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
-  for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
+  const { head, json } =
+    answer instanceof HalodError ? errorAnswerOf(answer) : { head: headOf(200, jsonHeaders(answer)), json: answer };
   const connection = idleMs === 'close' ? 'close' : `keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1_000)}`;
   return `${head}Date: ${date()}\r\nConnection: ${connection}\r\n\r\n${json}`;
+}
+
+/** An overloaded node answers most requests with the same error, so the last one is kept. */
+let lastError: { readonly error: HalodError; readonly head: string; readonly json: string } | undefined;
+
+function errorAnswerOf(error: HalodError): { readonly head: string; readonly json: string } {
+  if (lastError?.error === error) return lastError;
+  const json = errorJson(error);
+  lastError = { error, head: headOf(error.status, { ...errorHeaders(error), ...jsonHeaders(json) }), json };
+  return lastError;
+}
+
+function headOf(status: number, headers: Readonly<Record<string, string | number>>): string {
+  let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
+  for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
+  return head;
 }
 
 let lastDate = { second: 0, text: '' };

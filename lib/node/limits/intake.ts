@@ -129,10 +129,15 @@ export class Intake {
     this.charge(1, bytes);
   }
 
+  /** Whether the queue has room for a request of this size. */
+  mayWait(bytes: number): boolean {
+    return !this.#requests.isFull && this.#requestBytes + bytes <= REQUEST_BYTES_MAX;
+  }
+
   /** Resolves when the request may pass. @throws HalodError `overloaded` if that takes too long, or too many requests wait */
   async passOrRefuse(bytes: number): Promise<void> {
     if (this.tryPass(bytes)) return;
-    if (this.#requests.isFull || this.#requestBytes + bytes > REQUEST_BYTES_MAX) throw this.refusal();
+    if (!this.mayWait(bytes)) throw this.refusal();
     await new Promise<void>((resolve, refuse) => {
       const resume = (): void => {
         this.#requests.deleteServed(request);
