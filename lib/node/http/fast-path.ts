@@ -1,7 +1,8 @@
 /**
  * Serves the two most frequent requests (simple-http.ts) without `node:http`, whose streams and events cost more than storing a
  * message does: small publishes of apps, and upgrades. Every connection starts here. With the first other request, or one that is refused
- * as a whole, it goes to `node:http` for good, with all bytes that have not been handled.
+ * as a whole, it goes to `node:http` for good, with all bytes that have not been handled. Only in an overload are
+ * publishes refused here, including large ones, because the node then needs its time for storing.
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -16,7 +17,7 @@ import type { NodeContext } from '../node-context.js';
 import { agedSince, publishAs } from '../pipeline/requests.js';
 import { mustRefuseAsStale } from '../pipeline/stale.js';
 import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom, joined } from './request.js';
-import { destroy, endWithTimeout, publishResultOf } from './respond.js';
+import { destroy, endWithTimeout, publishResultOf, UNREAD_LINGER_MS } from './respond.js';
 import { ROUTES } from './routes.js';
 import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from './simple-http.js';
 import type { SocketKeeper } from './sockets.js';
@@ -25,6 +26,8 @@ import type { SocketKeeper } from './sockets.js';
 const IDLE_EXTRA_MS = 1_000;
 const ADDRESS_WITHOUT_LIMITS = '';
 const NO_QUERY = new URLSearchParams();
+/** A paused socket reads on until its buffer is full. This fills it, so that no part of a refused body stays in memory. */
+const FILLER = Buffer.alloc(SMALL_BODY_BYTES);
 
 export interface FastPathPorts {
   readonly keeper: SocketKeeper;
@@ -54,7 +57,7 @@ export class FastPath {
   }
 
   get hasUnanswered(): boolean {
-    return [...this.connections].some(({ state }) => state === 'reading' || state === 'storing');
+    return [...this.connections].some(({ isUnanswered }) => isUnanswered);
   }
 
   /** The error `timeout` tells the client that its request may have had its effect. */
@@ -80,8 +83,8 @@ interface IncomingPublish {
 
 class FastConnection {
   readonly socket: Socket;
-  /** `ended`: the connection closes, or `node:http` or ws has taken it over. */
-  state: 'new' | 'reading' | 'storing' | 'idle' | 'ended' = 'new';
+  /** `refusing`: a large body stays unread. `ended`: the connection closes, or `node:http` or ws has taken it over. */
+  state: 'new' | 'reading' | 'storing' | 'refusing' | 'idle' | 'ended' = 'new';
   readonly #parent: FastPath;
   #incoming: IncomingPublish | null = null;
   #hasAddressLimits: boolean | undefined;
@@ -91,6 +94,10 @@ class FastConnection {
     this.#parent = parent;
     socket.on('data', this.#onData).on('end', this.#onInputEnded).on('timeout', this.#onTimeout).on('close', this.#end);
     socket.on('error', destroy).setTimeout(parent.ports.handOverAfterMs);
+  }
+
+  get isUnanswered(): boolean {
+    return this.state === 'reading' || this.state === 'storing' || this.state === 'refusing';
   }
 
   readonly #onData = (chunk: Buffer): void => {
@@ -107,6 +114,7 @@ class FastConnection {
     if (head?.kind === 'upgrade') return this.#upgrade(head, chunk);
     const access = head === null ? null : this.#fastPathAccessOf(head, context);
     if (head === null || access === null) return this.#handOver(chunk);
+    if (announcedBytes(head) > SMALL_BODY_BYTES) return this.#onLargeBody(head, chunk, access, context);
     // only an API key protects a connection from being closed to make room
     if (context.authenticator.trustsEveryone) ports.keeper.release(this.socket);
     else ports.keeper.keep(this.socket);
@@ -120,7 +128,7 @@ class FastConnection {
   /** Null unless the sender is an app to which no quota and no publish hook applies. */
   #fastPathAccessOf(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
     const { headers } = head;
-    if (headers.origin !== undefined || announcedBytes(head) > SMALL_BODY_BYTES) return null;
+    if (headers.origin !== undefined) return null;
     try {
       checkBodyHeaders(headers);
       const credentials = credentialsFrom(head, NO_QUERY);
@@ -136,6 +144,14 @@ class FastConnection {
     } catch {
       return null;
     }
+  }
+
+  #onLargeBody(head: SimpleHead, chunk: Buffer, { grants }: Access, context: NodeContext): void {
+    const refusal = grants.isApp ? context.bodies.ofApps.tryRefuseUnread(announcedBytes(head)) : null;
+    if (refusal === null) return this.#handOver(chunk);
+    this.state = 'refusing';
+    this.socket.pause().unshift(FILLER);
+    this.#refuse(refusal, /* waitedMs */ 0, context);
   }
 
   #receive(incoming: IncomingPublish, chunk: Buffer, context: NodeContext): void {
@@ -157,18 +173,20 @@ class FastConnection {
   #passIntake(incoming: IncomingPublish, context: NodeContext): void {
     if (context.intake.tryPass(incoming.bytes)) return this.#store(incoming, context);
     const arrivedAt = context.now();
-    const refuse = (error: HalodError): void => {
-      this.#incoming = null;
-      context.stats.httpRequests++;
-      context.stats.httpErrors++;
-      setTimeout(this.answer, refusalDelayMs(error, context.now() - arrivedAt), error);
-    };
+    const refuse = (error: HalodError): void => this.#refuse(error, context.now() - arrivedAt, context);
     // most requests of an overload end here, where they cost no rejected promise
     if (!context.intake.mayWait(incoming.bytes)) return refuse(context.intake.refusal());
     context.intake.passOrRefuse(incoming.bytes).then(() => {
       if (mustRefuseAsStale(arrivedAt, context)) refuse(plainError('copies'));
       else this.#store(incoming, context, arrivedAt);
     }, refuse);
+  }
+
+  #refuse(error: HalodError, waitedMs: number, { stats }: NodeContext): void {
+    this.#incoming = null;
+    stats.httpRequests++;
+    stats.httpErrors++;
+    setTimeout(this.answer, refusalDelayMs(error, waitedMs), error);
   }
 
   #store({ bodyStart, access, chunks }: IncomingPublish, context: NodeContext, waitedSince?: number): void {
@@ -190,12 +208,17 @@ class FastConnection {
   }
 
   readonly answer = (answer: string | HalodError): void => {
-    if (this.state !== 'storing' && this.state !== 'reading') return;
+    if (!this.isUnanswered) return;
     const { socket } = this;
     const { ports, closesAfterAnswers } = this.#parent;
     const hasNextRequest = socket.isPaused();
     ports.keeper.release(socket);
     if (!socket.writable) return this.#end();
+    if (this.state === 'refusing') {
+      this.#end();
+      socket.write(publishAnswer(answer, 'close'));
+      return void setTimeout(() => socket.destroy(), UNREAD_LINGER_MS).unref();
+    }
     // the rest of a body that was not read must not be taken for a request
     if (this.#incoming !== null || (closesAfterAnswers && !hasNextRequest)) {
       this.#end();

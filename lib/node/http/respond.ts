@@ -35,7 +35,8 @@ export function sendError(response: ServerResponse, error: HalodError): void {
   sendJson(response, error.status, errorJson(error));
 }
 
-const UNREAD_LINGER_MS = 500;
+/** How long a sender has to read the answer to a request whose body is left unread. */
+export const UNREAD_LINGER_MS = 500;
 /** How much of a body that is too large is still read and thrown away. */
 const LINGER_MAX = { ms: 2_000, bytes: 32 * 1024 * 1024 } as const;
 

@@ -6,6 +6,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { HalodError } from '../../base/errors.js';
 import { LIMITS } from '../../base/limits.js';
 import { sendErrorUnread } from '../http/respond.js';
 import type { ClientBacklog, ClientBacklogs } from '../transports/backlog.js';
@@ -110,17 +111,40 @@ export class BodyBudget {
   async #refuse(response: ServerResponse, bytes: number, arrivedAt: number): Promise<never> {
     const error = this.#ports.intake.refusal();
     await delay(refusalDelayMs(error, this.#ports.now() - arrivedAt));
+    const mayDiscard = this.#mayDiscard;
+    this.#countRefused(bytes);
+    if (mayDiscard) await discardBody(response.req);
+    else await sendErrorUnread(response, error);
+    throw error;
+  }
+
+  /**
+   * Refuses a large body if `run` would do so without waiting for room and without reading it, and returns the error.
+   * Returns null if the request has to go to `run`.
+   */
+  tryRefuseUnread(bytes: number): HalodError | null {
+    if (this.#mayWait || this.#mayDiscard) return null;
+    this.#countRefused(bytes);
+    return this.#ports.intake.refusal();
+  }
+
+  get #mayWait(): boolean {
+    return !this.#waiting.isFull && this.#waiting.length < WAITING_MAX;
+  }
+
+  get #mayDiscard(): boolean {
+    return this.#discardedAt - this.#ports.now() <= DISCARD.burstMs;
+  }
+
+  #countRefused(bytes: number): void {
     const now = this.#ports.now();
     const behindMs = Math.max(0, this.#discardedAt - now);
     this.#discardedAt = now + Math.min(behindMs + bytes / DISCARD.bytesPerMs, DISCARD.burstMs + DISCARD.pauseMs);
-    if (behindMs > DISCARD.burstMs) await sendErrorUnread(response, error);
-    else await discardBody(response.req);
-    throw error;
   }
 
   #reserve(bytes: number): Promise<boolean> {
     return new Promise((decide) => {
-      if (this.#waiting.isFull || this.#waiting.length >= WAITING_MAX) return decide(false);
+      if (!this.#mayWait) return decide(false);
       this.#waiting.add({ bytes, decide }, this.#ports.now());
       this.#admitWaiting();
     });

@@ -3,6 +3,7 @@ import { request as httpRequest } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { LIMITS } from '../../../lib/base/limits.js';
+import { SMALL_BODY_BYTES } from '../../../lib/node/limits/body-budget.js';
 import type { Node } from '../../../lib/node/node.js';
 import { call, post, startCluster, startNode, TestSocket, until, within } from '../running.js';
 
@@ -26,21 +27,29 @@ async function dataIn(node: Node, channel: string): Promise<unknown[]> {
   );
 }
 
-/** Sends a batch in one write, and resolves with how much of it the node has read once it has seen the request. */
-async function bytesReadOfBatch(t: ExecutionContext, node: Node): Promise<number> {
-  let accepted: Socket | undefined;
-  const onSocket = (event: unknown): void => {
-    accepted = (event as { socket: Socket }).socket;
-  };
-  subscribe('net.server.socket', onSocket);
-  const seen = node.stats.httpRequests;
+function collectSockets(t: ExecutionContext, diagnosticsChannel: string, sockets: Set<Socket>): void {
+  const add = (event: unknown): void => void sockets.add((event as { socket: Socket }).socket);
+  subscribe(diagnosticsChannel, add);
+  t.teardown(() => void unsubscribe(diagnosticsChannel, add));
+}
+
+/** Sends a batch in one write, on a new connection. */
+function writeBatch(t: ExecutionContext, node: Node): Socket {
   const socket = connect(Number(new URL(node.url).port), '127.0.0.1').on('error', () => undefined);
   t.teardown(() => void socket.destroy());
   const headers = `Host: 127.0.0.1\r\nAuthorization: Bearer ${KEY}\r\nContent-Length: ${BATCH.length}`;
   socket.write(`POST /v1/publish HTTP/1.1\r\n${headers}\r\n\r\n${BATCH}`);
+  return socket;
+}
+
+/** Resolves with how much of a batch the node has read once it has seen the request. */
+async function bytesReadOfBatch(t: ExecutionContext, node: Node): Promise<number> {
+  const accepted = new Set<Socket>();
+  collectSockets(t, 'net.server.socket', accepted);
+  const seen = node.stats.httpRequests;
+  writeBatch(t, node);
   await until(() => node.stats.httpRequests > seen);
-  unsubscribe('net.server.socket', onSocket);
-  return accepted!.bytesRead;
+  return [...accepted].at(-1)!.bytesRead;
 }
 
 test.serial('in an overload requests are refused, other publishers wait, and readers are served', async (t) => {
@@ -111,6 +120,32 @@ test.serial(
     t.is(await send(), 200);
   },
 );
+
+test.serial('a lasting flood of large bodies gets the same refusal without passing through node:http', async (t) => {
+  const node = await startNode(t, { apiKey: KEY });
+  const end = overload(t, node);
+  const accepted = new Set<Socket>();
+  const handedOver = new Set<Socket>();
+  collectSockets(t, 'net.server.socket', accepted);
+  collectSockets(t, 'http.server.request.start', handedOver);
+  const answersByPort = new Map<number, string>();
+  const send = (): void => {
+    const socket = writeBatch(t, node);
+    socket.once('data', (answer) => answersByPort.set(socket.localPort!, String(answer)));
+  };
+  const timer = setInterval(send, 20);
+  t.teardown(() => clearInterval(timer));
+  const findRefused = () =>
+    [...accepted].find((socket) => !handedOver.has(socket) && answersByPort.has(socket.remotePort!));
+  await until(() => findRefused() !== undefined);
+  clearInterval(timer);
+  const refused = findRefused()!;
+  const answer = answersByPort.get(refused.remotePort!)!;
+  t.regex(answer, /^HTTP\/1\.1 503 .*retry-after: 1\r\n.*connection: close\r\n.*"code":"overloaded"/is);
+  await until(() => refused.destroyed);
+  t.true(refused.bytesRead <= SMALL_BODY_BYTES);
+  end();
+});
 
 test.serial('senders that stop within a body keep no one out, and count towards --client-memory', async (t) => {
   const node = await startNode(t, { apiKey: KEY, clientMemory: 8 * 2 ** 20 });
