@@ -20,7 +20,7 @@ export type Data = string | Uint8Array;
 export type After = 'now' | 'start' | (string & {});
 
 /** One message to publish. `publisher` and `seq` number it within a publisher session and channel. */
-export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden'> {
+export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden' | 'settles'> {
   readonly channel: string;
   /** JSON text or bytes, which the codecs take from the `data` field of a frame. */
   readonly data: Data;
@@ -138,7 +138,7 @@ export interface PublishedResult {
 export type PublishOutcome = PublishedResult | { readonly error: ErrorBody };
 
 /** A message as subscribers receive it, on every transport. */
-export interface WireMessage<T = unknown> extends KindFields, Omit<TaggedFields, 'hidden'> {
+export interface WireMessage<T = unknown> extends KindFields, Omit<TaggedFields, 'hidden' | 'settles'> {
   /** The id, which is the same each time the message is read. */
   readonly id: string;
   /** The channel to which the message was published. */

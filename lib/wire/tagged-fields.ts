@@ -18,6 +18,8 @@ export const TAGGED_FIELDS = [
   { tag: 7, name: 'repeats', parse: String },
   // the entry keeps the value of a key whose user is absent, but readers get it as a removal
   { tag: 8, name: 'hidden', parse: Boolean },
+  // only for nodes: what the owner knew when it settled a dispute (core/log/storage/keys/settlements.ts)
+  { tag: 9, name: 'settles', parse: String },
 ] as const;
 
 export type TaggedFields = {
@@ -27,8 +29,8 @@ export type TaggedFields = {
 /** Only the tagged fields that the message has; null if it has none, which is the usual case. A flag that is false counts as absent. */
 export function taggedFieldsOf(message: TaggedFields): TaggedFields | null {
   // a fast path that must name every field, because the loop below is too slow to run for each message
-  const { key, replaces, ifAbsent, edited, version, repeats, hidden } = message;
-  if ((key ?? replaces ?? message.while ?? ifAbsent ?? edited ?? version ?? repeats ?? hidden) === undefined)
+  const { key, replaces, ifAbsent, edited, version, repeats, hidden, settles } = message;
+  if ((key ?? replaces ?? message.while ?? ifAbsent ?? edited ?? version ?? repeats ?? hidden ?? settles) === undefined)
     return null;
   let fields: Record<string, unknown> | null = null;
   for (const { name } of TAGGED_FIELDS) {

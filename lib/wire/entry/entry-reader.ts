@@ -155,6 +155,12 @@ export class EntryReader implements EntryBytes {
     return version === undefined ? this.stamp : stampOfVersion(version);
   }
 
+  /** A later deletion erases the entry's data. It is `valueStamp` or, if the entry settles a dispute, the winner's stamp. */
+  get dataStamp(): number {
+    const settles = this.tagged?.settles;
+    return settles === undefined ? this.valueStamp : stampOfVersion(settles);
+  }
+
   /** The id whose deletion also deletes this entry. An edit is only deleted with its message, because readers cannot undo an edit. */
   get deletedAs(): string {
     const { tagged } = this;

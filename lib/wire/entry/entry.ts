@@ -64,7 +64,7 @@ export function ephemeralEntry(message: Entry, at: Position): Entry {
 export function shownFieldsOf(entry: Entry): TaggedFields | null {
   const fields = taggedFieldsOf(entry);
   if (fields === null || entry.kind === 'ephemeral') return fields;
-  const { ifAbsent, hidden, ...shown } = fields;
+  const { ifAbsent, hidden, settles, ...shown } = fields;
   const version = shown.version ?? versionOf(stampOf(entry), entry.logId);
   return hidden ? { version, key: shown.key } : { version, ...shown };
 }

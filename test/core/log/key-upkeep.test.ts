@@ -352,7 +352,7 @@ for (const isPresent of [true, false]) {
 }
 
 for (const ownerSide of ['its', 'the other'] as const) {
-  test(`a dispute waits for a node that has written alone in a long partition, if the owner was on ${ownerSide} side`, (t) => {
+  test(`a dispute does not undo what a node has written alone in a long partition, if the owner was on ${ownerSide} side`, (t) => {
     const history = { messages: 100, bytes: 1_000_000, ageMs: 600_000 };
     const cluster = new KeyedCluster(4, { history }, { timing: { ...TIMINGS.local, forgetAfterMs: 60_000 } });
     const owner = cluster.ownerOf('room');

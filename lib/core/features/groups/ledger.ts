@@ -265,7 +265,7 @@ export class GroupLedger {
     const id = idToDelete(fieldsOf(deletion)!);
     const isDeleted = ({ item }: Task): boolean => {
       const entry = fieldsOf(item);
-      return entry !== undefined && entry.valueStamp < stamp && (id === null || id === entry.deletedAs);
+      return entry !== undefined && entry.dataStamp < stamp && (id === null || id === entry.deletedAs);
     };
     this.#drop(this.#queues.get(deletion.channel)?.tasks.filter(isDeleted) ?? []);
     this.#dropClearedGaps(deletion);

@@ -135,8 +135,7 @@ export class ItemWindow {
     const withdrawn = this.#withdrawn.get(item.channel);
     if (withdrawn !== undefined && item.stamp <= withdrawn.upTo)
       return { ...gapItem(item.stamp, item.rank, item.channel, withdrawn.reason), via: item.via };
-    const isDeletedBy = (id: string): boolean =>
-      entry.valueStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
+    const isDeletedBy = (id: string): boolean => entry.dataStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
     if (!isDeletedBy(ALL_IDS) && !isDeletedBy(entry.deletedAs)) return item;
     if (entry.tagged?.key === undefined) return null;
     const erased = { ...entryItem(item.stamp, item.rank, item.channel, entry), via: item.via };

@@ -7,7 +7,7 @@
 
 import { type Entry, messageIdOf, type NewMessage } from '../../../wire/entry/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../../wire/entry/entry-bytes.js';
-import { laterVersion, stampOfVersion, versionAfter } from '../../../wire/entry/entry-head.js';
+import { laterVersion, stampOf, stampOfVersion, versionAfter, versionOf } from '../../../wire/entry/entry-head.js';
 import { EntryReader } from '../../../wire/entry/entry-reader.js';
 import { WIRE_WITH_HIDDEN_VALUES } from '../../../wire/peer/handshake.js';
 import { COST } from '../../runtime/slices.js';
@@ -15,11 +15,12 @@ import type { ClusterHealth } from '../health.js';
 import type { ChannelsPorts } from '../ports.js';
 import type { Copies } from '../replication/copies.js';
 import type { SlotChecks } from '../replication/slot-checks.js';
-import { newestEdit } from '../storage/edits.js';
+import { writesOfMessage } from '../storage/edits.js';
 import { claimedValueOf } from '../storage/keys/claims.js';
 import type { Dispute } from '../storage/keys/key-store.js';
 import type { Keys, Newest } from '../storage/keys/keys.js';
-import { entryOfValue, findValues } from '../storage/keys/values.js';
+import { formatSettles, type RankedWrite, rankOf, winnerOf, withRank } from '../storage/keys/settlements.js';
+import { entryOfValue, type StoredWrite, writesOfKey } from '../storage/keys/values.js';
 import type { ChannelStore } from '../storage/store.js';
 import type { Owner } from './owner.js';
 
@@ -95,7 +96,8 @@ export class KeyUpkeep {
         if (!this.#ports.isReadable(ofChannel.channel)) break;
         const change = this.#changeOfBound(ofChannel, value);
         if (change === 'remove') this.#remove(ofChannel, value);
-        else if (change !== null) this.#republish(ofChannel, value, { hidden: change === 'hide' });
+        else if (change !== null)
+          this.#change(value, { ...this.#repetitionOf(ofChannel, value), hidden: change === 'hide' });
         yield change === null ? COST.check : COST.send;
       }
     }
@@ -116,17 +118,20 @@ export class KeyUpkeep {
   *#settleDisputes(): Generator<number, void> {
     const { disputes } = this.#store.keys;
     const { health } = this.#ports;
-    // A node that is down may have deleted or replaced a disputed value, and settling would undo that.
+    // Nodes that are down may have deleted or replaced a disputed value. Readers would see it until those nodes return,
+    // and for good if the owner then runs 1.0.0-rc.3 or earlier, which does not review settlements.
     // Time without a lease does not count either, because no node may have been able to settle disputes then.
-    if (health.mayLackEntries || health.awaitsLoneWriter || !health.lease.isValid(this.#now))
+    if (health.mayLackEntries || this.#copies.refusesPublishes || !health.lease.isValid(this.#now))
       this.#disputesBlockedAt = this.#now;
     // this node may be taking the channel over, so it keeps the dispute for as long as takeover.ts waits for entries
     const disputeTtlMs = this.#store.options.extraCopyMs;
     for (const [name, dispute] of disputes) {
       const waitedMs = this.#now - Math.max(dispute.since, this.#disputesBlockedAt);
       if (!this.#copies.table || waitedMs < DISPUTE_WAIT_MS) continue;
-      if (this.#ports.isReadable(dispute.channel)) this.#settle(name, dispute);
-      else if (waitedMs > disputeTtlMs) disputes.delete(name);
+      if (!this.#ports.isReadable(dispute.channel)) {
+        if (waitedMs > disputeTtlMs) disputes.delete(name);
+      } else if (dispute.key === undefined) this.#settleEdit(name, dispute);
+      else this.#settleKey(name, dispute.key, dispute);
       yield COST.send;
     }
   }
@@ -145,7 +150,7 @@ export class KeyUpkeep {
       const isDue = canPublish && this.#now - since >= DELETION_WAIT_MS;
       if (isDue && owesGap) this.#store.addGap(channel, this.#now);
       if (isDue && (isCurrent || newest === undefined))
-        this.#publishAfter(version, { channel, user, key, data: NO_VALUE });
+        this.#change({ version, settles: newest?.settles }, { channel, user, key, data: NO_VALUE });
       const isObsolete = !isCurrent && !this.#copies.owns(this.#ports.slotOf(channel));
       if (isDue || isObsolete) deletions.earlyErasures.delete(erasure);
       yield isDue ? COST.send : COST.check;
@@ -156,34 +161,56 @@ export class KeyUpkeep {
     return this.#store.keys.of(channel)?.newestOf(value.key) === value;
   }
 
-  /** Republishes the winning value (without `key`, the newest edit) with a higher version than any reader has, so that all readers agree. */
-  #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
+  /** Republishes the winning value with a higher version than any reader has, so that all readers agree. */
+  #settleKey(name: string, key: string, { channel, user, version, value, isReview }: Dispute): void {
     const store = this.#store;
     const keys = store.keys.of(channel);
-    const newest = key === undefined ? undefined : keys?.newestOf(key);
-    if (newest?.isHidden) {
+    const newest = keys?.newestOf(key);
+    const clearedStamp = store.channel(channel)?.clearedStamp ?? 0;
+    const writes = writesOfKey(store, channel, key);
+    const best = winnerOf(writes, clearedStamp);
+    const isNewestBest = best?.version === newest?.version;
+    if (isReview && (isNewestBest || newest?.settles === undefined)) return void store.keys.disputes.delete(name);
+    if (newest?.isHidden && isNewestBest) {
       // the dispute waits until the value is shown again or removed, but all readers have to hide it meanwhile
-      if (newest.version < version) this.#republish(keys!, newest, { hidden: true }, version);
-      return;
+      if (newest.version >= version) return;
+      const settles = this.#formatSettles(channel, rankOf(newest), writes);
+      return this.#publishAfter(version, { ...this.#repetitionOf(keys!, newest), hidden: true, settles });
     }
     store.keys.disputes.delete(name);
-    if (key === undefined) {
-      const stored = store.channel(channel);
-      const edit = stored && newestEdit(store, stored, user, replaces!);
-      if (edit !== undefined) this.#publish({ ...edit, kind: undefined });
-      return;
-    }
     // there is no winner if the key's only entry reused an earlier message's id; readers that got it need a removal
-    const winner = withHiddenData(value ?? this.#storedValue(channel, key));
+    const winner = withHiddenData(value ?? this.#valueOf(channel, key, best));
     const message = { channel, user, key, data: NO_VALUE, ...winner, ifAbsent: false, kind: undefined };
     const repeats = winner === undefined || winner.data === NO_VALUE ? undefined : (winner.repeats ?? winner.id);
-    this.#publishAfter(laterVersion(version, newest?.version), { ...message, repeats });
+    const rank = winner === undefined ? versionOf(clearedStamp, /* log */ '') : rankOfEntry(winner);
+    const settles = this.#formatSettles(channel, rank, writes);
+    this.#publishAfter(laterVersion(version, newest?.version), { ...message, repeats, settles });
   }
 
-  /** The key's value. Among rival publishes with `ifAbsent`, claims.ts picks the winner. */
-  #storedValue(channel: string, key: string): Entry | undefined {
-    const [found] = findValues(this.#store, channel, new Set([key]));
+  /** The entry of the best write. Among rival publishes with `ifAbsent`, claims.ts picks the winner. */
+  #valueOf(channel: string, key: string, best: StoredWrite | undefined): Entry | undefined {
+    const found = best?.read().toEntry(best.log, channel, '');
     return (found?.ifAbsent ? claimedValueOf(this.#store, channel, key) : undefined) ?? found;
+  }
+
+  /** Like `#settleKey`, for the edits of a message. */
+  #settleEdit(name: string, { channel, replaces, user, version, isReview }: Dispute): void {
+    const store = this.#store;
+    store.keys.disputes.delete(name);
+    const stored = store.channel(channel);
+    const writes = stored === undefined ? [] : writesOfMessage(store, stored, user, replaces!);
+    const best = winnerOf(writes, stored?.clearedStamp ?? 0);
+    if (best === undefined) return;
+    const highest = writes.reduce((latest, write) => laterVersion(latest, write.version), '');
+    // readers show the edit with the highest version, and history shows the last one
+    if (isReview && best.version === highest && best === writes[0]) return;
+    const edit = best.read().toEntry(best.log, channel, '');
+    const settles = this.#formatSettles(channel, rankOf(best), writes);
+    this.#publishAfter(laterVersion(version, highest), { ...edit, kind: undefined, settles });
+  }
+
+  #formatSettles(channel: string, rank: string, writes: readonly RankedWrite[]): string {
+    return formatSettles(rank, this.#store.slot(this.#ports.slotOf(channel)), writes);
   }
 
   /**
@@ -218,23 +245,33 @@ export class KeyUpkeep {
     return this.#seenAt.get(value) ?? this.#now - ageMs;
   }
 
-  #republish(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }, after = value.version): void {
+  #repetitionOf(keys: Keys, value: Newest): OwnMessage {
     const entry = entryOfValue(this.#store, keys, value);
     const { channel, user, data, tagged } = entry;
     const repeats = tagged!.repeats ?? messageIdOf(entry);
-    this.#publishAfter(after, { channel, user, data, key: value.key, while: tagged!.while, repeats, hidden });
+    return { channel, user, data, key: value.key, while: tagged!.while, repeats };
   }
 
   #remove({ channel }: Keys, value: Newest): void {
     const { key, boundTo: user = '' } = value;
-    this.#publishAfter(value.version, { channel, user, key, data: NO_VALUE });
+    this.#change(value, { channel, user, key, data: NO_VALUE });
+  }
+
+  /** Hides, shows or removes the value. If that is a settlement, the change must lose to the same absent writes. */
+  #change(value: Pick<Newest, 'version' | 'settles'>, message: OwnMessage): void {
+    const settles = value.settles && withRank(value.settles, this.#versionAfter(rankOf(value), message));
+    this.#publishAfter(value.version, { ...message, settles });
   }
 
   /** Publishes with a version above `version`. `message.repeats` is the id of the original, if a value is republished. */
   #publishAfter(version: string, message: OwnMessage): void {
-    const visibleChange = message.data === NO_VALUE ? 'remove' : 'show';
-    const change = message.hidden ? 'hide' : visibleChange;
-    this.#publish({ ...message, version: versionAfter(version, this.#ports.timeAt(this.#now), change) });
+    this.#publish({ ...message, version: this.#versionAfter(version, message) });
+  }
+
+  #versionAfter(version: string, { data, hidden }: OwnMessage): string {
+    const visibleChange = data === NO_VALUE ? 'remove' : 'show';
+    const change = hidden ? 'hide' : visibleChange;
+    return versionAfter(version, this.#ports.timeAt(this.#now), change);
   }
 
   /** Nothing waits for the answer: if the publish fails, the next round or the next owner tries again. */
@@ -309,6 +346,10 @@ export class KeyUpkeep {
     else return;
     this.#nextWarningAt = now + WARNING_INTERVAL_MS;
   }
+}
+
+function rankOfEntry(entry: Entry): string {
+  return rankOf({ version: entry.version ?? versionOf(stampOf(entry), entry.logId), settles: entry.settles });
 }
 
 /** The data of a hidden `Entry` is `null`, as readers see it. Republishing that would remove the key for good. */

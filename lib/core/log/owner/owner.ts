@@ -332,7 +332,7 @@ export class Owner {
   }
 }
 
-/** Whether this node itself hides, restores or removes a value (key-upkeep.ts). Only such entries arrive with a version. */
+/** Whether this node itself hides, restores or removes a value, or settles a dispute (key-upkeep.ts). Only such entries arrive with a version. */
 function isFromUpkeep(entry: Entry): boolean {
   return entry.version !== undefined;
 }

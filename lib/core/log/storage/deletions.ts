@@ -123,9 +123,10 @@ export class Deletions {
     for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
   }
 
-  /** A later deletion names the entry's message. That deletion is in the channel, or is kept as a tombstone. */
-  isDeletedById(channel: Channel, entry: EntryReader): boolean {
-    return entry.valueStamp < (channel.deletionNaming(entry.deletedAs)?.stamp ?? 0) || this.#keys.isDeleted(entry);
+  /** A later clearing or deletion applies to the entry's data. The deletion is in the channel, or is kept as a tombstone. */
+  isDeleted(channel: Channel, entry: EntryReader): boolean {
+    const deletedStamp = Math.max(channel.clearedStamp, channel.deletionNaming(entry.deletedAs)?.stamp ?? 0);
+    return entry.dataStamp < deletedStamp || this.#keys.isDeleted(entry);
   }
 
   /** The channel was cleared at this stamp, by an entry that another node has removed. 0 if it never was. */
@@ -139,7 +140,7 @@ export class Deletions {
     if (stamp <= before) return;
     this.markJournalStale();
     channel.onCleared(stamp);
-    this.#keys.onClearing(channel.name, stamp);
+    this.#keys.onClearing(channel.name, stamp, now);
     for (const address of this.#deduplicator.freeIds(channel, before, now)) {
       const entry = this.#entries.at(address);
       if (entry.hasTags) this.#keys.onAdded(entry, /* isDisputed */ false, now);
@@ -158,7 +159,7 @@ export class Deletions {
 
   /** Clearing a long channel takes several turns. Call this before an entry is read or copied, so that no reader gets it meanwhile. */
   eraseIfCleared(channel: Channel, address: number): void {
-    if (channel.clearedStamp > 0 && channel.isCleared(this.#entries.at(address)))
+    if (channel.clearedStamp > 0 && this.#entries.at(address).dataStamp < channel.clearedStamp)
       this.#eraseIfDeleted(channel, address);
   }
 
@@ -177,9 +178,10 @@ export class Deletions {
         const next = entries.firstOf(channel, log, index + 1);
         return next !== undefined && readerHas(next);
       });
-    for (const other of entries.candidates(channel, [id])) {
+    for (const other of entries.candidates(channel, [id, editOf(id)])) {
       if (entries.stampOf(other) <= stamp) break;
-      if (entries.at(other).deletedAs === id && readerHas(other)) return true;
+      const later = entries.at(other);
+      if (!later.isEdit && later.deletedAs === id && readerHas(other)) return true;
     }
     return false;
   }
@@ -198,7 +200,7 @@ export class Deletions {
   #eraseIfDeleted(channel: Channel, address: number): void {
     const entry = this.#entries.at(address);
     if (entry.isErased || entry.isDeletion) return;
-    const isDeleted = channel.isCleared(entry) || this.isDeletedById(channel, entry);
+    const isDeleted = this.isDeleted(channel, entry);
     const retries = this.#retriesOf(channel, address);
     if (!isDeleted && !retries.some((other) => this.#entries.at(other).isErased)) return;
     this.#erase(channel, address);

@@ -5,9 +5,10 @@
 import { type Entry, messageIdOf, shownFieldsOf } from '../../../wire/entry/entry.js';
 import { bytesOf, NO_PLACE } from '../../../wire/entry/entry-bytes.js';
 import { stampOf } from '../../../wire/entry/entry-head.js';
-import { readDelivered } from '../../../wire/entry/entry-reader.js';
+import { type EntryReader, readDelivered } from '../../../wire/entry/entry-reader.js';
 import type { Channel } from './channel.js';
 import { editOf } from './entries.js';
+import { heldWrite, type StoredWrite } from './keys/values.js';
 import type { ChannelStore } from './store.js';
 
 /** The address of the message with this id, from this user or from any. */
@@ -39,10 +40,22 @@ export function newestEdit(store: ChannelStore, channel: Channel, user: string, 
   for (const address of store.entries.candidates(channel, [editOf(id)], user)) {
     if (!store.entries.isDelivered(channel, address)) continue;
     const entry = store.entryAt(channel, address);
-    if (entry.isErased || entry.isDuplicate || entry.tagged?.replaces !== id || !entry.isOfUser(user)) continue;
-    return entry.toEntry(entry.log, channel.name, '');
+    if (isEditOf(entry, user, id)) return entry.toEntry(entry.log, channel.name, '');
   }
   return undefined;
+}
+
+/** The edits of the message that are neither deleted nor duplicates, the last in the channel first. */
+export function writesOfMessage(store: ChannelStore, channel: Channel, user: string, id: string): StoredWrite[] {
+  const writes: StoredWrite[] = [];
+  for (const address of store.entries.candidates(channel, [editOf(id)], user)) {
+    if (isEditOf(store.entryAt(channel, address), user, id)) writes.push(heldWrite(store, address));
+  }
+  return writes;
+}
+
+function isEditOf(entry: EntryReader, user: string, id: string): boolean {
+  return !entry.isErased && !entry.isDuplicate && entry.tagged?.replaces === id && entry.isOfUser(user);
 }
 
 /** The message in its own place, but with the data of its newest edit. */

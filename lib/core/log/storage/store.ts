@@ -135,6 +135,7 @@ export class ChannelStore {
       slices: ports.slices,
       userBytes: this.userBytes,
       onPurged: (name) => this.#onPurged(name),
+      channel: (name) => this.channel(name),
     });
     this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
     this.holds = new Holds(ports.slotOf);
@@ -359,7 +360,7 @@ export class ChannelStore {
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (channel.isCleared(entry)) return false;
     const valuesBefore = this.keys.count;
-    const isDeleted = this.deletions.isDeletedById(channel, entry);
+    const isDeleted = this.deletions.isDeleted(channel, entry);
     const previous = this.keys.of(channel.name)?.newestOf(keptNameOf(entry)!);
     const isSameVersion = previous?.version === entry.version;
     // a peer may still have a tombstone that has expired here

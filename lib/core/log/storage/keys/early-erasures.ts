@@ -6,7 +6,7 @@
 
 import type { EntryReader } from '../../../../wire/entry/entry-reader.js';
 
-export interface EarlyErasure extends Pick<EntryReader, 'channel' | 'deletedAs' | 'valueStamp' | 'version' | 'user'> {
+export interface EarlyErasure extends Pick<EntryReader, 'channel' | 'deletedAs' | 'dataStamp' | 'version' | 'user'> {
   readonly key: string;
   readonly since: number;
   /** This node served the channel when the value was erased, so its readers need the deletion or a gap. */
@@ -25,9 +25,9 @@ export class EarlyErasures {
   }
 
   add(value: EntryReader, owesGap: boolean, since: number): void {
-    const { channel, deletedAs, valueStamp, version, user } = value;
+    const { channel, deletedAs, dataStamp, version, user } = value;
     const name = nameOf(channel, deletedAs);
-    const erasure = { channel, deletedAs, valueStamp, version, user, key: value.tagged!.key!, since, owesGap };
+    const erasure = { channel, deletedAs, dataStamp, version, user, key: value.tagged!.key!, since, owesGap };
     this.#byId.set(name, new Set(this.#byId.get(name)).add(erasure));
   }
 
@@ -39,7 +39,7 @@ export class EarlyErasures {
 
   /** Drops the erasures that this deletion explains, and returns whether there were any. */
   onDeletion(channel: string, id: string, stamp: number): boolean {
-    const explained = [...(this.#byId.get(nameOf(channel, id)) ?? [])].filter(({ valueStamp }) => valueStamp < stamp);
+    const explained = [...(this.#byId.get(nameOf(channel, id)) ?? [])].filter(({ dataStamp }) => dataStamp < stamp);
     for (const erasure of explained) this.delete(erasure);
     return explained.length > 0;
   }

@@ -12,7 +12,9 @@ import { matches } from '../../../../wire/wildcards.js';
 import type { UserBytes } from '../../../runtime/memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../../../runtime/slices.js';
 import type { ChannelsOptions, KeyLimits } from '../../options.js';
-import { type Kept, Keys, keptNameOf, type Newest, nameOfDeletion } from './keys.js';
+import type { Channel } from '../channel.js';
+import { isKeptDeletion, type Kept, Keys, keptNameOf, type Newest, nameOfDeletion, nameOfOverridden } from './keys.js';
+import { isWronglyOverridden, missesClearing, outranks, writeOf } from './settlements.js';
 import { summaryName } from './slot-summary.js';
 import { Tombstones } from './tombstones.js';
 import { ValueBudget } from './value-budget.js';
@@ -37,6 +39,8 @@ export interface Dispute extends Pick<Entry, 'channel' | 'user' | 'key' | 'repla
   /** The highest version that a reader may have got for the message. */
   readonly version: string;
   readonly value: Entry | undefined;
+  /** No new duplicate is known. The owner only has to check whether a settlement has missed something (settlements.ts). */
+  readonly isReview: boolean;
 }
 
 interface SlotKeys {
@@ -51,6 +55,7 @@ export interface KeyStorePorts {
   readonly userBytes: Pick<UserBytes, 'add'>;
   /** This node no longer remembers that a key of the channel was removed. */
   onPurged(channel: string): void;
+  channel(name: string): Channel | undefined;
 }
 
 export class KeyStore {
@@ -65,6 +70,7 @@ export class KeyStore {
   readonly #ofGroups = new Set<Keys>();
   readonly #withExpiringKeys = new Set<Keys>();
   readonly #nearlyFull = new Set<Keys>();
+  readonly #withSettledEdits = new WeakSet<Channel>();
   readonly #tombstones: Tombstones;
   readonly #reader = new EntryReader();
   /** For use while an entry of `#reader` is still needed. */
@@ -177,7 +183,32 @@ export class KeyStore {
     if (isDisputed) this.#dispute(entry, now);
     else if (this.disputes.size > 0 && this.#replacesDisputedValue(entry)) this.disputes.delete(subjectOf(entry));
     const key = isRival ? entry.tagged!.key : this.#keyOf(entry);
-    if (key !== undefined) this.#record(key, entry);
+    if (key !== undefined) {
+      this.#record(key, entry);
+      this.#reviewKey(entry.channel, key, now);
+    } else if (entry.isEdit) this.#reviewEdit(entry, now);
+  }
+
+  /** Call it when an entry of the key has arrived. If the key's value is a settlement, the two may be in the wrong order. */
+  #reviewKey(channel: string, key: string, since: number): void {
+    const newest = this.of(channel)?.newestOf(key);
+    if (newest?.settles === undefined) return;
+    this.#review(subjectOfKey(channel, key), { channel, user: newest.user, key, since, version: newest.version });
+  }
+
+  #reviewEdit(edit: EntryReader, since: number): void {
+    const { channel, user, version } = edit;
+    const { replaces, settles } = edit.tagged!;
+    const stored = this.#ports.channel(channel)!;
+    if (settles !== undefined) this.#withSettledEdits.add(stored);
+    const mayPrecedeSettlement = edit.stamp < stored.lastStamp && this.#withSettledEdits.has(stored);
+    if (settles !== undefined || mayPrecedeSettlement)
+      this.#review(subjectOf(edit), { channel, user, replaces, since, version });
+  }
+
+  #review(subject: string, dispute: Omit<Dispute, 'value' | 'isReview'>): void {
+    if (this.disputes.get(subject)?.isReview === false) return;
+    this.disputes.set(subject, { ...dispute, value: undefined, isReview: true });
   }
 
   #replacesDisputedValue(entry: EntryReader): boolean {
@@ -206,7 +237,10 @@ export class KeyStore {
     const kept = this.of(entry.channel)?.kept.get(key);
     if (kept !== undefined && !isDeleted && this.#isOvertakenBy(kept, entry))
       this.#dispute(entry, now, { isCorrectValue: true });
-    return this.#keep(key, entry, isDeleted || entry.isErased);
+    const { channel } = entry;
+    const isNewValue = this.#keep(key, entry, isDeleted || entry.isErased);
+    this.#reviewKey(channel, key, now);
+    return isNewValue;
   }
 
   /**
@@ -224,21 +258,21 @@ export class KeyStore {
 
   /** A deletion that retention has removed applies to the entry. */
   isDeleted(entry: EntryReader): boolean {
-    return entry.valueStamp < (this.of(entry.channel)?.newestOf(nameOfDeletion(entry.deletedAs))?.stamp ?? 0);
+    return entry.dataStamp < (this.of(entry.channel)?.newestOf(nameOfDeletion(entry.deletedAs))?.stamp ?? 0);
   }
 
   /** Erases the kept entries with this id from before this stamp. */
   onDeletion(channel: string, id: string, stamp: number): void {
     for (const kept of this.of(channel)?.keptWithId(id) ?? []) {
       const entry = this.read(kept);
-      if (this.#isCurrent(kept) && !entry.isDeletion && entry.valueStamp < stamp)
+      if (this.#isCurrent(kept) && !entry.isDeletion && entry.dataStamp < stamp)
         this.#keep(kept.key, entry, /* isErased */ true);
     }
     this.#dropDisputedValues(channel, stamp, id);
   }
 
   /** Drops the keys from before this stamp, in a time that does not depend on their number. They need no tombstones. */
-  onClearing(channel: string, stamp: number): void {
+  onClearing(channel: string, stamp: number, now: number): void {
     this.#dropDisputedValues(channel, stamp);
     const old = this.of(channel);
     if (old === undefined) return;
@@ -247,7 +281,11 @@ export class KeyStore {
     for (const newest of old.newerThan(clearing)) {
       this.#recordIn(channel, old.slot, newest);
       const kept = old.kept.get(newest.key);
-      if (kept !== undefined && kept.version > clearing) this.#keep(newest.key, this.read(kept));
+      if (kept !== undefined && kept.version > clearing) {
+        const entry = this.read(kept);
+        this.#keep(newest.key, entry, entry.isErased || entry.dataStamp < stamp);
+      }
+      if (missesClearing(newest, stamp)) this.#reviewKey(channel, newest.key, now);
     }
   }
 
@@ -273,21 +311,23 @@ export class KeyStore {
       ? this.#otherReader.read(Buffer.from(viewOf(entry)), 0).toEntry(entry.log, channel, '')
       : undefined;
     const version = laterVersion(entry.version, this.disputes.get(subjectOf(entry))?.version);
-    this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, version, value });
+    this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, version, value, isReview: false });
   }
 
   /** Makes the entry the key's value, unless the key has a newer one. Returns whether it did. */
   #record(key: string, entry: EntryReader): boolean {
     const { channel, version, stamp, user, tagged } = entry;
+    const isKey = !isKeptDeletion({ key });
     return this.#recordIn(channel, entry.slot, {
       // reuse the string that the maps already hold, so that the key takes memory once
       key: this.of(channel)?.newestOf(key)?.key ?? key,
       version,
       stamp,
       user,
-      length: entry.isNull || entry.isDeletion ? 0 : entry.length,
+      length: isKey && !entry.isNull ? entry.length : 0,
       boundTo: tagged?.while === undefined ? undefined : user,
       isHidden: tagged?.hidden === true,
+      settles: isKey ? tagged?.settles : undefined,
     });
   }
 
@@ -310,7 +350,10 @@ export class KeyStore {
   #keep(key: string, entry: EntryReader, isErased = entry.isErased): boolean {
     const { channel, version } = entry;
     const old = this.of(channel)?.kept.get(key);
-    if (old !== undefined && old.version > version) return false;
+    if (old !== undefined && old.version > version) {
+      this.#keepIfOverridden(key, entry, old, isErased);
+      return false;
+    }
     // the same version is kept again only to erase it
     if (old?.version === version && (!isErased || this.#otherReader.read(old.bytes, 0).isErased)) return false;
     const bytes = keptCopyOf(entry, isErased ? entry.lengthWithoutData : undefined);
@@ -329,8 +372,39 @@ export class KeyStore {
     };
     this.#change(keys, key, () => keys.keep(kept));
     this.#slots.get(keys.slot)!.kept.add(kept);
-    if (copy.isNull || copy.isDeletion) this.#addTombstone(kept, copy.user);
+    const { user } = copy;
+    const isTombstone = copy.isDeletion || (copy.isNull && !isKeptDeletion(kept));
+    if (old !== undefined && old.version < version) this.#onKeptReplaced(old, kept);
+    if (isTombstone) this.#addTombstone(kept, user);
     return isNew;
+  }
+
+  #onKeptReplaced(old: Kept, kept: Kept): void {
+    const overridden = kept.keys.kept.get(nameOfOverridden(kept.key));
+    if (overridden !== undefined && !this.#isWronglyOverridden(this.read(overridden), kept)) this.#discard(overridden);
+    this.#keepIfOverridden(kept.key, this.read(old), kept);
+  }
+
+  /**
+   * Keeps the entry besides the key's kept one if that is a settlement which should have lost to it. This node may be
+   * the only one that has the entry, and so has to pass it on to the owner.
+   */
+  #keepIfOverridden(key: string, entry: EntryReader, kept: Kept, isErased = entry.isErased): void {
+    if (!this.#isWronglyOverridden(entry, kept)) return;
+    const name = nameOfOverridden(key);
+    const rival = kept.keys.kept.get(name);
+    if (rival !== undefined && rival.version !== entry.version) {
+      if (!outranks(writeOf(entry), writeOf(this.#otherReader.read(rival.bytes, 0)))) return;
+      this.#discard(rival);
+    }
+    this.#keep(name, entry, isErased);
+  }
+
+  #isWronglyOverridden(entry: EntryReader, kept: Kept): boolean {
+    const later = this.#otherReader.read(kept.bytes, 0);
+    if (later.tagged?.settles === undefined) return false;
+    const clearedStamp = this.#ports.channel(kept.keys.channel)?.clearedStamp ?? 0;
+    return isWronglyOverridden(writeOf(entry), writeOf(later), clearedStamp);
   }
 
   #addTombstone(kept: Kept, user: string): void {
@@ -357,12 +431,21 @@ export class KeyStore {
   /** Forgets the kept entry, and its key too unless the key has a newer entry. */
   forget(kept: Kept): void {
     if (!this.#isCurrent(kept)) return this.#release(kept);
+    const { keys, key } = kept;
+    // an overridden value may have been forgotten with its settlement already
+    if (keys.kept.get(key) !== kept) return;
+    const overridden = keys.kept.get(nameOfOverridden(key));
+    if (overridden !== undefined) this.#discard(overridden);
+    this.#discard(kept);
+    if (keys.isEmpty) this.#dropChannel(keys);
+    this.#ports.onPurged(keys.channel);
+  }
+
+  #discard(kept: Kept): void {
     const { keys, key, version } = kept;
     this.#unkeep(kept);
     const newest = keys.newestOf(key)!;
     if (newest.version === version) this.#change(keys, key, () => keys.forget(newest));
-    if (keys.isEmpty) this.#dropChannel(keys);
-    this.#ports.onPurged(keys.channel);
   }
 
   /** Returns the channels that have lost kept entries. */
@@ -440,5 +523,9 @@ export class KeyStore {
 
 /** What a dispute is about: a key, or an edited message. No name has a line break. */
 function subjectOf({ channel, user, tagged }: EntryReader): string {
-  return tagged!.key === undefined ? `${channel}\n${user}\n${tagged!.replaces}` : `${channel}\n${tagged!.key}`;
+  return tagged!.key === undefined ? `${channel}\n${user}\n${tagged!.replaces}` : subjectOfKey(channel, tagged!.key);
+}
+
+function subjectOfKey(channel: string, key: string): string {
+  return `${channel}\n${key}`;
 }

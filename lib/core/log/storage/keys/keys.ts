@@ -32,6 +32,8 @@ export interface Newest {
   readonly boundTo: string | undefined;
   /** Readers see the key as removed, because presence has lost track of the user to whom it is bound. */
   readonly isHidden: boolean;
+  /** The entry's field of this name, if it settles a dispute (settlements.ts). */
+  readonly settles: string | undefined;
 }
 
 /** The newest of a key's entries that retention has removed from the channel. */
@@ -64,7 +66,14 @@ export function nameOfDeletion(id: string): string {
   return `\n${id}`;
 }
 
-export function isKeptDeletion({ key }: Newest): boolean {
+/** The name under which a value is kept while a kept settlement wrongly overrides it (settlements.ts). */
+export function nameOfOverridden(key: string): string {
+  // no id has a line break either
+  return `\n\n${key}`;
+}
+
+/** Whether the name is that of a kept deletion or of an overridden value. Readers see neither. */
+export function isKeptDeletion({ key }: Pick<Newest, 'key'>): boolean {
   return key.startsWith(nameOfDeletion(''));
 }
 

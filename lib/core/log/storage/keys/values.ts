@@ -5,7 +5,8 @@ import { InvariantBroken } from '../../../runtime/errors.js';
 import type { Channel } from '../channel.js';
 import type { Entries } from '../entries.js';
 import type { KeyStore } from './key-store.js';
-import type { Keys, Newest } from './keys.js';
+import { type Keys, type Newest, nameOfOverridden } from './keys.js';
+import { type RankedWrite, writeOf } from './settlements.js';
 
 /** The parts of a `ChannelStore` that hold values. */
 export interface ValueStore {
@@ -26,6 +27,32 @@ export function addressOfValue(store: ValueStore, keys: Keys, { key, version, st
 export function entryOfValue(store: ValueStore, keys: Keys, newest: Newest): EntryReader {
   const address = addressOfValue(store, keys, newest);
   return address === undefined ? store.keys.read(keys.kept.get(newest.key)!) : store.entries.at(address);
+}
+
+/** A write whose entry can be read until the store changes. */
+export interface StoredWrite extends RankedWrite {
+  read(): EntryReader;
+}
+
+export function heldWrite({ entries }: ValueStore, address: number): StoredWrite {
+  return { ...writeOf(entries.at(address)), read: () => entries.at(address) };
+}
+
+/** All entries of the key that are not duplicates. It scans the whole channel, so it is for rare cases. */
+export function writesOfKey(store: ValueStore, name: string, key: string): StoredWrite[] {
+  const writes: StoredWrite[] = [];
+  const channel = store.channel(name);
+  for (let i = 0; channel !== undefined && i < channel.length; i++) {
+    const address = channel.at(i)!;
+    const entry = store.entries.at(address);
+    if (entry.tagged?.key === key && !entry.isDuplicate && !channel.isCleared(entry))
+      writes.push(heldWrite(store, address));
+  }
+  for (const keptName of [key, nameOfOverridden(key)]) {
+    const kept = store.keys.of(name)?.kept.get(keptName);
+    if (kept !== undefined) writes.push({ ...writeOf(store.keys.read(kept)), read: () => store.keys.read(kept) });
+  }
+  return writes;
 }
 
 /**
