@@ -153,11 +153,6 @@ export class ClusterHealth {
     return this.#withoutRetired([...down]).length >= Math.max(2, this.#options.acks);
   }
 
-  /** Whether a failed member may have acknowledged entries alone, which `mayLackEntries` does not consider. */
-  get awaitsLoneWriter(): boolean {
-    return this.#withoutRetired([...this.#copies.loneWriters]).length > 0;
-  }
-
   /** Whether this node has its lease, awaits no failed member, and has a link to each live one. */
   isLinkedToAll(now: number): boolean {
     if (this.#copies.table === null || !this.lease.isValid(now)) return false;

@@ -42,7 +42,6 @@ export class Copies {
   #hasWarnedOfFewCopies = false;
   #lastRequest = 0;
   readonly #missingSince = new Map<NodeId, number>();
-  #loneWriters: ReadonlySet<NodeId> = new Set();
   readonly #ports: CopiesPorts;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
   readonly #extraCopies = new Map<ParentSlot, Map<Peer, number>>();
@@ -128,7 +127,6 @@ export class Copies {
 
   /** Returns the change in this node's slots. `machines`: the cluster's size, without nodes that were replaced. */
   adopt(table: Table, live: readonly LivePeer[], now: number, machines: number): { gained: Slot[]; lost: Slot[] } {
-    this.#updateLoneWriters(table);
     this.#updateMissing(table, now);
     this.#table = table;
     this.#targets = new Array(table.owners.length);
@@ -167,14 +165,6 @@ export class Copies {
     this.#ports.warn?.(
       `too few nodes are up after a failure, so this node acknowledges messages with ${copies} instead of ${acks}, ` +
         'as --when-short allows; start another node',
-    );
-  }
-
-  /** Call it before `#updateMissing`, which forgets that a member was missing. */
-  #updateLoneWriters({ members }: Table): void {
-    const failed = members.filter(({ live }) => !live).map(({ id }) => id);
-    this.#loneWriters = new Set(
-      failed.filter((id) => members.length <= 2 || this.#missingSince.has(id) || this.#loneWriters.has(id)),
     );
   }
 
@@ -273,14 +263,6 @@ export class Copies {
   /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
   get missingSince(): ReadonlyMap<NodeId, number> {
     return this.#missingSince;
-  }
-
-  /**
-   * Failed members that may count their cluster as one or two nodes, and so commit alone. They failed while it was that
-   * small, or have been away for long enough to be forgotten, and to forget the others.
-   */
-  get loneWriters(): ReadonlySet<NodeId> {
-    return this.#loneWriters;
   }
 
   isLive(id: NodeId): boolean {
