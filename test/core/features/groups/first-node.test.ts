@@ -182,3 +182,32 @@ test("the cluster's hold does not release the lone node's jobs that wait beyond 
   cluster.rejoin();
   t.deepEqual(work(other), waiting);
 });
+
+test("a group that was created again releases no waiting job if the cluster's hold arrives long before the merge", (t) => {
+  const { cluster, other, send, work, restartFirst } = running(3, {
+    history: { messages: 1, bytes: 1e6, ageMs: 5_000 },
+  });
+  cluster.putGroup('order:*');
+  const waiting = [...send('1', other), ...send('2', other)];
+  cluster.run(120_000);
+  cluster.putGroup('order:*', 30_000, restartFirst());
+  cluster.delayMs = 300;
+  cluster.heal();
+  cluster.run(5_000);
+  cluster.delayMs = 1;
+  cluster.rejoin();
+  t.deepEqual(work(other), waiting);
+});
+
+test("with one acknowledgement, a merged node serves no reads until it has heard from its slots' former owner", (t) => {
+  const { cluster, other, send, restartFirst } = running(2, { acks: 1 });
+  send('old', other);
+  const { channels } = restartFirst().core;
+  const readable = (): string[] => CHANNELS.filter((channel) => channels.isReadable(channel));
+  cluster.heal();
+  cluster.runUntil(() => channels.store.lone.hasMerged, 10_000);
+  cluster.stall([other], 2_000);
+  t.deepEqual(readable(), [], 'it would answer without the history of the cluster');
+  cluster.rejoin();
+  t.not(readable().length, 0);
+});
