@@ -360,6 +360,11 @@ export class Core {
     this.#runAppCall(now, () => this.#parts.queries.history(...query));
   }
 
+  /** Whether this node has just started a cluster, and may be about to merge with one that has older history. */
+  awaitsHistory(now: number): boolean {
+    return this.#parts.loneStart.awaitsHistory(now);
+  }
+
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   readPattern(query: PatternQuery, answer: ResultCallback<PatternPage>, now: number): () => void {
     const { loneStart, patterns } = this.#parts;

@@ -23,12 +23,21 @@ export type TakeResult = () => SubscribeResult;
 
 /**
  * Where the client wants to start; null if its offset and epoch stand for no position in this channel. Returns a promise only if
- * the channel's owner must be asked, because the client's last message is in a log that its epoch does not name.
+ * the channel's owner must be asked, because the client's last message is in a log that its epoch does not name, or if
+ * this node may be the restarted first node of the client's cluster.
  * @throws HalodError
  */
 export function startOf(context: NodeContext, channel: string, request: Request): After | null | Promise<After | null> {
   checkChannel(channel);
   if (!request.recover || !keepsHistory(context, channel)) return 'now';
+  const awaitsHistory = context.core.awaitsHistory(context.now());
+  const found = findPosition(context, channel, request);
+  if (!awaitsHistory || typeof found === 'string') return found;
+  const retry = () => delay(SEARCH_RETRY_MS, undefined, { ref: false }).then(() => startOf(context, channel, request));
+  return Promise.resolve(found).then((after) => after ?? retry());
+}
+
+function findPosition(context: NodeContext, channel: string, request: Request): string | null | Promise<string | null> {
   const { offset = 0 } = request;
   const epoch = parseEpoch(request.epoch ?? '', context.core.clock.beganAt);
   if (epoch === null) return null;

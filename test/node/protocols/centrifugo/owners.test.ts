@@ -138,6 +138,34 @@ test('a client that saw an empty channel recovers at a node that has joined sinc
   t.like((await ask(fresh, { recover: true, epoch })).subscribe, { was_recovering: true, recovered: undefined });
 });
 
+test('clients recover at a first node that has restarted without seeds, whatever their epochs name', async (t) => {
+  const [first, other] = (await startCluster(t, 3, OPTIONS)) as [Node, Node];
+  await other.publish('used', 0);
+  const requests = [];
+  // the epoch of a channel that was empty names no log
+  for (const channel of ['used', 'empty', 'silent']) {
+    const client = new PlainClient(t, other.url);
+    const { epoch } = (await client.ask({ connect: {} }, { subscribe: { channel } })).subscribe!;
+    if (channel !== 'silent') {
+      await other.publish(channel, 1);
+      await until(() => numbersOf(client).length > 0, 'the message');
+    }
+    requests.push({ channel, recover: true, epoch, offset: client.publications()[0]?.offset });
+    await other.publish(channel, 2);
+  }
+  await first.close();
+  const lone = await startNode(t, { ...OPTIONS, port: Number(new URL(first.url).port) });
+
+  const recoveries = requests.map(async (subscribe) => {
+    const client = new PlainClient(t, lone.url);
+    const reply = await client.ask({ connect: {} }, { subscribe });
+    if (!t.true(reply.subscribe?.recovered, subscribe.channel)) return;
+    await until(() => numbersOf(client).length > 0, 'the missed message');
+    t.deepEqual(numbersOf(client), [2]);
+  });
+  await Promise.all(recoveries);
+});
+
 test('requests for presence beyond the limit of a session wait for their turn', async (t) => {
   const client = new PlainClient(t, (await threeNodes(t, '')).home.url);
   const requests = Array.from({ length: 150 }, (_, i) => ({
