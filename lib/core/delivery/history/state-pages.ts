@@ -7,7 +7,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Entry } from '../../../wire/entry/entry.js';
 import { lengthOf } from '../../../wire/entry/entry-head.js';
 import type { Channel } from '../../log/storage/channel.js';
-import { isKeptDeletion, isShown, type Keys, type Newest } from '../../log/storage/keys/keys.js';
+import { isInternalName, isShown, type Keys, type Newest } from '../../log/storage/keys/keys.js';
 import { addressOfValue, findValues } from '../../log/storage/keys/values.js';
 import type { ChannelStore } from '../../log/storage/store.js';
 
@@ -26,7 +26,7 @@ export function statePage(
   for (const newest of keys.newerThan(after)) {
     // a removal only matters to a reader that may still get an older value from the channel
     const isOutOfHistory = newest.stamp <= (channel?.removedStamp ?? Infinity);
-    if (!isShown(newest) && (isOutOfHistory || isKeptDeletion(newest))) continue;
+    if (!isShown(newest) && (isOutOfHistory || isInternalName(newest.key))) continue;
     if (entries.length >= LIMITS.statePageKeys || bytes >= LIMITS.statePageBytes) return { entries, complete: false };
     const entry = committedEntry(store, keys, channel, newest);
     if (entry === null) uncommitted.add(newest.key);

@@ -13,7 +13,7 @@ import type { UserBytes } from '../../../runtime/memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../../../runtime/slices.js';
 import type { ChannelsOptions, KeyLimits } from '../../options.js';
 import type { Channel } from '../channel.js';
-import { isKeptDeletion, type Kept, Keys, keptNameOf, type Newest, nameOfDeletion, nameOfOverridden } from './keys.js';
+import { isInternalName, type Kept, Keys, keptNameOf, type Newest, nameOfDeletion, nameOfOverridden } from './keys.js';
 import { isWronglyOverridden, missesClearing, outranks, writeOf } from './settlements.js';
 import { summaryName } from './slot-summary.js';
 import { Tombstones } from './tombstones.js';
@@ -317,7 +317,7 @@ export class KeyStore {
   /** Makes the entry the key's value, unless the key has a newer one. Returns whether it did. */
   #record(key: string, entry: EntryReader): boolean {
     const { channel, version, stamp, user, tagged } = entry;
-    const isKey = !isKeptDeletion({ key });
+    const isKey = !isInternalName(key);
     return this.#recordIn(channel, entry.slot, {
       // reuse the string that the maps already hold, so that the key takes memory once
       key: this.of(channel)?.newestOf(key)?.key ?? key,
@@ -373,7 +373,7 @@ export class KeyStore {
     this.#change(keys, key, () => keys.keep(kept));
     this.#slots.get(keys.slot)!.kept.add(kept);
     const { user } = copy;
-    const isTombstone = copy.isDeletion || (copy.isNull && !isKeptDeletion(kept));
+    const isTombstone = copy.isDeletion || (copy.isNull && !isInternalName(key));
     if (old !== undefined && old.version < version) this.#onKeptReplaced(old, kept);
     if (isTombstone) this.#addTombstone(kept, user);
     return isNew;

@@ -73,8 +73,8 @@ export function nameOfOverridden(key: string): string {
 }
 
 /** Whether the name is that of a kept deletion or of an overridden value. Readers see neither. */
-export function isKeptDeletion({ key }: Pick<Newest, 'key'>): boolean {
-  return key.startsWith(nameOfDeletion(''));
+export function isInternalName(name: string): boolean {
+  return name.startsWith(nameOfDeletion(''));
 }
 
 /** Readers see a value for the key. */
