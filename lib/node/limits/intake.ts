@@ -1,12 +1,13 @@
 /**
  * Admission control: the single queue in front of the core for all kinds of publishers. Publishers pass while the
  * cluster keeps up. Each turn of the event loop admits a limited amount, so that timers and frames from peers never
- * wait long. The remaining publishers are served round-robin. They wait before their input is parsed, so waiting or
- * being refused costs almost no CPU time.
+ * wait long. The remaining publishers take turns (intake-queue.ts). They wait before their input is parsed, so waiting
+ * or being refused costs almost no CPU time.
  */
 import { HalodError } from '../../base/errors.js';
 import { MESSAGE_OVERHEAD_BYTES } from '../../core/delivery/routing/publish-windows.js';
 import type { Stats } from '../stats.js';
+import { IntakeQueue } from './intake-queue.js';
 import { RequestQueue } from './request-queue.js';
 
 export const BYTES_PER_TURN = 1024 * 1024;
@@ -23,6 +24,8 @@ const ACCEPTING = { bytes: 256 * 1024, turns: 32 } as const;
  * small message.
  */
 const BYTES_PER_RESUME = 64 * 1024;
+/** A publisher is light if it waits with at most this much, unless it has just used up its turn. */
+const LIGHT_BYTES_MAX = 4 * 1024;
 /** If the bodies of waiting requests are this large, further requests are refused. */
 const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 /** While the cluster has no room, the intake looks again at this interval. */
@@ -61,8 +64,7 @@ export interface IntakePorts {
 
 export class Intake {
   readonly #ports: IntakePorts;
-  /** In the order of arrival. */
-  readonly #waiting = new Set<IntakeWaiter>();
+  readonly #waiting = new IntakeQueue<IntakeWaiter>();
   /** The waiters in `#waiting` that can be refused. Invariant: `#requestBytes` is the sum of their bytes. */
   readonly #requests = new RequestQueue<WaitingRequest>();
   #requestBytes = 0;
@@ -72,7 +74,10 @@ export class Intake {
   #hasAccepted = false;
   #bytesWhileAccepting = 0;
   #turnsForAccepting = 0;
-  /** The waiter whose `resume` is running. It may pass until `#bytesInTurn` reaches `#resumedUpTo`. */
+  /**
+   * The waiter whose turn it is. It may pass until `#bytesInTurn` reaches `#resumedUpTo`. The turn outlasts the call of
+   * `resume`, because a socket emits its buffered data only in the next tick.
+   */
   #resumed: IntakeWaiter | null = null;
   #resumedUpTo = 0;
   /** Invariant: true while a publisher waits, or `#bytesInTurn` is above 0. */
@@ -96,7 +101,9 @@ export class Intake {
   /** Counts work towards this turn, such as the messages that a frame has turned out to hold. */
   charge(messages: number, bytes: number): void {
     if (this.#bytesInTurn === 0) this.#turnEndsAt = this.#ports.now() + MS_PER_TURN;
-    this.#bytesInTurn += messages * MESSAGE_OVERHEAD_BYTES + bytes;
+    const total = messages * MESSAGE_OVERHEAD_BYTES + bytes;
+    this.#bytesInTurn += total;
+    if (this.#resumed !== null) this.#waiting.charge(total);
     this.#schedule();
   }
 
@@ -113,8 +120,9 @@ export class Intake {
     this.#schedule();
   }
 
-  wait(waiter: IntakeWaiter): void {
-    this.#waiting.add(waiter);
+  /** Only a waiter that keeps its own messages in order may give `bytes`, with which it can overtake heavy publishers. */
+  wait(waiter: IntakeWaiter, bytes = Number.POSITIVE_INFINITY): void {
+    this.#waiting.add(waiter, bytes <= LIGHT_BYTES_MAX && waiter !== this.#resumed);
     this.#schedule();
   }
 
@@ -197,14 +205,12 @@ export class Intake {
   };
 
   readonly #resumeNext = (): void => {
-    const [next] = this.#waiting;
-    if (next === undefined) return;
-    if (!this.#hasRoom) return this.#schedule();
-    this.#waiting.delete(next);
-    this.#resumed = next;
-    this.#resumedUpTo = this.#bytesInTurn + BYTES_PER_RESUME;
-    next.resume();
     this.#resumed = null;
+    if (this.#waiting.size === 0) return;
+    if (!this.#hasRoom) return this.#schedule();
+    this.#resumed = this.#waiting.take()!;
+    this.#resumedUpTo = this.#bytesInTurn + BYTES_PER_RESUME;
+    this.#resumed.resume();
     // a resumed request continues in microtasks, which must run first; a `nextTick` queued from a microtask runs after them all
     queueMicrotask(() => process.nextTick(this.#resumeNext));
   };

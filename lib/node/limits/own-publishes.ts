@@ -52,7 +52,7 @@ export class OwnPublishes implements IntakeWaiter {
     return new Promise((resolve) => {
       (isRetry ? this.#retries : this.#queue).push({ bytes, start: () => resolve(publish()) });
       this.#bytes += bytes;
-      if (this.#count === 1) this.#intake.wait(this);
+      if (this.#count === 1) this.#intake.wait(this, bytes);
     });
   }
 

@@ -80,7 +80,7 @@ export abstract class ClientPipeline<Command> extends ClientConnection implement
     const isPublisher = this.session !== null && (this.session.hasPublished || frameBytes > READER_FRAME_BYTES);
     if (!isPublisher || this.isClosed || intake.tryPass(frameBytes, this)) return false;
     this.pause();
-    intake.wait(this);
+    intake.wait(this, frameBytes);
     this.#bytesAtIntake = frameBytes;
     backlog.update(this);
     return true;

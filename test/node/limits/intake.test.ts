@@ -40,6 +40,41 @@ test('while connections wait to be accepted, heavy publishers get few turns, and
   t.deepEqual([await turnsOf(BYTES_PER_TURN), await turnsOf(100)], [4, 100]);
 });
 
+/** Adds a publisher that sends messages of this size until it has none left, and notes each one in `passed`. */
+function addPublisher(intake: Intake, name: string, bytes: number, count: number, passed: string[]): Promise<void> {
+  let left = count;
+  return new Promise((resolve) => {
+    const publisher = {
+      resume(): void {
+        for (; left > 0 && intake.tryPass(bytes, publisher); left--) passed.push(name);
+        if (left > 0) intake.wait(publisher, bytes);
+        else resolve();
+      },
+    };
+    intake.wait(publisher, bytes);
+  });
+}
+
+test('a light publisher overtakes large requests, but only for one turn', async (t) => {
+  const intake = newIntake();
+  const passed: string[] = [];
+  intake.charge(1, BYTES_PER_TURN);
+  await Promise.all([
+    ...Array.from({ length: 10 }, () => intake.pass(300_000).then(() => passed.push('request'))),
+    addPublisher(intake, 'busy', 4_000, 17, passed),
+  ]);
+  t.deepEqual(passed, [...Array(16).fill('busy'), ...Array(10).fill('request'), 'busy']);
+});
+
+test('many light publishers and a heavy one get half of the bytes each', async (t) => {
+  const intake = newIntake();
+  const passed: string[] = [];
+  const light = Array.from({ length: 1_000 }, () => addPublisher(intake, 'light', 744, 1, passed));
+  await Promise.all([...light, addPublisher(intake, 'heavy', 99_744, 20, passed)]);
+  const whileBothWait = passed.slice(0, passed.lastIndexOf('light'));
+  t.is(whileBothWait.filter((name) => name === 'heavy').length, 10);
+});
+
 test('a refusal is logged', (t) => {
   const warn = (text: string): void => void t.regex(text, /overloaded/);
   new Intake({ stats: new Stats(), hasRoom: () => false, now: () => 0, warn }).refusal();

@@ -147,6 +147,24 @@ test.serial('a lasting flood of large bodies gets the same refusal without passi
   end();
 });
 
+test.serial('a connection that has waited passes all its small frames in one turn', async (t) => {
+  const node = await startNode(t);
+  const socket = await new TestSocket(t, `${node.url}/v1/ws`).opened();
+  const publish = (ref: number) => socket.send({ type: 'publish', ref, messages: [{ channel: 'chat', data: ref }] });
+  publish(0);
+  await socket.waitFor('published');
+  const end = overload(t, node);
+  for (let ref = 1; ref <= 10; ref++) {
+    publish(ref);
+    // the node answers this after it has read the frame, so each frame is a chunk of its own
+    await call(node, '/livez');
+  }
+  const { intake } = node['context'];
+  const publishesAtNextTurn = new Promise((resolve) => intake.wait({ resume: () => resolve(node.stats.publishesWs) }));
+  end();
+  t.is(await publishesAtNextTurn, 11);
+});
+
 test.serial('senders that stop within a body keep no one out, and count towards --client-memory', async (t) => {
   const node = await startNode(t, { apiKey: KEY, clientMemory: 8 * 2 ** 20 });
   const stopAfter = (bytes: number): void => {
